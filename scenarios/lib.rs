@@ -1,11 +1,12 @@
-//! The scenarios in this folder as texts, so that an installed command has them without a checkout.
+//! Embeds the scenario files of this folder in the executable, so that an installed `whitewater`
+//! can run them without a source checkout.
 
 /// A scenario that comes with Whitewater.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BuiltIn {
-    /// Its folder and its name, such as `campaign/small`.
+    /// The scenario's folder and file stem, such as `campaign/small`.
     pub name: &'static str,
-    /// The text of its file.
+    /// The contents of the scenario file.
     pub text: &'static str,
 }
 
@@ -19,7 +20,8 @@ mod tests {
     #[test]
     fn built_in_scenarios_are_sorted_and_uniquely_named() {
         assert!(ALL.is_sorted_by(|a, b| a.name < b.name));
-        let small = ALL.iter().find(|scenario| scenario.name == "campaign/small").expect("it is there");
-        assert!(small.text.contains(r#""name": "small""#));
+        let small_scenario =
+            ALL.iter().find(|scenario| scenario.name == "campaign/small").expect("it is there");
+        assert!(small_scenario.text.contains(r#""name": "small""#));
     }
 }

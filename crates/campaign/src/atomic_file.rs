@@ -14,8 +14,8 @@ pub use crate::compat::atomic_file::*;
 
 const TEMP_SUFFIX: &str = ".part";
 
-/// Writes `bytes` to `file` and replaces what was there. After a crash, `file` has either the old or the new content. A
-/// temporary file may be left beside it.
+/// Atomically replaces the content of `file` with `bytes`. After a crash, `file` has either the old
+/// or the new content, and a temporary file may remain in the same folder.
 ///
 /// # Errors
 ///
@@ -49,26 +49,26 @@ pub fn write_with(
 pub fn prepare_folder(folder: &Path) -> io::Result<()> {
     fs::create_dir_all(folder)?;
     remove_stale_temp_files(folder);
-    probe(&folder.join("probe"))
+    check_writable(&folder.join("probe"))
 }
 
-/// Checks that [`write()`] could write `file`. Leaves nothing behind.
+/// Checks that [`write()`] could write `file`, by creating and removing a temporary file.
 ///
 /// # Errors
 ///
 /// Returns an error if a temporary file cannot be created beside `file`.
-pub fn probe(file: &Path) -> io::Result<()> {
+pub fn check_writable(file: &Path) -> io::Result<()> {
     create_temp_file(file)?.close()
 }
 
 /// Removes the temporary files of processes that have ended.
 fn remove_stale_temp_files(folder: &Path) {
-    let Ok(entries) = fs::read_dir(folder) else { return };
-    for path in entries.flatten().map(|entry| entry.path()) {
+    let Ok(dir_entries) = fs::read_dir(folder) else { return };
+    for path in dir_entries.flatten().map(|dir_entry| dir_entry.path()) {
         let name = path.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
         let writer_pid =
             name.strip_suffix(TEMP_SUFFIX).and_then(|name| name.rsplit('.').next()?.parse().ok());
-        if writer_pid.is_some_and(|writer_pid| !is_alive(writer_pid)) {
+        if writer_pid.is_some_and(|writer_pid| !is_process_alive(writer_pid)) {
             _ = fs::remove_file(path);
         }
     }
@@ -76,15 +76,16 @@ fn remove_stale_temp_files(folder: &Path) {
 
 /// Returns true if a process with this ID exists. This checks `/proc`, so on systems without it
 /// only the current process counts as alive.
-pub fn is_alive(pid: u32) -> bool {
+pub fn is_process_alive(pid: u32) -> bool {
     pid == std::process::id() || Path::new("/proc").join(pid.to_string()).exists()
 }
 
-/// Creates a hidden temporary file beside `file`. Its name contains the process id, for [`remove_stale_temp_files`].
+/// Creates a hidden temporary file in the folder of `file`. The file name contains the process ID,
+/// so that [`remove_stale_temp_files`] can tell whether the writer is still running.
 fn create_temp_file(file: &Path) -> io::Result<NamedTempFile> {
     let (folder, name) =
         file.parent().zip(file.file_name()).ok_or_else(|| io::Error::other("the path has no file name"))?;
-    // `tempfile_in` would make the file readable by its owner only.
+    // Use `make_in`, because `tempfile_in` would make the file readable only by its owner.
     Builder::new()
         .prefix(&format!(".{}.", name.to_string_lossy()))
         .suffix(&format!(".{}{TEMP_SUFFIX}", std::process::id()))
@@ -99,10 +100,13 @@ mod tests {
     #[test]
     fn written_file_has_default_permissions() {
         let folder = tempfile::tempdir().unwrap();
-        let [atomic, plain] = ["atomic", "plain"].map(|name| folder.path().join(name));
-        write(&atomic, "a").unwrap();
-        fs::write(&plain, "a").unwrap();
-        assert_eq!(atomic.metadata().unwrap().permissions(), plain.metadata().unwrap().permissions());
+        let [atomic_path, plain_path] = ["atomic", "plain"].map(|name| folder.path().join(name));
+        write(&atomic_path, "a").unwrap();
+        fs::write(&plain_path, "a").unwrap();
+        assert_eq!(
+            atomic_path.metadata().unwrap().permissions(),
+            plain_path.metadata().unwrap().permissions()
+        );
     }
 
     #[test]
@@ -117,7 +121,7 @@ mod tests {
 
     /// Recursively collects the Rust files in a folder.
     fn collect_rust_files(folder: &Path, files: &mut Vec<PathBuf>) {
-        for path in fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
+        for path in fs::read_dir(folder).unwrap().map(|dir_entry| dir_entry.unwrap().path()) {
             if path.is_dir() {
                 collect_rust_files(&path, files);
             } else if path.extension().is_some_and(|extension| extension == "rs") {
@@ -126,19 +130,24 @@ mod tests {
         }
     }
 
-    /// `report_folder.rs` is exempt: it renames whole folders, whose files this module has written.
+    /// Checks that no other module renames files. `report_folder.rs` is allowed because it only renames
+    /// whole folders, whose files were written atomically.
     #[test]
-    fn only_atomic_file_and_report_folder_rename_files() {
-        let crates = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
+    fn file_renames_occur_only_in_the_atomic_write_modules() {
+        let crates_dir = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
         let mut files = Vec::new();
-        let folders = fs::read_dir(crates).unwrap().map(|entry| entry.unwrap().path().join("src"));
+        let folders =
+            fs::read_dir(crates_dir).unwrap().map(|dir_entry| dir_entry.unwrap().path().join("src"));
         folders.filter(|folder| folder.is_dir()).for_each(|folder| collect_rust_files(&folder, &mut files));
-        let calls = [concat!("fs::", "rename("), concat!("Named", "TempFile")];
-        files.retain(|file| calls.iter().any(|call| fs::read_to_string(file).unwrap().contains(call)));
+        let rename_patterns = [concat!("fs::", "rename("), concat!("Named", "TempFile")];
+        files.retain(|file| {
+            rename_patterns.iter().any(|pattern| fs::read_to_string(file).unwrap().contains(pattern))
+        });
         files.sort();
         assert_eq!(
             files,
-            ["campaign/src/atomic_file.rs", "cli/src/output/report_folder.rs"].map(|file| crates.join(file))
+            ["campaign/src/atomic_file.rs", "cli/src/output/report_folder.rs"]
+                .map(|file| crates_dir.join(file))
         );
     }
 }

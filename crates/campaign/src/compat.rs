@@ -8,7 +8,7 @@ use crate::debug::Response;
 use crate::debug::command::Command;
 use crate::debug::command::CommandSpec;
 use crate::debug::recording::Stop;
-use crate::debug::recording::StopIndex;
+use crate::debug::recording::StopTable;
 use crate::explore::ExploreResult;
 use crate::explore::SearchIdentity;
 use crate::fuzz::Fuzz;
@@ -64,6 +64,7 @@ pub(crate) mod root {
 
 pub(crate) mod atomic_file {
     pub use crate::atomic_file::prepare_folder as ready;
+    pub use crate::atomic_file::{check_writable as probe, is_process_alive as is_alive};
 }
 
 pub(crate) mod batch {
@@ -78,6 +79,7 @@ pub(crate) mod blame_check {
 }
 
 pub(crate) mod capsule {
+    pub use crate::capsule::single_run_plan as single_run;
     pub use crate::capsule::{fact_texts as facts, resolved_scenario as written_out};
 }
 
@@ -109,7 +111,7 @@ pub(crate) mod debug_paused {
 }
 
 pub(crate) mod debug_recording {
-    pub use crate::debug::recording::{Stop as Moment, StopIndex as Recording};
+    pub use crate::debug::recording::{Stop as Moment, StopTable as Recording};
 }
 
 pub(crate) mod explore {
@@ -125,6 +127,7 @@ pub(crate) mod finding {
 }
 
 pub(crate) mod fuzz {
+    pub use crate::fuzz::CauseOccurrences as Occurrences;
     pub use crate::fuzz::{
         FuzzListener as Records, FuzzOptions as How, ResumeState as Begun, WorkerStatus as Post,
     };
@@ -250,13 +253,17 @@ impl Debugger {
         Self::from_batch(batch, stop_early)
     }
 
-    pub fn recording(&self) -> &StopIndex {
-        self.stop_index()
+    pub fn recording(&self) -> &StopTable {
+        self.stop_table()
     }
 }
 
 #[doc(hidden)]
 impl DetectionResults {
+    pub fn missed(&self, selector: DetectionSelector) -> usize {
+        self.missed_campaign_count(selector)
+    }
+
     pub fn mostly(&self, selector: DetectionSelector) -> Option<&str> {
         self.most_common(selector)
     }
@@ -286,6 +293,10 @@ impl ExploreResult {
 
 #[doc(hidden)]
 impl FailureGroup {
+    pub fn covers(&self, expectation_text: &str) -> bool {
+        self.reports_unmet_expectation(expectation_text)
+    }
+
     pub fn of(file: &str, verdict: &Verdict) -> Option<Self> {
         Self::from_verdict(file, verdict)
     }
@@ -358,7 +369,7 @@ impl LogHistory {
 #[doc(hidden)]
 impl NodeHistory {
     pub fn first(&self, since: Moment, predicate: impl Fn(&NodeState) -> bool) -> Option<Moment> {
-        self.first_where(since, predicate)
+        self.first_moment_where(since, predicate)
     }
 
     pub fn frame(&self, moment: Moment) -> NodeState {
@@ -366,7 +377,7 @@ impl NodeHistory {
     }
 
     pub fn since(&self, moment: Moment, predicate: impl Fn(&NodeState) -> bool) -> Option<Moment> {
-        self.true_since(moment, predicate)
+        self.state_matches_since(moment, predicate)
     }
 }
 

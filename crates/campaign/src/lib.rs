@@ -1,20 +1,20 @@
-//! Runs many scenarios with many seeds on all cores, and everything that works on such runs: shrinking, capsules,
-//! explanations and the debugger.
+//! Runs many scenarios with many seeds on all cores. Also shrinks, saves, explains and debugs the
+//! runs that fail.
 //!
 //! | module | job |
 //! |---|---|
 //! | `jobs` | what to run: a [`batch`] of [`seeds`], and its [`shard`] |
 //! | `runner` | running on many threads: [`mod@run`], [`fuzz`], their [`summary`], and [`test_api`] for tests |
-//! | `failures` | a [`group`] of failures, its [`capsule`] and its [`replay`] |
+//! | `failures` | a [`group`] of failures, its [`capsule`] (saved failing run) and its [`replay`] |
 //! | [`mod@shrink`] | shrinking a failing run |
 //! | [`mod@why`], `causes` | explaining a violation |
 //! | [`recording`], [`debug`] | recording every step of a run, and the debugger |
-//! | [`mod@explore`] | every schedule of a small cluster |
-//! | `planted_bugs` | how well the bugs of the [`zoo`] are found, shrunk and explained |
+//! | [`mod@explore`] | searching every schedule of a small cluster |
+//! | `planted_bugs` | how well the deliberately injected bugs of the [`zoo`] are found, shrunk and explained |
 //! | [`atomic_file`] | writing files atomically |
 //!
-//! A summary does not depend on the number of threads or the order in which runs end: every value in it is a sum, a
-//! minimum or maximum, or belongs to a seed.
+//! A campaign's summary does not depend on the number of threads or on the order in which runs end.
+//! Each of its values is a sum, a minimum or a maximum, or comes from one specific seed.
 //!
 //! This crate has no clock and prints nothing. It works with any system: the caller passes a
 //! function that creates runners.

@@ -1,6 +1,8 @@
-//! The cause of a failure: a signature that identifies it across seeds, more precisely than its property.
+//! The cause of a failure: a signature that identifies the failure across seeds. It is more
+//! specific than the name of the violated property.
 //!
-//! Users commit causes to their project files, so a change to how they are spelled is a breaking change.
+//! Users commit causes to their project files, so changing the text of a cause is a breaking
+//! change.
 
 use crate::property::Property;
 use std::fmt;
@@ -8,10 +10,10 @@ use std::fmt;
 const FNV_OFFSET_BASIS: u32 = 0x811c_9dc5;
 const FNV_PRIME: u32 = 0x0100_0193;
 
-/// The longest message that a cause quotes in full.
-const MAX_QUOTED: usize = 160;
+/// The max number of characters of a panic message that a failure signature includes.
+const MAX_MESSAGE_CHARS: usize = 160;
 
-/// A property and the way in which it was violated. It has no node, term, index or time.
+/// A failure signature: a property and how it was violated, without any node, term, index or time.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Cause {
     property: Property,
@@ -19,10 +21,10 @@ pub struct Cause {
 }
 
 impl Cause {
-    /// A cause with this text.
+    /// Creates a failure signature for `property`. The text is collapsed to a single line.
     #[must_use]
     pub fn new(property: Property, text: &str) -> Self {
-        Self { property, text: one_line(text) }
+        Self { property, text: to_single_line(text) }
     }
 
     /// The cause of a panic with this message. Numbers and directories are removed, because they differ
@@ -31,10 +33,10 @@ impl Cause {
     pub fn from_panic(message: &str) -> Self {
         let words: Vec<String> = message.split_whitespace().filter_map(normalize_word).collect();
         let mut text = words.join(" ");
-        if let Some((end, _)) = text.char_indices().nth(MAX_QUOTED) {
+        if let Some((cutoff, _)) = text.char_indices().nth(MAX_MESSAGE_CHARS) {
             // Append an FNV-1a hash, so that long messages with the same prefix stay distinct.
             let fnv_step = |hash: u32, byte: u8| (hash ^ u32::from(byte)).wrapping_mul(FNV_PRIME);
-            text = format!("{}... {:08x}", &text[..end], text.bytes().fold(FNV_OFFSET_BASIS, fnv_step));
+            text = format!("{}... {:08x}", &text[..cutoff], text.bytes().fold(FNV_OFFSET_BASIS, fnv_step));
         }
         Self::new(Property::Panicked, if text.is_empty() { "no message" } else { &text })
     }
@@ -45,7 +47,7 @@ impl Cause {
         self.property
     }
 
-    /// How it was violated.
+    /// The text that describes how the property was violated.
     #[must_use]
     pub fn text(&self) -> &str {
         &self.text
@@ -58,24 +60,25 @@ impl fmt::Display for Cause {
     }
 }
 
-/// Strips a word's directory and replaces each number with `#`. `None` for a traceback's underline.
+/// Strips the directory from a word of a panic message, and replaces each number with `#`.
+/// Returns `None` if nothing is left, as for the `^^^` underline in a traceback.
 fn normalize_word(word: &str) -> Option<String> {
-    let (mut normalized, mut in_number) = (String::new(), false);
+    let (mut normalized_word, mut in_number) = (String::new(), false);
     for c in word.rsplit(['/', '\\']).next()?.chars().filter(|c| !matches!(c, '"' | '^' | '~')) {
         let was_in_number = in_number;
         // Hex digits and `x` continue a number, so that an address such as 0x1b becomes one `#`.
         in_number = c.is_ascii_digit() || in_number && (c.is_ascii_hexdigit() || c == 'x');
         match (in_number, was_in_number) {
             (true, true) => {}
-            (true, false) => normalized.push('#'),
-            (false, _) => normalized.push(if c.is_ascii() || c.is_alphanumeric() { c } else { '?' }),
+            (true, false) => normalized_word.push('#'),
+            (false, _) => normalized_word.push(if c.is_ascii() || c.is_alphanumeric() { c } else { '?' }),
         }
     }
-    (!normalized.is_empty()).then_some(normalized)
+    (!normalized_word.is_empty()).then_some(normalized_word)
 }
 
 /// The text with single spaces in place of line breaks and other control characters.
-pub(crate) fn one_line(text: &str) -> String {
+pub(crate) fn to_single_line(text: &str) -> String {
     let words = text.split(|c: char| c.is_whitespace() || c.is_control()).filter(|word| !word.is_empty());
     words.collect::<Vec<_>>().join(" ")
 }
@@ -89,7 +92,7 @@ mod tests {
         let cause = Cause::from_panic("at /a/src/log.rs:12:5: index 17 of\n  0xc00a1f\n ^^^");
         assert_eq!(cause.text(), "at log.rs:#:#: index # of #");
         assert_eq!(cause, Cause::from_panic(r"at C:\b\log.rs:140:9: index 3 of 0x1b"));
-        let long_cause = |end: &str| Cause::from_panic(&("é".repeat(200) + end));
+        let long_cause = |suffix: &str| Cause::from_panic(&("é".repeat(200) + suffix));
         assert_ne!(long_cause("KeyError"), long_cause("IndexError"));
     }
 }

@@ -1,19 +1,20 @@
-//! Counts the coverage markers that can be derived from the events passed to the checks.
+//! Counts coverage markers (notable events, such as split votes) from the events passed to the
+//! checks.
 //!
-//! It reports no violations, and no checker reads it.
+//! This module reports no violations, and no checker depends on it.
 
 use crate::markers::{Marker, Markers};
 use crate::observe::{Kind, MessageInfo, Observation, Observe, Role};
-use crate::state::commits::{Commit, CommitStatus};
+use crate::state::commits::{CommitAdvance, CommitStatus};
 use crate::state::observations::ObservedStep;
 use crate::types::{At, Index, NodeId, Term};
 
-/// The counts, and the data that is needed to recognise the next marker.
+/// The counts of coverage markers (notable events), and the election state needed to detect them.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Coverage {
+pub(crate) struct CoverageTracker {
     pub(crate) markers: Markers,
     /// The election with the highest term so far.
-    election: Election,
+    latest_election: Election,
     /// For each node, the last term in which it requested votes.
     candidacy_terms: Vec<Term>,
 }
@@ -21,24 +22,25 @@ pub(crate) struct Coverage {
 #[derive(Clone, Copy, Debug, Default)]
 struct Election {
     term: Term,
-    candidates: u64,
-    won: bool,
+    candidate_mask: u64,
+    has_winner: bool,
 }
 
-impl Coverage {
-    pub(crate) fn reset(&mut self, voters: usize) {
+impl CoverageTracker {
+    pub(crate) fn reset(&mut self, node_count: usize) {
         self.markers = Markers::default();
-        self.election = Election::default();
+        self.latest_election = Election::default();
         self.candidacy_terms.clear();
-        self.candidacy_terms.resize(voters, 0);
+        self.candidacy_terms.resize(node_count, 0);
     }
 
-    /// A node sends AppendEntries. Its log ended at `last_index` when it was last observed.
+    /// Records an outgoing AppendEntries. `last_index` is the end of the sender's log when last
+    /// observed.
     #[inline]
     pub(crate) fn on_send_entries(&mut self, info: &MessageInfo, last_index: Index) {
-        let end = info.prev_log_index.saturating_add(u64::from(info.entries));
+        let last_sent_index = info.prev_log_index.saturating_add(u64::from(info.entries));
         // The message ends before the log does, so the follower needs more than one batch.
-        if info.entries > 0 && end < last_index {
+        if info.entries > 0 && last_sent_index < last_index {
             self.markers.add(Marker::FollowerBehind);
         }
     }
@@ -55,7 +57,8 @@ impl Coverage {
             return self.on_vote_request(at.node, info.term);
         }
         let is_current_candidate = self.candidacy_terms.get(to.slot()) == Some(&info.term);
-        // A node that is free to vote in this term rejects a candidate because of its log (§5.4.1).
+        // A node that has not voted in this term can only have rejected the candidate for its stale log
+        // (§5.4.1).
         if info.granted == Some(false) && is_current_candidate && !has_voted() {
             self.markers.add(Marker::StaleCandidate);
         }
@@ -63,21 +66,21 @@ impl Coverage {
 
     fn on_vote_request(&mut self, candidate: NodeId, term: Term) {
         self.candidacy_terms[candidate.slot()] = term;
-        let election = &mut self.election;
+        let election = &mut self.latest_election;
         if term > election.term {
-            // An election counts as a split vote only once a later one begins without it having a winner.
-            if election.candidates.count_ones() > 1 && !election.won {
+            // Count a split vote only when a later election begins and the previous election had no winner.
+            if election.candidate_mask.count_ones() > 1 && !election.has_winner {
                 self.markers.add(Marker::SplitVote);
             }
-            *election = Election { term, candidates: 0, won: false };
+            *election = Election { term, candidate_mask: 0, has_winner: false };
         }
         // A request for an older term is not part of the tracked election.
         if term == election.term {
-            election.candidates |= candidate.bit();
+            election.candidate_mask |= candidate.bit();
         }
     }
 
-    /// A message arrives at a node that is in `term`.
+    /// Records a message that arrives at a node whose current term is `term`.
     #[inline]
     pub(crate) fn on_receive(&mut self, info: &MessageInfo, term: Term) {
         // Term 0 means that the message carries no term.
@@ -86,41 +89,53 @@ impl Coverage {
         }
     }
 
-    /// A node was observed. `leaders` is the set of other nodes whose role is leader.
+    /// Counts the elections, truncations and commits in a step. `other_leaders` is a bitmask of the other
+    /// nodes that consider themselves leader.
     #[inline]
-    pub(crate) fn on_step(&mut self, step: &ObservedStep, leaders: u64, replica: &(impl Observe + ?Sized)) {
+    pub(crate) fn on_step(
+        &mut self,
+        step: &ObservedStep,
+        other_leaders: u64,
+        replica: &(impl Observe + ?Sized),
+    ) {
         if step.became_leader() {
             self.markers.add(Marker::LeaderElected);
-            self.election.won |= self.election.term == step.after.term;
-            if leaders != 0 {
+            self.latest_election.has_winner |= self.latest_election.term == step.after.term;
+            if other_leaders != 0 {
                 self.markers.add(Marker::TwoLeaders);
             }
         }
-        if step.change.is_some_and(|change| change.removes_entries()) {
+        if step.log_change.is_some_and(|change| change.removes_entries()) {
             self.markers.add(Marker::Truncated);
         }
-        if let Some(Commit { index, status: CommitStatus::New(entries), .. }) = step.commit {
-            self.markers.add_many(Marker::Commits, entries);
-            let (first, last) = (replica.term(index - entries + 1), replica.term(index));
+        if let Some(CommitAdvance { index, status: CommitStatus::NewlyCommitted(entry_count), .. }) =
+            step.commit
+        {
+            self.markers.add_many(Marker::Commits, entry_count);
+            let (first_term, last_term) = (replica.term(index - entry_count + 1), replica.term(index));
             // The newly committed range starts in an earlier term and ends in the leader's own (§5.4.2).
-            if step.is_leader() && first.is_some() && first < last && last == Some(step.after.term) {
+            if step.is_leader()
+                && first_term.is_some()
+                && first_term < last_term
+                && last_term == Some(step.after.term)
+            {
                 self.markers.add(Marker::IndirectCommit);
             }
         }
     }
 
-    /// A node restarted with a log up to `last_index`, and the cluster has committed up to `committed`.
-    pub(crate) fn on_restart(&mut self, last_index: Index, committed: Index) {
+    /// A node restarted with a log up to `last_index`, and the cluster has committed up to `commit_index`.
+    pub(crate) fn on_restart(&mut self, last_index: Index, commit_index: Index) {
         self.markers.add(Marker::Restarts);
-        if last_index < committed {
+        if last_index < commit_index {
             self.markers.add(Marker::RestartedBehind);
         }
     }
 
-    /// A node crashed. `last` is its last observation.
-    pub(crate) fn on_crash(&mut self, last: &Observation) {
+    /// Records a crash. `last_state` is the node's last observed state.
+    pub(crate) fn on_crash(&mut self, last_state: &Observation) {
         self.markers.add(Marker::Crashes);
-        if last.role == Role::Leader && last.last_index > last.commit_index {
+        if last_state.role == Role::Leader && last_state.last_index > last_state.commit_index {
             self.markers.add(Marker::LeaderLostEntries);
         }
     }

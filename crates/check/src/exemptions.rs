@@ -1,19 +1,23 @@
 //! Waivers and known failures: the violations that do not fail a run.
 //!
-//! A [`Waiver`] turns off a whole property. A [`KnownFailure`] accepts a single [`Cause`].
+//! A [`Waiver`] turns off a whole property. A [`KnownFailure`] accepts a single failure signature,
+//! a [`Cause`].
 
 pub use crate::cause::Cause;
 
 use crate::property::Property;
 use std::fmt;
 
-/// Who declared a waiver or a known failure.
+#[doc(hidden)]
+pub use crate::compat::exemptions::*;
+
+/// Where a waiver or a known failure was declared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
-pub enum Source {
+pub enum ExemptionSource {
     /// The project file.
     Project,
-    /// A scenario or a capsule.
+    /// A scenario file or a capsule (a saved failing run).
     Scenario,
     /// A command-line option.
     CommandLine,
@@ -21,7 +25,7 @@ pub enum Source {
     System,
 }
 
-impl Source {
+impl ExemptionSource {
     /// The identifier used in JSON.
     #[must_use]
     pub fn name(self) -> &'static str {
@@ -33,7 +37,7 @@ impl Source {
         }
     }
 
-    /// The source with this identifier.
+    /// Parses the JSON identifier of an exemption source; `None` if it is unknown.
     #[must_use]
     pub fn from_name(name: &str) -> Option<Self> {
         [Self::Project, Self::Scenario, Self::CommandLine, Self::System]
@@ -42,7 +46,7 @@ impl Source {
     }
 }
 
-impl fmt::Display for Source {
+impl fmt::Display for ExemptionSource {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Project => "whitewater.toml",
@@ -57,10 +61,10 @@ impl fmt::Display for Source {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub struct Waiver {
-    /// The property.
+    /// The waived property.
     pub property: Property,
-    /// Who waived it.
-    pub source: Source,
+    /// Where the waiver was declared.
+    pub source: ExemptionSource,
     /// The justification. Empty if none was given.
     pub reason: String,
 }
@@ -71,14 +75,14 @@ impl Waiver {
     /// # Errors
     ///
     /// If the property is unknown or is `panicked`, or if the project file gives no reason.
-    pub fn new(property: &str, reason: &str, source: Source) -> Result<Self, InvalidExemption> {
-        let property = property_named(property)?;
+    pub fn new(property: &str, reason: &str, source: ExemptionSource) -> Result<Self, InvalidExemption> {
+        let property = parse_property(property)?;
         if property == Property::Panicked {
             let message =
                 "`panicked` cannot be waived, because the run cannot continue; list a known failure instead";
             return Err(InvalidExemption::new("property", message));
         }
-        Ok(Self { property, source, reason: checked_reason(reason, source)? })
+        Ok(Self { property, source, reason: validate_reason(reason, source)? })
     }
 }
 
@@ -86,58 +90,65 @@ impl Waiver {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub struct KnownFailure {
-    /// What identifies the failure.
+    /// The signature that identifies the failure.
     pub cause: Cause,
-    /// Who listed it.
-    pub source: Source,
-    /// Why it is accepted. Empty if no reason was given.
+    /// Where the known failure was declared.
+    pub source: ExemptionSource,
+    /// Why the failure is accepted. Empty if no reason was given.
     pub reason: String,
-    /// How often it occurred when it was listed. Without this, it accepts any number of runs.
-    pub recorded: Option<Frequency>,
+    /// How often the failure occurred when it was listed. If `None`, any number of failing runs is
+    /// accepted.
+    pub recorded: Option<FailureFrequency>,
 }
 
-/// How many runs of `whitewater test` had a failure.
+/// How many runs of `whitewater test` had a given failure, and the step budget of that test suite.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
-pub struct Frequency {
+pub struct FailureFrequency {
     /// The number of runs with the failure.
     pub runs: u64,
-    /// The budget of that suite, in steps.
+    /// The step budget of the test suite in which the failing runs were counted.
     pub budget: u64,
 }
 
-impl Frequency {
-    /// Creates a frequency.
+impl FailureFrequency {
+    /// Creates a failure frequency from the number of failing runs and the suite's step budget.
     #[must_use]
-    pub fn new(runs: u64, budget: u64) -> Self {
-        Self { runs, budget }
+    pub fn new(failing_runs: u64, step_budget: u64) -> Self {
+        Self { runs: failing_runs, budget: step_budget }
     }
 }
 
 impl KnownFailure {
-    /// Accepts the violations of `property` that have exactly this cause.
+    /// Creates a known failure that accepts the violations of `property` with exactly this failure
+    /// signature.
     ///
     /// # Errors
     ///
     /// If [`Cause::parse`] fails, or if the project file gives no reason.
-    pub fn new(property: &str, cause: &str, reason: &str, source: Source) -> Result<Self, InvalidExemption> {
+    pub fn new(
+        property: &str,
+        cause: &str,
+        reason: &str,
+        source: ExemptionSource,
+    ) -> Result<Self, InvalidExemption> {
         Ok(Self {
             cause: Cause::parse(property, cause)?,
             source,
-            reason: checked_reason(reason, source)?,
+            reason: validate_reason(reason, source)?,
             recorded: None,
         })
     }
 }
 
 impl Cause {
-    /// Reads a cause as reports print it.
+    /// Parses a failure signature from a property name and the cause text that failure reports print.
     ///
     /// # Errors
     ///
     /// If the property is unknown or the text is empty.
     pub fn parse(property: &str, text: &str) -> Result<Self, InvalidExemption> {
-        let property = property_named(property)?;
+        let property = parse_property(property)?;
         if text.trim().is_empty() {
             return Err(InvalidExemption::new(
                 "cause",
@@ -148,7 +159,7 @@ impl Cause {
     }
 }
 
-fn property_named(name: &str) -> Result<Property, InvalidExemption> {
+fn parse_property(name: &str) -> Result<Property, InvalidExemption> {
     name.parse().map_err(|_| {
         InvalidExemption::new(
             "property",
@@ -157,10 +168,10 @@ fn property_named(name: &str) -> Result<Property, InvalidExemption> {
     })
 }
 
-fn checked_reason(reason: &str, source: Source) -> Result<String, InvalidExemption> {
-    let reason = crate::cause::one_line(reason);
-    // The project file applies to every run, so its entries must be justified.
-    if reason.is_empty() && source == Source::Project {
+fn validate_reason(reason: &str, source: ExemptionSource) -> Result<String, InvalidExemption> {
+    let reason = crate::cause::to_single_line(reason);
+    // The project file applies to every run, so each waiver or known failure in it needs a reason.
+    if reason.is_empty() && source == ExemptionSource::Project {
         return Err(InvalidExemption::new("reason", "the reason is empty; say why this is acceptable"));
     }
     Ok(reason)
@@ -199,11 +210,12 @@ pub struct Exemptions {
     waivers: Vec<Waiver>,
     known_failures: Vec<KnownFailure>,
     is_strict: bool,
-    accepts_all: bool,
+    accepts_all_causes: bool,
 }
 
 impl Exemptions {
-    /// Creates a set. Of several entries for one property or cause, the first by [`Source`] is kept.
+    /// Creates a set of exemptions. If a property is waived twice or a failure is listed twice, only
+    /// the exemption whose [`ExemptionSource`] sorts first is kept.
     pub fn new(
         waivers: impl IntoIterator<Item = Waiver>,
         known_failures: impl IntoIterator<Item = KnownFailure>,
@@ -214,7 +226,7 @@ impl Exemptions {
         waivers.dedup_by_key(|waiver| waiver.property);
         known_failures.sort();
         known_failures.dedup_by(|a, b| a.cause == b.cause);
-        Self { waivers, known_failures, is_strict: false, accepts_all: false }
+        Self { waivers, known_failures, is_strict: false, accepts_all_causes: false }
     }
 
     /// The union of two sets.
@@ -224,27 +236,33 @@ impl Exemptions {
             self.waivers.iter().chain(&other.waivers).cloned(),
             self.known_failures.iter().chain(&other.known_failures).cloned(),
         );
-        let accepts_all = self.accepts_all || other.accepts_all;
-        if self.is_strict || other.is_strict { merged.strict() } else { Self { accepts_all, ..merged } }
+        let accepts_all_causes = self.accepts_all_causes || other.accepts_all_causes;
+        if self.is_strict || other.is_strict {
+            merged.without_known_failures()
+        } else {
+            Self { accepts_all_causes, ..merged }
+        }
     }
 
-    /// The same set, in which every cause counts as known, so that a campaign can record them.
+    /// Returns these exemptions with every failure treated as known, so that a campaign can record all
+    /// failure signatures. Has no effect if known failures are disabled.
     #[doc(hidden)]
     #[must_use]
-    pub fn accepting_all(self) -> Self {
-        Self { accepts_all: !self.is_strict, ..self }
+    pub fn accepting_all_causes(self) -> Self {
+        Self { accepts_all_causes: !self.is_strict, ..self }
     }
 
-    /// Returns true if every cause counts as known.
+    /// Returns true if every failure is treated as a known failure.
     #[doc(hidden)]
     #[must_use]
-    pub fn accepts_all(&self) -> bool {
-        self.accepts_all
+    pub fn accepts_all_causes(&self) -> bool {
+        self.accepts_all_causes
     }
 
-    /// The same waivers, with known failures disabled. They stay disabled in any union with this set.
+    /// Returns the same waivers with known failures disabled. Known failures also stay disabled in any
+    /// union with the result.
     #[must_use]
-    pub fn strict(&self) -> Self {
+    pub fn without_known_failures(&self) -> Self {
         Self { is_strict: true, ..Self::new(self.waivers.clone(), []) }
     }
 
@@ -254,39 +272,39 @@ impl Exemptions {
         self.is_strict
     }
 
-    /// The waivers, by property.
+    /// The waivers, sorted by property.
     #[must_use]
     pub fn waivers(&self) -> &[Waiver] {
         &self.waivers
     }
 
-    /// The known failures, by property and cause.
+    /// The known failures, sorted by property and failure signature.
     #[must_use]
     pub fn known_failures(&self) -> &[KnownFailure] {
         &self.known_failures
     }
 
     /// The waived properties.
-    pub fn waived(&self) -> impl Iterator<Item = Property> {
+    pub fn waived_properties(&self) -> impl Iterator<Item = Property> {
         self.waivers.iter().map(|waiver| waiver.property)
     }
 
     /// Returns true if the property is waived.
     #[must_use]
     pub fn waives(&self, property: Property) -> bool {
-        self.waived().any(|waived| waived == property)
+        self.waived_properties().any(|waived_property| waived_property == property)
     }
 
-    /// Returns true if a failure with this cause is known.
+    /// Returns true if a failure with this signature is accepted as a known failure.
     #[must_use]
     pub fn is_known(&self, cause: &Cause) -> bool {
-        self.accepts_all || self.is_listed(cause)
+        self.accepts_all_causes || self.is_listed(cause)
     }
 
-    /// Returns true if this cause has an entry.
+    /// Returns true if this failure signature is explicitly listed as a known failure.
     #[doc(hidden)]
     #[must_use]
     pub fn is_listed(&self, cause: &Cause) -> bool {
-        self.known_failures.iter().any(|known| known.cause == *cause)
+        self.known_failures.iter().any(|known_failure| known_failure.cause == *cause)
     }
 }

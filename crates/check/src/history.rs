@@ -1,8 +1,9 @@
 //! The client history of a run: every operation, in invocation order.
 //!
-//! It holds what the clients saw, and two facts for the linearizability checker: the highest completed
-//! index when an operation was invoked, and the log index at which it took effect. An external checker
-//! needs only the operation, the two sequence numbers and the result.
+//! The history holds what the clients saw. For the linearizability checker, it also holds the
+//! highest completed index when each operation was invoked, and the log index at which the
+//! operation took effect. An external checker needs only the operation, the two sequence numbers
+//! and the result.
 
 use crate::operation::{Operation, Value};
 use crate::types::{At, Command, Index};
@@ -10,18 +11,19 @@ use crate::types::{At, Command, Index};
 #[doc(hidden)]
 pub use crate::compat::history::*;
 
-/// An operation with its effect and its response.
+/// A client operation, with the log position at which it took effect and the response to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OperationRecord {
     /// The request's identifier: its session and its serial number.
     pub command: Command,
     /// The requested operation.
     pub operation: Operation,
-    /// When the request was first sent. The node in it has no meaning.
+    /// When the request was first sent. The `node` field is unused.
     pub invoked: At,
     /// The sequence number of the invocation among all invocations and responses of the run.
     pub invoked_order: u64,
-    /// The highest completed index when the request was sent. The operation must take effect after this entry.
+    /// The lower bound on the operation's log position: the highest completed index when the request
+    /// was sent. The operation must take effect after that entry.
     pub bound: Index,
     /// Where the operation took effect; `None` until a node applies it.
     pub effect: Option<Effect>,
@@ -34,9 +36,9 @@ pub struct OperationRecord {
 pub struct Effect {
     /// The log index.
     pub index: Index,
-    /// The result that the model computes there.
+    /// The result that the reference model computes for the operation at this index.
     pub result: Value,
-    /// The node that applied it first, and when.
+    /// The node that first applied the operation, and when.
     pub at: At,
 }
 
@@ -59,7 +61,7 @@ impl OperationRecord {
     #[must_use]
     pub fn completed_index(&self) -> Option<Index> {
         let applied_index = self.effect.map(|effect| effect.index);
-        self.answer.and_then(|answer| answer.read_at.or(applied_index))
+        self.answer.and_then(|response| response.read_at.or(applied_index))
     }
 }
 
@@ -68,15 +70,15 @@ impl OperationRecord {
 pub struct History {
     /// The requested operations, in invocation order.
     invocations: Vec<Invocation>,
-    /// The effect and response of each operation. Kept apart from `invocations`, which is all that state
-    /// machines read.
-    lifecycles: Vec<Lifecycle>,
-    /// The position of each operation, by session and then by serial number from 1.
-    positions: Vec<Vec<u32>>,
+    /// The log position and response of each operation. Stored apart from the invocations, because
+    /// state machines read only the invocations.
+    lifecycles: Vec<OperationLifecycle>,
+    /// Each operation's position in the history, indexed by session and then by serial number minus 1.
+    session_positions: Vec<Vec<u32>>,
     /// The number of invocations and responses so far.
     event_count: u64,
     /// The highest index that a client response has confirmed.
-    highest_completed: Index,
+    highest_completed_index: Index,
 }
 
 /// An operation and its command.
@@ -86,23 +88,31 @@ struct Invocation {
     operation: Operation,
 }
 
-/// What happened to an operation: the other fields of [`OperationRecord`].
+/// The fields of an [`OperationRecord`] other than its command and operation.
 #[derive(Clone, Copy, Debug)]
-struct Lifecycle {
-    invoked: At,
+struct OperationLifecycle {
+    invoked_at: At,
     invoked_order: u64,
-    bound: Index,
-    /// Index 0, which holds no entry, means that no node has applied the operation. An `Option` would need eight more
-    /// bytes.
+    completed_index_at_invoke: Index,
+    /// Where the operation took effect. Index 0 means that no node has applied the operation, which
+    /// saves the eight bytes of an `Option`.
     effect: Effect,
-    answer: Option<Response>,
+    response: Option<Response>,
 }
 
-impl Lifecycle {
+impl OperationLifecycle {
     fn to_record(self, Invocation { command, operation }: Invocation) -> OperationRecord {
-        let Self { invoked, invoked_order, bound, answer, .. } = self;
+        let Self { invoked_at, invoked_order, completed_index_at_invoke, response, .. } = self;
         let effect = Some(self.effect).filter(|effect| effect.index > 0);
-        OperationRecord { command, operation, invoked, invoked_order, bound, effect, answer }
+        OperationRecord {
+            command,
+            operation,
+            invoked: invoked_at,
+            invoked_order,
+            bound: completed_index_at_invoke,
+            effect,
+            answer: response,
+        }
     }
 }
 
@@ -119,20 +129,20 @@ impl History {
     #[must_use]
     #[inline]
     pub fn get(&self, command: Command) -> Option<OperationRecord> {
-        let position = self.position(command)?;
+        let position = self.position_of(command)?;
         Some(self.lifecycles[position].to_record(self.invocations[position]))
     }
 
     /// The operation of a command; `None` if no client sent it.
     #[inline]
     pub(crate) fn operation(&self, command: Command) -> Option<Operation> {
-        Some(self.invocations[self.position(command)?].operation)
+        Some(self.invocations[self.position_of(command)?].operation)
     }
 
     /// Returns true if the command is the latest one of its session.
     #[inline]
-    pub(crate) fn is_latest(&self, command: Command) -> bool {
-        let session_len = self.positions.get(command.client() as usize).map_or(0, Vec::len);
+    pub(crate) fn is_latest_in_session(&self, command: Command) -> bool {
+        let session_len = self.session_positions.get(command.client() as usize).map_or(0, Vec::len);
         command.serial() == session_len as u64
     }
 
@@ -140,38 +150,38 @@ impl History {
     pub(crate) fn clear(&mut self) {
         self.invocations.clear();
         self.lifecycles.clear();
-        self.positions.iter_mut().for_each(Vec::clear);
-        (self.event_count, self.highest_completed) = (0, 0);
+        self.session_positions.iter_mut().for_each(Vec::clear);
+        (self.event_count, self.highest_completed_index) = (0, 0);
     }
 
     /// Records a new client request.
     pub(crate) fn record_invocation(&mut self, at: At, command: Command, operation: Operation) {
         let session = command.client() as usize;
-        if session >= self.positions.len() {
-            self.positions.resize_with(session + 1, Vec::new);
+        if session >= self.session_positions.len() {
+            self.session_positions.resize_with(session + 1, Vec::new);
         }
-        let positions = &mut self.positions[session];
+        let session_positions = &mut self.session_positions[session];
         assert!(
-            command.serial() == positions.len() as u64 + 1,
+            command.serial() == session_positions.len() as u64 + 1,
             "{command} is out of sequence after {} operations of its session",
-            positions.len()
+            session_positions.len()
         );
-        positions.push(self.invocations.len() as u32);
+        session_positions.push(self.invocations.len() as u32);
         self.event_count += 1;
         self.invocations.push(Invocation { command, operation });
-        self.lifecycles.push(Lifecycle {
-            invoked: at,
+        self.lifecycles.push(OperationLifecycle {
+            invoked_at: at,
             invoked_order: self.event_count,
-            bound: self.highest_completed,
+            completed_index_at_invoke: self.highest_completed_index,
             effect: Effect { index: 0, result: 0, at },
-            answer: None,
+            response: None,
         });
     }
 
-    /// Records where a command took effect.
+    /// Records the log position at which a command took effect.
     #[inline]
     pub(crate) fn record_effect(&mut self, command: Command, effect: Effect) {
-        if let Some(position) = self.position(command) {
+        if let Some(position) = self.position_of(command) {
             self.lifecycles[position].effect = effect;
         }
     }
@@ -183,31 +193,31 @@ impl History {
         at: At,
         command: Command,
         result: Value,
-        read_at: Option<Index>,
+        read_index: Option<Index>,
     ) -> ResponseKind {
-        let Some(position) = self.position(command) else { return ResponseKind::Unrequested };
+        let Some(position) = self.position_of(command) else { return ResponseKind::Unrequested };
         let (lifecycle, invocation) = (&mut self.lifecycles[position], self.invocations[position]);
-        if lifecycle.answer.is_some() {
+        if lifecycle.response.is_some() {
             return ResponseKind::Duplicate;
         }
         self.event_count += 1;
         // Only a read can bypass the log, so ignore a read index on any other operation.
-        let read_at = read_at.filter(|_| invocation.operation.is_read());
-        lifecycle.answer = Some(Response { at, order: self.event_count, result, read_at });
+        let read_index = read_index.filter(|_| invocation.operation.is_read());
+        lifecycle.response = Some(Response { at, order: self.event_count, result, read_at: read_index });
         ResponseKind::First(lifecycle.to_record(invocation))
     }
 
     /// Records that an operation completed at `index`. Later invocations must take effect after it.
     #[inline]
     pub(crate) fn mark_completed(&mut self, index: Index) {
-        self.highest_completed = self.highest_completed.max(index);
+        self.highest_completed_index = self.highest_completed_index.max(index);
     }
 
     #[inline]
-    fn position(&self, command: Command) -> Option<usize> {
-        let positions = self.positions.get(command.client() as usize)?;
-        let row = usize::try_from(command.serial() - 1).ok()?;
-        positions.get(row).map(|&position| position as usize)
+    fn position_of(&self, command: Command) -> Option<usize> {
+        let session_positions = self.session_positions.get(command.client() as usize)?;
+        let serial_offset = usize::try_from(command.serial() - 1).ok()?;
+        session_positions.get(serial_offset).map(|&position| position as usize)
     }
 }
 
@@ -227,43 +237,50 @@ mod tests {
     use super::*;
     use crate::types::NodeId;
 
-    const AT: At = At { time: 5, step: 1, node: NodeId(0) };
+    const FIRST_STEP: At = At { time: 5, step: 1, node: NodeId(0) };
 
     #[test]
-    fn operations_are_found_by_session_and_serial() {
+    fn operations_are_looked_up_by_client_and_serial_number() {
         let mut history = History::default();
         for (client, serial) in [(2, 1), (0, 1), (2, 2)] {
-            history.record_invocation(AT, Command::new(client, serial), Operation::Get { key: client });
+            history.record_invocation(
+                FIRST_STEP,
+                Command::new(client, serial),
+                Operation::Get { key: client },
+            );
         }
-        let order =
+        let invocation_order =
             |client, serial| history.get(Command::new(client, serial)).map(|record| record.invoked_order);
-        assert_eq!([order(2, 1), order(0, 1), order(2, 2)], [Some(1), Some(2), Some(3)]);
-        assert_eq!([order(1, 1), order(9, 1), order(2, 3)], [None; 3]);
+        assert_eq!(
+            [invocation_order(2, 1), invocation_order(0, 1), invocation_order(2, 2)],
+            [Some(1), Some(2), Some(3)]
+        );
+        assert_eq!([invocation_order(1, 1), invocation_order(9, 1), invocation_order(2, 3)], [None; 3]);
     }
 
     #[test]
-    fn duplicate_responses_are_ignored_and_completed_index_never_decreases() {
+    fn history_keeps_first_response_and_highest_completed_index() {
         let (mut history, command) = (History::default(), Command::new(0, 1));
-        history.record_invocation(AT, command, Operation::Get { key: 1 });
-        assert!(matches!(history.record_response(AT, command, 4, Some(7)), ResponseKind::First(_)));
-        assert!(matches!(history.record_response(AT, command, 5, None), ResponseKind::Duplicate));
+        history.record_invocation(FIRST_STEP, command, Operation::Get { key: 1 });
+        assert!(matches!(history.record_response(FIRST_STEP, command, 4, Some(7)), ResponseKind::First(_)));
+        assert!(matches!(history.record_response(FIRST_STEP, command, 5, None), ResponseKind::Duplicate));
         assert!(matches!(
-            history.record_response(AT, Command::new(1, 1), 5, None),
+            history.record_response(FIRST_STEP, Command::new(1, 1), 5, None),
             ResponseKind::Unrequested
         ));
         assert_eq!(history.get(command).unwrap().completed_index(), Some(7));
         history.mark_completed(7);
         history.mark_completed(3);
-        history.record_invocation(AT, Command::new(0, 2), Operation::Put { key: 1, value: 1 });
+        history.record_invocation(FIRST_STEP, Command::new(0, 2), Operation::Put { key: 1, value: 1 });
         assert_eq!(history.get(Command::new(0, 2)).unwrap().bound, 7);
         history.clear();
-        history.record_invocation(AT, command, Operation::Get { key: 1 });
+        history.record_invocation(FIRST_STEP, command, Operation::Get { key: 1 });
         assert_eq!(history.operations().map(|record| record.bound).collect::<Vec<_>>(), [0]);
     }
 
     #[test]
     #[should_panic(expected = "c1#3 is out of sequence after 0 operations")]
-    fn out_of_sequence_serial_panics() {
-        History::default().record_invocation(AT, Command::new(0, 3), Operation::Get { key: 1 });
+    fn invocation_with_out_of_sequence_serial_number_panics() {
+        History::default().record_invocation(FIRST_STEP, Command::new(0, 3), Operation::Get { key: 1 });
     }
 }

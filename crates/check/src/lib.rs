@@ -1,9 +1,9 @@
 //! Whitewater's checkers, which verify Raft's safety properties after every step of a run.
 //!
-//! A checker observes what replicas persist, send and apply. It reports a violation (a *finding*) when two
-//! observed facts cannot both be true of a correct Raft cluster. Checkers never call the quorum, log or
-//! vote code of the implementation under test, because they would share its bugs. This crate has its own
-//! log prefix ids, its own majorities and its own per-term tables.
+//! A checker observes what replicas persist, send and apply. It reports a violation (a *finding*)
+//! when two observations cannot both be true of a correct Raft cluster. Checkers never call the
+//! quorum, log or vote code of the implementation under test, because they would share its bugs.
+//! This crate has its own log prefix hashes, its own majorities and its own per-term tables.
 //!
 //! # Input
 //!
@@ -26,16 +26,17 @@
 //!
 //! | file | content |
 //! |---|---|
-//! | `state/prefix_ids.rs` | a 64-bit id for a whole log prefix |
-//! | `state/logs.rs` | each node's log in memory and on disk, as ids, and how far the two agree |
+//! | `state/prefix_hashes.rs` | a 64-bit hash of a whole log prefix |
+//! | `state/logs.rs` | each node's log in memory and on disk, as hashes, and how far the two agree |
 //! | `state/commits.rs` | the log that the cluster has committed |
 //! | [`history`] | client requests and responses, and the log indexes at which they took effect |
 //! | `state/model.rs` | the value of every key at every log index |
-//! | `state/observations.rs` | an observation of a node together with the one before it |
-//! | [`membership`], `state/quorums.rs` | who counts in a quorum, and at which node |
-//! | `state/by_term.rs` | a table by term that stays small even if terms are huge |
+//! | `state/observations.rs` | a node's observed state before and after a step |
+//! | [`membership`], `state/quorums.rs` | configurations, and which one a node's quorums are checked against |
+//! | `state/by_term.rs` | a map keyed by term that stays small even if terms are huge |
 //!
-//! `coverage.rs` counts [`markers`]: events that show whether a passing run tested anything.
+//! `coverage.rs` counts coverage [`markers`]: events that show whether a passing run tested
+//! anything.
 //!
 //! # Clients
 //!

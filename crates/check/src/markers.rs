@@ -7,7 +7,7 @@
 
 use std::fmt;
 
-/// An event that a good set of runs should contain.
+/// A coverage marker: a notable event that a thorough set of runs should contain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Marker {
     /// A node became leader.
@@ -52,15 +52,15 @@ pub enum Marker {
     Restarts,
     /// A node took a snapshot.
     SnapshotTaken,
-    /// A node restored a snapshot while it was running, not at its start.
+    /// A running node installed a snapshot. Restoring a snapshot at startup does not count.
     SnapshotInstalled,
 }
 
 impl Marker {
-    /// The number of markers, for tables with one row per marker.
+    /// The number of coverage markers, for arrays with one element per marker.
     pub const COUNT: usize = 22;
 
-    /// All markers.
+    /// All coverage markers, in declaration order.
     pub const ALL: [Self; Self::COUNT] = [
         Self::LeaderElected,
         Self::TwoLeaders,
@@ -86,7 +86,7 @@ impl Marker {
         Self::SnapshotInstalled,
     ];
 
-    /// The name of the marker in scenario files.
+    /// The name of the coverage marker in scenario files.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -115,7 +115,7 @@ impl Marker {
         }
     }
 
-    /// What the marker counts, in one sentence.
+    /// A one-sentence description of the event that the coverage marker counts.
     #[must_use]
     pub fn description(self) -> &'static str {
         match self {
@@ -144,7 +144,7 @@ impl Marker {
         }
     }
 
-    /// The marker with this name; `None` if there is none.
+    /// The coverage marker with this name; `None` if there is none.
     #[must_use]
     pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|marker| marker.name() == name)
@@ -157,48 +157,49 @@ impl fmt::Display for Marker {
     }
 }
 
-/// How often each marker was counted, in one run or in many.
+/// How often each coverage marker (notable event) occurred, in one run or in many.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Markers {
     counts: [u64; Marker::COUNT],
-    counted: u32,
+    nonzero_mask: u32,
 }
 
 impl Markers {
-    /// Adds one to the count of a marker.
+    /// Counts one occurrence of a coverage marker.
     #[inline]
     pub fn add(&mut self, marker: Marker) {
         self.add_many(marker, 1);
     }
 
-    /// Adds `times` to the count of a marker.
+    /// Adds `increment` to the count of a coverage marker.
     #[inline]
-    pub fn add_many(&mut self, marker: Marker, times: u64) {
-        self.counts[marker as usize] += times;
-        self.counted |= u32::from(times > 0) << marker as u32;
+    pub fn add_many(&mut self, marker: Marker, increment: u64) {
+        self.counts[marker as usize] += increment;
+        self.nonzero_mask |= u32::from(increment > 0) << marker as u32;
     }
 
-    /// The count of a marker.
+    /// How often a coverage marker occurred.
     #[must_use]
     pub fn count(&self, marker: Marker) -> u64 {
         self.counts[marker as usize]
     }
 
-    /// The markers that were counted at least once, as a set: bit `n` is the marker at position `n` of [`Marker::ALL`].
+    /// A bitmask of the coverage markers that occurred at least once. Bit `n` stands for element `n` of
+    /// [`Marker::ALL`].
     #[must_use]
-    pub fn seen(&self) -> u32 {
-        self.counted
+    pub fn nonzero_mask(&self) -> u32 {
+        self.nonzero_mask
     }
 
-    /// Adds the counts of another run.
+    /// Adds the coverage counts of another run.
     pub fn merge(&mut self, other: &Self) {
         for (count, other_count) in self.counts.iter_mut().zip(other.counts) {
             *count += other_count;
         }
-        self.counted |= other.counted;
+        self.nonzero_mask |= other.nonzero_mask;
     }
 
-    /// Each marker with its count, in the order of [`Marker::ALL`].
+    /// Each coverage marker with its count, in the order of [`Marker::ALL`].
     pub fn iter(&self) -> impl Iterator<Item = (Marker, u64)> {
         Marker::ALL.into_iter().zip(self.counts)
     }
@@ -209,7 +210,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn marker_names_round_trip_and_are_snake_case() {
+    fn coverage_marker_names_round_trip() {
         for (i, marker) in Marker::ALL.into_iter().enumerate() {
             assert_eq!(marker as usize, i);
             assert_eq!(Marker::from_name(marker.name()), Some(marker));
@@ -219,14 +220,14 @@ mod tests {
     }
 
     #[test]
-    fn merge_sums_counts_per_marker() {
+    fn merging_coverage_counts_sums_them_per_event_type() {
         let (mut a, mut b) = (Markers::default(), Markers::default());
         a.add(Marker::Truncated);
         b.add_many(Marker::Truncated, 2);
         b.add(Marker::Crashes);
         a.merge(&b);
-        let nonzero: Vec<_> = a.iter().filter(|&(_, count)| count > 0).collect();
-        assert_eq!(nonzero, [(Marker::Truncated, 3), (Marker::Crashes, 1)]);
-        assert_eq!(a.seen(), 1 << Marker::Truncated as u32 | 1 << Marker::Crashes as u32);
+        let nonzero_counts: Vec<_> = a.iter().filter(|&(_, count)| count > 0).collect();
+        assert_eq!(nonzero_counts, [(Marker::Truncated, 3), (Marker::Crashes, 1)]);
+        assert_eq!(a.nonzero_mask(), 1 << Marker::Truncated as u32 | 1 << Marker::Crashes as u32);
     }
 }

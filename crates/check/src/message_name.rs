@@ -7,54 +7,57 @@ use std::cmp::Ordering;
 use std::fmt;
 use std::sync::OnceLock;
 
-/// The longest name, in bytes.
-const MAX_LEN: usize = 32;
+/// The max length of a message name, in bytes.
+const MAX_NAME_LEN: usize = 32;
 
-/// The names that this process has used, by number, each with its standard name.
-static NAMES: [OnceLock<(&str, &str)>; Number::ALL.len()] = [const { OnceLock::new() }; Number::ALL.len()];
+/// The message names that this process has interned, indexed by id. Each is paired with its
+/// standard name, such as `PreVote` for `MsgPreVote`.
+static INTERNED_NAMES: [OnceLock<(&str, &str)>; NameId::ALL.len()] =
+    [const { OnceLock::new() }; NameId::ALL.len()];
 
-/// Declares the interned numbers as an enum. Unlike `u8`, it leaves a niche that `Kind` uses for its other
-/// variants.
-macro_rules! numbers {
-    ($($number:ident)*) => {
+/// Declares the ids of interned message names as an enum. Unlike `u8`, the enum leaves unused bit
+/// patterns for the other variants of `Kind`, so that a `Kind` fits in one byte.
+macro_rules! name_ids {
+    ($($id:ident)*) => {
         #[derive(Clone, Copy, PartialEq, Eq, Hash)]
-        enum Number { $($number),* }
+        enum NameId { $($id),* }
 
-        impl Number {
-            const ALL: &[Self] = &[$(Self::$number),*];
+        impl NameId {
+            const ALL: &[Self] = &[$(Self::$id),*];
         }
     };
 }
 
-numbers! {
-    N00 N01 N02 N03 N04 N05 N06 N07 N08 N09 N0A N0B N0C N0D N0E N0F
-    N10 N11 N12 N13 N14 N15 N16 N17 N18 N19 N1A N1B N1C N1D N1E N1F
-    N20 N21 N22 N23 N24 N25 N26 N27 N28 N29 N2A N2B N2C N2D N2E N2F
-    N30 N31 N32 N33 N34 N35 N36 N37 N38 N39 N3A N3B N3C N3D N3E N3F
-    N40 N41 N42 N43 N44 N45 N46 N47 N48 N49 N4A N4B N4C N4D N4E N4F
-    N50 N51 N52 N53 N54 N55 N56 N57 N58 N59 N5A N5B N5C N5D N5E N5F
-    N60 N61 N62 N63 N64 N65 N66 N67 N68 N69 N6A N6B N6C N6D N6E N6F
-    N70 N71 N72 N73 N74 N75 N76 N77 N78 N79 N7A N7B N7C N7D N7E N7F
+name_ids! {
+    Id0 Id1 Id2 Id3 Id4 Id5 Id6 Id7 Id8 Id9 Id10 Id11 Id12 Id13 Id14 Id15
+    Id16 Id17 Id18 Id19 Id20 Id21 Id22 Id23 Id24 Id25 Id26 Id27 Id28 Id29 Id30 Id31
+    Id32 Id33 Id34 Id35 Id36 Id37 Id38 Id39 Id40 Id41 Id42 Id43 Id44 Id45 Id46 Id47
+    Id48 Id49 Id50 Id51 Id52 Id53 Id54 Id55 Id56 Id57 Id58 Id59 Id60 Id61 Id62 Id63
+    Id64 Id65 Id66 Id67 Id68 Id69 Id70 Id71 Id72 Id73 Id74 Id75 Id76 Id77 Id78 Id79
+    Id80 Id81 Id82 Id83 Id84 Id85 Id86 Id87 Id88 Id89 Id90 Id91 Id92 Id93 Id94 Id95
+    Id96 Id97 Id98 Id99 Id100 Id101 Id102 Id103 Id104 Id105 Id106 Id107 Id108 Id109 Id110 Id111
+    Id112 Id113 Id114 Id115 Id116 Id117 Id118 Id119 Id120 Id121 Id122 Id123 Id124 Id125 Id126 Id127
 }
 
 /// The interned name of a message that the Raft paper does not define.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
-pub struct MessageName(Number);
+pub struct MessageName(NameId);
 
 impl MessageName {
     /// A description of the valid names, for error messages.
-    pub const FORM: &str =
+    pub const VALID_NAME_DESCRIPTION: &str =
         "up to 32 letters and digits, starting with a capital, and not a standard Raft message name";
 
-    /// The names of the paper's messages. They have a [`Kind`](crate::observe::Kind) each.
+    /// The names of the messages that the Raft paper defines. Each has its own
+    /// [`Kind`](crate::observe::Kind).
     pub const STANDARD_NAMES: [&str; 5] =
         ["RequestVote", "RequestVoteReply", "AppendEntries", "AppendEntriesReply", "InstallSnapshot"];
 
     /// Returns true if the text is a valid name.
     #[must_use]
     pub fn is_valid(text: &str) -> bool {
-        text.len() <= MAX_LEN
-            && text.starts_with(|first: char| first.is_ascii_uppercase())
+        text.len() <= MAX_NAME_LEN
+            && text.starts_with(|first_char: char| first_char.is_ascii_uppercase())
             && text.bytes().all(|byte| byte.is_ascii_alphanumeric())
             && !Self::STANDARD_NAMES.contains(&text)
     }
@@ -62,41 +65,44 @@ impl MessageName {
     /// Interns a name. `None` if the text is not a valid name, or if the process's table of names is full.
     #[must_use]
     pub fn new(text: &str) -> Option<Self> {
-        let matches_text = |number: &&Number| {
-            // Slots fill in order, so the first empty one means that the name is new, and it is claimed.
-            let (name, _) = NAMES[**number as usize].get_or_init(|| {
+        let matches_text = |name_id: &&NameId| {
+            // The table fills in order, so reaching an empty slot means that the name is new. Store it in that
+            // slot.
+            let (name, _) = INTERNED_NAMES[**name_id as usize].get_or_init(|| {
                 let name: &str = text.to_owned().leak();
                 (name, standard_name(name).unwrap_or(name))
             });
             *name == text
         };
-        let number = if Self::is_valid(text) { Number::ALL.iter().find(matches_text) } else { None };
-        number.copied().map(Self)
+        let name_id = if Self::is_valid(text) { NameId::ALL.iter().find(matches_text) } else { None };
+        name_id.copied().map(Self)
     }
 
     /// The text of the name.
     #[must_use]
     pub fn text(self) -> &'static str {
-        NAMES[self.0 as usize].get().map_or("", |names| names.0)
+        INTERNED_NAMES[self.0 as usize].get().map_or("", |name_pair| name_pair.0)
     }
 
     /// The standard name by which the checks recognise this message.
-    pub(crate) fn standard_text(self) -> &'static str {
-        NAMES[self.0 as usize].get().map_or("", |names| names.1)
+    pub(crate) fn standard_name(self) -> &'static str {
+        INTERNED_NAMES[self.0 as usize].get().map_or("", |name_pair| name_pair.1)
     }
 }
 
-/// Recognises the usual spellings of the messages that the checks know, such as `MsgPreVoteResp`.
+/// Maps a common spelling of a message name, such as `MsgPreVoteResp`, to the standard name that
+/// the checks use.
 fn standard_name(name: &str) -> Option<&'static str> {
     let name = name.to_ascii_lowercase();
     let strip_affixes = |text: &'_ str, prefixes: &[&str], suffixes: &[&str]| {
-        let text = prefixes.iter().find_map(|word| text.strip_prefix(word)).unwrap_or(text);
-        suffixes.iter().find_map(|word| text.strip_suffix(word)).unwrap_or(text).to_owned()
+        let text = prefixes.iter().find_map(|affix| text.strip_prefix(affix)).unwrap_or(text);
+        suffixes.iter().find_map(|affix| text.strip_suffix(affix)).unwrap_or(text).to_owned()
     };
     let name = strip_affixes(&name, &["msg", "message", "raft"], &["msg", "message", "rpc"]);
-    let request = strip_affixes(&name, &[], &["reply", "response", "resp", "res", "result", "ack", "answer"]);
-    let is_reply = request != name;
-    match (strip_affixes(&request, &["request"], &["request", "req", "args"]).as_str(), is_reply) {
+    let request_name =
+        strip_affixes(&name, &[], &["reply", "response", "resp", "res", "result", "ack", "answer"]);
+    let is_reply = request_name != name;
+    match (strip_affixes(&request_name, &["request"], &["request", "req", "args"]).as_str(), is_reply) {
         ("prevote" | "prerequestvote" | "preelection" | "poll", false) => Some("PreVote"),
         ("prevote" | "prerequestvote" | "preelection" | "poll", true) => Some("PreVoteReply"),
         ("timeoutnow" | "triggerleaderelection" | "startleaderelection", false) => Some("TimeoutNow"),
@@ -130,7 +136,7 @@ mod tests {
     use crate::observe::Kind;
 
     #[test]
-    fn names_are_interned_and_sort_by_text() {
+    fn interned_message_names_compare_by_text() {
         let [zebra, ape] = ["Zebra", "Ape"].map(|text| MessageName::new(text).unwrap());
         assert_eq!(MessageName::new(&String::from("Zebra")), Some(zebra));
         assert_eq!((zebra.text(), ape.text()), ("Zebra", "Ape"));
@@ -139,8 +145,8 @@ mod tests {
     }
 
     #[test]
-    fn common_spellings_map_to_standard_names() {
-        for (standard, spellings) in [
+    fn common_message_name_spellings_map_to_standard_names() {
+        for (expected_name, spellings) in [
             (
                 "PreVote",
                 "PreVote RequestPreVote PreVoteRequest MsgPreVote RequestPreVoteArgs PreRequestVote Prevote",
@@ -153,9 +159,12 @@ mod tests {
             ("Heartbeat", "HeartBeat MsgHeartbeat HeartbeatRequest"),
             ("HeartbeatReply", "MsgHeartbeatResp HeartbeatResponse HeartbeatAck"),
         ] {
-            spellings.split(' ').for_each(|name| assert_eq!(standard_name(name), Some(standard), "{name}"));
+            spellings
+                .split(' ')
+                .for_each(|name| assert_eq!(standard_name(name), Some(expected_name), "{name}"));
         }
-        // A follower forwards the first of these to its leader, so it is not a TimeoutNow.
+        // `MsgTransferLeader` is not a TimeoutNow: it is a transfer request, which a follower forwards to
+        // its leader.
         for name in ["MsgTransferLeader", "TimeoutNowResponse", "Vote", "Request", "Reply", "PreVoteDenied"] {
             assert_eq!(standard_name(name), None, "{name}");
         }
@@ -164,12 +173,12 @@ mod tests {
     }
 
     #[test]
-    fn invalid_names_are_rejected() {
-        let long = "A".repeat(MAX_LEN + 1);
-        for text in ["", "preVote", "Pre Vote", "Pre<b>", "Über", "1Vote", "AppendEntries", &long] {
+    fn invalid_message_names_are_rejected() {
+        let overlong_name = "A".repeat(MAX_NAME_LEN + 1);
+        for text in ["", "preVote", "Pre Vote", "Pre<b>", "Über", "1Vote", "AppendEntries", &overlong_name] {
             assert_eq!(MessageName::new(text), None, "{text}");
         }
-        assert!(MessageName::is_valid(&long[1..]));
+        assert!(MessageName::is_valid(&overlong_name[1..]));
     }
 
     #[test]

@@ -1,7 +1,8 @@
 //! What the checkers can see of a replica and of its messages.
 //!
-//! A replica must expose the fields of [`Observation`] and its log entries. It may also expose its progress for
-//! each peer, and the contents of its messages. A check without its input is "not observed", never "passed".
+//! A replica must expose the fields of [`Observation`] and its log entries. It may also expose its
+//! progress for each peer, and the contents of its messages. If the data that a check needs is not
+//! exposed, the check is reported as "not observed", never as "passed".
 
 pub use crate::message_name::MessageName;
 
@@ -24,15 +25,15 @@ pub enum Role {
 /// The state of a node after a step, as the checks see it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Observation {
-    /// Its role in the current term.
+    /// The node's role in its current term.
     pub role: Role,
-    /// Its current term.
+    /// The node's current term.
     pub term: Term,
     /// The highest index that the node knows to be committed.
     pub commit_index: Index,
-    /// The highest index that it has applied.
+    /// The highest index that the node has applied.
     pub last_applied: Index,
-    /// The index of its last log entry, durable or not.
+    /// The index of the node's last log entry, durable or not.
     pub last_index: Index,
     /// The lowest log index that changed since the last call of [`Observe::seen`], or `None` if the log is
     /// unchanged. The first observation after a start is relative to the durable log.
@@ -51,17 +52,17 @@ impl Observation {
     /// Returns true if the two observations show different states. `changed_from` is not compared. All fields are
     /// compared in one expression, because a branch for each field would be unpredictable.
     #[inline]
-    fn differs(&self, other: &Self) -> bool {
-        let role_or_term = self.role as u64 ^ other.role as u64 | self.term ^ other.term;
-        let indexes = self.commit_index ^ other.commit_index | self.last_applied ^ other.last_applied;
-        role_or_term | indexes | self.last_index ^ other.last_index != 0
+    fn differs_from(&self, other: &Self) -> bool {
+        let role_or_term_diff = self.role as u64 ^ other.role as u64 | self.term ^ other.term;
+        let index_diff = self.commit_index ^ other.commit_index | self.last_applied ^ other.last_applied;
+        role_or_term_diff | index_diff | self.last_index ^ other.last_index != 0
     }
 
-    /// Returns true if the state differs from `before` or the log has changed.
+    /// Returns true if the state differs from `previous` or the log has changed.
     #[must_use]
     #[inline]
-    pub fn has_changed(&self, before: &Self) -> bool {
-        self.differs(before) | self.changed_from.is_some()
+    pub fn has_changed(&self, previous: &Self) -> bool {
+        self.differs_from(previous) | self.changed_from.is_some()
     }
 }
 
@@ -115,10 +116,11 @@ pub trait Observe {
         None
     }
 
-    /// Returns true if this node's leases follow thesis §6.4.1 exactly: they rely only on followers refusing
-    /// votes for the min election timeout, and are void for the rest of the term once it sends TimeoutNow.
-    /// `fresh_reads` then reports a read outside the lease even if its result was up to date, and a message
-    /// named `Heartbeat` must bind its receiver as AppendEntries does.
+    /// Returns true if this node's leases follow thesis §6.4.1 exactly: they rely only on followers
+    /// refusing votes for the min election timeout, and are void for the rest of the term once the
+    /// leader sends TimeoutNow. The `fresh_reads` check then reports a read outside the lease even if
+    /// its result was up to date. A node must then also refuse votes after a `Heartbeat` message, as it
+    /// does after AppendEntries.
     fn has_strict_lease(&self) -> bool {
         false
     }
@@ -152,13 +154,14 @@ pub enum Kind {
 }
 
 impl Kind {
-    /// The number of distinct values of [`Kind::row`].
+    /// The number of distinct values of [`Kind::table_index`].
     pub const COUNT: usize = 6;
 
-    /// The index of this kind in a per-kind table. [`Kind::Other`] and all named kinds share one.
+    /// The index of this message kind in a per-kind array. [`Kind::Other`] and all named kinds share
+    /// one index.
     #[must_use]
     #[inline]
-    pub fn row(self) -> usize {
+    pub fn table_index(self) -> usize {
         match self {
             Self::RequestVote => 0,
             Self::RequestVoteReply => 1,
@@ -183,11 +186,12 @@ impl Kind {
         }
     }
 
-    /// Like [`Kind::name`], but the usual spellings of `PreVote`, `PreVoteReply`, `TimeoutNow`, `Heartbeat` and
-    /// `HeartbeatReply` give those names. The checks recognise a message by this name.
+    /// Like [`Kind::name`], but maps the common spellings of `PreVote`, `PreVoteReply`, `TimeoutNow`,
+    /// `Heartbeat` and `HeartbeatReply` to exactly those names. The checks recognise a message by its
+    /// standard name.
     #[must_use]
     pub fn standard_name(self) -> &'static str {
-        if let Self::Named(name) = self { name.standard_text() } else { self.name() }
+        if let Self::Named(name) = self { name.standard_name() } else { self.name() }
     }
 }
 
@@ -196,12 +200,12 @@ impl Kind {
 pub struct MessageInfo {
     /// The kind of the message.
     pub kind: Kind,
-    /// The term of its sender.
+    /// The sender's term.
     pub term: Term,
     /// On a reply: whether the vote was granted, or the entries were accepted.
     pub granted: Option<bool>,
-    /// The highest index that the sender acknowledges. It claims that its log is durable and matches the
-    /// receiver's up to this index.
+    /// The highest index that the sender acknowledges. The sender asserts that its log is durable and
+    /// matches the receiver's log up to this index.
     pub acknowledged: Option<Index>,
     /// The leader's commit index in this message.
     pub commit_index: Option<Index>,
@@ -222,30 +226,29 @@ mod tests {
     use proptest::prelude::*;
     use proptest::test_runner::RngSeed;
 
-    fn observation() -> impl Strategy<Value = Observation> {
+    fn observation_strategy() -> impl Strategy<Value = Observation> {
         let role = prop::sample::select(vec![Role::Follower, Role::Candidate, Role::Leader]);
-        let small = || 0_u64..2;
-        (role, small(), small(), small(), small(), prop::option::of(small())).prop_map(
-            |(role, term, commit_index, last_applied, last_index, changed_from)| Observation {
+        let small_value = || 0_u64..2;
+        (role, small_value(), small_value(), small_value(), small_value(), prop::option::of(small_value()))
+            .prop_map(|(role, term, commit_index, last_applied, last_index, changed_from)| Observation {
                 role,
                 term,
                 commit_index,
                 last_applied,
                 last_index,
                 changed_from,
-            },
-        )
+            })
     }
 
     proptest! {
         #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
-        /// Compares the result with a comparison field by field.
+        /// The branch-free comparison of two observations must agree with a field-by-field comparison.
         #[test]
-        fn observations_differ_if_any_field_differs(a in observation(), b in observation()) {
-            let state = |observation: Observation| Observation { changed_from: None, ..observation };
-            prop_assert_eq!(a.differs(&b), state(a) != state(b));
-            prop_assert_eq!(a.has_changed(&state(b)), a != state(b));
+        fn observations_differ_if_any_field_differs(a in observation_strategy(), b in observation_strategy()) {
+            let without_changed_from = |observation: Observation| Observation { changed_from: None, ..observation };
+            prop_assert_eq!(a.differs_from(&b), without_changed_from(a) != without_changed_from(b));
+            prop_assert_eq!(a.has_changed(&without_changed_from(b)), a != without_changed_from(b));
         }
     }
 }

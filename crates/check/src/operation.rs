@@ -18,23 +18,23 @@ pub type Value = u64;
 
 /// The multiplier of an append. It is odd, so that appends are invertible, and large, so that their order
 /// matters.
-const APPEND_FACTOR: u64 = 0x9e37_79b9_7f4a_7c15;
+const APPEND_MULTIPLIER: u64 = 0x9e37_79b9_7f4a_7c15;
 
-/// The inverse of the factor modulo 2^64, by Newton's method. Each round doubles the number of correct bits. The factor
-/// itself is correct in three bits.
-const APPEND_INVERSE: u64 = {
-    let (mut inverse, mut bits) = (APPEND_FACTOR, 3);
-    while bits < 64 {
-        inverse = inverse.wrapping_mul(2u64.wrapping_sub(APPEND_FACTOR.wrapping_mul(inverse)));
-        bits *= 2;
+/// The inverse of the append multiplier modulo 2^64, computed by Newton's method. The multiplier is
+/// its own inverse in the lowest three bits, and each iteration doubles the number of correct bits.
+const APPEND_MULTIPLIER_INVERSE: u64 = {
+    let (mut inverse, mut correct_bits) = (APPEND_MULTIPLIER, 3);
+    while correct_bits < 64 {
+        inverse = inverse.wrapping_mul(2u64.wrapping_sub(APPEND_MULTIPLIER.wrapping_mul(inverse)));
+        correct_bits *= 2;
     }
     inverse
 };
 
-/// The value before an append of `value`, if `appended` is the value after it.
+/// Reverses an append: returns the key's previous value, given the result of appending `value`.
 #[must_use]
-pub(crate) fn undo_append(appended: Value, value: Value) -> Value {
-    appended.wrapping_sub(value).wrapping_mul(APPEND_INVERSE)
+pub(crate) fn undo_append(appended_value: Value, value: Value) -> Value {
+    appended_value.wrapping_sub(value).wrapping_mul(APPEND_MULTIPLIER_INVERSE)
 }
 
 /// One operation on one key.
@@ -63,7 +63,7 @@ pub enum Operation {
     CompareAndSet {
         /// The key.
         key: u32,
-        /// The value that must be stored.
+        /// The value that the key must currently have for the write to happen.
         expected: Value,
         /// The new value.
         value: Value,
@@ -72,7 +72,7 @@ pub enum Operation {
 
 /// The effect of an operation on the value of its key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Applied {
+pub struct OperationOutcome {
     /// The value after the operation.
     pub stored: Value,
     /// The result that the client receives.
@@ -97,20 +97,21 @@ impl Operation {
         matches!(self, Self::Get { .. })
     }
 
-    /// Applies the operation to a key whose value is `stored`.
+    /// Applies the operation to a key whose value is `stored_value`.
     #[must_use]
     #[inline]
-    pub fn apply(self, stored: Value) -> Applied {
+    pub fn apply(self, stored_value: Value) -> OperationOutcome {
         match self {
-            Self::Get { .. } => Applied { stored, result: stored },
-            Self::Put { value, .. } => Applied { stored: value, result: 0 },
+            Self::Get { .. } => OperationOutcome { stored: stored_value, result: stored_value },
+            Self::Put { value, .. } => OperationOutcome { stored: value, result: 0 },
             Self::Append { value, .. } => {
-                let appended = stored.wrapping_mul(APPEND_FACTOR).wrapping_add(value);
-                Applied { stored: appended, result: appended }
+                let appended_value = stored_value.wrapping_mul(APPEND_MULTIPLIER).wrapping_add(value);
+                OperationOutcome { stored: appended_value, result: appended_value }
             }
-            Self::CompareAndSet { expected, value, .. } => {
-                Applied { stored: if stored == expected { value } else { stored }, result: stored }
-            }
+            Self::CompareAndSet { expected, value, .. } => OperationOutcome {
+                stored: if stored_value == expected { value } else { stored_value },
+                result: stored_value,
+            },
         }
     }
 }
@@ -129,8 +130,8 @@ impl fmt::Display for Operation {
 }
 
 /// A value is shown as a command only if its client and serial number are below these limits.
-const LIKELY_CLIENTS: u32 = 1 << 16;
-const LIKELY_SERIALS: u64 = 1 << 24;
+const MAX_PLAUSIBLE_CLIENTS: u32 = 1 << 16;
+const MAX_PLAUSIBLE_SERIALS: u64 = 1 << 24;
 
 /// A value as text: `0`, the command that wrote it, or 16 hexadecimal digits for the result of appends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -138,9 +139,11 @@ pub struct DisplayValue(pub Value);
 
 impl fmt::Display for DisplayValue {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // The result of an append can also be a valid command word, but mostly one with very large numbers.
-        let is_plausible =
-            |command: &Command| command.client() < LIKELY_CLIENTS && command.serial() < LIKELY_SERIALS;
+        // The result of an append may also decode as a command, but usually with a huge client or serial
+        // number.
+        let is_plausible = |command: &Command| {
+            command.client() < MAX_PLAUSIBLE_CLIENTS && command.serial() < MAX_PLAUSIBLE_SERIALS
+        };
         match Command::from_word(self.0).filter(is_plausible) {
             Some(command) => command.fmt(f),
             None if self.0 == 0 => f.write_str("0"),
@@ -153,44 +156,44 @@ impl fmt::Display for DisplayValue {
 mod tests {
     use super::*;
 
-    fn applied(stored: Value, result: Value) -> Applied {
-        Applied { stored, result }
+    fn outcome(stored_value: Value, result: Value) -> OperationOutcome {
+        OperationOutcome { stored: stored_value, result }
     }
 
     #[test]
-    fn operations_return_expected_value_and_result() {
-        assert_eq!(Operation::Get { key: 1 }.apply(7), applied(7, 7));
-        assert_eq!(Operation::Put { key: 1, value: 9 }.apply(7), applied(9, 0));
+    fn each_operation_stores_and_returns_the_expected_value() {
+        assert_eq!(Operation::Get { key: 1 }.apply(7), outcome(7, 7));
+        assert_eq!(Operation::Put { key: 1, value: 9 }.apply(7), outcome(9, 0));
         let cas = Operation::CompareAndSet { key: 1, expected: 7, value: 9 };
-        assert_eq!(cas.apply(7), applied(9, 7));
-        assert_eq!(cas.apply(8), applied(8, 8));
-        let appended = 7u64.wrapping_mul(0x9e37_79b9_7f4a_7c15).wrapping_add(9);
-        assert_eq!(Operation::Append { key: 1, value: 9 }.apply(7), applied(appended, appended));
+        assert_eq!(cas.apply(7), outcome(9, 7));
+        assert_eq!(cas.apply(8), outcome(8, 8));
+        let appended_value = 7u64.wrapping_mul(0x9e37_79b9_7f4a_7c15).wrapping_add(9);
+        assert_eq!(Operation::Append { key: 1, value: 9 }.apply(7), outcome(appended_value, appended_value));
     }
 
     #[test]
     fn appends_do_not_commute() {
-        let append = |stored, value| Operation::Append { key: 1, value }.apply(stored).stored;
+        let append = |stored_value, value| Operation::Append { key: 1, value }.apply(stored_value).stored;
         assert_ne!(append(append(0, 1), 2), append(append(0, 2), 1));
     }
 
     #[test]
     fn undo_append_restores_previous_value() {
-        for (stored, value) in [(0, 0), (7, 9), (u64::MAX, 1), (APPEND_FACTOR, u64::MAX)] {
-            let appended = Operation::Append { key: 1, value }.apply(stored).stored;
-            assert_eq!(undo_append(appended, value), stored, "{stored} and {value}");
+        for (stored_value, value) in [(0, 0), (7, 9), (u64::MAX, 1), (APPEND_MULTIPLIER, u64::MAX)] {
+            let appended_value = Operation::Append { key: 1, value }.apply(stored_value).stored;
+            assert_eq!(undo_append(appended_value, value), stored_value, "{stored_value} and {value}");
         }
     }
 
     #[test]
     fn operations_display_in_short_form() {
-        let word = |serial| Command::new(0, serial).word();
+        let command_value = |serial| Command::new(0, serial).word();
         let display = |operation: Operation| operation.to_string();
         assert_eq!(display(Operation::Get { key: 3 }), "get k3");
-        assert_eq!(display(Operation::Put { key: 3, value: word(4) }), "put k3 = c1#4");
-        assert_eq!(display(Operation::Append { key: 0, value: word(2) }), "append k0 + c1#2");
-        let cas = Operation::CompareAndSet { key: 3, expected: 0, value: word(5) };
+        assert_eq!(display(Operation::Put { key: 3, value: command_value(4) }), "put k3 = c1#4");
+        assert_eq!(display(Operation::Append { key: 0, value: command_value(2) }), "append k0 + c1#2");
+        let cas = Operation::CompareAndSet { key: 3, expected: 0, value: command_value(5) };
         assert_eq!(display(cas), "cas k3 0 -> c1#5");
-        assert_eq!(DisplayValue(APPEND_FACTOR).to_string(), "9e3779b97f4a7c15");
+        assert_eq!(DisplayValue(APPEND_MULTIPLIER).to_string(), "9e3779b97f4a7c15");
     }
 }

@@ -1,13 +1,17 @@
-//! The catalogue of properties: their names, their class, and the section of the paper that states them.
+//! The catalogue of properties: their names, their class, and the section of the paper that states
+//! them.
 //!
-//! The checker of the same name says how a property is checked.
+//! The file of the same name in `checkers/` describes how a property is checked.
 
 use std::fmt;
 use std::str::FromStr;
 
-/// How a violation relates to what a user of the cluster sees.
+#[doc(hidden)]
+pub use crate::compat::property::*;
+
+/// Whether a property is a safety or liveness property, or an internal invariant of the protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Class {
+pub enum PropertyClass {
     /// A safety or liveness property. The first violation ends the run, and a system cannot waive it.
     Outcome,
     /// A protocol invariant: a rule of Raft that usually breaks before a safety property does. A violation
@@ -15,7 +19,7 @@ pub enum Class {
     Early,
 }
 
-impl Class {
+impl PropertyClass {
     /// The class as reports print it. [`Property::class_label`] also distinguishes liveness from safety.
     #[must_use]
     pub fn label(self) -> &'static str {
@@ -64,9 +68,10 @@ pub enum Property {
     /// `commitIndex`, `lastApplied` and `matchIndex` never decrease; `lastApplied` <= `commitIndex` <= last
     /// log index, and `matchIndex` < `nextIndex`.
     Monotonicity,
-    /// An operation takes effect in log order, after all that completed before it began.
+    /// An operation takes effect in log order, after every operation that completed before it was
+    /// invoked.
     LogOrder,
-    /// A node's log matches the changes it reported and, at startup, its durable log.
+    /// A node's log matches the log changes that it reported and, at startup, its durable log.
     Audit,
     /// A PreVote request does not change the receiver's term, vote, role, log or election timer.
     PreVoteChangesNothing,
@@ -201,7 +206,7 @@ impl Property {
 
     /// What went wrong when the property is violated, for example `two leaders in one term`.
     #[must_use]
-    pub fn heading(self) -> &'static str {
+    pub fn violation_heading(self) -> &'static str {
         match self {
             Self::ElectionSafety => "two leaders in one term",
             Self::LeaderAppendOnly => "leader overwrote its own log",
@@ -235,7 +240,7 @@ impl Property {
         }
     }
 
-    /// The class as reports print it: `liveness` for [`Property::Progress`], otherwise [`Class::label`].
+    /// The class as reports print it: `liveness` for [`Property::Progress`], otherwise [`PropertyClass::label`].
     #[must_use]
     pub fn class_label(self) -> &'static str {
         if self == Self::Progress { "liveness" } else { self.class().label() }
@@ -243,7 +248,7 @@ impl Property {
 
     /// The section of the extended paper or of the thesis that states the property; empty if neither does.
     #[must_use]
-    pub fn section(self) -> &'static str {
+    pub fn paper_section(self) -> &'static str {
         match self {
             Self::ElectionSafety | Self::ElectedByAQuorum | Self::OneVoteATerm => "§5.2",
             Self::LeaderAppendOnly
@@ -347,7 +352,7 @@ impl Property {
 
     /// Whether this is a safety or liveness property, or a protocol invariant.
     #[must_use]
-    pub fn class(self) -> Class {
+    pub fn class(self) -> PropertyClass {
         match self {
             Self::ElectionSafety
             | Self::LeaderAppendOnly
@@ -358,7 +363,7 @@ impl Property {
             | Self::Linearizability
             | Self::ExactlyOnce
             | Self::Progress
-            | Self::Panicked => Class::Outcome,
+            | Self::Panicked => PropertyClass::Outcome,
             Self::ElectedByAQuorum
             | Self::CommitDurability
             | Self::CommittedByTheRule
@@ -377,11 +382,11 @@ impl Property {
             | Self::OneChangeAtATime
             | Self::ChangeAfterOwnCommit
             | Self::OnlyVotersLead
-            | Self::MembersFromLog => Class::Early,
+            | Self::MembersFromLog => PropertyClass::Early,
         }
     }
 
-    /// The set that contains only this property.
+    /// The bit that stands for this property in a bitmask of properties.
     pub(crate) fn bit(self) -> u32 {
         const { assert!(Self::ALL.len() <= u32::BITS as usize, "property sets need a wider integer") };
         1 << self as u32
@@ -409,10 +414,10 @@ impl std::error::Error for UnknownProperty {}
 impl FromStr for Property {
     type Err = UnknownProperty;
 
-    /// Accepts the name or the title.
+    /// Parses a property from its identifier (`log_matching`) or its name in prose (`log matching`).
     fn from_str(text: &str) -> Result<Self, UnknownProperty> {
-        let has_name = |property: &Self| property.name() == text || property.title() == text;
-        Self::ALL.into_iter().find(has_name).ok_or_else(|| UnknownProperty(text.to_owned()))
+        let matches_text = |property: &Self| property.name() == text || property.title() == text;
+        Self::ALL.into_iter().find(matches_text).ok_or_else(|| UnknownProperty(text.to_owned()))
     }
 }
 
@@ -428,7 +433,7 @@ mod tests {
             assert_eq!(property.title().parse(), Ok(property));
             assert_eq!(property.name(), property.title().replace([' ', '-'], "_"));
             assert!(property.description().ends_with('.'));
-            assert!(property.heading().len() <= 42, "the heading of {property} is too long");
+            assert!(property.violation_heading().len() <= 42, "the heading of {property} is too long");
         }
     }
 

@@ -6,6 +6,9 @@
 use std::fmt;
 use std::num::NonZeroU64;
 
+#[doc(hidden)]
+pub use crate::compat::types::*;
+
 /// A Raft term. 0 is the term before the first election.
 pub type Term = u64;
 
@@ -44,7 +47,8 @@ impl fmt::Display for NodeId {
 
 /// Identifies a client request by client and serial number.
 ///
-/// The simulator maps it to the operation. The system under test treats it as opaque and only orders it.
+/// The simulator maps each command to its operation. The system under test treats commands as
+/// opaque and only orders them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Command(NonZeroU64);
 
@@ -61,8 +65,8 @@ impl Command {
     pub fn new(client: u32, serial: u64) -> Self {
         assert!(client < 1 << Self::CLIENT_BITS, "client {client} is out of range");
         assert!(serial < 1 << Self::SERIAL_BITS, "serial {serial} is out of range");
-        let packed = u64::from(client) << Self::SERIAL_BITS | serial;
-        Self(NonZeroU64::new(packed).filter(|_| serial > 0).expect("serials count from 1"))
+        let packed_word = u64::from(client) << Self::SERIAL_BITS | serial;
+        Self(NonZeroU64::new(packed_word).filter(|_| serial > 0).expect("serials count from 1"))
     }
 
     /// The client that sent the request.
@@ -94,37 +98,37 @@ impl Command {
 /// A log entry, as the simulated disk stores it and the checks see it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Entry {
-    /// The term in which a leader created it.
+    /// The term in which a leader created the entry.
     pub term: Term,
     /// The client's command, or a configuration encoded by `Membership::to_command`. `None` for other
     /// internal entries, such as a no-op.
     pub command: Option<Command>,
 }
 
-/// Where and when something happened in a run.
+/// The node, step and virtual time of an event in a run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct At {
     /// Virtual time, in nanoseconds.
     pub time: Nanos,
     /// The number of the step, counted from 1. A step is one event that one node handles.
     pub step: u32,
-    /// The node where it happened.
+    /// The node on which the event happened.
     pub node: NodeId,
 }
 
-/// The number of nodes that form a majority of `voters`.
+/// The number of nodes that form a majority of `voter_count`.
 ///
-/// The checkers use this function and never the quorum code of the node.
+/// The checkers use this function and never the quorum code of the system under test.
 #[must_use]
-pub fn majority(voters: u32) -> u32 {
-    voters / 2 + 1
+pub fn majority(voter_count: u32) -> u32 {
+    voter_count / 2 + 1
 }
 
 /// The state of a node's state machine, as an index and a hash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct State {
+pub struct StateMachineState {
     /// The last index that the state machine has applied.
     pub applied: Index,
-    /// The hash of the state after that index.
+    /// The hash of the state after the last applied entry.
     pub hash: u64,
 }

@@ -1,29 +1,31 @@
 //! Splits the command of an external program into words.
 
-/// The executable and its arguments. `None` if a quote is not closed.
+/// Splits a command line into the executable and its arguments. Returns `None` if a quote is not
+/// closed.
 pub(crate) fn split(command: &str) -> Option<Vec<String>> {
     if cfg!(windows) { split_windows(command) } else { shlex::split(command) }
 }
 
-/// Quotes group words as on Unix, but a backslash escapes only a double quote.
+/// Splits a Windows command line. Quoting works as on Unix, except that a backslash escapes only a
+/// double quote, so paths keep their backslashes.
 fn split_windows(command: &str) -> Option<Vec<String>> {
-    let (mut words, mut word, mut quote) = (Vec::new(), None::<String>, None);
+    let (mut words, mut word, mut open_quote) = (Vec::new(), None::<String>, None);
     let mut chars = command.chars().peekable();
     while let Some(c) = chars.next() {
-        if quote.is_none() && c.is_ascii_whitespace() {
+        if open_quote.is_none() && c.is_ascii_whitespace() {
             words.extend(word.take());
             continue;
         }
         let word = word.get_or_insert_default();
         match c {
-            '"' | '\'' if quote.is_none() => quote = Some(c),
-            '\\' if quote != Some('\'') => word.push(chars.next_if_eq(&'"').unwrap_or(c)),
-            _ if quote == Some(c) => quote = None,
+            '"' | '\'' if open_quote.is_none() => open_quote = Some(c),
+            '\\' if open_quote != Some('\'') => word.push(chars.next_if_eq(&'"').unwrap_or(c)),
+            _ if open_quote == Some(c) => open_quote = None,
             _ => word.push(c),
         }
     }
     words.extend(word);
-    quote.is_none().then_some(words)
+    open_quote.is_none().then_some(words)
 }
 
 #[cfg(test)]

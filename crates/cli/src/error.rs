@@ -3,20 +3,21 @@
 use crate::exit::Exit;
 use std::fmt::Display;
 
-/// Why a command cannot continue. Creating one prints nothing: the crate root prints the error that a command returns.
+/// The reason why a subcommand cannot continue. Creating an error prints nothing; the top-level
+/// dispatcher prints the error that the subcommand returns.
 #[derive(Debug)]
 #[must_use]
-pub(crate) struct Error {
-    exit: Exit,
-    /// Empty if there is nothing to print.
+pub(crate) struct CliError {
+    exit_code: Exit,
+    /// The text for standard error. Empty if there is nothing to print.
     message: String,
     help: Option<String>,
 }
 
-impl Error {
+impl CliError {
     /// An error whose message is printed after `error: `.
-    pub(crate) fn new(exit: Exit, message: impl Display) -> Self {
-        Self { exit, message: format!("error: {message}"), help: None }
+    pub(crate) fn new(exit_code: Exit, message: impl Display) -> Self {
+        Self { exit_code, message: format!("error: {message}"), help: None }
     }
 
     /// An error in the arguments or in a file.
@@ -25,19 +26,20 @@ impl Error {
     }
 
     /// An error whose messages are printed without a prefix, each on a new line.
-    pub(crate) fn verbatim(exit: Exit, messages: impl IntoIterator<Item: Display>) -> Self {
+    pub(crate) fn verbatim(exit_code: Exit, messages: impl IntoIterator<Item: Display>) -> Self {
         let messages: Vec<String> = messages.into_iter().map(|message| message.to_string()).collect();
-        Self { exit, message: messages.join("\n"), help: None }
+        Self { exit_code, message: messages.join("\n"), help: None }
     }
 
-    /// Errors in the arguments or in files, each already formatted with its own `error: `.
-    pub(crate) fn diagnostics(diagnostics: impl IntoIterator<Item: Display>) -> Self {
-        Self::verbatim(Exit::Usage, diagnostics)
+    /// A usage error made of diagnostics that are already formatted, each with its own `error: `
+    /// prefix.
+    pub(crate) fn diagnostics(messages: impl IntoIterator<Item: Display>) -> Self {
+        Self::verbatim(Exit::Usage, messages)
     }
 
     /// Ends the command without a message.
-    pub(crate) fn silent(exit: Exit) -> Self {
-        Self { exit, message: String::new(), help: None }
+    pub(crate) fn silent(exit_code: Exit) -> Self {
+        Self { exit_code, message: String::new(), help: None }
     }
 
     /// Adds a remedy, which is printed after `help: `.
@@ -45,8 +47,8 @@ impl Error {
         Self { help: Some(help.into()), ..self }
     }
 
-    pub(crate) fn exit(&self) -> Exit {
-        self.exit
+    pub(crate) fn exit_code(&self) -> Exit {
+        self.exit_code
     }
 
     /// The text for standard error, if there is any.
@@ -63,15 +65,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_constructor_gives_its_exit_code_and_text() {
-        for (error, exit, text) in [
-            (Error::new(Exit::Output, "a"), Exit::Output, Some("error: a")),
-            (Error::usage("a").with_help("b"), Exit::Usage, Some("error: a\nhelp: b")),
-            (Error::verbatim(Exit::NothingRan, ["a"]), Exit::NothingRan, Some("a")),
-            (Error::diagnostics(["error: a\n", "error: b"]), Exit::Usage, Some("error: a\n\nerror: b")),
-            (Error::silent(Exit::Interrupted), Exit::Interrupted, None),
+    fn each_cli_error_kind_has_the_expected_exit_code_and_message() {
+        for (error, exit_code, text) in [
+            (CliError::new(Exit::Output, "a"), Exit::Output, Some("error: a")),
+            (CliError::usage("a").with_help("b"), Exit::Usage, Some("error: a\nhelp: b")),
+            (CliError::verbatim(Exit::NothingRan, ["a"]), Exit::NothingRan, Some("a")),
+            (CliError::diagnostics(["error: a\n", "error: b"]), Exit::Usage, Some("error: a\n\nerror: b")),
+            (CliError::silent(Exit::Interrupted), Exit::Interrupted, None),
         ] {
-            assert_eq!((error.exit(), error.render().as_deref()), (exit, text));
+            assert_eq!((error.exit_code(), error.render().as_deref()), (exit_code, text));
         }
     }
 }

@@ -18,11 +18,11 @@ pub enum Exit {
     Unmet,
     /// Nothing ran.
     NothingRan,
-    /// The run of a capsule differs from the recorded one.
+    /// The replay of a saved failing run differs from the recording.
     NotReproduced,
     /// Two runs of one seed differ.
     Nondeterministic,
-    /// There is a bug in the command itself.
+    /// Internal error: a bug in Whitewater itself.
     Internal,
     /// The output could not be written.
     Output,
@@ -51,20 +51,21 @@ impl Exit {
     /// The combined result of all scenarios. The most severe failure wins: nondeterminism, then
     /// violations, then unmet expectations.
     #[must_use]
-    pub fn of(tally: &Tally, interrupted: bool) -> Self {
-        if interrupted { Self::Interrupted } else { Status::of_scenarios(tally).into() }
+    pub fn of(scenario_counts: &Tally, interrupted: bool) -> Self {
+        if interrupted { Self::Interrupted } else { Status::of_scenarios(scenario_counts).into() }
     }
 
-    /// The result of a run that fails because of this property.
+    /// Returns the exit status for a run that violates `property`.
     #[must_use]
     pub fn of_failure(property: Property) -> Self {
         Status::of_failure(property).into()
     }
 
-    /// The result of checking `files` files, `invalid` of which are not valid.
+    /// Returns the exit status of `whitewater check`, given how many files were checked and how many
+    /// are invalid.
     #[must_use]
-    pub fn of_files(files: usize, invalid: usize, interrupted: bool) -> Self {
-        match (files, invalid) {
+    pub fn of_files(file_count: usize, invalid_count: usize, interrupted: bool) -> Self {
+        match (file_count, invalid_count) {
             (_, _) if interrupted => Self::Interrupted,
             (0, _) => Self::NothingRan,
             (_, 0) => Self::Held,
@@ -75,7 +76,7 @@ impl Exit {
 
 impl From<Status> for Exit {
     fn from(status: Status) -> Self {
-        let exits = [
+        let candidates = [
             Self::Held,
             Self::Violated,
             Self::Unmet,
@@ -83,7 +84,7 @@ impl From<Status> for Exit {
             Self::Nondeterministic,
             Self::Interrupted,
         ];
-        exits.into_iter().find(|exit| exit.code() == status.exit_code()).unwrap_or(Self::Internal)
+        candidates.into_iter().find(|exit| exit.code() == status.exit_code()).unwrap_or(Self::Internal)
     }
 }
 
@@ -99,28 +100,28 @@ mod tests {
 
     #[test]
     fn most_severe_failure_decides_the_exit_code() {
-        let empty = Tally::default();
-        let passed = Tally { scenarios: 2, held: 2, ..empty };
-        let unmet = Tally { scenarios: 3, unmet: 1, ..passed };
-        let violated = Tally { scenarios: 4, violated: 1, ..unmet };
-        let nondeterministic = Tally { scenarios: 5, differing: 1, ..violated };
-        let codes =
-            [empty, passed, unmet, violated, nondeterministic].map(|tally| Exit::of(&tally, false).code());
+        let no_scenarios = Tally::default();
+        let all_passed = Tally { scenarios: 2, held: 2, ..no_scenarios };
+        let with_unmet_expectation = Tally { scenarios: 3, unmet: 1, ..all_passed };
+        let with_violation = Tally { scenarios: 4, violated: 1, ..with_unmet_expectation };
+        let with_nondeterminism = Tally { scenarios: 5, differing: 1, ..with_violation };
+        let codes = [no_scenarios, all_passed, with_unmet_expectation, with_violation, with_nondeterminism]
+            .map(|scenario_counts| Exit::of(&scenario_counts, false).code());
         assert_eq!(codes, [4, 0, 3, 1, 6]);
-        assert_eq!(Exit::of(&nondeterministic, true), Exit::Interrupted);
+        assert_eq!(Exit::of(&with_nondeterminism, true), Exit::Interrupted);
     }
 
     #[test]
-    fn all_scenarios_skipped_exits_as_nothing_ran() {
-        let tally = Tally { scenarios: 2, skipped: 2, ..Tally::default() };
-        assert_eq!(Exit::of(&tally, false), Exit::NothingRan);
-        assert_eq!(Exit::of(&Tally { scenarios: 3, held: 1, ..tally }, false), Exit::Held);
+    fn exit_code_is_nothing_ran_only_if_every_scenario_is_skipped() {
+        let scenario_counts = Tally { scenarios: 2, skipped: 2, ..Tally::default() };
+        assert_eq!(Exit::of(&scenario_counts, false), Exit::NothingRan);
+        assert_eq!(Exit::of(&Tally { scenarios: 3, held: 1, ..scenario_counts }, false), Exit::Held);
     }
 
     #[test]
-    fn invalid_file_exits_with_2_and_no_files_with_4() {
-        let code = |(files, invalid)| Exit::of_files(files, invalid, false).code();
-        assert_eq!([(0, 0), (3, 0), (3, 1), (1, 1)].map(code), [4, 0, 2, 2]);
+    fn file_check_exit_code_depends_on_the_number_of_valid_files() {
+        let exit_code = |(file_count, invalid_count)| Exit::of_files(file_count, invalid_count, false).code();
+        assert_eq!([(0, 0), (3, 0), (3, 1), (1, 1)].map(exit_code), [4, 0, 2, 2]);
         assert_eq!(Exit::of_files(3, 1, true), Exit::Interrupted);
     }
 }

@@ -4,23 +4,24 @@ use anstream::adapter::strip_str;
 use console::Term;
 use unicode_width::UnicodeWidthStr;
 
-/// The width in a pipe, unless `COLUMNS` is set.
-const DEFAULT_WIDTH: usize = 80;
+/// The width of help text when the output is not a terminal and `COLUMNS` is not set.
+const DEFAULT_HELP_WIDTH: usize = 80;
 
-/// Longer lines are hard to read, even on a wide terminal.
-const MAX_WIDTH: usize = 110;
+/// The max width of help text. Longer lines are hard to read, even on a wide terminal.
+const MAX_HELP_WIDTH: usize = 110;
 
-/// A description with fewer columns than this moves below its label.
+/// If fewer columns than this remain for an option's description, the description starts on the
+/// next line.
 const MIN_DESCRIPTION_WIDTH: usize = 30;
 
-/// The indentation of a description below its label.
+/// The indentation of an option's description when it starts on the line below the option.
 const HANGING_INDENT: usize = 10;
 
-/// The width for help on this stream.
+/// Returns the number of columns at which to wrap help text on this stream.
 pub(crate) fn width(stream: &Term) -> usize {
-    let terminal = stream.size_checked().map(|(_, columns)| usize::from(columns));
-    let columns = terminal.or_else(|| std::env::var("COLUMNS").ok()?.parse().ok());
-    columns.filter(|columns| *columns > 0).unwrap_or(DEFAULT_WIDTH).min(MAX_WIDTH)
+    let terminal_width = stream.size_checked().map(|(_, columns)| usize::from(columns));
+    let columns = terminal_width.or_else(|| std::env::var("COLUMNS").ok()?.parse().ok());
+    columns.filter(|columns| *columns > 0).unwrap_or(DEFAULT_HELP_WIDTH).min(MAX_HELP_WIDTH)
 }
 
 /// Wraps help text, which may contain ANSI styles.
@@ -33,32 +34,33 @@ fn wrap_line(line: &str, width: usize) -> String {
         return line.to_owned();
     }
     let (label, text) = line.split_at(description_start(line));
-    let (mut out, mut indent) = (label.to_owned(), display_width(label));
+    let (mut wrapped_line, mut indent) = (label.to_owned(), display_width(label));
     if indent + MIN_DESCRIPTION_WIDTH > width && indent > HANGING_INDENT {
-        (out, indent) = (format!("{}\n{:HANGING_INDENT$}", label.trim_end(), ""), HANGING_INDENT);
+        (wrapped_line, indent) = (format!("{}\n{:HANGING_INDENT$}", label.trim_end(), ""), HANGING_INDENT);
     }
     let mut column = indent;
-    for (index, word) in text.split_whitespace().enumerate() {
-        if index > 0 && column + 1 + display_width(word) > width {
-            out += &format!("\n{:indent$}", "");
+    for (word_index, word) in text.split_whitespace().enumerate() {
+        if word_index > 0 && column + 1 + display_width(word) > width {
+            wrapped_line += &format!("\n{:indent$}", "");
             column = indent;
-        } else if index > 0 {
-            out.push(' ');
+        } else if word_index > 0 {
+            wrapped_line.push(' ');
             column += 1;
         }
-        out += word;
+        wrapped_line += word;
         column += display_width(word);
     }
-    out
+    wrapped_line
 }
 
-/// Where the text starts after the indentation and the label: an option, a command or `- value:`.
+/// Returns the byte offset of the description in a help line, after the indentation and the label
+/// (an option, a subcommand or `- value:`).
 fn description_start(line: &str) -> usize {
     let text = line.trim_start();
     let separator = if text.starts_with("- ") { ": " } else { "  " };
     line.len() - text.split_once(separator).map_or(text, |(_, rest)| rest.trim_start()).len()
 }
 
-fn display_width(styled: &str) -> usize {
-    strip_str(styled).map(UnicodeWidthStr::width).sum()
+fn display_width(styled_text: &str) -> usize {
+    strip_str(styled_text).map(UnicodeWidthStr::width).sum()
 }

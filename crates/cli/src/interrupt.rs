@@ -4,23 +4,24 @@
 
 use crate::exit::Exit;
 use crate::output::eprint;
-use crate::program::kill_all;
+use crate::program::kill_all_programs;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-/// Signals within this time of the first count as one, because `timeout` sends two.
-const DEBOUNCE: Duration = Duration::from_millis(300);
+/// Signals that arrive within this time of the first signal count as one, because the Unix
+/// `timeout` utility sends two.
+const SIGNAL_DEBOUNCE: Duration = Duration::from_millis(300);
 
 /// Returns a flag that the first signal sets. Without `has_partial_results`, the first signal exits the process.
 pub(crate) fn install_handler(has_partial_results: bool) -> Arc<AtomicBool> {
-    let stop = Arc::new(AtomicBool::new(false));
-    let stop_flag = Arc::clone(&stop);
-    let mut first_signal: Option<Instant> = None;
+    let stop_flag = Arc::new(AtomicBool::new(false));
+    let handler_flag = Arc::clone(&stop_flag);
+    let mut first_signal_time: Option<Instant> = None;
     let handler = move || {
-        let is_repeated = first_signal.get_or_insert_with(Instant::now).elapsed() > DEBOUNCE;
-        if stop_flag.swap(true, Ordering::Relaxed) && is_repeated || !has_partial_results {
-            kill_all();
+        let is_second_signal = first_signal_time.get_or_insert_with(Instant::now).elapsed() > SIGNAL_DEBOUNCE;
+        if handler_flag.swap(true, Ordering::Relaxed) && is_second_signal || !has_partial_results {
+            kill_all_programs();
             std::process::exit(Exit::Interrupted.code().into());
         }
     };
@@ -29,5 +30,5 @@ pub(crate) fn install_handler(has_partial_results: bool) -> Arc<AtomicBool> {
             "warning: cannot install a signal handler, so Ctrl-C will discard partial results: {error}"
         ));
     }
-    stop
+    stop_flag
 }

@@ -48,8 +48,8 @@ mod timeouts;
 
 pub use test_api::assert_suite;
 
-use crate::args::{Args, Command, GithubEnv};
-use crate::error::Error;
+use crate::args::{CliArgs, CliCommand, GithubEnv};
+use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::{eprint, print_error};
 use clap::error::ErrorKind;
@@ -64,80 +64,86 @@ use std::sync::atomic::AtomicBool;
 use whitewater_campaign::atomic_file;
 use whitewater_systems::SystemEntry;
 
-/// Runs the command for these systems, with the arguments and signals of this process.
+/// Runs the `whitewater` command line, using this process's arguments and signal handlers.
+/// `systems` lists the Raft implementations that it can test.
 #[must_use]
 pub fn main_with(systems: &[SystemEntry]) -> ExitCode {
-    panics::install_hook();
-    let exit = with_arguments(std::env::args_os(), systems, |mut invocation| {
-        if invocation.program != "whitewater" && std::env::var_os("CARGO").is_some() {
+    panics::install_panic_hook();
+    let exit = with_parsed_arguments(std::env::args_os(), systems, |mut invocation| {
+        if invocation.program_name != "whitewater" && std::env::var_os("CARGO").is_some() {
             // Under `cargo run` the executable is not on the PATH, so suggested commands must use Cargo too.
-            invocation.program = "cargo run --".to_owned();
+            invocation.program_name = "cargo run --".to_owned();
         }
         invocation.args.common.github = GithubEnv::from_env();
-        let stop = interrupt::install_handler(invocation.args.command.has_partial_results());
-        execute(invocation, systems, &stop)
+        let stop_flag = interrupt::install_handler(invocation.args.command.has_partial_results());
+        execute(invocation, systems, &stop_flag)
     });
     ExitCode::from(exit.code())
 }
 
-/// Runs the command with these arguments, of which the first is the program name. Setting `stop`
+/// Runs the command with these arguments, of which the first is the program name. Setting `stop_flag`
 /// interrupts the command like a signal.
-pub fn command(args: impl IntoIterator<Item = OsString>, systems: &[SystemEntry], stop: &AtomicBool) -> Exit {
-    with_arguments(args, systems, |invocation| execute(invocation, systems, stop))
+pub fn command(
+    args: impl IntoIterator<Item = OsString>,
+    systems: &[SystemEntry],
+    stop_flag: &AtomicBool,
+) -> Exit {
+    with_parsed_arguments(args, systems, |invocation| execute(invocation, systems, stop_flag))
 }
 
 /// The parsed command line.
 struct Invocation {
-    /// The name of the program.
-    program: String,
-    args: Args,
+    /// The name of this executable, as it appears in suggested commands.
+    program_name: String,
+    args: CliArgs,
     /// Whether `--report-dir` has its default value, which is relative to the project file.
-    default_report_dir: bool,
+    uses_default_report_dir: bool,
 }
 
 /// Passes the parsed command line to `run`, unless it is invalid or only requests help.
-fn with_arguments(
+fn with_parsed_arguments(
     args: impl IntoIterator<Item = OsString>,
     systems: &[SystemEntry],
     run: impl FnOnce(Invocation) -> Exit,
 ) -> Exit {
     let args: Vec<OsString> = args.into_iter().collect();
     let program = args::program_name(args.first());
-    parse(args, program.clone())
-        .map_or_else(|error| print_clap_message(&error, &getting_started(&program, systems)), run)
+    parse_invocation(args, program.clone())
+        .map_or_else(|error| print_clap_message(&error, &getting_started_help(&program, systems)), run)
 }
 
-fn parse(args: Vec<OsString>, program: String) -> Result<Invocation, clap::Error> {
-    let matches = Args::command().try_get_matches_from(args)?;
-    let mut args = Args::from_arg_matches(&matches)?;
-    let source = || matches.subcommand()?.1.value_source("report_dir");
-    let default_report_dir =
-        args.command.report_dir().is_some() && source() == Some(ValueSource::DefaultValue);
-    Ok(Invocation { program, args, default_report_dir })
+fn parse_invocation(args: Vec<OsString>, program: String) -> Result<Invocation, clap::Error> {
+    let matches = CliArgs::command().try_get_matches_from(args)?;
+    let mut args = CliArgs::from_arg_matches(&matches)?;
+    let report_dir_source = || matches.subcommand()?.1.value_source("report_dir");
+    let uses_default_report_dir =
+        args.command.report_dir().is_some() && report_dir_source() == Some(ValueSource::DefaultValue);
+    Ok(Invocation { program_name: program, args, uses_default_report_dir })
 }
 
-/// Runs the command with its project file and its external program.
-fn execute(mut invocation: Invocation, systems: &[SystemEntry], stop: &AtomicBool) -> Exit {
+/// Loads the project file, starts the external program if there is one, and runs the subcommand.
+fn execute(mut invocation: Invocation, systems: &[SystemEntry], stop_flag: &AtomicBool) -> Exit {
     let result = catch_unwind(AssertUnwindSafe(|| {
-        let started = startup::open_project(&mut invocation, stop)
+        let startup_result = startup::open_project(&mut invocation, stop_flag)
             .and_then(|()| startup::start_systems(&mut invocation, systems));
-        let systems = match started {
+        let systems = match startup_result {
             Ok(systems) => systems,
             Err(error) => return print_error(error),
         };
-        invocation.args.common.unused_project = startup::unused_project(&mut invocation.args, &systems);
-        // Warn before a campaign, which can take hours, and again at the end, where CI logs are read.
-        if matches!(invocation.args.command, Command::Test(_) | Command::Fuzz(_)) {
+        invocation.args.common.unused_project = startup::find_unused_project(&mut invocation.args, &systems);
+        // Warn about an unused project file before a campaign, which can take hours. The warning is
+        // repeated at the end, because that is the part of a CI log that people read.
+        if matches!(invocation.args.command, CliCommand::Test(_) | CliCommand::Fuzz(_)) {
             startup::warn_of_unused_project(&invocation.args.common);
         }
-        let exit = dispatch(&invocation, &systems, stop).unwrap_or_else(print_error);
+        let exit = dispatch(&invocation, &systems, stop_flag).unwrap_or_else(print_error);
         if exit == Exit::Held {
             startup::warn_of_unused_project(&invocation.args.common);
         }
         exit
     }));
     if invocation.args.common.program.is_some() {
-        program::kill_all();
+        program::kill_all_programs();
     }
     result.unwrap_or_else(|panic| {
         panics::report_internal_error(panic.as_ref());
@@ -145,56 +151,62 @@ fn execute(mut invocation: Invocation, systems: &[SystemEntry], stop: &AtomicBoo
     })
 }
 
-fn dispatch(invocation: &Invocation, systems: &[SystemEntry], stop: &AtomicBool) -> Result<Exit, Error> {
-    let Invocation { program, args: Args { common, command }, .. } = invocation;
+fn dispatch(
+    invocation: &Invocation,
+    systems: &[SystemEntry],
+    stop_flag: &AtomicBool,
+) -> Result<Exit, CliError> {
+    let Invocation { program_name: program, args: CliArgs { common: global_args, command }, .. } = invocation;
     match command {
-        Command::Test(test) => commands::test::test(test, common, program, systems, stop),
-        Command::Run(run) => commands::run::try_test(run, common, program, systems, stop),
-        Command::Replay(replay) => commands::replay::replay(replay, common, program, systems),
-        Command::Shrink(shrink) => commands::shrink::shrink(shrink, common, program, systems, stop),
-        Command::Why(why) => commands::why::why(why, common, program, systems),
-        Command::Fuzz(fuzz) => commands::fuzz::fuzz(fuzz, common, program, systems, stop),
-        Command::Explore(explore) => commands::explore::explore(explore, common, program, systems, stop),
-        Command::Merge(merge) => commands::merge::merge(merge, common, program),
-        Command::Report(report) => commands::report::report(report, common, program, systems),
-        Command::Export(export) => commands::export::export(export, common, program, systems),
-        Command::Zoo(zoo) => commands::zoo::zoo(zoo, common, systems, stop),
-        Command::Check(check) => commands::check::check(check, common, program, systems, stop),
-        Command::Judge(judge) => commands::judge::judge(judge, common),
-        Command::New(new) => commands::new::new(new, program, systems),
-        Command::Init(init) => commands::init::init(init),
-        Command::List(list) => commands::list::list(list, common, systems),
-        Command::Schema(schema) => commands::schema::schema(schema, common),
-        Command::Completions(completions) => {
-            commands::schema::completions(completions, common, program, systems)
+        CliCommand::Test(args) => commands::test::test(args, global_args, program, systems, stop_flag),
+        CliCommand::Run(args) => commands::run::run_scenarios(args, global_args, program, systems, stop_flag),
+        CliCommand::Replay(args) => commands::replay::replay(args, global_args, program, systems),
+        CliCommand::Shrink(args) => commands::shrink::shrink(args, global_args, program, systems, stop_flag),
+        CliCommand::Why(args) => commands::why::why(args, global_args, program, systems),
+        CliCommand::Fuzz(args) => commands::fuzz::fuzz(args, global_args, program, systems, stop_flag),
+        CliCommand::Explore(args) => {
+            commands::explore::explore(args, global_args, program, systems, stop_flag)
         }
+        CliCommand::Merge(args) => commands::merge::merge(args, global_args, program),
+        CliCommand::Report(args) => commands::report::report(args, global_args, program, systems),
+        CliCommand::Export(args) => commands::export::export(args, global_args, program, systems),
+        CliCommand::Zoo(args) => commands::zoo::bug_zoo(args, global_args, systems, stop_flag),
+        CliCommand::Check(args) => commands::check::check(args, global_args, program, systems, stop_flag),
+        CliCommand::Judge(args) => commands::judge::judge(args, global_args),
+        CliCommand::New(args) => commands::new::new_command(args, program, systems),
+        CliCommand::Init(args) => commands::init::init(args),
+        CliCommand::List(args) => commands::list::list(args, global_args, systems),
+        CliCommand::Schema(args) => commands::schema::schema(args, global_args),
+        CliCommand::Completions(args) => commands::schema::completions(args, global_args, program, systems),
     }
 }
 
-/// The commands to suggest when the user gives none.
-fn getting_started(program: &str, systems: &[SystemEntry]) -> String {
-    let steps = [
+/// Returns the example commands that are shown when the user gives no subcommand or scenario.
+fn getting_started_help(program: &str, systems: &[SystemEntry]) -> String {
+    let suggestions = [
         ("test", "run the whole test suite on the Raft that whitewater.toml names"),
         ("run campaign/small --seeds 200", "run a built-in scenario with 200 seeds"),
         ("fuzz campaign/small --seeds 200 --bug forgets-vote", "find and explain a planted bug"),
         ("new my-first", "create your own scenario"),
         ("--help", "see all commands"),
     ];
-    // The planted bugs belong to the default system, which a user's own command may not have.
-    let has_bugs = input::overrides::custom_system(systems).is_none();
-    let steps = steps.iter().filter(|(command, _)| has_bugs || !command.contains("--bug"));
-    let steps = steps.map(|(command, description)| format!("\n  {program} {command}\n      {description}"));
-    format!("To get started:{}", steps.collect::<String>())
+    // The planted bugs are in the built-in Raft, which a user's own executable may not include.
+    let has_planted_bugs = input::overrides::custom_binary_system(systems).is_none();
+    let suggestions =
+        suggestions.iter().filter(|(command, _)| has_planted_bugs || !command.contains("--bug"));
+    let suggestions =
+        suggestions.map(|(command, description)| format!("\n  {program} {command}\n      {description}"));
+    format!("To get started:{}", suggestions.collect::<String>())
 }
 
-fn missing_scenario(getting_started_text: &str) -> Error {
-    Error::usage(format!("missing a scenario or a folder of scenarios\n\n{getting_started_text}"))
+fn missing_scenario_error(getting_started_text: &str) -> CliError {
+    CliError::usage(format!("missing a scenario or a folder of scenarios\n\n{getting_started_text}"))
 }
 
 /// Prints a message from clap: an error, or the requested help.
 fn print_clap_message(error: &clap::Error, getting_started_text: &str) -> Exit {
     if error.kind() == ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand {
-        let description = Args::command().get_about().unwrap_or_default().to_string();
+        let description = CliArgs::command().get_about().unwrap_or_default().to_string();
         eprint(format_args!(
             "{}\n{getting_started_text}",
             help::wrap(&description, help::width(&Term::stderr()))
@@ -202,18 +214,16 @@ fn print_clap_message(error: &clap::Error, getting_started_text: &str) -> Exit {
         return Exit::Usage;
     }
     if error.kind() == ErrorKind::MissingRequiredArgument && error.to_string().contains("<SCENARIO|DIR>") {
-        return print_error(missing_scenario(getting_started_text));
+        return print_error(missing_scenario_error(getting_started_text));
     }
     let text = error.render();
-    let styled = |colored| if colored { text.ansi().to_string() } else { text.to_string() };
+    let render_text = |use_color| if use_color { text.ansi().to_string() } else { text.to_string() };
     if error.use_stderr() {
-        let _ = write!(stderr(), "{}", styled(output::is_colored(&stderr())));
+        let _ = write!(stderr(), "{}", render_text(output::is_colored(&stderr())));
         return Exit::Usage;
     }
-    let help = help::wrap(&styled(output::is_colored(&stdout())), help::width(&Term::stdout()));
-    let written = write!(stdout(), "{help}");
-    written.map_or_else(
-        |error| print_error(output::report_write_error("standard output", &error)),
-        |()| Exit::Held,
-    )
+    let help = help::wrap(&render_text(output::is_colored(&stdout())), help::width(&Term::stdout()));
+    let write_result = write!(stdout(), "{help}");
+    write_result
+        .map_or_else(|error| print_error(output::write_error("standard output", &error)), |()| Exit::Held)
 }

@@ -22,20 +22,20 @@ use whitewater_systems::SystemEntry;
 #[track_caller]
 #[allow(clippy::print_stdout, reason = "the test harness captures only what the macro prints")]
 pub fn assert_suite(system: SystemEntry, args: &[&str]) {
-    let folder = tempfile::tempdir().expect("cannot create a temporary folder for the report");
-    let output = folder.path().join("report");
-    let is_given = |flag: &str| args.iter().any(|argument| argument.starts_with(flag));
+    let temp_dir = tempfile::tempdir().expect("cannot create a temporary folder for the report");
+    let report_file = temp_dir.path().join("report");
+    let has_flag = |flag: &str| args.iter().any(|argument| argument.starts_with(flag));
     let base_args = ["cargo run --", "test", "--system", system.name];
     let mut argv: Vec<OsString> = base_args.iter().chain(args).map(OsString::from).collect();
-    if !is_given("--report-dir") {
-        let test = std::thread::current().name().unwrap_or(system.name).replace("::", "-");
-        argv.extend(["--report-dir".into(), Path::new("reports").join(test).into()]);
+    if !has_flag("--report-dir") {
+        let test_name = std::thread::current().name().unwrap_or(system.name).replace("::", "-");
+        argv.extend(["--report-dir".into(), Path::new("reports").join(test_name).into()]);
     }
-    if !is_given("-o") && !is_given("--output") {
-        argv.extend(["--output".into(), output.clone().into()]);
+    if !has_flag("-o") && !has_flag("--output") {
+        argv.extend(["--output".into(), report_file.clone().into()]);
     }
     let exit = crate::command(argv, &[system], &AtomicBool::new(false));
-    let report = std::fs::read_to_string(output).unwrap_or_default();
+    let report = std::fs::read_to_string(report_file).unwrap_or_default();
     assert!(exit == Exit::Held, "`whitewater test` exited with {}\n{report}", exit.code());
     print!("{report}");
 }

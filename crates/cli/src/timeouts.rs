@@ -5,15 +5,18 @@ use std::cell::Cell;
 use std::time::Duration;
 use whitewater_scenario::scenario::duration;
 
-const DEFAULT_START: Duration = Duration::from_secs(30);
-const DEFAULT_PROGRAM_STEP: Duration = Duration::from_secs(5);
-const DEFAULT_RUST_STEP: Duration = Duration::from_secs(10);
+const DEFAULT_START_TIMEOUT: Duration = Duration::from_secs(30);
+const DEFAULT_PROGRAM_STEP_TIMEOUT: Duration = Duration::from_secs(5);
+const DEFAULT_RUST_STEP_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The watchdog sees no progress during a run's handshake, the start of up to 64 nodes, and its first event.
-const STEPS_WITHOUT_PROGRESS: u32 = 2 + 64 + 1;
+/// The max number of round trips to an external program before the watchdog can see a run make
+/// progress: two for the handshake, one to start each of up to 64 nodes, and one for the first
+/// event.
+const MAX_STEPS_WITHOUT_PROGRESS: u32 = 2 + 64 + 1;
 
 thread_local! {
-    /// Per thread, because `cargo test` can run several commands in one process.
+    /// The timeouts of the running command. Thread-local, because `cargo test` can run several
+    /// commands in one process.
     static CURRENT: Cell<Timeouts> =
         const { Cell::new(Timeouts { start_timeout: None, step_timeout: None }) };
 }
@@ -21,10 +24,10 @@ thread_local! {
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub(crate) struct Timeouts {
     /// How long an external program may take to start [default: 30s]
-    #[arg(long, global = true, value_name = "TIME", value_parser = parse)]
+    #[arg(long, global = true, value_name = "TIME", value_parser = parse_timeout)]
     pub(crate) start_timeout: Option<Duration>,
     /// How long a step may take before it counts as a hang [default: 5s; 10s for a Rust adapter]
-    #[arg(long, global = true, value_name = "TIME", value_parser = parse)]
+    #[arg(long, global = true, value_name = "TIME", value_parser = parse_timeout)]
     pub(crate) step_timeout: Option<Duration>,
 }
 
@@ -38,42 +41,49 @@ impl Timeouts {
         CURRENT.set(self);
     }
 
-    /// Takes the values that are not set from `other`.
-    pub(crate) fn or(self, other: Self) -> Self {
+    /// Fills in each timeout that is not set with the value from `defaults`.
+    pub(crate) fn with_defaults_from(self, defaults: Self) -> Self {
         Self {
-            start_timeout: self.start_timeout.or(other.start_timeout),
-            step_timeout: self.step_timeout.or(other.step_timeout),
+            start_timeout: self.start_timeout.or(defaults.start_timeout),
+            step_timeout: self.step_timeout.or(defaults.step_timeout),
         }
     }
 
-    /// The flags that set these values, each after a space.
-    pub(crate) fn flags(self) -> String {
+    /// Formats the timeouts that are set as command-line options, each with a leading space.
+    pub(crate) fn to_cli_flags(self) -> String {
         let flags = [("start", self.start_timeout), ("step", self.step_timeout)];
-        flags.into_iter().filter_map(|(name, time)| Some(format!(" --{name}-timeout {:?}", time?))).collect()
+        flags
+            .into_iter()
+            .filter_map(|(name, timeout)| Some(format!(" --{name}-timeout {:?}", timeout?)))
+            .collect()
     }
 
-    pub(crate) fn program_start(self) -> Duration {
-        self.start_timeout.unwrap_or(DEFAULT_START)
+    pub(crate) fn program_start_timeout(self) -> Duration {
+        self.start_timeout.unwrap_or(DEFAULT_START_TIMEOUT)
     }
 
-    pub(crate) fn program_step(self) -> Duration {
-        self.step_timeout.unwrap_or(DEFAULT_PROGRAM_STEP)
+    pub(crate) fn program_step_timeout(self) -> Duration {
+        self.step_timeout.unwrap_or(DEFAULT_PROGRAM_STEP_TIMEOUT)
     }
 
-    /// How long a campaign's thread may show no progress. A program's own timeouts must expire first.
-    pub(crate) fn watchdog_timeout(self, has_program: bool) -> Duration {
-        if has_program {
-            self.program_start() + self.program_step() * STEPS_WITHOUT_PROGRESS + DEFAULT_RUST_STEP
+    /// Returns how long a worker thread may make no progress before it counts as hung. For an external
+    /// program, this is long enough for the program's own start and step timeouts to expire first.
+    pub(crate) fn watchdog_timeout(self, has_external_program: bool) -> Duration {
+        if has_external_program {
+            self.program_start_timeout()
+                + self.program_step_timeout() * MAX_STEPS_WITHOUT_PROGRESS
+                + DEFAULT_RUST_STEP_TIMEOUT
         } else {
-            self.step_timeout.unwrap_or(DEFAULT_RUST_STEP)
+            self.step_timeout.unwrap_or(DEFAULT_RUST_STEP_TIMEOUT)
         }
     }
 }
 
-/// Parses a timeout.
-pub(crate) fn parse(text: &str) -> Result<Duration, &'static str> {
-    let time = duration::parse(text).ok().map(Duration::from_nanos);
-    time.filter(|time| time.as_millis() > 0)
+/// Parses a wall-clock timeout such as `500ms` or `30s`. It must be at least 1 ms.
+pub(crate) fn parse_timeout(text: &str) -> Result<Duration, &'static str> {
+    let timeout = duration::parse(text).ok().map(Duration::from_nanos);
+    timeout
+        .filter(|timeout| timeout.as_millis() > 0)
         .ok_or("expected a duration from 1ms to 1440m, such as 500ms or 30s")
 }
 
@@ -82,13 +92,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn printed_flags_parse_to_the_same_timeout() {
+    fn step_timeout_round_trips_through_its_command_line_flag() {
         for text in ["1ms", "1500us", "1001ms", "90s", "1440m"] {
-            let flags = Timeouts { start_timeout: None, step_timeout: parse(text).ok() }.flags();
-            assert_eq!(parse(flags.strip_prefix(" --step-timeout ").unwrap()), parse(text));
+            let flags =
+                Timeouts { start_timeout: None, step_timeout: parse_timeout(text).ok() }.to_cli_flags();
+            assert_eq!(parse_timeout(flags.strip_prefix(" --step-timeout ").unwrap()), parse_timeout(text));
         }
         for text in ["", "5", "0s", "-1s", "999us", "1441m"] {
-            assert!(parse(text).is_err(), "{text}");
+            assert!(parse_timeout(text).is_err(), "{text}");
         }
     }
 }

@@ -12,7 +12,8 @@ use whitewater_sim::run::Simulation;
 use whitewater_systems::raft_rs::{RaftRs, Server};
 use whitewater_systems::{SYSTEMS, SystemEntry};
 
-/// raft-rs with its own election timeouts, drawn from a thread-local random number generator.
+/// The raft-rs adapter with the library's own election timeout randomization left on. The library
+/// uses a thread-local random number generator that the simulation seed does not control.
 struct UnseededRaftRs(RaftRs);
 
 impl System for UnseededRaftRs {
@@ -27,7 +28,7 @@ impl System for UnseededRaftRs {
     }
 }
 
-const UNSEEDED: SystemEntry = SystemEntry {
+const UNSEEDED_RAFT_RS: SystemEntry = SystemEntry {
     name: "untamed",
     about: "raft-rs as it comes.",
     version: "0.7",
@@ -36,27 +37,27 @@ const UNSEEDED: SystemEntry = SystemEntry {
 };
 
 /// Runs `campaign/small` twice per seed. Returns the exit code and the output.
-fn run_twice(system: &str, seeds: &str) -> (u8, String) {
+fn run_determinism_check(system: &str, seeds: &str) -> (u8, String) {
     let scenario = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../scenarios/campaign/small.json");
-    let out = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("untamed-{system}"));
-    let setting = format!(r#"system={{"{system}":{{"progress":0}}}}"#);
-    let mut args = ["whitewater", "run", "--twice", "--seeds", seeds, "--set", &setting, "-o"]
+    let output_file = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("untamed-{system}"));
+    let system_override = format!(r#"system={{"{system}":{{"progress":0}}}}"#);
+    let mut args = ["whitewater", "run", "--twice", "--seeds", seeds, "--set", &system_override, "-o"]
         .map(OsString::from)
         .to_vec();
-    args.extend([out.clone().into(), scenario.into()]);
-    let exit = command(args, &[SYSTEMS, &[UNSEEDED]].concat(), &AtomicBool::new(false));
-    (exit.code(), fs::read_to_string(out).unwrap_or_default())
+    args.extend([output_file.clone().into(), scenario.into()]);
+    let exit = command(args, &[SYSTEMS, &[UNSEEDED_RAFT_RS]].concat(), &AtomicBool::new(false));
+    (exit.code(), fs::read_to_string(output_file).unwrap_or_default())
 }
 
 #[test]
 fn nondeterminism_exits_with_6_and_names_the_first_diverging_step() {
-    let (exit, text) = run_twice("untamed", "1..5");
-    assert_eq!(exit, 6, "{text}");
+    let (exit_code, text) = run_determinism_check("untamed", "1..5");
+    assert_eq!(exit_code, 6, "{text}");
     assert!(text.contains("two runs of seed ") && text.contains(" diverge at step "), "{text}");
 }
 
 #[test]
 fn raft_rs_with_seeded_timeouts_is_deterministic_for_100_seeds() {
-    let (exit, text) = run_twice("raft-rs", "1..100");
-    assert_eq!(exit, 0, "{text}");
+    let (exit_code, text) = run_determinism_check("raft-rs", "1..100");
+    assert_eq!(exit_code, 0, "{text}");
 }

@@ -1,9 +1,10 @@
-//! The embedded files. Each list holds `(path, contents)`, with paths relative to the new project.
+//! The client files embedded in the binary for `whitewater new`. Each list holds
+//! `(path, contents)`, with paths relative to the new project.
 
 /// The line protocol reference, in Markdown.
 pub const PROTOCOL: &str = include_str!("../protocol.md");
 
-/// The Python client, and the skeleton of a Raft.
+/// The Python client library, and a skeleton Raft implementation for the user to complete.
 pub const PYTHON: &[(&str, &str)] = &[
     ("raft.py", include_str!("../python/skeleton.py")),
     ("whitewater.py", include_str!("../python/whitewater.py")),
@@ -15,7 +16,8 @@ macro_rules! embed_go {
     };
 }
 
-/// The Go client, the package for goroutines, and its build command.
+/// The Go client library, its package for testing code that uses goroutines, and the `simbuild`
+/// build tool.
 pub const GO_CLIENT: &[(&str, &str)] = embed_go! { "":
     "whitewater/go.mod",
     "whitewater/config.go",
@@ -37,7 +39,7 @@ pub const GO_CLIENT: &[(&str, &str)] = embed_go! { "":
     "whitewater/simbuild/overlay/runtime.go.txt",
 };
 
-/// A Raft with goroutines, and its adapter.
+/// A starter Raft implementation in Go that uses goroutines, and its adapter to the simulator.
 pub const GO_STARTER: &[(&str, &str)] = embed_go! { "starter/":
     "go.mod" + ".txt",
     "main.go",
@@ -46,7 +48,7 @@ pub const GO_STARTER: &[(&str, &str)] = embed_go! { "starter/":
     "raft/replication.go",
 };
 
-/// The kit for MIT 6.5840.
+/// The files that connect a solution of the MIT 6.5840 Raft lab to the simulator.
 pub const GO_LAB: &[(&str, &str)] = embed_go! { "lab/":
     "go.mod" + ".txt",
     "main.go",
@@ -74,5 +76,5 @@ pub const GO_HASHICORP: &[(&str, &str)] = embed_go! { "hashicorp/":
     "transport.go",
 };
 
-/// The project file for [`GO_HASHICORP`], with the library's known failures.
+/// The `whitewater.toml` for [`GO_HASHICORP`], which lists hashicorp/raft's known failures.
 pub const GO_HASHICORP_PROJECT: &str = include_str!("../go/hashicorp/whitewater.toml");

@@ -1,4 +1,4 @@
-//! The user's edits to a run, applied through the debugger.
+//! Applies the user's edits (injected faults and client requests) to a run, using the debugger.
 
 use serde::Deserialize;
 use whitewater_campaign::debug::command::{Command, GotoTarget};
@@ -10,11 +10,11 @@ use whitewater_scenario::plan::{
 
 #[derive(Deserialize)]
 pub(crate) struct Edit {
-    /// The number of trace records before the change.
+    /// Where the edit applies: the number of trace records that precede it.
     after: usize,
     action: EditKind,
     node: u8,
-    /// The other end of a link.
+    /// The node at the other end of the network link, for `EditKind::Cut`.
     peer: u8,
     /// How long a fault lasts; 0 for the rest of the run.
     lasts_ms: u32,
@@ -33,49 +33,50 @@ enum EditKind {
 }
 
 impl Edit {
-    /// Applies the edit, and leaves the debugger at that point of the run.
+    /// Moves the debugger to the position given by `after`, and injects the edit's action there.
     pub(crate) fn apply(&self, debugger: &mut Debugger) -> Result<(), String> {
         // Each request gets its own client, so that it does not wait for an earlier request.
-        let client_of =
-            |entry: &TimelineEntry| if let Action::Ask(_, client_of, _) = entry.act { client_of } else { 0 };
-        let last_client = debugger.plan().timeline.iter().map(client_of).max().unwrap_or(0);
-        let action = self.to_action(debugger.plan().nodes, last_client.saturating_add(1))?;
+        let client_id_of = |timeline_entry: &TimelineEntry| {
+            if let Action::Ask(_, client_id, _) = timeline_entry.act { client_id } else { 0 }
+        };
+        let max_client_id = debugger.plan().timeline.iter().map(client_id_of).max().unwrap_or(0);
+        let action = self.to_action(debugger.plan().nodes, max_client_id.saturating_add(1))?;
         let duration =
             Some(u64::from(self.lasts_ms) * 1_000_000).filter(|duration| *duration > 0 && action.can_end());
-        let moment = debugger.stop_index().moments.partition_point(|moment| moment.noted < self.after);
+        let step_count = debugger.stop_table().moments.partition_point(|stop| stop.noted < self.after);
         debugger.dispatch(&Command::Go(GotoTarget::Start));
-        debugger.dispatch(&Command::Step(moment));
-        let at_end = debugger.cursor() == debugger.stop_index().last();
+        debugger.dispatch(&Command::Step(step_count));
+        let is_at_run_end = debugger.cursor() == debugger.stop_table().last();
         match debugger.dispatch(&Command::Act(action, duration)) {
-            Response::Cannot(_) if !at_end && matches!(self.action, EditKind::Transfer) => {
+            Response::Cannot(_) if !is_at_run_end && matches!(self.action, EditKind::Transfer) => {
                 Err("That has no effect at this step: there is no leader, or fault injection has ended.".to_owned())
             }
-            Response::Cannot(_) if at_end => Err("The run ends here. Step back, and try again.".to_owned()),
+            Response::Cannot(_) if is_at_run_end => Err("The run ends here. Step back, and try again.".to_owned()),
             Response::Cannot(_) => Err("That has no effect at this step: the node is already in that state, or fault injection has ended.".to_owned()),
             _ => Ok(()),
         }
     }
 
-    fn to_action(&self, nodes: u8, client: u32) -> Result<Action, String> {
-        if self.node.max(self.peer) >= nodes {
-            return Err(format!("The cluster has only {nodes} nodes."));
+    fn to_action(&self, node_count: u8, client_id: u32) -> Result<Action, String> {
+        if self.node.max(self.peer) >= node_count {
+            return Err(format!("The cluster has only {node_count} nodes."));
         }
-        let (node, link_ends) =
+        let (target, link_node_mask) =
             (Target::Nodes(NodeId(self.node).bit()), NodeId(self.node).bit() | NodeId(self.peer).bit());
         Ok(match self.action {
-            EditKind::Crash => Action::Crash(node),
-            EditKind::Restart => Action::Restart(node),
-            EditKind::Isolate => Action::Isolate(node, Direction::Both),
+            EditKind::Crash => Action::Crash(target),
+            EditKind::Restart => Action::Restart(target),
+            EditKind::Isolate => Action::Isolate(target, Direction::Both),
             EditKind::Cut if self.node == self.peer => {
                 return Err("Choose two different nodes for a link.".to_owned());
             }
             EditKind::Cut => Action::Intercept(
-                MessageFilter { kind: None, from: link_ends, to: link_ends, term: None, nth: None },
+                MessageFilter { kind: None, from: link_node_mask, to: link_node_mask, term: None, nth: None },
                 Interference::Drop,
             ),
-            EditKind::Write => Action::Ask(node, client, ScriptedRequest::Put(0)),
-            EditKind::Read => Action::Ask(node, client, ScriptedRequest::Get(0)),
-            EditKind::Transfer => Action::Administer(Target::Leader, AdminRequest::Transfer(node)),
+            EditKind::Write => Action::Ask(target, client_id, ScriptedRequest::Put(0)),
+            EditKind::Read => Action::Ask(target, client_id, ScriptedRequest::Get(0)),
+            EditKind::Transfer => Action::Administer(Target::Leader, AdminRequest::Transfer(target)),
         })
     }
 }

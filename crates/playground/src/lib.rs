@@ -11,58 +11,60 @@ mod setup;
 
 use serde::Deserialize;
 use serde_json::{Value, json};
-use setup::Setup;
+use setup::RunSetup;
 use std::cell::RefCell;
 use whitewater_systems::bugs::BUGS;
 
-thread_local!(static BUFFER: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) });
+thread_local!(static JSON_BUFFER: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) });
 
 #[derive(Deserialize)]
 #[serde(tag = "task", rename_all = "snake_case")]
 enum Request {
     Catalog,
-    Run { setup: Setup },
-    Fuzz { setup: Setup, first: u32, count: u32 },
-    Shrink { setup: Setup },
+    Run { setup: RunSetup },
+    Fuzz { setup: RunSetup, first: u32, count: u32 },
+    Shrink { setup: RunSetup },
 }
 
-/// Resizes the buffer, and returns its address.
+/// Resizes the JSON buffer that is shared with JavaScript, and returns the buffer's address.
 #[expect(unsafe_code, reason = "exported to JavaScript")]
 #[unsafe(no_mangle)]
 pub extern "C" fn whitewater_buffer(length: usize) -> *mut u8 {
-    BUFFER.with_borrow_mut(|buffer| {
+    JSON_BUFFER.with_borrow_mut(|buffer| {
         buffer.resize(length, 0);
         buffer.as_mut_ptr()
     })
 }
 
-/// The length of the response or, after a trap, of the panic's message.
+/// The length in bytes of the JSON response in the buffer. After a WebAssembly trap, the buffer
+/// holds the panic message instead.
 #[expect(unsafe_code, reason = "exported to JavaScript")]
 #[unsafe(no_mangle)]
 pub extern "C" fn whitewater_length() -> usize {
-    BUFFER.with_borrow(Vec::len)
+    JSON_BUFFER.with_borrow(Vec::len)
 }
 
 /// Replaces the request in the buffer by its response: `{"ok": ...}` or `{"error": "..."}`.
 #[expect(unsafe_code, reason = "exported to JavaScript")]
 #[unsafe(export_name = "whitewater_call")]
 pub extern "C" fn call() {
-    let request = BUFFER.take();
-    std::panic::set_hook(Box::new(|panic| BUFFER.set(panic.to_string().into_bytes())));
-    let response = respond(&request).map_or_else(|error| json!({ "error": error }), |ok| json!({ "ok": ok }));
-    BUFFER.set(response.to_string().into_bytes());
+    let request = JSON_BUFFER.take();
+    std::panic::set_hook(Box::new(|panic_info| JSON_BUFFER.set(panic_info.to_string().into_bytes())));
+    let response =
+        respond(&request).map_or_else(|error| json!({ "error": error }), |value| json!({ "ok": value }));
+    JSON_BUFFER.set(response.to_string().into_bytes());
 }
 
 fn respond(request: &[u8]) -> Result<Value, String> {
     match serde_json::from_slice(request).map_err(|error| format!("The request is not valid: {error}"))? {
-        Request::Catalog => Ok(catalog()),
+        Request::Catalog => Ok(scenario_and_bug_catalog()),
         Request::Run { setup } => run::run(&setup),
         Request::Fuzz { setup, first, count } => fuzz::fuzz(&setup, first, count),
         Request::Shrink { setup } => fuzz::shrink(&setup),
     }
 }
 
-fn catalog() -> Value {
+fn scenario_and_bug_catalog() -> Value {
     let scenarios = whitewater_built_in::ALL
         .iter()
         .map(|scenario| json!({ "name": scenario.name, "text": scenario.text }));

@@ -1,4 +1,4 @@
-//! The user's choices in the playground, and the limits on running them.
+//! The scenario, seed, planted bug and edits that the user chose, and the limit on a run's length.
 
 use crate::edit::Edit;
 use serde::Deserialize;
@@ -10,15 +10,16 @@ use whitewater_sim::verdict::Verdict;
 use whitewater_systems::bugs::SYSTEM;
 use whitewater_systems::whitewater::Whitewater;
 
-/// A longer run would take many seconds to record, and hundreds of megabytes.
+/// The event limit for one run. Recording a longer run would take many seconds and hundreds of
+/// megabytes.
 const MAX_EVENTS: u64 = 400_000;
 
 /// The name of the scenario in diagnostics and commands.
-pub(crate) const FILE_NAME: &str = "scenario.json";
+pub(crate) const SCENARIO_FILE_NAME: &str = "scenario.json";
 
-/// Everything that determines a run. A shared link holds exactly this.
+/// The inputs that determine a playground run. A shareable playground URL encodes these fields.
 #[derive(Deserialize)]
-pub(crate) struct Setup {
+pub(crate) struct RunSetup {
     text: String,
     /// The seed, or empty for the scenario's default. A string, because JavaScript numbers have only 53 bits.
     seed: String,
@@ -27,46 +28,47 @@ pub(crate) struct Setup {
     pub(crate) edits: Vec<Edit>,
 }
 
-/// A setup that the built-in Raft can run.
+/// A parsed scenario, with its seed and overrides, that the built-in Raft is able to run.
 pub(crate) struct LoadedSetup {
     pub(crate) scenario: Scenario,
     pub(crate) overrides: Overrides,
     pub(crate) seed: u64,
 }
 
-pub(crate) fn runner() -> Box<dyn Runner> {
+pub(crate) fn new_built_in_runner() -> Box<dyn Runner> {
     Box::new(Simulation::<Whitewater>::new())
 }
 
-impl Setup {
+impl RunSetup {
     pub(crate) fn load(&self) -> Result<LoadedSetup, String> {
         LoadedSetup::new(&self.text, &self.seed, &self.bug)
     }
 }
 
 impl LoadedSetup {
-    pub(crate) fn new(text: &str, seed: &str, bug: &str) -> Result<Self, String> {
-        let scenario = Scenario::parse(FILE_NAME, text).map_err(|errors| join_lines(&errors))?;
+    pub(crate) fn new(scenario_text: &str, seed: &str, bug: &str) -> Result<Self, String> {
+        let scenario =
+            Scenario::parse(SCENARIO_FILE_NAME, scenario_text).map_err(|errors| join_lines(&errors))?;
         let seed = match (scenario.seeds(), seed.trim()) {
             (Seeds::Fixed(scenario_seed), _) | (Seeds::Free(Some(scenario_seed)), "") => scenario_seed,
             (Seeds::Free(None), "") => 1,
             (Seeds::Free(_), seed) => parse_seed(seed)
                 .map_err(|_| format!("The seed is `{seed}`; enter a whole number, or nothing."))?,
         };
-        // A capsule records one exact run, with its own bug.
+        // A capsule (saved failing run) already names its planted bug, so ignore the user's choice.
         let bug = Some(bug.to_owned()).filter(|bug| !bug.is_empty() && scenario.recorded_failure().is_none());
-        let loaded = Self { scenario, overrides: Overrides { system: None, bug }, seed };
-        let system = loaded.batch().plan(seed).system.name;
-        if system != SYSTEM {
+        let loaded_setup = Self { scenario, overrides: Overrides { system: None, bug }, seed };
+        let system_name = loaded_setup.batch().plan(seed).system.name;
+        if system_name != SYSTEM {
             return Err(format!(
-                "This scenario is for the system `{system}`. The playground has only the built-in Raft; use the `whitewater` command."
+                "This scenario is for the system `{system_name}`. The playground has only the built-in Raft; use the `whitewater` command."
             ));
         }
-        loaded
+        loaded_setup
             .batch()
             .unsupported_reason()
             .map_or(Ok(()), |error| Err(format!("The built-in Raft cannot run this scenario: {error}")))?;
-        Ok(loaded)
+        Ok(loaded_setup)
     }
 
     pub(crate) fn batch(&self) -> Batch<'_> {
@@ -74,11 +76,11 @@ impl LoadedSetup {
             scenario: &self.scenario,
             seeds: SeedRange::single(self.seed),
             overrides: &self.overrides,
-            runner,
+            runner: new_built_in_runner,
         }
     }
 
-    /// Runs a seed without recording it.
+    /// Runs one seed without recording a trace. Fails if the run reaches `MAX_EVENTS`.
     pub(crate) fn run_seed(&self, runner: &mut dyn Runner, seed: u64) -> Result<Verdict, String> {
         let settings = Settings { max_events: MAX_EVENTS, ..Settings::default() };
         let verdict = runner.run(self.batch().plan(seed), &settings).map_err(|error| error.to_string())?;

@@ -19,14 +19,15 @@ pub(crate) struct SnapshotTransfers {
     receivers: Vec<SnapshotReceiver>,
 }
 
-/// A follower that was sent a chunk and has not caught up since.
+/// A follower that was sent a snapshot chunk and has not yet caught up with the leader's log.
 #[derive(Clone, Copy, Debug, Hash)]
 struct SnapshotReceiver {
     node: NodeId,
-    partial: PartialSnapshot,
+    partial_snapshot: PartialSnapshot,
     /// Heartbeats left until the follower counts as unresponsive. 0 before its first reply.
-    heartbeats_left: u32,
-    /// The index at which the current catch-up round ends. The first round is the snapshot.
+    heartbeats_until_timeout: u32,
+    /// The log index at which the current catch-up round ends. For the first round, this is the last
+    /// index of the snapshot.
     target_index: Index,
     /// The number of applied entries that the follower lacked when the round began.
     lag: u64,
@@ -37,67 +38,81 @@ impl SnapshotTransfers {
         self.receivers.clear();
     }
 
-    pub(crate) fn retain_receivers(&mut self, keep: impl Fn(NodeId) -> bool) {
-        self.receivers.retain(|receiver| keep(receiver.node));
+    pub(crate) fn retain_receivers(&mut self, should_keep: impl Fn(NodeId) -> bool) {
+        self.receivers.retain(|receiver| should_keep(receiver.node));
     }
 
     pub(crate) fn is_sending(&self, snapshot: &Snapshot) -> bool {
-        self.receivers.iter().any(|receiver| receiver.partial.snapshot == *snapshot)
+        self.receivers.iter().any(|receiver| receiver.partial_snapshot.snapshot == *snapshot)
     }
 
     /// Returns true if compaction must wait for a follower.
     pub(crate) fn blocks_compaction(&self) -> bool {
-        self.receivers.iter().any(|receiver| receiver.heartbeats_left > 0)
+        self.receivers.iter().any(|receiver| receiver.heartbeats_until_timeout > 0)
     }
 
     pub(crate) fn on_heartbeat(&mut self) {
         for receiver in &mut self.receivers {
-            receiver.heartbeats_left = receiver.heartbeats_left.saturating_sub(1);
+            receiver.heartbeats_until_timeout = receiver.heartbeats_until_timeout.saturating_sub(1);
         }
     }
 
     /// Returns the snapshot to send to a follower. Once the follower has replied, the leader finishes
     /// the transfer in progress, even if it has a newer snapshot.
-    pub(crate) fn snapshot_for(&self, to: NodeId, match_index: Index, latest: Snapshot) -> PartialSnapshot {
-        let is_resumable = |SnapshotReceiver { node, partial, heartbeats_left, .. }: &&SnapshotReceiver| {
-            // A follower that has never replied may be down, so it gets the latest snapshot instead. So
-            // does one whose log has already reached the snapshot in progress.
-            *node == to
-                && (partial.arrived > 0 || *heartbeats_left > 0)
-                && partial.snapshot.last_index > match_index
-        };
+    pub(crate) fn snapshot_for(
+        &self,
+        to: NodeId,
+        match_index: Index,
+        latest_snapshot: Snapshot,
+    ) -> PartialSnapshot {
+        let is_resumable =
+            |SnapshotReceiver {
+                 node, partial_snapshot, heartbeats_until_timeout: heartbeats_left, ..
+             }: &&SnapshotReceiver| {
+                // Send the latest snapshot instead if the follower has never replied (it may be down), or if
+                // the follower's log has already reached the snapshot in progress.
+                *node == to
+                    && (partial_snapshot.arrived > 0 || *heartbeats_left > 0)
+                    && partial_snapshot.snapshot.last_index > match_index
+            };
         let in_progress = self.receivers.iter().find(is_resumable);
-        in_progress.map_or(PartialSnapshot { snapshot: latest, arrived: 0 }, |receiver| receiver.partial)
+        in_progress.map_or(PartialSnapshot { snapshot: latest_snapshot, arrived: 0 }, |receiver| {
+            receiver.partial_snapshot
+        })
     }
 
     /// Records that a chunk of this snapshot was sent.
-    pub(crate) fn record_sent(&mut self, node: NodeId, partial: PartialSnapshot) {
-        let new = SnapshotReceiver {
+    pub(crate) fn record_sent(&mut self, node: NodeId, partial_snapshot: PartialSnapshot) {
+        let new_receiver = SnapshotReceiver {
             node,
-            partial,
-            heartbeats_left: 0,
-            target_index: partial.snapshot.last_index,
+            partial_snapshot,
+            heartbeats_until_timeout: 0,
+            target_index: partial_snapshot.snapshot.last_index,
             lag: u64::MAX,
         };
         match self.receivers.iter_mut().find(|receiver| receiver.node == node) {
             // Only a reply extends the timeout. Otherwise resending to a dead follower would block
             // compaction forever.
             Some(existing) => {
-                *existing = SnapshotReceiver { heartbeats_left: existing.heartbeats_left, ..new }
+                *existing = SnapshotReceiver {
+                    heartbeats_until_timeout: existing.heartbeats_until_timeout,
+                    ..new_receiver
+                }
             }
-            None => self.receivers.push(new),
+            None => self.receivers.push(new_receiver),
         }
     }
 
-    /// Records a reply to a chunk of any snapshot, and returns the snapshot that the follower is being sent.
+    /// Records a follower's reply to a snapshot chunk, which restarts the follower's timeout. Returns
+    /// the snapshot that is being sent to the follower, which may differ from the one in the reply.
     pub(crate) fn record_reply(
         &mut self,
         from: NodeId,
-        heartbeats_left: u32,
+        timeout_heartbeats: u32,
     ) -> Option<&mut PartialSnapshot> {
         let receiver = self.receivers.iter_mut().find(|receiver| receiver.node == from)?;
-        receiver.heartbeats_left = heartbeats_left;
-        Some(&mut receiver.partial)
+        receiver.heartbeats_until_timeout = timeout_heartbeats;
+        Some(&mut receiver.partial_snapshot)
     }
 
     /// Records that a follower's matchIndex has advanced.
@@ -107,11 +122,12 @@ impl SnapshotTransfers {
         from: NodeId,
         match_index: Index,
         last_applied: Index,
-        heartbeats_left: u32,
+        timeout_heartbeats: u32,
     ) {
         if !self.receivers.is_empty() {
             self.receivers.retain_mut(|receiver| {
-                receiver.node != from || receiver.advance(match_index, last_applied, heartbeats_left)
+                receiver.node != from
+                    || receiver.record_match_index(match_index, last_applied, timeout_heartbeats)
             });
         }
     }
@@ -119,16 +135,21 @@ impl SnapshotTransfers {
 
 impl SnapshotReceiver {
     /// Returns false if the follower has caught up, or has finished a round without reducing its lag.
-    fn advance(&mut self, match_index: Index, last_applied: Index, heartbeats_left: u32) -> bool {
-        self.heartbeats_left = heartbeats_left;
+    fn record_match_index(
+        &mut self,
+        match_index: Index,
+        last_applied: Index,
+        timeout_heartbeats: u32,
+    ) -> bool {
+        self.heartbeats_until_timeout = timeout_heartbeats;
         // The lag is only compared at the end of a round (thesis §4.2.1).
         if match_index < self.target_index {
             return true;
         }
         let lag = last_applied.saturating_sub(match_index);
         // A lag of 0 means that the follower has caught up, so compaction need not wait any longer.
-        let is_gaining = (1..self.lag).contains(&lag);
+        let is_lag_shrinking = (1..self.lag).contains(&lag);
         (self.target_index, self.lag) = (last_applied, lag);
-        is_gaining
+        is_lag_shrinking
     }
 }

@@ -17,32 +17,35 @@ impl<C: Clone> Node<C> {
         match self.state.role {
             // Without CheckQuorum, a leader does not track replies, so it always counts as active.
             Role::Leader => !self.features.check_quorum || self.has_active_quorum(timeout),
-            // Without these features the node has no clock, but peers may still request a pre-vote.
-            // It then treats its leader as active until the election timer fires.
+            // Without PreVote and CheckQuorum the node has no clock, but peers may still request a
+            // pre-vote. A known leader then counts as active until the election timer fires.
             Role::Follower | Role::Candidate if !self.features.pre_vote && !self.features.check_quorum => {
                 self.state.leader.is_some()
             }
             Role::Follower | Role::Candidate => self
                 .last_contact
-                .leader
+                .leader_contact_time
                 .is_some_and(|last_contact| self.now.saturating_sub(last_contact) < timeout),
         }
     }
 
     /// Returns true if this leader has heard from a majority, itself included, within the timeout.
     fn has_active_quorum(&self, timeout: Time) -> bool {
-        // The leader sends itself no replies, so its own slot always counts as active.
-        let is_active = |(slot, &last_contact): (usize, &Time)| {
-            slot == self.own_slot || (self.rules.is_in_touch)(last_contact, self.now, timeout)
+        // The leader receives no replies from itself, so it always counts itself as active.
+        let is_active = |(member_slot, &last_contact): (usize, &Time)| {
+            member_slot == self.own_member_slot || (self.rules.is_in_touch)(last_contact, self.now, timeout)
         };
-        let active = self.last_contact.voters.iter().enumerate().filter(|voter| is_active(*voter));
+        let active_nodes =
+            self.last_contact.voter_reply_times.iter().enumerate().filter(|voter| is_active(*voter));
         if self.has_simple_quorum {
-            return (self.rules.leads_on)(active.count(), self.state.voters.len());
+            return (self.rules.leads_on)(active_nodes.count(), self.state.voters.len());
         }
         // Learners do not count, and a joint configuration needs a majority of both voter sets (§6).
-        let active: Vec<NodeId> = active.map(|(slot, _)| self.state.voters[slot]).collect();
-        let count = |voters: NodeSet| active.iter().filter(|node| voters.contains(**node)).count();
-        self.voter_sets().all(|voters| (self.rules.leads_on)(count(voters), voters.len()))
+        let active_nodes: Vec<NodeId> =
+            active_nodes.map(|(member_slot, _)| self.state.voters[member_slot]).collect();
+        let count_active =
+            |voters: NodeSet| active_nodes.iter().filter(|node| voters.contains(**node)).count();
+        self.voter_sets().all(|voters| (self.rules.leads_on)(count_active(voters), voters.len()))
     }
 
     /// Steps down if this leader has not heard from a majority for an election timeout, so that its
@@ -60,6 +63,6 @@ impl<C: Clone> Node<C> {
     /// (thesis §4.2.3).
     #[cold]
     pub(crate) fn ignores_vote_request(&self, from: NodeId, message: &Message<'_, C>) -> bool {
-        (self.rules.ignores_candidate)(&self.view(from, message), self.has_active_leader())
+        (self.rules.ignores_candidate)(&self.rule_view(from, message), self.has_active_leader())
     }
 }

@@ -14,8 +14,8 @@ pub(crate) struct DiskState {
     pub(crate) durable_index: Index,
     /// The number of asynchronous syncs in progress.
     pending_syncs: u64,
-    /// How many of the oldest pending syncs are stale and must be ignored. A blocking sync or a
-    /// truncation followed them, so their indexes may refer to different entries.
+    /// How many of the oldest pending syncs are stale and must be ignored. A sync becomes stale when
+    /// a blocking sync or a log truncation follows it, because its index may refer to a replaced entry.
     stale_syncs: u64,
 }
 
@@ -27,7 +27,8 @@ impl DiskState {
     /// Records that a blocking sync has made the log durable up to `last_index`.
     pub(crate) fn record_sync(&mut self, last_index: Index) {
         self.durable_index = last_index;
-        // The log may have been rewritten since the pending syncs began, and this sync covers them.
+        // Mark the pending asynchronous syncs as stale: the blocking sync covers their writes, and the
+        // log may have been rewritten since they began.
         self.stale_syncs = self.pending_syncs;
     }
 
@@ -43,16 +44,16 @@ impl DiskState {
     }
 
     /// Completes the oldest asynchronous sync. Returns true if the durable index advanced.
-    pub(crate) fn finish_async_sync(&mut self, up_to: Index) -> bool {
+    pub(crate) fn finish_async_sync(&mut self, synced_index: Index) -> bool {
         self.pending_syncs = self.pending_syncs.saturating_sub(1);
-        // Syncs complete in order, so the stale ones come first. The entry at `up_to` may have been
+        // Syncs complete in order, so the stale ones come first. The entry at `synced_index` may have been
         // replaced since, and must not count as durable.
         if self.stale_syncs > 0 {
             self.stale_syncs -= 1;
             return false;
         }
-        let advanced = up_to > self.durable_index;
-        self.durable_index = self.durable_index.max(up_to);
-        advanced
+        let has_advanced = synced_index > self.durable_index;
+        self.durable_index = self.durable_index.max(synced_index);
+        has_advanced
     }
 }

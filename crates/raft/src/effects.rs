@@ -1,9 +1,9 @@
 //! The effects of a node: what the driver must do with the disk, the network, the timers, the state machine and the
 //! clients.
 //!
-//! The node calls the sink for each effect during its step; it buffers and allocates nothing. Messages may promise only
-//! what is durable, so the order of the effects matters. The comments on [`Effects`] say for each effect what must be
-//! durable before it.
+//! The node passes each effect to the driver as soon as it arises, without buffering or allocating.
+//! A message may depend only on durable state, so the order of the effects matters. The comments on
+//! [`Effects`] state what must be durable before each effect.
 
 use crate::members::Members;
 use crate::message::Message;
@@ -68,8 +68,8 @@ pub trait Effects<C> {
     /// Stop a timer. It must not fire until it is set again.
     fn cancel_timer(&mut self, timer: Timer);
 
-    /// Pass committed entries to the state machine; the first one has index `first`. Between a start and the next
-    /// crash, each index is passed once, in order, without gaps, and no-ops too.
+    /// Pass committed entries to the state machine; the first entry has index `first`. Between a start
+    /// and the next crash, every entry (including no-ops) is passed exactly once, in log order.
     ///
     /// The entries are durable on a quorum, but perhaps not yet on the node's own disk. A state machine with its own
     /// disk must not store a state that is ahead of the log on the node's disk.
@@ -142,7 +142,7 @@ pub trait Effects<C> {
         self.snapshot()
     }
 
-    /// The configuration stored with this snapshot, whichever node took it.
+    /// Return the cluster configuration stored with a snapshot, whichever node took the snapshot.
     fn members_of(&self, snapshot: &Snapshot) -> Option<Members> {
         _ = snapshot;
         None

@@ -9,10 +9,10 @@ use crate::types::{NodeId, Role};
 
 impl<C: Clone> Node<C> {
     /// Starts an election (§5.2): increments the term, votes for itself, and requests votes. The vote is
-    /// durable before any message is sent. The election timer restarts in case of a split vote. The
-    /// flag marks an election that the leader requested with TimeoutNow.
+    /// durable before any message is sent. The election timer restarts in case of a split vote.
+    /// `is_transfer` marks an election that the leader requested with TimeoutNow.
     pub(crate) fn campaign(&mut self, is_transfer: bool, out: &mut impl Effects<C>) {
-        // If this node was transferring its leadership, the target has not taken over.
+        // A pending leadership transfer from this node has failed, because the target has not taken over.
         self.end_transfer(None, out);
         let state = &mut self.state;
         state.current_term += 1;
@@ -36,7 +36,7 @@ impl<C: Clone> Node<C> {
         // Voters ignore a plain RequestVote while a leader is active, so a transfer needs its own
         // message (thesis §4.2.3).
         if is_transfer {
-            return self.send_to_others(Extension::TransferVote { last_log_index, last_log_term }, out);
+            return self.send_to_voting_peers(Extension::TransferVote { last_log_index, last_log_term }, out);
         }
         let body = Body::RequestVote { last_log_index, last_log_term };
         for peer in state.voting_peers() {
@@ -52,7 +52,7 @@ impl<C: Clone> Node<C> {
         message: &Message<'_, C>,
         out: &mut impl Effects<C>,
     ) {
-        let view = self.view(from, message);
+        let view = self.rule_view(from, message);
         // Grant at most one vote per term (§5.2), and only to a candidate whose log is at least as
         // up-to-date, so that every leader has all committed entries (§5.4.1).
         let granted = (self.rules.grant_vote)(&view) && (self.rules.log_up_to_date)(&view);
@@ -69,7 +69,7 @@ impl<C: Clone> Node<C> {
     /// §5.2: a candidate becomes leader when a quorum has voted for it.
     pub(crate) fn receive_vote(&mut self, from: NodeId, message: &Message<'_, C>, out: &mut impl Effects<C>) {
         // Replies can be delayed or duplicated, so only count each voter once, and only in this term.
-        if (self.rules.admit_vote)(&self.view(from, message)) {
+        if (self.rules.admit_vote)(&self.rule_view(from, message)) {
             self.state.votes.push(from);
             self.maybe_become_leader(out);
         }
@@ -89,7 +89,7 @@ impl<C: Clone> Node<C> {
         granted: bool,
         out: &mut impl Effects<C>,
     ) {
-        let should_reset = (self.rules.resets_timer)(&self.view(from, message), granted);
+        let should_reset = (self.rules.resets_timer)(&self.rule_view(from, message), granted);
         if should_reset && self.state.role != Role::Leader {
             let reason = if granted { Reason::GrantedVote } else { Reason::HeardLeader };
             out.set_timer(Timer::Election, reason);

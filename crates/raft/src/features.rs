@@ -67,32 +67,33 @@ pub struct Lease {
 /// When a node last heard from others, by its own clock.
 #[derive(Clone, Debug, Default, Hash)]
 pub(crate) struct LastContact {
-    /// When this node last heard from a leader. It survives term changes, because the leader's lease
-    /// relies on this node ignoring vote requests.
-    pub(crate) leader: Option<Time>,
-    /// Leader only: when each voter last replied in the current term, by slot. Initially the time of
-    /// the election.
-    pub(crate) voters: Vec<Time>,
+    /// When this node last heard from a leader. The time is kept across term changes, because the
+    /// leader's lease relies on this node ignoring vote requests.
+    pub(crate) leader_contact_time: Option<Time>,
+    /// Leader only: when each node last replied in the current term, in the order of `State::voters`.
+    /// Each value starts as the time of the election.
+    pub(crate) voter_reply_times: Vec<Time>,
 }
 
 impl LastContact {
     /// Marks all voters as just heard from. Called when the node wins an election.
     pub(crate) fn reset(&mut self, voter_count: usize, now: Time) {
-        self.voters.clear();
-        self.voters.resize(voter_count, now);
+        self.voter_reply_times.clear();
+        self.voter_reply_times.resize(voter_count, now);
     }
 
     /// Records a reply from a voter in the current term.
-    pub(crate) fn record(&mut self, slot: usize, now: Time) {
-        if let Some(last_contact) = self.voters.get_mut(slot) {
+    pub(crate) fn record(&mut self, member_slot: usize, now: Time) {
+        if let Some(last_contact) = self.voter_reply_times.get_mut(member_slot) {
             *last_contact = now;
         }
     }
 }
 
-/// A transfer whose outcome is not known yet. It outlasts the old leader's step-down.
+/// A leadership transfer whose outcome is not known yet. The old leader keeps tracking the transfer
+/// after stepping down.
 #[derive(Clone, Copy, Debug, Hash)]
-pub(crate) struct Transfer {
+pub(crate) struct LeadershipTransfer {
     pub(crate) to: NodeId,
     pub(crate) started_at: Time,
 }
@@ -105,19 +106,20 @@ pub(crate) struct PromotionRound {
     /// The commit index when the round started.
     pub(crate) target_index: Index,
     /// The learners that reached the target index within an election timeout.
-    pub(crate) finished: NodeSet,
+    pub(crate) caught_up_learners: NodeSet,
 }
 
 /// A leader's pending reads, and the heartbeat rounds that confirm its leadership.
 #[derive(Clone, Debug, Default, Hash)]
 pub(crate) struct ReadState {
     /// The pending reads: the driver's token, and the round that must be confirmed first.
-    pub(crate) pending: Vec<(u64, u64)>,
-    /// The latest round. Rounds are counted over all terms of this node.
+    pub(crate) pending_reads: Vec<(u64, u64)>,
+    /// The sequence number of the latest heartbeat round. It is not reset when the term changes.
     pub(crate) round: u64,
     /// When the latest round was sent.
     pub(crate) sent_at: Time,
-    /// The nodes that have acknowledged the latest round, this one first. Empty if no round is open.
+    /// The nodes that have acknowledged the latest heartbeat round, starting with the leader itself.
+    /// Empty if no round is in progress.
     pub(crate) confirmed_by: Vec<NodeId>,
     /// The last round that a majority has confirmed.
     pub(crate) confirmed_round: u64,
@@ -128,13 +130,14 @@ pub(crate) struct ReadState {
 }
 
 impl ReadState {
-    /// Invalidates leases for the rest of the term, because the TimeoutNow may arrive at any time.
+    /// Invalidates leases for the rest of the term, because the transfer's TimeoutNow message may reach
+    /// the target at any later time and start an election.
     pub(crate) fn on_transfer_start(&mut self) {
         self.transfer_attempted = true;
         self.lease.iter_mut().for_each(|lease| lease.transferred = true);
     }
 
     pub(crate) fn has_pending(&self) -> bool {
-        !self.pending.is_empty()
+        !self.pending_reads.is_empty()
     }
 }

@@ -26,15 +26,15 @@ impl<C: Clone> Node<C> {
         // Checked separately, so that even a faulty `previous_matches` rule cannot leave a gap in the log.
         let has_gap = prev_log_index > self.state.log.last_index();
         // The consistency check (§5.3): if the previous entry matches, so does the whole log before it.
-        if has_gap || !(self.rules.previous_matches)(&self.view(from, message)) {
-            return self.reject(from, prev_log_index, out);
+        if has_gap || !(self.rules.previous_matches)(&self.rule_view(from, message)) {
+            return self.send_append_rejection(from, prev_log_index, out);
         }
-        let changed_from = self.splice_entries(from, message, entries);
+        let changed_from = self.merge_entries(from, message, entries);
         // A configuration takes effect as soon as it is in the log, committed or not (§6).
-        if let Some(from) = changed_from.filter(|_| self.features.members) {
-            self.load_members_from_log(from, out);
+        if let Some(from_index) = changed_from.filter(|_| self.features.members) {
+            self.load_members_from_log(from_index, out);
         }
-        self.state.commit_index = (self.rules.follower_commit)(&self.view(from, message));
+        self.state.commit_index = (self.rules.follower_commit)(&self.rule_view(from, message));
         self.apply_committed(out);
         // The leader counts the acknowledgement toward a commit, so the entries must be durable first.
         self.persist(changed_from, out);
@@ -54,12 +54,12 @@ impl<C: Clone> Node<C> {
         out: &mut impl Effects<C>,
     ) {
         if self.accept_leader(from, message, snapshot.last_index, out) {
-            self.finish_snapshot(from, message, snapshot, out);
+            self.install_and_ack_snapshot(from, message, snapshot, out);
         }
     }
 
     /// Installs a complete snapshot from the current leader if it is needed, and acknowledges it.
-    pub(crate) fn finish_snapshot(
+    pub(crate) fn install_and_ack_snapshot(
         &mut self,
         from: NodeId,
         message: &Message<'_, C>,
@@ -68,8 +68,8 @@ impl<C: Clone> Node<C> {
     ) {
         // A delayed or duplicate snapshot must not roll back the state machine. It is still
         // acknowledged, so that the leader moves on to the entries after it.
-        if let Some(install) = (self.rules.install)(&self.view(from, message)) {
-            self.install_snapshot(snapshot, install, out);
+        if let Some(install_decision) = (self.rules.install)(&self.rule_view(from, message)) {
+            self.install_snapshot(snapshot, install_decision, out);
         }
         // The reply carries the current term, which must be durable even if nothing was installed.
         self.persist(None, out);
@@ -85,33 +85,33 @@ impl<C: Clone> Node<C> {
         let State { log, commit_index, last_applied, .. } = &mut self.state;
         log.compact_to(snapshot, keep_tail);
         (*commit_index, *last_applied) = (snapshot.last_index.max(*commit_index), snapshot.last_index);
-        // If no entries remain after the snapshot, any that are still on disk must be truncated too.
+        // If the log in memory has no entries after the snapshot, also delete any such entries on disk.
         let ends_at_snapshot = log.last_index() == snapshot.last_index;
-        self.persist_with(
+        self.persist_with_snapshot(
             Some(snapshot),
             ends_at_snapshot.then(|| snapshot.last_index.saturating_add(1)),
             out,
         );
         out.restore(&snapshot);
-        // The snapshot may replace configuration entries, so it carries the configuration itself (§7).
+        // The snapshot may replace configuration entries, so reload the configuration from it (§7).
         if self.features.members {
             self.restore_members(&snapshot, out);
         }
     }
 
-    /// Becomes a follower of the sender and returns true if it is the leader of the current term. A
-    /// sender with a stale term gets a rejection, in which `index` identifies the request.
+    /// If the sender is the leader of the current term, becomes its follower and returns true. A
+    /// sender with a stale term gets a rejection, which identifies the request by its log index.
     pub(crate) fn accept_leader(
         &mut self,
         from: NodeId,
         message: &Message<'_, C>,
-        index: Index,
+        request_index: Index,
         out: &mut impl Effects<C>,
     ) -> bool {
         self.maybe_reset_election_timer(from, message, false, out);
         // The rejection carries the newer term, which makes a deposed leader step down (§5.1).
-        if !(self.rules.heed_leader)(&self.view(from, message)) {
-            self.reject(from, index, out);
+        if !(self.rules.heed_leader)(&self.rule_view(from, message)) {
+            self.send_append_rejection(from, request_index, out);
             return false;
         }
         // A term has only one leader (§5.2). If another node claims to be leader, it must not change this leader's log.
@@ -120,29 +120,29 @@ impl<C: Clone> Node<C> {
         }
         // A candidate that hears from the leader of its term has lost the election (§5.2).
         self.become_follower(self.state.current_term, Some(from), out);
-        self.last_contact.leader = Some(self.now);
-        // If this node was transferring its leadership, it now knows who took over.
+        self.last_contact.leader_contact_time = Some(self.now);
+        // Hearing from a leader decides the outcome of a pending leadership transfer from this node.
         self.end_transfer(Some(from), out);
         true
     }
 
-    fn splice_entries(
+    fn merge_entries(
         &mut self,
         from: NodeId,
         message: &Message<'_, C>,
         entries: &[Entry<C>],
     ) -> Option<Index> {
         // A heartbeat or a duplicate request changes nothing, and must not truncate the log (§5.3).
-        let splice = (self.rules.splice)(&self.view(from, message))?;
+        let log_change = (self.rules.splice)(&self.rule_view(from, message))?;
         #[cfg(debug_assertions)]
-        self.invariants.note_splice(splice.from, self.state.commit_index);
-        self.state.log.splice(splice.from, &entries[splice.skip..], splice.keep_tail);
-        Some(splice.from)
+        self.invariants.on_entries_written(log_change.from, self.state.commit_index);
+        self.state.log.splice(log_change.from, &entries[log_change.skip..], log_change.keep_tail);
+        Some(log_change.from)
     }
 
     /// Rejects a request with a conflict hint (§5.3): the first index of the conflicting term, or the
     /// index after the end of the log. This lets the leader skip a whole term per round trip.
-    fn reject(&mut self, from: NodeId, prev_log_index: Index, out: &mut impl Effects<C>) {
+    fn send_append_rejection(&mut self, from: NodeId, prev_log_index: Index, out: &mut impl Effects<C>) {
         // The reply carries the current term, which may have just changed.
         self.persist(None, out);
         let log = &self.state.log;

@@ -12,28 +12,40 @@ impl<C: Hash> Hash for Node<C> {
         let Self {
             state,
             disk,
-            last_contact: contact,
+            last_contact,
             pre_votes,
             transfer,
-            promotion,
+            promotion_round: promotion,
             reads,
-            snapshot_transfers: pieces,
-            config_history: history,
-            has_simple_quorum: all_vote,
-            own_slot,
-            // Part of the event: a driver sets the clock before every event that depends on it.
+            snapshot_transfers,
+            config_history,
+            has_simple_quorum,
+            own_member_slot: own_slot,
+            // The clock is an input, not state: the driver sets it before every event that depends on time.
             now: _,
-            // Configuration.
+            // Static settings are not hashed.
             rules: _,
             feature_rules: _,
-            window: _,
+            send_window: _,
             snapshot_every: _,
             features: _,
-            // Only observes the node.
+            // The invariant checker does not affect the node's behaviour, so it is not hashed.
             #[cfg(debug_assertions)]
                 invariants: _,
         } = self;
-        (state, disk, contact, pre_votes, transfer, reads, pieces, history, all_vote, own_slot).hash(hasher);
+        (
+            state,
+            disk,
+            last_contact,
+            pre_votes,
+            transfer,
+            reads,
+            snapshot_transfers,
+            config_history,
+            has_simple_quorum,
+            own_slot,
+        )
+            .hash(hasher);
         if let Some(round) = promotion {
             round.hash(hasher);
         }
@@ -63,7 +75,7 @@ impl<C: Hash> Hash for State<C> {
         (leader, log, commit_index, last_applied).hash(hasher);
         match role {
             Role::Follower => {}
-            // A list and not a set, because a rule may count a vote twice.
+            // Hash the votes as a list, not a set, because a planted bug may count a vote twice.
             Role::Candidate => votes.hash(hasher),
             Role::Leader => progress.hash(hasher),
         }

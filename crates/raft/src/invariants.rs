@@ -1,14 +1,16 @@
 //! The node's own invariants, which debug builds assert at the end of every step that can change them.
 //!
-//! They follow from the paper's rules alone, so no message, stored state or report of the driver can break them,
-//! and a failed assertion is a bug in this crate. There are two exceptions. Each ends the checks until the node
-//! restarts, because its effects on the state last:
+//! The invariants follow from the paper's rules alone. No message, stored state or driver event can
+//! break them, so a failed assertion is a bug in this crate. Two events have lasting effects on the
+//! state, and therefore disable the checks until the node restarts:
 //!
-//! - The node is given a table with a replaced rule. Planted bugs break the invariants on purpose.
-//! - A leader overwrites a committed entry, so the log may end before the commit index. That takes a fault outside
-//!   Raft's model, such as a wiped disk, a forged message or a bug on another node.
+//! - The node is given a `Rules` table with a replaced rule. Planted bugs break the invariants on
+//!   purpose.
+//! - A leader overwrites a committed entry, so the log may end before the commit index. This takes
+//!   a fault outside Raft's model, such as a wiped disk, a forged message or a bug on another node.
 //!
-//! No invariant depends on `FeatureRules`, which affect only reads, pre-votes and when changes and snapshots end.
+//! No invariant depends on `FeatureRules`, which affect only reads, pre-votes, and the completion
+//! of membership changes and snapshot transfers.
 
 use crate::disk::DiskState;
 use crate::rules::Rules;
@@ -17,22 +19,22 @@ use crate::types::{HardState, Index, Role};
 
 /// Whether the invariants apply, and the state at the last check.
 #[derive(Clone, Debug)]
-pub(crate) struct Invariants {
+pub(crate) struct InvariantChecker {
     is_enabled: bool,
-    previous: Checkpoint,
+    previous: MonotonicState,
 }
 
-/// The values that may move in only one direction.
+/// The parts of the node's state that must not regress between steps.
 #[derive(Clone, Copy, Debug)]
-struct Checkpoint {
+struct MonotonicState {
     hard_state: HardState,
     role: Role,
     commit_index: Index,
     last_index: Index,
 }
 
-impl Checkpoint {
-    fn of<C>(state: &State<C>) -> Self {
+impl MonotonicState {
+    fn from_state<C>(state: &State<C>) -> Self {
         Self {
             hard_state: state.hard_state(),
             role: state.role,
@@ -42,42 +44,47 @@ impl Checkpoint {
     }
 }
 
-impl Invariants {
+impl InvariantChecker {
     pub(crate) fn new<C>(state: &State<C>, rules: &Rules<C>) -> Self {
-        Self { is_enabled: follows_paper(rules), previous: Checkpoint::of(state) }
+        Self { is_enabled: uses_paper_rules(rules), previous: MonotonicState::from_state(state) }
     }
 
-    /// The node uses these rules from now on.
-    pub(crate) fn note_rules<C>(&mut self, rules: &Rules<C>) {
-        self.is_enabled = self.is_enabled && follows_paper(rules);
+    /// Disables the invariant checks if the node's new rules differ from the paper's.
+    pub(crate) fn on_rules_replaced<C>(&mut self, rules: &Rules<C>) {
+        self.is_enabled = self.is_enabled && uses_paper_rules(rules);
     }
 
-    /// A leader replaces the node's entries from index `from` on.
-    pub(crate) fn note_splice(&mut self, from: Index, commit_index: Index) {
-        self.is_enabled &= from > commit_index;
+    /// Disables the invariant checks if a leader overwrites an entry that this node has committed.
+    pub(crate) fn on_entries_written(&mut self, from_index: Index, commit_index: Index) {
+        self.is_enabled &= from_index > commit_index;
     }
 
     /// Asserts the invariants at the end of a step.
     pub(crate) fn check<C>(&mut self, state: &State<C>, disk: &DiskState) {
         if self.is_enabled {
-            let current = Checkpoint::of(state);
-            check_step(self.previous, current);
+            let current = MonotonicState::from_state(state);
+            check_monotonicity(self.previous, current);
             check_state(state, disk);
             self.previous = current;
         }
     }
 }
 
-/// Compares function addresses. A function may have several, but that can only turn the checks off.
-fn follows_paper<C>(rules: &Rules<C>) -> bool {
-    // `service` replaces this rule, which only delays the node's first vote.
+/// Returns true if the rules are those of the paper, comparing function addresses. One function may
+/// have several addresses, but a false mismatch only disables the invariant checks.
+fn uses_paper_rules<C>(rules: &Rules<C>) -> bool {
+    // The `service` module replaces the `heard_before` rule. That is harmless: it only delays the
+    // node's first vote after a restart.
     rules.differing_rules(&Rules::PAPER).all(|rule| rule == "heard_before")
 }
 
 fn check_state<C>(state: &State<C>, disk: &DiskState) {
     let State { commit_index, last_applied, .. } = *state;
-    let (snapshot, last_index) = (state.log.snapshot().last_index, state.log.last_index());
-    debug_assert!(snapshot <= last_applied, "snapshot index {snapshot} is above last_applied {last_applied}");
+    let (snapshot_index, last_index) = (state.log.snapshot().last_index, state.log.last_index());
+    debug_assert!(
+        snapshot_index <= last_applied,
+        "snapshot index {snapshot_index} is above last_applied {last_applied}"
+    );
     debug_assert!(
         last_applied <= commit_index,
         "last_applied {last_applied} is above commit_index {commit_index}"
@@ -86,10 +93,10 @@ fn check_state<C>(state: &State<C>, disk: &DiskState) {
     debug_assert_eq!(state.hard_state(), disk.hard_state, "the term and vote were not persisted");
     // Only a leader has progress for its peers.
     for (peer, progress) in state.voters.iter().filter_map(|&peer| Some((peer, state.progress(peer)?))) {
-        let (match_index, next) = (progress.match_index, progress.next_index);
+        let (match_index, next_index) = (progress.match_index, progress.next_index);
         debug_assert!(
-            match_index < next,
-            "match_index {match_index} of {peer} is not below next_index {next}"
+            match_index < next_index,
+            "match_index {match_index} of {peer} is not below next_index {next_index}"
         );
         debug_assert!(
             match_index <= last_index,
@@ -98,12 +105,12 @@ fn check_state<C>(state: &State<C>, disk: &DiskState) {
     }
 }
 
-fn check_step(previous: Checkpoint, current: Checkpoint) {
+fn check_monotonicity(previous: MonotonicState, current: MonotonicState) {
     let (old_term, term) = (previous.hard_state.current_term, current.hard_state.current_term);
     debug_assert!(old_term <= term, "the term decreased from {old_term} to {term}");
     let (old, new) = (previous.commit_index, current.commit_index);
     debug_assert!(old <= new, "commit_index decreased from {old} to {new}");
-    // A vote and a leader's log are fixed only within a term.
+    // The remaining checks (a vote never changes, a leader's log never shrinks) hold only within a term.
     if old_term != term {
         return;
     }
@@ -128,9 +135,9 @@ mod tests {
     const PEER: NodeId = NodeId(1);
 
     /// A driver that discards every effect.
-    struct Discard;
+    struct DiscardEffects;
 
-    impl Effects<()> for Discard {
+    impl Effects<()> for DiscardEffects {
         fn write(&mut self, _: Record<'_, ()>) {}
         fn sync(&mut self) {}
         fn sync_async(&mut self, _: Index) {}
@@ -154,7 +161,7 @@ mod tests {
             entries,
             leader_commit: length as Index,
         };
-        node.receive(PEER, Message { term, body }, &mut Discard);
+        node.receive(PEER, Message { term, body }, &mut DiscardEffects);
     }
 
     /// A follower in term 1 that has committed 2 entries.
@@ -165,7 +172,7 @@ mod tests {
             entries_per_append: 8,
             snapshot_every: 100,
         };
-        let mut node = Node::start(config, rules, Stored::default(), &mut Discard);
+        let mut node = Node::start(config, rules, Stored::default(), &mut DiscardEffects);
         replicate(&mut node, 1, 2);
         node
     }
@@ -173,58 +180,62 @@ mod tests {
     /// The leader of term 2, whose no-op at index 3 is not committed.
     fn leader() -> Node<()> {
         let mut node = follower(Rules::PAPER);
-        node.election_timeout(&mut Discard);
-        node.receive(PEER, Message { term: 2, body: Body::RequestVoteReply { granted: true } }, &mut Discard);
+        node.election_timeout(&mut DiscardEffects);
+        node.receive(
+            PEER,
+            Message { term: 2, body: Body::RequestVoteReply { granted: true } },
+            &mut DiscardEffects,
+        );
         assert_eq!(node.role(), Role::Leader);
         node
     }
 
     /// Corrupts the state, and runs a step that changes nothing.
-    fn step_after(mut node: Node<()>, corrupt: fn(&mut State<()>)) {
+    fn corrupt_and_step(mut node: Node<()>, corrupt: fn(&mut State<()>)) {
         corrupt(&mut node.state);
-        node.durable(0, &mut Discard);
+        node.durable(0, &mut DiscardEffects);
     }
 
     #[test]
     #[should_panic(expected = "commit_index 3 is above last_index 2")]
     fn commit_index_beyond_the_log_panics() {
-        step_after(follower(Rules::PAPER), |state| state.commit_index = 3);
+        corrupt_and_step(follower(Rules::PAPER), |state| state.commit_index = 3);
     }
 
     #[test]
     #[should_panic(expected = "the term decreased from 1 to 0")]
     fn decreasing_term_panics() {
-        step_after(follower(Rules::PAPER), |state| state.current_term = 0);
+        corrupt_and_step(follower(Rules::PAPER), |state| state.current_term = 0);
     }
 
     #[test]
     #[should_panic(expected = "the leader of term 2 truncated its log from 3 to 2")]
     fn truncated_leader_log_panics() {
-        step_after(leader(), |state| state.log.truncate(2));
+        corrupt_and_step(leader(), |state| state.log.truncate(2));
     }
 
     #[test]
     #[should_panic(expected = "match_index 3 of n2 is not below next_index 3")]
     fn match_index_at_next_index_panics() {
-        step_after(leader(), |state| state.progress[1].match_index = 3);
+        corrupt_and_step(leader(), |state| state.progress[1].match_index = 3);
     }
 
     #[test]
     #[should_panic(expected = "last_applied 3 is above commit_index 2")]
-    fn rules_of_the_service_keep_the_checks_on() {
-        step_after(follower(Rules { heard_before: |_| true, ..Rules::PAPER }), |state| {
+    fn invariants_are_checked_with_service_startup_rule() {
+        corrupt_and_step(follower(Rules { heard_before: |_| true, ..Rules::PAPER }), |state| {
             state.last_applied = 3
         });
     }
 
     #[test]
-    fn replaced_rule_ends_the_checks_even_after_it_is_restored() {
-        let planted = Rules { commits_by_counting: |_, _| true, ..Rules::PAPER };
-        for (at_start, later) in [(planted, Rules::PAPER), (Rules::PAPER, planted)] {
-            let mut node = follower(at_start);
-            node.set_rules(later);
+    fn invariant_checks_stay_disabled_after_planted_bug_is_removed() {
+        let buggy_rules = Rules { commits_by_counting: |_, _| true, ..Rules::PAPER };
+        for (initial_rules, later_rules) in [(buggy_rules, Rules::PAPER), (Rules::PAPER, buggy_rules)] {
+            let mut node = follower(initial_rules);
+            node.set_rules(later_rules);
             node.set_rules(Rules::PAPER);
-            step_after(node, |state| state.commit_index = 3);
+            corrupt_and_step(node, |state| state.commit_index = 3);
         }
     }
 

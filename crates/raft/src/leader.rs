@@ -31,14 +31,14 @@ impl<C: Clone> Node<C> {
 
     /// Sends every follower its missing entries, without waiting for the next heartbeat.
     pub(crate) fn broadcast_append(&mut self, out: &mut impl Effects<C>) {
-        let window = self.window;
+        let window = self.send_window;
         self.send_to_all(|progress| Some(window.capacity(progress)), out);
     }
 
     /// Sends a heartbeat to every follower (§5.2). In replicate mode, it resends unacknowledged entries
     /// (§5.1). In probe mode it carries no entries, which is cheap if the follower is down.
     pub(crate) fn broadcast_heartbeat(&mut self, out: &mut impl Effects<C>) {
-        let window = self.window;
+        let window = self.send_window;
         self.state.progress.iter_mut().for_each(Progress::rewind);
         self.send_to_all(
             |progress| Some(if progress.mode == Mode::Probe { 0 } else { window.capacity(progress) }),
@@ -50,13 +50,14 @@ impl<C: Clone> Node<C> {
     /// Appends a command to the log, and sends it to the followers that are ready for a batch (§5.3).
     pub(crate) fn propose(&mut self, command: C, out: &mut impl Effects<C>) -> Index {
         let index = self.append(Some(command), out);
-        let window = self.window;
+        let window = self.send_window;
         let limit_if_ready = |progress: &Progress| {
             let capacity = window.capacity(progress);
             progress.is_ready(index, capacity).then_some(capacity)
         };
         // Heartbeats are only needed when idle (§5.2), so postpone the next one if every follower was
-        // sent entries. Not while reads are pending: the heartbeat also resends their round.
+        // sent entries. Do not postpone it while reads are pending, because the heartbeat timer also
+        // resends the ReadIndex confirmation request.
         if self.send_to_all(limit_if_ready, out) && !self.reads.has_pending() {
             out.set_timer(Timer::Heartbeat, Reason::Leading);
         }
@@ -67,97 +68,101 @@ impl<C: Clone> Node<C> {
     pub(crate) fn append(&mut self, command: Option<C>, out: &mut impl Effects<C>) -> Index {
         let term = self.state.current_term;
         let index = self.state.log.append(Entry { term, command });
-        self.write_from(index, out);
+        self.write_log_from(index, out);
         index
     }
 
-    fn write_from(&mut self, from: Index, out: &mut impl Effects<C>) {
-        let suffix = Suffix { from, entries: self.state.log.suffix(from) };
+    fn write_log_from(&mut self, from_index: Index, out: &mut impl Effects<C>) {
+        let suffix = Suffix { from: from_index, entries: self.state.log.suffix(from_index) };
         out.write(Record { hard_state: None, snapshot: None, suffix: Some(suffix) });
         out.sync_async(self.state.log.last_index());
         self.disk.start_async_sync();
     }
 
-    /// Calls `limit` for every other node and sends at most as many entries as it returns; `None` sends nothing. Returns
-    /// true if every node was sent something.
-    fn send_to_all(&mut self, limit: impl Fn(&Progress) -> Option<usize>, out: &mut impl Effects<C>) -> bool {
+    /// Sends each follower at most as many entries as the callback returns for its progress, or no
+    /// message for `None`. Returns true if every follower was sent a message.
+    fn send_to_all(
+        &mut self,
+        max_entries_for: impl Fn(&Progress) -> Option<usize>,
+        out: &mut impl Effects<C>,
+    ) -> bool {
         let mut skipped_any = false;
-        for slot in 0..self.state.voters.len() {
-            if slot == self.own_slot {
+        for peer_slot in 0..self.state.voters.len() {
+            if peer_slot == self.own_member_slot {
                 continue;
             }
-            match limit(&self.state.progress[slot]) {
-                Some(limit) => self.send_entries(slot, limit, out),
+            match max_entries_for(&self.state.progress[peer_slot]) {
+                Some(max_entries) => self.send_entries(peer_slot, max_entries, out),
                 None => skipped_any = true,
             }
         }
         !skipped_any
     }
 
-    /// Sends at most `limit` entries from nextIndex on. Sends the snapshot if the log no longer has the entry before
+    /// Sends at most `max_entries` entries from nextIndex on. Sends the snapshot if the log no longer has the entry before
     /// them (§7).
-    fn send_entries(&mut self, slot: usize, limit: usize, out: &mut impl Effects<C>) {
+    fn send_entries(&mut self, peer_slot: usize, max_entries: usize, out: &mut impl Effects<C>) {
         let state = &self.state;
-        let prev_log_index = state.progress[slot].prev_log_index().min(state.log.last_index());
+        let prev_log_index = state.progress[peer_slot].prev_log_index().min(state.log.last_index());
         // The previous entry has been compacted, so only a snapshot can catch the follower up (§7).
         let Some(prev_log_term) = state.log.term_at(prev_log_index) else {
-            return self.send_snapshot(slot, out);
+            return self.send_snapshot(peer_slot, out);
         };
-        let entries = state.log.slice(prev_log_index + 1, limit);
-        let last_sent = prev_log_index + entries.len() as Index;
+        let entries = state.log.slice(prev_log_index + 1, max_entries);
+        let last_sent_index = prev_log_index + entries.len() as Index;
         let body =
             Body::AppendEntries { prev_log_index, prev_log_term, entries, leader_commit: state.commit_index };
-        out.send(state.voters[slot], Message { term: state.current_term, body });
-        self.state.progress[slot].record_sent(last_sent);
+        out.send(state.voters[peer_slot], Message { term: state.current_term, body });
+        self.state.progress[peer_slot].record_sent(last_sent_index);
     }
 
     /// Handles the reply to an AppendEntries or InstallSnapshot.
     pub(crate) fn receive_append_reply(
         &mut self,
-        slot: usize,
+        peer_slot: usize,
         message: &Message<'_, C>,
         verdict: Verdict,
         out: &mut impl Effects<C>,
     ) {
         // A reply from an earlier term describes a log that may have changed since (§5.1).
-        if !(self.rules.heeds_answer)(&self.view(self.state.voters[slot], message)) {
+        if !(self.rules.heeds_answer)(&self.rule_view(self.state.voters[peer_slot], message)) {
             return;
         }
         match verdict {
-            Verdict::Accepted { .. } => self.on_append_accepted(slot, message, out),
+            Verdict::Accepted { .. } => self.on_append_accepted(peer_slot, message, out),
             Verdict::Rejected { prev_log_index, .. } => {
-                self.on_append_rejected(slot, message, prev_log_index, out)
+                self.on_append_rejected(peer_slot, message, prev_log_index, out)
             }
         }
     }
 
     /// Handles a successful reply (figure 2): updates nextIndex and matchIndex, advances the commit
     /// index, and sends the next batch if the follower needs more.
-    fn on_append_accepted(&mut self, slot: usize, message: &Message<'_, C>, out: &mut impl Effects<C>) {
-        let match_index = (self.rules.acknowledged)(&self.view(self.state.voters[slot], message));
+    fn on_append_accepted(&mut self, peer_slot: usize, message: &Message<'_, C>, out: &mut impl Effects<C>) {
+        let match_index = (self.rules.acknowledged)(&self.rule_view(self.state.voters[peer_slot], message));
         let last_index = self.state.log.last_index();
         // No correct follower can acknowledge an index beyond the end of the leader's log.
         if match_index > last_index {
             return;
         }
         // A duplicate or reordered reply does not advance matchIndex, so it cannot commit anything.
-        if self.state.progress[slot].accept(match_index) {
+        if self.state.progress[peer_slot].accept(match_index) {
             self.advance_commit(out);
-            let timeout = self.feature_rules.snapshot_patience;
+            let timeout_heartbeats = self.feature_rules.snapshot_patience;
             self.snapshot_transfers.record_progress(
-                self.state.voters[slot],
+                self.state.voters[peer_slot],
                 match_index,
                 self.state.last_applied,
-                timeout,
+                timeout_heartbeats,
             );
         }
         // The reply frees space in the send window, so send the entries that were held back.
-        let capacity = self.window.capacity(&self.state.progress[slot]);
-        if self.state.progress[slot].is_ready(last_index, capacity) {
-            self.send_entries(slot, capacity, out);
+        let capacity = self.send_window.capacity(&self.state.progress[peer_slot]);
+        if self.state.progress[peer_slot].is_ready(last_index, capacity) {
+            self.send_entries(peer_slot, capacity, out);
         }
         // The transfer target may have just caught up (thesis §3.10).
-        if self.transfer.is_some_and(|transfer| transfer.to == self.state.voters[slot]) {
+        if self.transfer.is_some_and(|transfer| transfer.to == self.state.voters[peer_slot]) {
             self.maybe_send_timeout_now(out);
         }
     }
@@ -165,41 +170,41 @@ impl<C: Clone> Node<C> {
     /// Handles a rejection (figure 2): lowers nextIndex and retries.
     fn on_append_rejected(
         &mut self,
-        slot: usize,
+        peer_slot: usize,
         message: &Message<'_, C>,
         prev_log_index: Index,
         out: &mut impl Effects<C>,
     ) {
-        // This must precede the staleness check, which would discard a wiped follower's rejection: it
-        // refers to an index that was already acknowledged.
+        // Check for a wiped follower first. Its rejection refers to an index that it has already
+        // acknowledged, so the staleness check below would discard the rejection.
         if self.features.recover_wiped {
-            self.maybe_send_match_check(slot, prev_log_index, out);
+            self.maybe_send_match_check(peer_slot, prev_log_index, out);
         }
         // Replies can be delayed or duplicated, and a stale rejection must not undo later progress.
-        if !self.state.progress[slot].is_current_rejection(prev_log_index) {
+        if !self.state.progress[peer_slot].is_current_rejection(prev_log_index) {
             return;
         }
-        let back_up = (self.rules.back_up)(&self.view(self.state.voters[slot], message));
+        let backtrack = (self.rules.back_up)(&self.rule_view(self.state.voters[peer_slot], message));
         // Only a planted bug takes this branch: a leader never truncates its own log (§5.3).
         if let Some(last_index) =
-            back_up.cut_log_to.filter(|last_index| *last_index < self.state.log.last_index())
+            backtrack.cut_log_to.filter(|last_index| *last_index < self.state.log.last_index())
         {
             self.truncate_log(last_index, out);
         }
         // A correct follower's rejection always lowers nextIndex. Otherwise wait for the next heartbeat,
         // because an immediate retry would be rejected again.
-        if self.state.progress[slot].back_up(back_up.next_index) {
-            self.send_entries(slot, self.window.capacity(&self.state.progress[slot]), out);
+        if self.state.progress[peer_slot].back_up(backtrack.next_index) {
+            self.send_entries(peer_slot, self.send_window.capacity(&self.state.progress[peer_slot]), out);
         }
     }
 
-    /// Truncates the leader's log if a replaced rule says so. The paper's rules never do (§5.3, Leader Append-Only).
-    /// The entries that a snapshot covers stay.
+    /// Truncates the leader's log, but not below its snapshot. Only a planted bug causes this: under
+    /// the paper's rules a leader never removes its entries (§5.3, Leader Append-Only).
     fn truncate_log(&mut self, last_index: Index, out: &mut impl Effects<C>) {
         let last_index = last_index.max(self.state.log.snapshot().last_index);
         self.state.log.truncate(last_index);
         self.disk.truncate(last_index);
-        self.write_from(last_index + 1, out);
+        self.write_log_from(last_index + 1, out);
     }
 
     /// Commits up to the highest index that is durable on a quorum, if the rules allow it (§5.3, §5.4.2).
@@ -207,7 +212,7 @@ impl<C: Clone> Node<C> {
         // The leader writes in parallel with replication, so it counts only its durable entries
         // (thesis §10.2.1).
         let own_match_index = (self.rules.own_match_index)(&self.state, self.disk.durable_index);
-        self.state.progress[self.own_slot].match_index = own_match_index;
+        self.state.progress[self.own_member_slot].match_index = own_match_index;
         let match_indexes = self.state.progress.iter().map(|progress| progress.match_index);
         let index = if self.has_simple_quorum {
             let quorum = (self.rules.commit_quorum)(self.state.voters.len());

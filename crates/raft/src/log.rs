@@ -43,7 +43,7 @@ impl<C> Log<C> {
     /// The entry at `index`; `None` if there is none or if a snapshot replaced it.
     #[must_use]
     pub fn get(&self, index: Index) -> Option<&Entry<C>> {
-        // An index before the first entry wraps around to a position that no vector has.
+        // An index at or below the snapshot wraps around to a huge position, so the lookup returns `None`.
         let position = index.wrapping_sub(self.snapshot.last_index).wrapping_sub(1);
         self.entries.get(usize::try_from(position).ok()?)
     }
@@ -70,7 +70,7 @@ impl<C> Log<C> {
     /// All entries from index `from` on, except those that a snapshot replaced. Empty if the log ends before `from`.
     #[must_use]
     pub fn suffix(&self, from: Index) -> &[Entry<C>] {
-        &self.entries[self.position(from)..]
+        &self.entries[self.vec_position(from)..]
     }
 
     /// At most `limit` entries from index `from` on.
@@ -84,18 +84,18 @@ impl<C> Log<C> {
     /// a log, so this is a binary search.
     #[must_use]
     pub fn first_index_of(&self, term: Term) -> Option<Index> {
-        let earlier_count = self.entries.partition_point(|entry| entry.term < term) as Index;
-        let first = self.snapshot.last_index + earlier_count + 1;
-        (self.term_at(first) == Some(term)).then_some(first)
+        let earlier_entry_count = self.entries.partition_point(|entry| entry.term < term) as Index;
+        let first_index = self.snapshot.last_index + earlier_entry_count + 1;
+        (self.term_at(first_index) == Some(term)).then_some(first_index)
     }
 
     /// The last index with `term`, including the last entry of the snapshot; `None` if there is none.
     #[must_use]
     pub fn last_index_of(&self, term: Term) -> Option<Index> {
-        let count = self.entries.partition_point(|entry| entry.term <= term) as Index;
-        let last = self.snapshot.last_index + count;
+        let entries_up_to_term = self.entries.partition_point(|entry| entry.term <= term) as Index;
+        let last_index = self.snapshot.last_index + entries_up_to_term;
         // Index 0 has term 0, but is not an entry.
-        (last > 0 && self.term_at(last) == Some(term)).then_some(last)
+        (last_index > 0 && self.term_at(last_index) == Some(term)).then_some(last_index)
     }
 
     /// For observers: the lowest index that has changed since [`mark_seen`](Self::mark_seen). If entries were only
@@ -130,43 +130,45 @@ impl<C> Log<C> {
     where
         C: Clone,
     {
-        let last = self.last_index();
-        let first = self.snapshot.last_index + 1;
+        let last_index = self.last_index();
+        let first_index = self.snapshot.last_index + 1;
         assert!(
-            (first..=last + 1).contains(&from),
-            "a splice at {from} does not fit a log that begins at {first} and ends at {last}"
+            (first_index..=last_index + 1).contains(&from),
+            "a splice at {from} does not fit a log that begins at {first_index} and ends at {last_index}"
         );
-        let position = self.position(from);
+        let position = self.vec_position(from);
         if !keep_tail {
             self.entries.truncate(position);
         }
-        let replaced = entries.len().min(self.entries.len() - position);
-        self.entries[position..position + replaced].clone_from_slice(&entries[..replaced]);
-        self.entries.extend_from_slice(&entries[replaced..]);
+        let replaced_count = entries.len().min(self.entries.len() - position);
+        self.entries[position..position + replaced_count].clone_from_slice(&entries[..replaced_count]);
+        self.entries.extend_from_slice(&entries[replaced_count..]);
         self.mark_changed(from);
     }
 
-    /// Deletes all entries after `last`.
-    pub fn truncate(&mut self, last: Index) {
-        if last < self.last_index() {
-            self.entries.truncate(self.position(last + 1));
-            self.mark_changed(last + 1);
+    /// Deletes all entries after `last_index`.
+    pub fn truncate(&mut self, last_index: Index) {
+        if last_index < self.last_index() {
+            self.entries.truncate(self.vec_position(last_index + 1));
+            self.mark_changed(last_index + 1);
         }
     }
 
     /// Replaces all entries up to the last index of `snapshot` by the snapshot. Later entries stay if `keep_tail` is
     /// true. If the log had another entry at the last index of the snapshot, the later entries count as changed.
     pub fn compact_to(&mut self, snapshot: Snapshot, keep_tail: bool) {
-        let covered = snapshot.last_index.checked_sub(self.snapshot.last_index);
-        match covered.and_then(|covered| usize::try_from(covered).ok()) {
-            Some(covered) if keep_tail && covered <= self.entries.len() => {
-                // The kept entries now follow a different prefix, so observers must check them again.
+        let compacted_count = snapshot.last_index.checked_sub(self.snapshot.last_index);
+        match compacted_count.and_then(|compacted_count| usize::try_from(compacted_count).ok()) {
+            Some(compacted_count) if keep_tail && compacted_count <= self.entries.len() => {
+                // The log conflicts with the snapshot, so the kept entries follow a different prefix. Mark
+                // them as changed, so that the invariant checkers examine them again.
                 if self.term_at(snapshot.last_index) != Some(snapshot.last_term) {
                     self.mark_changed(snapshot.last_index + 1);
                 }
-                self.entries.drain(..covered);
+                self.entries.drain(..compacted_count);
             }
-            // The tail is not wanted, or the snapshot's last index lies outside this log (figure 13).
+            // Discard the whole log: the caller does not keep the entries after the snapshot, or the
+            // snapshot's last index lies outside this log (figure 13).
             _ => {
                 self.entries.clear();
                 self.mark_changed(snapshot.last_index.saturating_add(1));
@@ -177,7 +179,7 @@ impl<C> Log<C> {
         self.changed_from = self.changed_from.map(|from| from.max(snapshot.last_index.saturating_add(1)));
     }
 
-    fn position(&self, index: Index) -> usize {
+    fn vec_position(&self, index: Index) -> usize {
         let position = index.saturating_sub(self.snapshot.last_index).saturating_sub(1);
         usize::try_from(position).unwrap_or(usize::MAX).min(self.entries.len())
     }

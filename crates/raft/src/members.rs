@@ -115,13 +115,15 @@ impl Members {
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct IndexedMembers {
-    /// The index of its entry, or of the snapshot that holds it. 0 for the initial configuration.
+    /// The log index of the configuration entry, or the last index of the snapshot that holds the
+    /// configuration. 0 for the initial configuration.
     pub index: Index,
     /// The configuration.
     pub members: Members,
 }
 
-/// The configurations that a node may need: the initial or snapshotted one, then all in its log.
+/// The configurations that a node may need: the initial configuration or that of its snapshot,
+/// followed by all configurations in its log.
 #[derive(Clone, Debug, Default, Hash)]
 pub(crate) struct ConfigHistory(Vec<IndexedMembers>);
 
@@ -137,14 +139,14 @@ impl ConfigHistory {
     }
 
     /// Removes the configurations at or after this index.
-    pub(crate) fn truncate(&mut self, from: Index) {
-        self.0.retain(|config| config.index < from);
+    pub(crate) fn truncate(&mut self, from_index: Index) {
+        self.0.retain(|config| config.index < from_index);
     }
 
     /// The configuration in effect at an index, and all later ones.
-    pub(crate) fn since(&self, index: Index) -> &[IndexedMembers] {
-        let end = self.0.iter().take_while(|config| config.index <= index).count();
-        &self.0[end.saturating_sub(1)..]
+    pub(crate) fn in_effect_since(&self, index: Index) -> &[IndexedMembers] {
+        let count_up_to_index = self.0.iter().take_while(|config| config.index <= index).count();
+        &self.0[count_up_to_index.saturating_sub(1)..]
     }
 
     /// All configurations, in log order.

@@ -35,7 +35,7 @@ pub enum Body<'a, C> {
     AppendEntries {
         /// The index of the entry just before the new ones.
         prev_log_index: Index,
-        /// The term of that entry; 0 if there is none.
+        /// The term of the entry at `prev_log_index`; 0 if there is none.
         prev_log_term: Term,
         /// The entries from `prev_log_index + 1` on.
         entries: &'a [Entry<C>],
@@ -70,8 +70,8 @@ impl<C> Body<'_, C> {
         }
     }
 
-    /// Returns true for replies to a leader, which prove contact in both directions. A vote request
-    /// does not: a candidate may reach the leader without receiving its messages.
+    /// Returns true for replies to a leader, which prove that messages pass in both directions. A vote
+    /// request is no such proof: a candidate may reach the leader without receiving its messages.
     pub(crate) fn is_reply_to_leader(&self) -> bool {
         matches!(
             self,
@@ -102,7 +102,7 @@ pub enum Extension {
         /// The term of the sender's last entry.
         last_log_term: Term,
     },
-    /// The reply to PreVote. It is not binding.
+    /// The reply to PreVote. Granting a pre-vote does not oblige the sender to grant the real vote.
     PreVoteReply {
         /// The term of the PreVote that this answers. The message itself carries the term of its sender.
         asked_in: Term,
@@ -150,10 +150,11 @@ pub enum Extension {
     MatchCheck {
         /// The leader's matchIndex for the receiver.
         match_index: Index,
-        /// The term of the entry at that index.
+        /// The term of the leader's entry at `match_index`.
         match_term: Term,
     },
-    /// The reply to a MatchCheck if the entry is gone. Otherwise there is no reply.
+    /// The reply to a MatchCheck from a follower that has lost the entry. A follower that still has
+    /// the entry does not reply.
     MatchLost {
         /// The `match_index` of the MatchCheck that this answers.
         match_index: Index,

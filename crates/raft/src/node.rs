@@ -12,9 +12,9 @@ use core::slice;
 use crate::catch_up::SnapshotTransfers;
 use crate::disk::DiskState;
 use crate::effects::{Effects, Reason, Record, Suffix, Timer};
-use crate::features::{Features, LastContact, PromotionRound, ReadState, Time, Transfer};
+use crate::features::{Features, LastContact, LeadershipTransfer, PromotionRound, ReadState, Time};
 #[cfg(debug_assertions)]
-use crate::invariants::Invariants;
+use crate::invariants::InvariantChecker;
 use crate::log::Log;
 use crate::members::{ConfigHistory, Members};
 use crate::message::{Body, Extension, Message};
@@ -32,17 +32,18 @@ pub struct Node<C> {
     pub(crate) rules: Rules<C>,
     pub(crate) feature_rules: FeatureRules<C>,
     pub(crate) disk: DiskState,
-    pub(crate) own_slot: usize,
-    pub(crate) window: SendWindow,
+    /// This node's position in `State::voters`.
+    pub(crate) own_member_slot: usize,
+    pub(crate) send_window: SendWindow,
     pub(crate) snapshot_every: u64,
     pub(crate) features: Features,
     /// The latest clock reading from the driver.
     pub(crate) now: Time,
     pub(crate) last_contact: LastContact,
-    /// The nodes that have granted a pre-vote for the next term, this one first.
+    /// The nodes that have granted a pre-vote for the next term, starting with this node itself.
     pub(crate) pre_votes: Vec<NodeId>,
-    pub(crate) transfer: Option<Transfer>,
-    pub(crate) promotion: Option<PromotionRound>,
+    pub(crate) transfer: Option<LeadershipTransfer>,
+    pub(crate) promotion_round: Option<PromotionRound>,
     pub(crate) reads: ReadState,
     pub(crate) snapshot_transfers: SnapshotTransfers,
     /// The configurations in the log, if membership changes are enabled.
@@ -50,7 +51,7 @@ pub struct Node<C> {
     /// Whether every known node is a voter and the configuration is not joint.
     pub(crate) has_simple_quorum: bool,
     #[cfg(debug_assertions)]
-    pub(crate) invariants: Invariants,
+    pub(crate) invariants: InvariantChecker,
 }
 
 impl<C: Clone> Node<C> {
@@ -87,15 +88,15 @@ impl<C: Clone> Node<C> {
             "leases and changes of members need check_quorum"
         );
         let Config { id, mut voters, entries_per_append, snapshot_every } = config;
-        // Slots are found by binary search, and a duplicate voter would inflate the quorum size.
+        // Nodes are looked up by binary search, and a duplicate voter would inflate the quorum size.
         voters.sort_unstable();
         voters.dedup();
         let members = Members::of(&voters);
-        let own_slot = voters.binary_search(&id).unwrap_or_else(|slot| {
+        let own_member_slot = voters.binary_search(&id).unwrap_or_else(|member_slot| {
             assert!(features.members, "{id} is not among the voters {voters:?}");
-            // A joining node is not a member yet, but it needs a slot of its own.
-            voters.insert(slot, id);
-            slot
+            // A joining node is not a member yet, but it must still appear in its own node list.
+            voters.insert(member_slot, id);
+            member_slot
         });
         assert!(entries_per_append > 0, "a message must have room for 1 entry, not {entries_per_append}");
         assert!(snapshot_every > 0, "a log must hold 1 applied entry, not {snapshot_every}");
@@ -126,24 +127,26 @@ impl<C: Clone> Node<C> {
         out.set_timer(Timer::Election, Reason::Started);
         let disk = DiskState::new(hard_state, last_index);
         // Before the restart, this node may have confirmed a lease that is still valid (thesis §6.4.1).
-        let last_contact =
-            LastContact { leader: (rules.heard_before)(&features).then_some(now), ..LastContact::default() };
+        let last_contact = LastContact {
+            leader_contact_time: (rules.heard_before)(&features).then_some(now),
+            ..LastContact::default()
+        };
         let mut node = Self {
             #[cfg(debug_assertions)]
-            invariants: Invariants::new(&state, &rules),
+            invariants: InvariantChecker::new(&state, &rules),
             state,
             rules,
             feature_rules: FeatureRules::THESIS,
             disk,
-            own_slot,
-            window: SendWindow { entries_per_append, max_in_flight: features.max_in_flight },
+            own_member_slot,
+            send_window: SendWindow { entries_per_append, max_in_flight: features.max_in_flight },
             snapshot_every,
             features,
             now,
             last_contact,
             pre_votes: Vec::new(),
             transfer: None,
-            promotion: None,
+            promotion_round: None,
             reads: ReadState::default(),
             snapshot_transfers: SnapshotTransfers::default(),
             config_history: ConfigHistory::default(),
@@ -166,7 +169,7 @@ impl<C: Clone> Node<C> {
     #[doc(hidden)]
     pub fn set_rules(&mut self, rules: Rules<C>) {
         #[cfg(debug_assertions)]
-        self.invariants.note_rules(&rules);
+        self.invariants.on_rules_replaced(&rules);
         self.rules = rules;
     }
 
@@ -221,8 +224,8 @@ impl<C: Clone> Node<C> {
     /// Handles a message. Stale replies are ignored, and so are messages from non-members, except for
     /// requests if membership changes are enabled. Stale requests get a reply with the newer term.
     pub fn receive(&mut self, from: NodeId, message: Message<'_, C>, out: &mut impl Effects<C>) {
-        let slot = self.state.slot(from);
-        if slot.is_none() && !self.accepts_from_non_member(&message.body) {
+        let sender_slot = self.state.slot(from);
+        if sender_slot.is_none() && !self.accepts_from_non_member(&message.body) {
             return;
         }
         // Drop a disruptive vote request before its term can be adopted (thesis §4.2.3).
@@ -231,7 +234,7 @@ impl<C: Clone> Node<C> {
         }
         // A newer term makes any node a follower (§5.1). The sender may be a candidate, so the leader
         // of that term is not known yet.
-        if (self.rules.adopt_term)(&self.view(from, &message)) {
+        if (self.rules.adopt_term)(&self.rule_view(from, &message)) {
             self.become_follower(message.term, None, out);
         }
         // For CheckQuorum, only replies in this term show that the peer still follows this leader.
@@ -239,7 +242,7 @@ impl<C: Clone> Node<C> {
             && message.term == self.state.current_term
             && message.body.is_reply_to_leader()
         {
-            slot.into_iter().for_each(|slot| self.last_contact.record(slot, self.now));
+            sender_slot.into_iter().for_each(|sender_slot| self.last_contact.record(sender_slot, self.now));
         }
         match (self.state.role, message.body) {
             (_, Body::Extension(extension)) => self.receive_extension(from, &message, extension, out),
@@ -252,7 +255,9 @@ impl<C: Clone> Node<C> {
             }
             (Role::Candidate, Body::RequestVoteReply { .. }) => self.receive_vote(from, &message, out),
             (Role::Leader, Body::AppendEntriesReply(verdict)) => {
-                slot.into_iter().for_each(|slot| self.receive_append_reply(slot, &message, verdict, out));
+                sender_slot
+                    .into_iter()
+                    .for_each(|sender_slot| self.receive_append_reply(sender_slot, &message, verdict, out));
             }
             // Late replies to requests that this node sent in an earlier role.
             (Role::Follower | Role::Leader, Body::RequestVoteReply { .. })
@@ -260,7 +265,7 @@ impl<C: Clone> Node<C> {
         }
         // A newly adopted term must be durable at the end of the step, even if no reply was sent.
         self.persist(None, out);
-        // The message may have committed a configuration, which allows the next step of the change.
+        // The message may have committed a configuration entry, so a membership change may proceed.
         if self.features.members {
             self.advance_membership_change(out);
         }
@@ -268,8 +273,8 @@ impl<C: Clone> Node<C> {
         self.check_invariants();
     }
 
-    /// Requests from outside the node's configuration are handled too, because the sender may be in a
-    /// later one (§6).
+    /// Returns true for a request, if membership changes are enabled. The sender is not in this node's
+    /// configuration, but may be a member of a newer one (§6).
     #[cold]
     fn accepts_from_non_member(&self, body: &Body<'_, C>) -> bool {
         self.features.members && !body.is_reply()
@@ -294,8 +299,8 @@ impl<C: Clone> Node<C> {
             Extension::Piece { snapshot, piece: chunk_index, pieces: chunk_count } => {
                 self.receive_chunk(from, message, (snapshot, chunk_index, chunk_count), out);
             }
-            Extension::PieceReply { last_index, arrived } => {
-                self.receive_chunk_reply(from, message, (last_index, arrived), out);
+            Extension::PieceReply { last_index, arrived: received_chunks } => {
+                self.receive_chunk_reply(from, message, (last_index, received_chunks), out);
             }
             Extension::MatchCheck { match_index, match_term } => {
                 self.receive_match_check(from, message.term, (match_index, match_term), out);
@@ -321,7 +326,7 @@ impl<C: Clone> Node<C> {
             Role::Leader => match self.transfer {
                 None => Ok(self.propose(command, out)),
                 // New entries could keep the transfer target from catching up (thesis §3.10).
-                Some(Transfer { to, .. }) => Err(Refused::NotLeader { hint: Some(to) }),
+                Some(LeadershipTransfer { to, .. }) => Err(Refused::NotLeader { hint: Some(to) }),
             },
             Role::Follower | Role::Candidate => Err(Refused::NotLeader { hint: self.state.leader }),
         };
@@ -331,9 +336,9 @@ impl<C: Clone> Node<C> {
 
     /// The oldest pending [`Effects::sync_async`] is done: the entries up to `up_to` are durable.
     pub fn durable(&mut self, up_to: Index, out: &mut impl Effects<C>) {
-        let advanced = self.disk.finish_async_sync(up_to);
+        let has_advanced = self.disk.finish_async_sync(up_to);
         // The leader's own copy may complete a quorum (thesis §10.2.1).
-        if advanced && self.state.role == Role::Leader {
+        if has_advanced && self.state.role == Role::Leader {
             self.advance_commit(out);
             // The commit may have included a configuration entry (§6).
             if self.features.members {
@@ -363,7 +368,7 @@ impl<C: Clone> Node<C> {
             // A follower cannot confirm reads or catch up other nodes, so drop the leader-only state.
             self.reject_pending_reads(leader, out);
             self.snapshot_transfers.clear_receivers();
-            self.promotion = None;
+            self.promotion_round = None;
         }
         // The vote is cleared only in a newer term. Otherwise the node could vote twice (§5.2).
         self.state.voted_for = (self.rules.remembered_vote)(&self.state, term);
@@ -377,7 +382,7 @@ impl<C: Clone> Node<C> {
         out.send(to, Message { term: self.state.current_term, body: Body::Extension(extension) });
     }
 
-    pub(crate) fn send_to_others(&self, extension: Extension, out: &mut impl Effects<C>) {
+    pub(crate) fn send_to_voting_peers(&self, extension: Extension, out: &mut impl Effects<C>) {
         for peer in self.state.voting_peers() {
             self.send_extension(peer, extension, out);
         }
@@ -387,12 +392,12 @@ impl<C: Clone> Node<C> {
     /// before replying. Does nothing if there are no changes.
     #[inline]
     pub(crate) fn persist(&mut self, log_changed_from: Option<Index>, out: &mut impl Effects<C>) {
-        self.persist_with(None, log_changed_from, out);
+        self.persist_with_snapshot(None, log_changed_from, out);
     }
 
     /// Like [`Node::persist`], with a snapshot in the record if there is one.
     #[inline(always)]
-    pub(crate) fn persist_with(
+    pub(crate) fn persist_with_snapshot(
         &mut self,
         snapshot: Option<Snapshot>,
         log_changed_from: Option<Index>,
@@ -404,7 +409,8 @@ impl<C: Clone> Node<C> {
         if !hard_state_changed && snapshot.is_none() && log_changed_from.is_none() {
             return;
         }
-        let suffix = log_changed_from.map(|from| Suffix { from, entries: self.state.log.suffix(from) });
+        let suffix = log_changed_from
+            .map(|from_index| Suffix { from: from_index, entries: self.state.log.suffix(from_index) });
         out.write(Record { hard_state: hard_state_changed.then_some(hard_state), snapshot, suffix });
         out.sync();
         self.disk.hard_state = hard_state;
@@ -416,11 +422,11 @@ impl<C: Clone> Node<C> {
     /// of the entries that it created in its current term (§8).
     pub(crate) fn apply_committed(&mut self, out: &mut impl Effects<C>) {
         let State { last_applied, commit_index, role, current_term, .. } = self.state;
-        let (first, count) = (last_applied + 1, commit_index.saturating_sub(last_applied));
-        let entries = self.state.log.slice(first, count as usize);
+        let (first_index, count) = (last_applied + 1, commit_index.saturating_sub(last_applied));
+        let entries = self.state.log.slice(first_index, count as usize);
         if role == Role::Leader {
             // One entry at a time, so that each reply directly follows the apply of its own entry.
-            for (index, entry) in (first..).zip(entries) {
+            for (index, entry) in (first_index..).zip(entries) {
                 out.apply(index, slice::from_ref(entry));
                 // No-ops have no client, and the clients of earlier terms are not waiting on this leader.
                 if let Some(command) = entry.command.as_ref().filter(|_| entry.term == current_term) {
@@ -428,13 +434,14 @@ impl<C: Clone> Node<C> {
                 }
             }
         } else if !entries.is_empty() {
-            out.apply(first, entries);
+            out.apply(first_index, entries);
         }
         self.state.last_applied += entries.len() as Index;
     }
 
-    /// §7: takes a snapshot if the log holds enough applied entries. All changes of this step were written before, so
-    /// the disk loses only entries that the snapshot covers. A leader waits for followers to catch up.
+    /// Takes a snapshot if the log holds enough applied entries (§7), unless this leader is waiting for
+    /// a follower to catch up. Call this after the step's other writes, so that compaction removes only
+    /// entries that the snapshot covers.
     #[inline(always)]
     fn maybe_compact(&mut self, out: &mut impl Effects<C>) {
         if self.state.last_applied - self.state.log.snapshot().last_index >= self.snapshot_every
@@ -447,18 +454,19 @@ impl<C: Clone> Node<C> {
     #[inline(never)]
     fn take_snapshot(&mut self, out: &mut impl Effects<C>) {
         let last_index = (self.rules.snapshot_up_to)(&self.state);
-        // A snapshot needs its last term (§7). Only a replaced rule can choose an index outside the log.
+        // A snapshot needs the term of its last entry (§7). Only a planted bug can choose an index
+        // outside the log.
         let Some(last_term) = self.state.log.term_at(last_index) else { return };
-        let data_id = match self.features.members {
+        let snapshot_data_id = match self.features.members {
             true => self.snapshot_with_members(last_index, out),
             false => Some(out.snapshot()),
         };
         // A joining node may not know the configuration yet, and a snapshot must include it (§7).
-        let Some(data_id) = data_id else { return };
-        let snapshot = Snapshot { last_index, last_term, state: data_id };
+        let Some(snapshot_data_id) = snapshot_data_id else { return };
+        let snapshot = Snapshot { last_index, last_term, state: snapshot_data_id };
         self.state.log.compact_to(snapshot, true);
-        // With the paper's rule, neither value changes. If a replaced rule lets the snapshot cover more, all covered
-        // entries count as applied.
+        // Under the paper's rules, lastApplied and commitIndex do not change here. If a planted bug makes
+        // the snapshot cover unapplied entries, those entries count as committed and applied.
         (self.state.last_applied, self.state.commit_index) =
             (last_index, self.state.commit_index.max(last_index));
         // No sync is needed: the covered entries stay on disk until this record is durable.
@@ -472,12 +480,12 @@ impl<C: Clone> Node<C> {
         self.invariants.check(&self.state, &self.disk);
     }
 
-    pub(crate) fn view<'a>(&'a self, from: NodeId, message: &'a Message<'a, C>) -> View<'a, C> {
+    pub(crate) fn rule_view<'a>(&'a self, from: NodeId, message: &'a Message<'a, C>) -> View<'a, C> {
         View { state: &self.state, from, message, durable_index: self.disk.durable_index }
     }
 }
 
-/// Methods for observers. They do not change what the node does next.
+/// Accessors for monitoring and invariant checks. They do not affect the node's behaviour.
 impl<C> Node<C> {
     /// The role in the current term.
     pub fn role(&self) -> Role {
@@ -494,7 +502,7 @@ impl<C> Node<C> {
         self.state.voted_for
     }
 
-    /// The current term and the vote in it.
+    /// The current term, and the node's vote in that term.
     pub fn hard_state(&self) -> HardState {
         self.state.hard_state()
     }
@@ -509,7 +517,7 @@ impl<C> Node<C> {
         self.state.last_applied
     }
 
-    /// The log.
+    /// The node's Raft log.
     pub fn log(&self) -> &Log<C> {
         &self.state.log
     }
@@ -541,7 +549,7 @@ impl<C> Node<C> {
         (self.feature_rules.change_is_complete)(&self.state).then_some(&self.state.members)
     }
 
-    /// The whole state that the rules can read.
+    /// The node's complete Raft state (figure 2).
     pub fn state(&self) -> &State<C> {
         &self.state
     }

@@ -13,11 +13,11 @@ pub use crate::compat::progress::*;
 
 /// While entries are in flight, a message must carry at least this many entries. If a message cannot hold that many, it
 /// must be full.
-const MIN_BATCH: u64 = 4;
+const MIN_BATCH_ENTRIES: u64 = 4;
 
-/// While entries are in flight, a batch times this ratio must exceed their number. This limits the
-/// number of messages in flight.
-const IN_FLIGHT_RATIO: u64 = 4;
+/// A batch is held back while the entries in flight number at least this multiple of the batch
+/// size. This limits the number of messages in flight.
+const MAX_IN_FLIGHT_TO_BATCH_RATIO: u64 = 4;
 
 /// The flow control limits for sending entries to a follower.
 #[derive(Clone, Copy, Debug)]
@@ -40,8 +40,8 @@ impl SendWindow {
             Mode::Probe => 0,
             Mode::Replicate => progress.prev_log_index().saturating_sub(progress.match_index),
         };
-        let available = self.max_in_flight.saturating_sub(in_flight);
-        self.entries_per_append.min(usize::try_from(available).unwrap_or(usize::MAX))
+        let available_capacity = self.max_in_flight.saturating_sub(in_flight);
+        self.entries_per_append.min(usize::try_from(available_capacity).unwrap_or(usize::MAX))
     }
 }
 
@@ -81,21 +81,22 @@ impl Progress {
         self.next_index.saturating_sub(1)
     }
 
-    /// Records that the logs match up to `match_index`, and returns true if that is an advance. The reply
-    /// to the latest request ends probing. An older reply only raises `match_index`.
+    /// Records that the logs match up to `match_index`, and returns true if matchIndex has increased.
+    /// A reply to the latest request ends probe mode. An older reply can only raise matchIndex.
     pub fn accept(&mut self, match_index: Index) -> bool {
         if match_index >= self.prev_log_index() {
             self.mode = Mode::Replicate;
             self.next_index = match_index + 1;
         }
-        let advanced = match_index > self.match_index;
+        let has_advanced = match_index > self.match_index;
         // Replies can be reordered, and an older one must not lower matchIndex.
         self.match_index = self.match_index.max(match_index);
-        advanced
+        has_advanced
     }
 
     /// Returns false if the rejection of the request with this `prev_log_index` is stale. In probe mode,
-    /// only the latest request counts. In replicate mode, only unacknowledged entries do.
+    /// a rejection is current only for the latest request. In replicate mode, it is current only if
+    /// `prev_log_index` is above matchIndex.
     #[must_use]
     pub fn is_current_rejection(&self, prev_log_index: Index) -> bool {
         match self.mode {
@@ -104,11 +105,11 @@ impl Progress {
         }
     }
 
-    /// Starts to probe from `next_index`. Returns true if this is lower than before.
+    /// Enters probe mode at the given `next_index`. Returns true if nextIndex has decreased.
     pub fn back_up(&mut self, next_index: Index) -> bool {
-        let decreased = next_index < self.next_index;
+        let has_decreased = next_index < self.next_index;
         *self = Self { next_index, mode: Mode::Probe, ..*self };
-        decreased
+        has_decreased
     }
 
     /// Returns true if the leader, whose log ends at `last_index`, should send a batch now
@@ -120,25 +121,25 @@ impl Progress {
         let max_batch = max_batch as u64;
         let batch_size = (last_index + 1).saturating_sub(self.next_index).min(max_batch);
         let in_flight = self.prev_log_index().saturating_sub(self.match_index);
-        let is_worth_sending =
-            batch_size >= MIN_BATCH.min(max_batch) && IN_FLIGHT_RATIO * batch_size > in_flight;
+        let is_worth_sending = batch_size >= MIN_BATCH_ENTRIES.min(max_batch)
+            && MAX_IN_FLIGHT_TO_BATCH_RATIO * batch_size > in_flight;
         // Do not pipeline while probing: until the logs are known to match, batches may be rejected.
         self.mode == Mode::Replicate && batch_size > 0 && (in_flight == 0 || is_worth_sending)
     }
 
     /// Rewinds to the first unacknowledged entry, because it may have been lost (§5.1: servers retry).
     pub fn rewind(&mut self) {
-        // While probing, matchIndex may be far below the point where the logs diverge.
+        // Do not rewind in probe mode: matchIndex may be far below the point where the logs diverge.
         if self.mode == Mode::Replicate {
             self.next_index = self.match_index + 1;
         }
     }
 
-    /// Records that everything up to `last_sent` was sent. While the leader probes, `next_index` stays.
-    pub fn record_sent(&mut self, last_sent: Index) {
+    /// Records that everything up to `last_sent_index` was sent. While the leader probes, `next_index` stays.
+    pub fn record_sent(&mut self, last_sent_index: Index) {
         // Advance optimistically, so that the next batch need not wait for a reply (thesis §10.2.2).
         if self.mode == Mode::Replicate {
-            self.next_index = last_sent + 1;
+            self.next_index = last_sent_index + 1;
         }
     }
 }

@@ -21,7 +21,7 @@ pub fn has_quorum(votes: &[NodeId], quorum: usize) -> bool {
     votes.len() >= quorum
 }
 
-/// The highest index above `floor` that at least `quorum` nodes hold; `floor` if there is none (§5.3).
+/// The highest index above `min_index` that at least `quorum` nodes hold; `min_index` if there is none (§5.3).
 ///
 /// The iterator yields each node's match index. An index that no node holds is never returned, even
 /// for a quorum of 0. Each pass moves up to the next match index, as long as a quorum holds it. This
@@ -30,18 +30,18 @@ pub fn has_quorum(votes: &[NodeId], quorum: usize) -> bool {
 pub fn quorum_index(
     match_indexes: impl Iterator<Item = Index> + Clone,
     quorum: usize,
-    floor: Index,
+    min_index: Index,
 ) -> Index {
-    let mut highest = floor;
+    let mut highest_on_quorum = min_index;
     loop {
-        let (mut count_above, mut next_lowest) = (0, Index::MAX);
-        for index in match_indexes.clone().filter(|index| *index > highest) {
-            count_above += 1;
-            next_lowest = next_lowest.min(index);
+        let (mut nodes_above, mut next_candidate) = (0, Index::MAX);
+        for index in match_indexes.clone().filter(|index| *index > highest_on_quorum) {
+            nodes_above += 1;
+            next_candidate = next_candidate.min(index);
         }
-        if count_above < quorum.max(1) {
-            return highest;
+        if nodes_above < quorum.max(1) {
+            return highest_on_quorum;
         }
-        highest = next_lowest;
+        highest_on_quorum = next_candidate;
     }
 }

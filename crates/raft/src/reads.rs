@@ -25,14 +25,16 @@ impl<C: Clone> Node<C> {
             return Err(Refused::NotLeader { hint: self.state.leader });
         }
         let has_lease = self.reads.lease.is_some_and(|lease| self.now < (self.rules.lease_until)(&lease));
-        // A lease replaces the heartbeat round, but not the first commit of the term (thesis §6.4).
+        // A lease saves the heartbeat round, but the leader must still have committed an entry of its
+        // own term (thesis §6.4).
         if has_lease && (self.rules.may_read)(&self.state) {
             out.read(token, Ok(self.state.last_applied));
             return Ok(());
         }
-        // An open round was sent before this read arrived, so only the next round can confirm it.
-        self.reads.pending.push((token, self.reads.round + 1));
-        // Only one round is open at a time. If there is one, the next starts when it is confirmed.
+        // A heartbeat round in progress was sent before this read arrived, so only the next round can
+        // confirm the read.
+        self.reads.pending_reads.push((token, self.reads.round + 1));
+        // Only one heartbeat round runs at a time. If one is running, the next starts after it.
         if self.reads.confirmed_by.is_empty() {
             self.start_read_round(out);
         }
@@ -44,13 +46,13 @@ impl<C: Clone> Node<C> {
         self.reads.round += 1;
         self.reads.sent_at = self.now;
         self.reads.confirmed_by.push(self.state.id);
-        self.send_round(out);
+        self.send_read_round(out);
         // In a single-node cluster, the leader alone is a quorum.
         self.maybe_finish_read_round(out);
     }
 
-    /// Sends the current round to every node whose reply would count.
-    fn send_round(&self, out: &mut impl Effects<C>) {
+    /// Sends the current heartbeat round to every peer that counts toward the read quorum.
+    fn send_read_round(&self, out: &mut impl Effects<C>) {
         let members = &self.state.members;
         let voters = members.voters.union(members.outgoing);
         for &node in &self.state.voters {
@@ -69,12 +71,12 @@ impl<C: Clone> Node<C> {
         })
     }
 
-    /// On each heartbeat, resends the open round in case it was lost. If no reads are waiting for it,
-    /// renews the lease instead.
+    /// Called on each heartbeat timeout. Resends the unconfirmed heartbeat round if reads are waiting
+    /// for it. Otherwise starts a new round to renew the lease, if leases are enabled.
     pub(crate) fn resend_read_round(&mut self, out: &mut impl Effects<C>) {
         if self.reads.has_pending() && !self.reads.confirmed_by.is_empty() {
             self.reads.sent_at = (self.feature_rules.round_start)(self.reads.sent_at, self.now);
-            self.send_round(out);
+            self.send_read_round(out);
         } else if self.features.lease_drift.is_some() {
             // Abandon any open round: a new one has a later send time, and so gives a longer lease.
             self.reads.confirmed_by.clear();
@@ -98,7 +100,7 @@ impl<C: Clone> Node<C> {
         }
     }
 
-    /// Restarts an open round after a membership change, because the quorum has changed.
+    /// Restarts an unconfirmed heartbeat round after a membership change, because the quorum has changed.
     pub(crate) fn restart_read_round(&mut self, out: &mut impl Effects<C>) {
         if !self.reads.confirmed_by.is_empty() {
             self.reads.confirmed_by.clear();
@@ -106,7 +108,7 @@ impl<C: Clone> Node<C> {
         }
     }
 
-    /// Counts a follower's acknowledgement of the open round.
+    /// Counts a follower's acknowledgement of the heartbeat round in progress.
     pub(crate) fn receive_heartbeat_reply(
         &mut self,
         from: NodeId,
@@ -116,7 +118,7 @@ impl<C: Clone> Node<C> {
         let ReadState { round, confirmed_by, .. } = &self.reads;
         // Ignore a reply if no round is open, or if it is a duplicate that would count a node twice.
         let is_new_ack = !confirmed_by.is_empty() && !confirmed_by.contains(&from);
-        if is_new_ack && (self.rules.confirms)(&self.view(from, message), *round) {
+        if is_new_ack && (self.rules.confirms)(&self.rule_view(from, message), *round) {
             self.reads.confirmed_by.push(from);
             self.maybe_finish_read_round(out);
         }
@@ -148,11 +150,11 @@ impl<C: Clone> Node<C> {
             return;
         }
         // The leader applies entries as it commits them, so lastApplied has reached the read index.
-        let (confirmed, index) = (self.reads.confirmed_round, self.state.last_applied);
-        self.reads.pending.retain(|&(token, round)| {
-            let is_confirmed = round <= confirmed;
+        let (confirmed_round, read_index) = (self.reads.confirmed_round, self.state.last_applied);
+        self.reads.pending_reads.retain(|&(token, round)| {
+            let is_confirmed = round <= confirmed_round;
             if is_confirmed {
-                out.read(token, Ok(index));
+                out.read(token, Ok(read_index));
             }
             !is_confirmed
         });
@@ -169,10 +171,10 @@ impl<C: Clone> Node<C> {
     }
 
     /// Fails all pending reads. Called when this node steps down.
-    pub(crate) fn reject_pending_reads(&mut self, hint: Option<NodeId>, out: &mut impl Effects<C>) {
+    pub(crate) fn reject_pending_reads(&mut self, leader_hint: Option<NodeId>, out: &mut impl Effects<C>) {
         self.reads.confirmed_by.clear();
-        for (token, _) in mem::take(&mut self.reads.pending) {
-            out.read(token, Err(Refused::NotLeader { hint }));
+        for (token, _) in mem::take(&mut self.reads.pending_reads) {
+            out.read(token, Err(Refused::NotLeader { hint: leader_hint }));
         }
     }
 }

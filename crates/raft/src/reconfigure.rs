@@ -17,7 +17,7 @@ use crate::quorum;
 use crate::types::{Index, NodeId, Role, Snapshot};
 
 /// For how many election timeouts a finished catch-up round qualifies a learner for promotion.
-const ROUND_VALIDITY_TIMEOUTS: Time = 4;
+const CATCH_UP_VALID_ELECTION_TIMEOUTS: Time = 4;
 
 /// Why a node rejected a membership change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,12 +54,12 @@ impl<C: Clone> Node<C> {
         if self.state.role != Role::Leader {
             return Err(MembershipError::NotLeader { hint: self.state.leader });
         }
-        let current = self.state.members;
+        let current_members = self.state.members;
         if voters.is_empty() || voters.iter().any(|node| learners.contains(node)) {
             return Err(MembershipError::Impossible);
         }
         // A retried request succeeds without appending a second entry.
-        if current.voters == voters && current.learners == learners {
+        if current_members.voters == voters && current_members.learners == learners {
             return Ok(self.state.members_since);
         }
         // thesis §3.10: the log must not grow during a transfer. Removing or demoting the target aborts it.
@@ -68,62 +68,67 @@ impl<C: Clone> Node<C> {
             return Err(MembershipError::TooEarly);
         }
         // Promoting a lagging learner could stall commits until it catches up (thesis §4.2.1).
-        if let Some(node) =
-            voters.iter().filter(|node| current.learners.contains(*node)).find(|node| self.is_lagging(*node))
+        if let Some(node) = voters
+            .iter()
+            .filter(|node| current_members.learners.contains(*node))
+            .find(|node| self.is_lagging(*node))
         {
             // Start a catch-up round, so that a later retry can succeed even under constant load.
             if self.recent_promotion_round(1).is_none() {
                 let (started_at, target_index) = (self.now, self.state.commit_index);
-                self.promotion =
-                    Some(PromotionRound { started_at, target_index, finished: NodeSet::default() });
+                self.promotion_round =
+                    Some(PromotionRound { started_at, target_index, caught_up_learners: NodeSet::default() });
             }
             return Err(MembershipError::Behind(node));
         }
-        let is_changed = |node: &NodeId| current.voters.contains(*node) != voters.contains(*node);
-        let changed_count = current.voters.union(voters).iter().filter(is_changed).count();
+        let is_added_or_removed =
+            |node: &NodeId| current_members.voters.contains(*node) != voters.contains(*node);
+        let changed_voter_count =
+            current_members.voters.union(voters).iter().filter(is_added_or_removed).count();
         // If at most one voter changes, the old and new majorities always overlap (thesis §4.1).
-        let skips_joint = changed_count == 0 || changed_count == 1 && self.features.single_changes;
-        let outgoing = if skips_joint { NodeSet::default() } else { current.voters };
+        let skips_joint_consensus =
+            changed_voter_count == 0 || changed_voter_count == 1 && self.features.single_changes;
+        let outgoing_voters = if skips_joint_consensus { NodeSet::default() } else { current_members.voters };
         let index = self
-            .append_members(Members { voters, outgoing, learners }, out)
+            .append_members(Members { voters, outgoing: outgoing_voters, learners }, out)
             .ok_or(MembershipError::Impossible)?;
-        // The change may already be able to take its next step.
+        // The membership change may be able to proceed to its next phase immediately.
         self.advance_membership_change(out);
         self.check_invariants();
         Ok(index)
     }
 
     fn is_lagging(&self, learner: NodeId) -> bool {
-        let Some(slot) = self.state.slot(learner) else { return false };
+        let Some(member_slot) = self.state.slot(learner) else { return false };
         let timeout = self.features.election_timeout_max;
         // Under load, the commit index keeps moving. A learner that has finished a recent catch-up
         // round only needs to have reached that round's target (thesis §4.2.1).
         let round = self
-            .recent_promotion_round(ROUND_VALIDITY_TIMEOUTS)
-            .filter(|round| round.finished.contains(learner));
+            .recent_promotion_round(CATCH_UP_VALID_ELECTION_TIMEOUTS)
+            .filter(|round| round.caught_up_learners.contains(learner));
         let target_index = round.map_or(self.state.commit_index, |round| round.target_index);
         // A learner that has caught up may have failed since, so it must also be responsive.
-        !(self.rules.has_caught_up)(&self.state.progress[slot], target_index)
-            || !(self.rules.is_in_touch)(self.last_contact.voters[slot], self.now, timeout)
+        !(self.rules.has_caught_up)(&self.state.progress[member_slot], target_index)
+            || !(self.rules.is_in_touch)(self.last_contact.voter_reply_times[member_slot], self.now, timeout)
     }
 
     /// The latest catch-up round, if it started within this many election timeouts.
-    fn recent_promotion_round(&self, timeouts: Time) -> Option<PromotionRound> {
-        let limit = self.features.election_timeout_max.saturating_mul(timeouts);
-        self.promotion.filter(|round| self.now.saturating_sub(round.started_at) < limit)
+    fn recent_promotion_round(&self, election_timeouts: Time) -> Option<PromotionRound> {
+        let max_age = self.features.election_timeout_max.saturating_mul(election_timeouts);
+        self.promotion_round.filter(|round| self.now.saturating_sub(round.started_at) < max_age)
     }
 
-    /// Records which learners have finished the current round.
+    /// Records which learners have reached the target index of the current catch-up round.
     fn update_promotion_round(&mut self) {
         // A round only counts if it is finished within one election timeout (thesis §4.2.1).
         let Some(round) = self.recent_promotion_round(1) else { return };
-        let has_finished = |learner: &NodeId| {
+        let has_reached_target = |learner: &NodeId| {
             self.state
                 .progress(*learner)
                 .is_some_and(|progress| (self.rules.has_caught_up)(progress, round.target_index))
         };
-        let finished = self.state.members.learners.iter().filter(has_finished).collect();
-        self.promotion = Some(PromotionRound { finished, ..round });
+        let caught_up_learners = self.state.members.learners.iter().filter(has_reached_target).collect();
+        self.promotion_round = Some(PromotionRound { caught_up_learners, ..round });
     }
 
     /// Appends a configuration to the leader's log, activates it, and replicates it.
@@ -137,7 +142,7 @@ impl<C: Clone> Node<C> {
         // The configuration takes effect when it is appended, not when it is committed (§6).
         self.config_history.push(IndexedMembers { index, members });
         self.update_active_members();
-        self.promotion = None;
+        self.promotion_round = None;
         self.broadcast_append(out);
         self.restart_read_round(out);
         Some(index)
@@ -146,17 +151,18 @@ impl<C: Clone> Node<C> {
     /// Takes the next step of a membership change as soon as it is allowed: the leader leaves the joint
     /// configuration, or steps down if it is no longer a voter.
     pub(crate) fn advance_membership_change(&mut self, out: &mut impl Effects<C>) {
-        // With a replaced rule, the members may depend on more than the log.
+        // A planted bug may select the active configuration by more than the log, so select it again.
         self.update_active_members();
         if self.state.role != Role::Leader {
             return;
         }
         self.update_promotion_round();
         let members = self.state.members;
-        // If a later configuration is already in the log, the final one must not be appended again.
-        let is_latest =
+        // Leave the joint configuration only if no later configuration is in the log. Otherwise the final
+        // configuration could be appended twice.
+        let is_latest_config =
             self.config_history.all().last().is_some_and(|last| last.index == self.state.members_since);
-        if is_latest && members.is_joint() && (self.rules.leaves_joint)(&self.state) {
+        if is_latest_config && members.is_joint() && (self.rules.leaves_joint)(&self.state) {
             self.append_members(Members { outgoing: NodeSet::default(), ..members }, out);
         }
         // A removed leader steps down only once its removal is committed (thesis §4.2.2).
@@ -189,12 +195,12 @@ impl<C: Clone> Node<C> {
     }
 
     /// Reloads the configurations from this index on, after those entries were appended or replaced.
-    pub(crate) fn load_members_from_log(&mut self, from: Index, out: &impl Effects<C>) {
+    pub(crate) fn load_members_from_log(&mut self, from_index: Index, out: &impl Effects<C>) {
         // An uncommitted configuration can be overwritten, and the previous one then applies again (§6).
-        if (self.rules.takes_back)(&self.state, from) {
-            self.config_history.truncate(from);
+        if (self.rules.takes_back)(&self.state, from_index) {
+            self.config_history.truncate(from_index);
         }
-        for (index, entry) in (from..).zip(self.state.log.suffix(from)) {
+        for (index, entry) in (from_index..).zip(self.state.log.suffix(from_index)) {
             if let Some(members) = entry.command.as_ref().and_then(|command| out.members(command)) {
                 self.config_history.push(IndexedMembers { index, members });
             }
@@ -210,7 +216,7 @@ impl<C: Clone> Node<C> {
         out: &mut impl Effects<C>,
     ) -> Option<u64> {
         // Store the configuration as of the snapshot's last index. A later one may still be rolled back.
-        let members = self.config_history.since(last_index).first().map(|first| first.members)?;
+        let members = self.config_history.in_effect_since(last_index).first().map(|first| first.members)?;
         if members.voters.is_empty() {
             return None;
         }
@@ -231,30 +237,35 @@ impl<C: Clone> Node<C> {
     /// Rebuilds the per-node state for the current configuration, keeping that of the remaining nodes.
     fn rebuild_peers(&mut self) {
         let (members, state) = (self.state.members, &self.state);
-        // This node always keeps a slot, even if it is not a member.
+        // The node list always includes this node, even if it is not a member.
         let nodes: Vec<NodeId> = members.all_nodes().union(iter::once(state.id).collect()).iter().collect();
         let initial_progress = Progress::new(state.log.last_index());
         let progress = nodes
             .iter()
-            .map(|node| state.slot(*node).map_or(initial_progress, |slot| state.progress[slot]))
+            .map(|node| state.slot(*node).map_or(initial_progress, |member_slot| state.progress[member_slot]))
             .collect();
-        let last_contact = |node: &NodeId| self.last_contact.voters.get(state.slot(*node)?).copied();
+        let last_contact =
+            |node: &NodeId| self.last_contact.voter_reply_times.get(state.slot(*node)?).copied();
         // New members start as recently heard from, so that CheckQuorum gives them time to reply.
-        self.last_contact.voters = nodes.iter().map(|node| last_contact(node).unwrap_or(self.now)).collect();
+        self.last_contact.voter_reply_times =
+            nodes.iter().map(|node| last_contact(node).unwrap_or(self.now)).collect();
         self.snapshot_transfers.retain_receivers(|node| nodes.contains(&node));
         self.has_simple_quorum = !members.is_joint() && members.voters.len() == nodes.len();
         (self.state.voters, self.state.progress) = (nodes, progress);
-        // Slots are positions in the sorted node list, so this node's slot may have moved.
-        self.own_slot = self.state.slot(self.state.id).unwrap_or(0);
+        // The sorted node list was rebuilt, so this node's position in the list may have changed.
+        self.own_member_slot = self.state.slot(self.state.id).unwrap_or(0);
     }
 
     /// Returns true if this node may start an election.
     pub(crate) fn may_campaign(&self) -> bool {
         !self.features.members
-            || (self.rules.may_stand)(&self.state, self.config_history.since(self.state.commit_index))
+            || (self.rules.may_stand)(
+                &self.state,
+                self.config_history.in_effect_since(self.state.commit_index),
+            )
     }
 
-    /// Returns true if these nodes are a quorum. The function maps a voter count to its quorum size.
+    /// Returns true if these nodes are a quorum. `quorum_size` maps a voter count to its quorum size.
     #[inline]
     pub(crate) fn is_quorum(&self, nodes: &[NodeId], quorum_size: fn(usize) -> usize) -> bool {
         if self.has_simple_quorum {

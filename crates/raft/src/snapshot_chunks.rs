@@ -13,11 +13,11 @@ use crate::types::{Index, NodeId, Role, Snapshot};
 
 impl<C: Clone> Node<C> {
     /// §7: sends a snapshot, because the log no longer has the entries that the receiver needs.
-    pub(crate) fn send_snapshot(&mut self, slot: usize, out: &mut impl Effects<C>) {
-        let (to, progress) = (self.state.voters[slot], &mut self.state.progress[slot]);
-        let partial =
+    pub(crate) fn send_snapshot(&mut self, peer_slot: usize, out: &mut impl Effects<C>) {
+        let (to, progress) = (self.state.voters[peer_slot], &mut self.state.progress[peer_slot]);
+        let partial_snapshot =
             self.snapshot_transfers.snapshot_for(to, progress.match_index, *self.state.log.snapshot());
-        let PartialSnapshot { snapshot, arrived: received } = partial;
+        let PartialSnapshot { snapshot, arrived: received_chunks } = partial_snapshot;
         let chunk_count = out.pieces(&snapshot);
         // A snapshot that fits in one message needs no transfer state, and entries can follow it.
         if chunk_count <= 1 {
@@ -27,8 +27,8 @@ impl<C: Clone> Node<C> {
         }
         // Stop pipelining: the follower cannot accept entries until the snapshot is complete.
         progress.mode = Mode::Probe;
-        self.snapshot_transfers.record_sent(to, partial);
-        let chunk_index = received.min(chunk_count - 1);
+        self.snapshot_transfers.record_sent(to, partial_snapshot);
+        let chunk_index = received_chunks.min(chunk_count - 1);
         self.send_extension(to, Extension::Piece { snapshot, piece: chunk_index, pieces: chunk_count }, out);
     }
 
@@ -41,36 +41,37 @@ impl<C: Clone> Node<C> {
         (snapshot, chunk_index, chunk_count): (Snapshot, u32, u32),
         out: &mut impl Effects<C>,
     ) {
-        // The rules treat a chunk like the InstallSnapshot that it is a part of.
+        // The decision functions in `Rules` only know InstallSnapshot, so present the chunk as one.
         let request = Message { term: message.term, body: Body::InstallSnapshot(snapshot) };
         if !self.accept_leader(from, &request, snapshot.last_index, out) {
             return;
         }
         // If the snapshot is not needed, acknowledge all of it, so that the leader stops sending chunks.
-        if (self.rules.install)(&self.view(from, &request)).is_none() {
-            return self.finish_snapshot(from, &request, snapshot, out);
+        if (self.rules.install)(&self.rule_view(from, &request)).is_none() {
+            return self.install_and_ack_snapshot(from, &request, snapshot, out);
         }
         let incoming = self.snapshot_transfers.incoming;
-        let mut received = (self.rules.arrived)(&self.view(from, &request), incoming.as_ref());
+        let mut received_chunks = (self.rules.arrived)(&self.rule_view(from, &request), incoming.as_ref());
         // A duplicate or out-of-order chunk is not stored. The reply tells the leader where to resume.
-        if chunk_index == received {
+        if chunk_index == received_chunks {
             out.keep_piece_of(&snapshot, chunk_index, chunk_count);
             // The driver stores the data under the identifier that came with the first chunk.
-            let first = incoming.filter(|_| chunk_index > 0).map_or(snapshot, |incoming| incoming.snapshot);
-            let snapshot = Snapshot { state: first.state, ..snapshot };
-            received += 1;
-            if received >= chunk_count {
+            let first_chunk_snapshot =
+                incoming.filter(|_| chunk_index > 0).map_or(snapshot, |incoming| incoming.snapshot);
+            let snapshot = Snapshot { state: first_chunk_snapshot.state, ..snapshot };
+            received_chunks += 1;
+            if received_chunks >= chunk_count {
                 self.snapshot_transfers.incoming = None;
                 let request = Message { term: message.term, body: Body::InstallSnapshot(snapshot) };
-                return self.finish_snapshot(from, &request, snapshot, out);
+                return self.install_and_ack_snapshot(from, &request, snapshot, out);
             }
-            self.snapshot_transfers.incoming = Some(PartialSnapshot { snapshot, arrived: received });
+            self.snapshot_transfers.incoming = Some(PartialSnapshot { snapshot, arrived: received_chunks });
         }
         // The chunk need not be durable, but the term in the reply must be.
         self.persist(None, out);
         self.send_extension(
             from,
-            Extension::PieceReply { last_index: snapshot.last_index, arrived: received },
+            Extension::PieceReply { last_index: snapshot.last_index, arrived: received_chunks },
             out,
         );
     }
@@ -81,7 +82,7 @@ impl<C: Clone> Node<C> {
         &mut self,
         from: NodeId,
         message: &Message<'_, C>,
-        (last_index, received): (Index, u32),
+        (last_index, received_chunks): (Index, u32),
         out: &mut impl Effects<C>,
     ) {
         // Ignore replies to chunks that this node sent in an earlier term.
@@ -89,21 +90,25 @@ impl<C: Clone> Node<C> {
             return;
         }
         // A late reply must not restart a snapshot that the follower has acknowledged.
-        let needs_snapshot = |slot: &usize| self.state.progress[*slot].match_index < last_index;
-        let Some(slot) = self.state.slot(from).filter(needs_snapshot) else { return };
-        let partial = self.snapshot_transfers.record_reply(from, self.feature_rules.snapshot_patience);
-        // A reply about another snapshot shows that the follower is alive, but its count does not apply.
-        let Some(partial) = partial.filter(|partial| partial.snapshot.last_index == last_index) else {
+        let needs_snapshot = |peer_slot: &usize| self.state.progress[*peer_slot].match_index < last_index;
+        let Some(peer_slot) = self.state.slot(from).filter(needs_snapshot) else { return };
+        let partial_snapshot =
+            self.snapshot_transfers.record_reply(from, self.feature_rules.snapshot_patience);
+        // A reply about a different snapshot shows that the follower is alive, but its chunk count does
+        // not apply to the snapshot being sent.
+        let Some(partial_snapshot) =
+            partial_snapshot.filter(|partial_snapshot| partial_snapshot.snapshot.last_index == last_index)
+        else {
             return;
         };
-        let previous = partial.arrived;
-        partial.arrived = (self.rules.resume_at)(previous, received);
+        let previous_chunks = partial_snapshot.arrived;
+        partial_snapshot.arrived = (self.rules.resume_at)(previous_chunks, received_chunks);
         // Send only on progress. Otherwise each duplicate reply would start another stream of chunks.
-        if partial.arrived > previous {
-            self.send_snapshot(slot, out);
-        } else if partial.arrived == 0 && previous > 0 {
+        if partial_snapshot.arrived > previous_chunks {
+            self.send_snapshot(peer_slot, out);
+        } else if partial_snapshot.arrived == 0 && previous_chunks > 0 {
             // The follower starts over, so it may as well receive the latest snapshot.
-            partial.snapshot = *self.state.log.snapshot();
+            partial_snapshot.snapshot = *self.state.log.snapshot();
         }
     }
 }

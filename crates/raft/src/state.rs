@@ -15,12 +15,12 @@ use crate::types::{HardState, Index, NodeId, Role, Term};
 pub struct State<C> {
     /// The id of this node.
     pub id: NodeId,
-    /// This node and all members, including learners, sorted. A node's index in this list is its slot.
-    /// `members` says which of them vote: all of them, if the membership never changes.
+    /// This node and all members, including learners, sorted. A node's position in this list is called
+    /// its slot. `members` says which nodes vote: all of them, if the membership never changes.
     pub voters: Vec<NodeId>,
     /// The configuration that this node uses (§6).
     pub members: Members,
-    /// The log index of that configuration. 0 for the initial one.
+    /// The log index of the configuration in `members`. 0 for the initial configuration.
     pub members_since: Index,
     /// The latest term that this node has seen.
     pub current_term: Term,
@@ -30,7 +30,7 @@ pub struct State<C> {
     pub role: Role,
     /// The leader of the current term, if it is known.
     pub leader: Option<NodeId>,
-    /// The log.
+    /// The node's Raft log.
     pub log: Log<C>,
     /// The highest index known to be committed. It never decreases.
     pub commit_index: Index,
@@ -38,14 +38,14 @@ pub struct State<C> {
     pub last_applied: Index,
     /// The votes that were counted since this node last became a candidate, its own first.
     pub votes: Vec<NodeId>,
-    /// The replication progress of each node, by slot. Valid only on a leader. The leader's own slot
-    /// holds the match index that it counts for itself.
+    /// The replication progress of each node, in the order of `voters`. Valid only on a leader. The
+    /// leader's own element holds the match index that it counts for itself.
     pub progress: Vec<Progress>,
 }
 
 impl<C> State<C> {
-    /// The slot of a node; `None` if it is not a member. If the nodes are numbered from 0 without gaps, the slot is the
-    /// number, and no search is needed.
+    /// The position of a node in `voters`; `None` if it is not a member. If the nodes are numbered from
+    /// 0 without gaps, the position equals the node ID, and no search is needed.
     #[must_use]
     #[inline]
     pub fn slot(&self, node: NodeId) -> Option<usize> {
@@ -63,8 +63,8 @@ impl<C> State<C> {
     /// another member.
     #[must_use]
     pub fn progress(&self, peer: NodeId) -> Option<&Progress> {
-        let is_tracked = self.role == Role::Leader && peer != self.id;
-        if is_tracked { self.slot(peer).map(|slot| &self.progress[slot]) } else { None }
+        let has_progress = self.role == Role::Leader && peer != self.id;
+        if has_progress { self.slot(peer).map(|slot| &self.progress[slot]) } else { None }
     }
 
     /// The term and the vote, which must survive a crash together with the log.

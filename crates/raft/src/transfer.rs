@@ -8,7 +8,7 @@
 //! outcome when it hears the next leader, or when its election timer fires.
 
 use crate::effects::Effects;
-use crate::features::Transfer;
+use crate::features::LeadershipTransfer;
 use crate::message::{Extension, Message};
 use crate::node::Node;
 use crate::types::{NodeId, Role};
@@ -18,12 +18,14 @@ impl<C: Clone> Node<C> {
     /// Returns false and does nothing if this node is not the leader, `to` is not another voter, or a
     /// transfer is in progress.
     pub fn transfer(&mut self, to: NodeId, out: &mut impl Effects<C>) -> bool {
-        // Only a leader has progress, and only for its peers, so this also checks the role and `to`.
+        // `progress` returns `None` unless this node is the leader and `to` is one of its peers, so this
+        // line checks both conditions too.
         let is_voter = self.state.members.voters.contains(to) && self.state.progress(to).is_some();
         let can_transfer = is_voter && self.transfer.is_none();
         if can_transfer {
-            self.transfer = Some(Transfer { to, started_at: self.now });
-            // The target's vote requests bypass the check that leases rely on (thesis §4.2.3).
+            self.transfer = Some(LeadershipTransfer { to, started_at: self.now });
+            // Leases rely on voters ignoring vote requests while a leader is active. The transfer target's
+            // requests are exempt (thesis §4.2.3), so leases become unsafe.
             self.reads.on_transfer_start();
             self.maybe_send_timeout_now(out);
         }
@@ -32,22 +34,25 @@ impl<C: Clone> Node<C> {
 
     /// Sends TimeoutNow if the target's log is up to date. Otherwise replication continues.
     pub(crate) fn maybe_send_timeout_now(&mut self, out: &mut impl Effects<C>) {
-        let Some(Transfer { to, .. }) = self.transfer else { return };
-        // Leaving a joint configuration appends an entry, without which the target could not win.
+        let Some(LeadershipTransfer { to, .. }) = self.transfer else { return };
+        // Wait until the leader has left the joint configuration. Leaving appends an entry, and the
+        // target could not win the election without that entry.
         if self.state.members.is_joint() {
             return;
         }
         let last_index = self.state.log.last_index();
-        let is_ready =
-            self.state.progress(to).is_some_and(|target| (self.rules.may_take_over)(target, last_index));
-        if is_ready {
+        let is_target_caught_up = self
+            .state
+            .progress(to)
+            .is_some_and(|target_progress| (self.rules.may_take_over)(target_progress, last_index));
+        if is_target_caught_up {
             self.send_extension(to, Extension::TimeoutNow, out);
         }
     }
 
     /// On each heartbeat, aborts a transfer that has timed out, or resends TimeoutNow in case it was lost.
     pub(crate) fn continue_transfer(&mut self, out: &mut impl Effects<C>) {
-        let Some(Transfer { started_at, .. }) = self.transfer else { return };
+        let Some(LeadershipTransfer { started_at, .. }) = self.transfer else { return };
         let elapsed = self.now.saturating_sub(started_at);
         // The target may be down, and the leader refuses proposals until it aborts (thesis §3.10).
         if (self.rules.gives_transfer_up)(elapsed, self.features.election_timeout_max) {
@@ -60,7 +65,7 @@ impl<C: Clone> Node<C> {
     /// Reports the outcome of the pending transfer, if any. `successor` is the node that is known to lead now.
     #[inline]
     pub(crate) fn end_transfer(&mut self, successor: Option<NodeId>, out: &mut impl Effects<C>) {
-        if let Some(Transfer { to, .. }) = self.transfer {
+        if let Some(LeadershipTransfer { to, .. }) = self.transfer {
             self.transfer = None;
             out.transferred(to, successor == Some(to));
         }
@@ -75,7 +80,7 @@ impl<C: Clone> Node<C> {
         out: &mut impl Effects<C>,
     ) {
         let is_eligible = self.state.role != Role::Leader && self.state.members.is_voter(self.state.id);
-        if is_eligible && (self.rules.obeys_timeout_now)(&self.view(from, message)) {
+        if is_eligible && (self.rules.obeys_timeout_now)(&self.rule_view(from, message)) {
             self.campaign(true, out);
         }
     }

@@ -1,7 +1,8 @@
 //! Repairs a follower that has lost acknowledged entries, if `Features::recover_wiped` is on.
 //!
-//! A rejection at matchIndex proves nothing, because it may be older than the acknowledgement. So the leader
-//! asks again with a MatchCheck, which is certainly newer, and resets matchIndex only if that fails too.
+//! A rejection at matchIndex does not prove data loss, because it may have been sent before the
+//! acknowledgement. So the leader asks again with a MatchCheck message, and resets matchIndex only
+//! if the follower confirms that it lacks the entry.
 
 use crate::effects::Effects;
 use crate::message::Extension;
@@ -14,17 +15,17 @@ impl<C: Clone> Node<C> {
     /// compacted, the follower receives a snapshot anyway.
     pub(crate) fn maybe_send_match_check(
         &self,
-        slot: usize,
+        peer_slot: usize,
         rejected_index: Index,
         out: &mut impl Effects<C>,
     ) {
-        let match_index = self.state.progress[slot].match_index;
+        let match_index = self.state.progress[peer_slot].match_index;
         if rejected_index == match_index
             && match_index > 0
             && let Some(match_term) = self.state.log.term_at(match_index)
         {
             self.send_extension(
-                self.state.voters[slot],
+                self.state.voters[peer_slot],
                 Extension::MatchCheck { match_index, match_term },
                 out,
             );
@@ -50,10 +51,10 @@ impl<C: Clone> Node<C> {
     /// Resets the follower's progress. The next heartbeat probes its log.
     pub(crate) fn receive_match_lost(&mut self, from: NodeId, term: Term, match_index: Index) {
         // A delayed reply must not undo progress that the follower has made since the check.
-        let is_current = term == self.state.current_term
+        let is_current_reply = term == self.state.current_term
             && self.state.progress(from).is_some_and(|progress| progress.match_index == match_index);
-        if let Some(slot) = self.state.slot(from).filter(|_| is_current) {
-            self.state.progress[slot] = Progress::new(match_index);
+        if let Some(peer_slot) = self.state.slot(from).filter(|_| is_current_reply) {
+            self.state.progress[peer_slot] = Progress::new(match_index);
             self.snapshot_transfers.retain_receivers(|node| node != from);
         }
     }

@@ -21,8 +21,8 @@ mod common;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
-use common::cluster::Cluster;
-use common::{Server, n, no_ops, notation};
+use common::cluster::TestCluster;
+use common::{TestServer, no_ops, node_id, notation};
 use expect_test::expect_file;
 use whitewater_raft::{HardState, NodeId, Rules, Stored, Term};
 
@@ -30,13 +30,13 @@ fn scripts_dir() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/scripts")
 }
 
-fn parse_node(word: &str) -> NodeId {
-    let number = word.strip_prefix('n').and_then(|number| number.parse().ok());
-    n(number.unwrap_or_else(|| panic!("{word:?} is not a node")))
+fn parse_node(token: &str) -> NodeId {
+    let number = token.strip_prefix('n').and_then(|number| number.parse().ok());
+    node_id(number.unwrap_or_else(|| panic!("{token:?} is not a node")))
 }
 
 /// Parses a log and an optional current term, such as `1,1,2@5`.
-fn parse_stored(text: &str) -> Stored<String> {
+fn parse_durable_state(text: &str) -> Stored<String> {
     let (log, term) = text.split_once('@').unwrap_or((text, ""));
     let terms: Vec<Term> =
         log.split(',').filter(|term| !term.is_empty()).map(|t| t.parse().unwrap()).collect();
@@ -45,24 +45,24 @@ fn parse_stored(text: &str) -> Stored<String> {
     Stored { hard_state, entries: no_ops(&terms), ..Stored::default() }
 }
 
-fn parse_cluster(args: &[&str]) -> Cluster {
+fn parse_cluster(args: &[&str]) -> TestCluster {
     let mut disks = vec![Stored::default(); args[0].parse().unwrap()];
-    let (mut batch, mut snapshot_every) = (64, u64::MAX);
-    for (key, value) in args[1..].iter().map(|word| word.split_once('=').unwrap()) {
+    let (mut entries_per_append, mut snapshot_interval) = (64, u64::MAX);
+    for (key, value) in args[1..].iter().map(|token| token.split_once('=').unwrap()) {
         if key == "batch" {
-            batch = value.parse().unwrap();
+            entries_per_append = value.parse().unwrap();
         } else if key == "snapshot" {
-            snapshot_every = value.parse().unwrap();
+            snapshot_interval = value.parse().unwrap();
         } else {
-            disks[usize::from(parse_node(key).0)] = parse_stored(value);
+            disks[usize::from(parse_node(key).0)] = parse_durable_state(value);
         }
     }
-    Cluster::with_snapshots(disks, batch, snapshot_every, Rules::PAPER)
+    TestCluster::with_snapshots(disks, entries_per_append, snapshot_interval, Rules::PAPER)
 }
 
-/// A cluster, and the output of the current command so far.
+/// Runs a golden script's commands on a test cluster, and collects the current command's output.
 struct ScriptRunner {
-    cluster: Cluster,
+    cluster: TestCluster,
     output: String,
 }
 
@@ -72,22 +72,22 @@ impl ScriptRunner {
     }
 
     fn print_node(&mut self, id: NodeId) {
-        let line = match self.cluster.running(id) {
-            Some(server) => notation::node(id, &server.node),
+        let line = match self.cluster.running_server(id) {
+            Some(server) => notation::format_node(id, &server.node),
             None => format!("{id} is down"),
         };
         self.print(line);
     }
 
     fn print_effects(&mut self, id: NodeId) {
-        let effects = self.cluster.running(id).map(Server::effects).unwrap_or_default();
+        let effects = self.cluster.running_server(id).map(TestServer::effects).unwrap_or_default();
         for effect in effects {
             self.print(format!("  {effect}"));
         }
     }
 
-    fn step<T>(&mut self, id: NodeId, event: impl FnOnce(&mut Server) -> T) -> T {
-        let result = self.cluster.step(id, event).unwrap_or_else(|| panic!("{id} is down"));
+    fn step_and_print<T>(&mut self, id: NodeId, event: impl FnOnce(&mut TestServer) -> T) -> T {
+        let result = self.cluster.step_node(id, event).unwrap_or_else(|| panic!("{id} is down"));
         self.print_node(id);
         self.print_effects(id);
         result
@@ -95,14 +95,14 @@ impl ScriptRunner {
 
     fn deliver(&mut self, position: usize) {
         let from = self.cluster.in_flight[position].from;
-        let text = self.cluster.in_flight[position].to_string();
-        self.print(format!("{from} {text}"));
+        let message_text = self.cluster.in_flight[position].to_string();
+        self.print(format!("{from} {message_text}"));
         let to = self.cluster.deliver(position);
         self.print_node(to);
         self.print_effects(to);
     }
 
-    fn oldest_message(&self, from: &str, to: &str) -> usize {
+    fn oldest_message_position(&self, from: &str, to: &str) -> usize {
         let (from, to) = (parse_node(from), parse_node(to));
         let is_match = |envelope: &common::Envelope| envelope.from == from && envelope.to == to;
         self.cluster
@@ -112,16 +112,19 @@ impl ScriptRunner {
             .unwrap_or_else(|| panic!("no letter from {from} to {to}"))
     }
 
-    fn settle(&mut self) {
+    fn run_until_idle(&mut self) {
         self.cluster.run_until_idle(|_, _| {});
-        for id in self.cluster.ids() {
+        for id in self.cluster.node_ids() {
             self.print_node(id);
         }
     }
 
     fn print_progress(&mut self, id: NodeId) {
-        for peer in self.cluster.ids() {
-            let line = self.cluster.running(id).and_then(|server| notation::progress(&server.node, peer));
+        for peer in self.cluster.node_ids() {
+            let line = self
+                .cluster
+                .running_server(id)
+                .and_then(|server| notation::format_progress(&server.node, peer));
             if let Some(line) = line {
                 self.print(line);
             }
@@ -135,39 +138,42 @@ impl ScriptRunner {
     }
 
     fn crash(&mut self, id: NodeId) {
-        let lost = self.cluster.crash(id, 0);
-        self.print(format!("{id} loses {lost} records"));
+        let lost_record_count = self.cluster.crash(id, 0);
+        self.print(format!("{id} loses {lost_record_count} records"));
     }
 
     fn request(&mut self, id: NodeId, command: &str) {
-        if let Err(refused) = self.step(id, |server| server.request(command)) {
-            self.print(format!("  {refused:?}"));
+        if let Err(refusal) = self.step_and_print(id, |server| server.propose(command)) {
+            self.print(format!("  {refusal:?}"));
         }
     }
 
-    fn execute(&mut self, command: &str) -> String {
+    fn execute_command(&mut self, command: &str) -> String {
         let args: Vec<&str> = command.split_whitespace().collect();
         match args[..] {
             ["cluster", ..] => {
                 self.cluster = parse_cluster(&args[1..]);
-                self.settle();
+                self.run_until_idle();
             }
-            ["timeout", id] => self.step(parse_node(id), Server::timeout),
-            ["heartbeat", id] => self.step(parse_node(id), Server::heartbeat),
+            ["timeout", id] => self.step_and_print(parse_node(id), TestServer::election_timeout),
+            ["heartbeat", id] => self.step_and_print(parse_node(id), TestServer::heartbeat_timeout),
             ["request", id, payload] => self.request(parse_node(id), payload),
             ["durable", id] => {
-                assert!(self.step(parse_node(id), Server::finish_sync), "{id} waits for no sync")
+                assert!(
+                    self.step_and_print(parse_node(id), TestServer::finish_sync),
+                    "{id} waits for no sync"
+                )
             }
             ["deliver"] => (0..self.cluster.in_flight.len()).for_each(|_| self.deliver(0)),
-            ["deliver", from, to] => self.deliver(self.oldest_message(from, to)),
+            ["deliver", from, to] => self.deliver(self.oldest_message_position(from, to)),
             ["duplicate", from, to] => {
-                let envelope = self.cluster.in_flight[self.oldest_message(from, to)].clone();
+                let envelope = self.cluster.in_flight[self.oldest_message_position(from, to)].clone();
                 self.cluster.in_flight.insert(0, envelope);
                 self.deliver(0);
             }
             ["drop"] => self.cluster.in_flight.clear(),
-            ["drop", from, to] => drop(self.cluster.in_flight.remove(self.oldest_message(from, to))),
-            ["settle"] => self.settle(),
+            ["drop", from, to] => drop(self.cluster.in_flight.remove(self.oldest_message_position(from, to))),
+            ["settle"] => self.run_until_idle(),
             ["letters"] => self.print_in_flight(),
             ["progress", id] => self.print_progress(parse_node(id)),
             ["crash", id] => self.crash(parse_node(id)),
@@ -181,18 +187,19 @@ impl ScriptRunner {
     }
 }
 
-/// Runs a script and returns it with regenerated output. Comments and commands are kept.
+/// Runs a golden script, and returns the script's comments and commands with freshly generated
+/// output.
 fn run_script(script: &str) -> String {
     let mut runner = ScriptRunner { cluster: parse_cluster(&["1"]), output: String::new() };
-    let mut replayed = String::new();
+    let mut regenerated_script = String::new();
     for line in script.lines() {
         if line.starts_with('#') || line.is_empty() {
-            writeln!(replayed, "{line}").unwrap();
+            writeln!(regenerated_script, "{line}").unwrap();
         } else if let Some(command) = line.strip_prefix("> ") {
-            write!(replayed, "{line}\n{}", runner.execute(command)).unwrap();
+            write!(regenerated_script, "{line}\n{}", runner.execute_command(command)).unwrap();
         }
     }
-    replayed
+    regenerated_script
 }
 
 fn check_script(name: &str) {
@@ -225,18 +232,24 @@ scripts! {
 }
 
 #[test]
-fn every_script_is_a_test() {
-    let name = |path: PathBuf| path.file_stem().unwrap().to_str().unwrap().to_owned();
+fn every_golden_script_file_is_registered_as_a_test() {
+    let script_name = |path: PathBuf| path.file_stem().unwrap().to_str().unwrap().to_owned();
     let mut file_names: Vec<String> =
-        scripts_dir().read_dir().unwrap().map(|file| name(file.unwrap().path())).collect();
+        scripts_dir().read_dir().unwrap().map(|file| script_name(file.unwrap().path())).collect();
     file_names.sort();
     assert_eq!(file_names, SCRIPTS);
 }
 
 #[test]
-fn running_a_script_exposes_wrong_expected_output() {
+fn golden_script_with_wrong_expected_output_is_detected() {
     let script = "> cluster 1\nn1@0 follower last=0@0 commit=0\n\n> timeout n1\nn1@7 leader\n";
-    let replayed = run_script(script);
-    assert_eq!(script.lines().zip(replayed.lines()).position(|(old, new)| old != new), Some(4));
-    assert!(replayed.contains("n1@1 leader last=1@1 commit=0"), "{replayed}");
+    let regenerated_script = run_script(script);
+    assert_eq!(
+        script
+            .lines()
+            .zip(regenerated_script.lines())
+            .position(|(expected_line, actual_line)| expected_line != actual_line),
+        Some(4)
+    );
+    assert!(regenerated_script.contains("n1@1 leader last=1@1 commit=0"), "{regenerated_script}");
 }

@@ -1,4 +1,5 @@
-//! The service API: what it rejects, and what it does when storage fails. The simulator covers the rest.
+//! Tests the `service` API's input validation and its handling of storage failures. The simulator
+//! tests the API's other behaviour.
 
 #![allow(clippy::unwrap_used, reason = "helpers of tests")]
 
@@ -11,13 +12,13 @@ use whitewater_raft::service::{
     StateMachine, Storage, Update,
 };
 
-const IDS: [NodeId; 3] = [NodeId(0), NodeId(1), NodeId(2)];
-const MS: Duration = Duration::from_millis(1);
+const NODE_IDS: [NodeId; 3] = [NodeId(0), NodeId(1), NodeId(2)];
+const MILLISECOND: Duration = Duration::from_millis(1);
 
 #[derive(Debug, Default)]
-struct ByteLog(Vec<u8>);
+struct ByteListStateMachine(Vec<u8>);
 
-impl StateMachine for ByteLog {
+impl StateMachine for ByteListStateMachine {
     type Command = u8;
     type Output = usize;
 
@@ -37,170 +38,186 @@ impl StateMachine for ByteLog {
 }
 
 #[derive(Clone, Default)]
-struct Disk {
-    memory: MemoryStorage<u8>,
-    syncs: Arc<AtomicU32>,
-    sync_fails: Arc<AtomicBool>,
-    /// Corrupts the state when it is loaded.
-    corrupt: Option<fn(&mut Saved<u8>)>,
+struct FaultyStorage {
+    memory_storage: MemoryStorage<u8>,
+    sync_count: Arc<AtomicU32>,
+    should_fail_sync: Arc<AtomicBool>,
+    /// If set, this function modifies the saved state each time it is loaded, to simulate corruption.
+    corrupt_state: Option<fn(&mut Saved<u8>)>,
 }
 
-impl Storage<u8> for Disk {
+impl Storage<u8> for FaultyStorage {
     fn load(&mut self) -> Result<Saved<u8>, BoxError> {
-        let mut saved = self.memory.load()?;
-        self.corrupt.inspect(|corrupt| corrupt(&mut saved));
-        Ok(saved)
+        let mut saved_state = self.memory_storage.load()?;
+        self.corrupt_state.inspect(|corrupt_state| corrupt_state(&mut saved_state));
+        Ok(saved_state)
     }
 
     fn write(&mut self, update: Update<'_, u8>) -> Result<(), BoxError> {
-        self.memory.write(update)
+        self.memory_storage.write(update)
     }
 
     fn sync(&mut self) -> Result<(), BoxError> {
-        self.syncs.fetch_add(1, SeqCst);
-        if self.sync_fails.load(SeqCst) { Err("disk full".into()) } else { Ok(()) }
+        self.sync_count.fetch_add(1, SeqCst);
+        if self.should_fail_sync.load(SeqCst) { Err("disk full".into()) } else { Ok(()) }
     }
 }
 
-struct Cluster {
-    nodes: Vec<Raft<ByteLog, Disk>>,
-    disks: [Disk; 3],
+struct TestCluster {
+    nodes: Vec<Raft<ByteListStateMachine, FaultyStorage>>,
+    disks: [FaultyStorage; 3],
     now: Duration,
-    outcomes: Vec<Output<u8, usize>>,
+    client_outputs: Vec<Output<u8, usize>>,
 }
 
-impl Cluster {
+impl TestCluster {
     /// Starts three nodes, and elects n1.
     fn new(configure: impl Fn(Builder, NodeId) -> Builder) -> Self {
-        let disks: [Disk; 3] = Default::default();
-        let start = |(id, disk): (NodeId, &Disk)| {
-            configure(Builder::new(id, IDS), id).start(MS, disk.clone(), ByteLog::default()).unwrap()
+        let disks: [FaultyStorage; 3] = Default::default();
+        let start_node = |(id, disk): (NodeId, &FaultyStorage)| {
+            configure(Builder::new(id, NODE_IDS), id)
+                .start(MILLISECOND, disk.clone(), ByteListStateMachine::default())
+                .unwrap()
         };
-        let nodes = IDS.into_iter().zip(&disks).map(start).collect();
-        let mut cluster = Self { nodes, disks, now: 5_000 * MS, outcomes: Vec::new() };
+        let nodes = NODE_IDS.into_iter().zip(&disks).map(start_node).collect();
+        let mut cluster = Self { nodes, disks, now: 5_000 * MILLISECOND, client_outputs: Vec::new() };
         cluster.nodes[0].tick(cluster.now).unwrap();
-        cluster.deliver(|_| true);
+        cluster.deliver_messages(|_| true);
         assert_eq!(cluster.nodes[0].node().role(), Role::Leader);
         cluster
     }
 
-    fn deliver(&mut self, mut should_deliver: impl FnMut(&Envelope<u8>) -> bool) {
+    fn deliver_messages(&mut self, mut should_deliver: impl FnMut(&Envelope<u8>) -> bool) {
         while let Some(output) = self.nodes.iter_mut().find_map(|node| node.poll().unwrap()) {
             if let Output::Send(envelope) = output {
                 if should_deliver(&envelope) {
                     self.nodes[usize::from(envelope.to().0)].receive(self.now, envelope).unwrap();
                 }
             } else {
-                self.outcomes.push(output);
+                self.client_outputs.push(output);
             }
         }
     }
 
-    fn heartbeat(&mut self, leader: usize, should_deliver: impl FnMut(&Envelope<u8>) -> bool) {
-        self.now += 100 * MS;
+    fn advance_and_heartbeat(&mut self, leader: usize, should_deliver: impl FnMut(&Envelope<u8>) -> bool) {
+        self.now += 100 * MILLISECOND;
         self.nodes[leader].tick(self.now).unwrap();
-        self.deliver(should_deliver);
+        self.deliver_messages(should_deliver);
     }
 }
 
 #[test]
 fn builder_error_names_the_invalid_setting() {
-    let base = || Builder::new(IDS[0], IDS);
+    let valid_builder = || Builder::new(NODE_IDS[0], NODE_IDS);
     for (builder, expected) in [
-        (Builder::new(NodeId(7), IDS), "n8, which is NodeId(7), is not among the voters"),
-        (base().election_timeout(Duration::ZERO..=Duration::ZERO), "election_timeout is 0ns to 0ns"),
-        (base().election_timeout(500 * MS..=500 * MS), "the max must be above the min"),
-        (base().election_timeout(MS..=Duration::MAX), "at most a day"),
-        (base().heartbeat(Duration::ZERO), "heartbeat is 0ns"),
-        (base().heartbeat(501 * MS), "at most half the min election timeout, which is 1s"),
-        (base().entries_per_message(0), "entries_per_message is 0"),
-        (base().entries_in_flight(0), "entries_in_flight is 0"),
-        (base().snapshot_every(0), "snapshot_every is 0"),
-        (base().snapshot_chunk_bytes(0), "snapshot_chunk_bytes is 0"),
+        (Builder::new(NodeId(7), NODE_IDS), "n8, which is NodeId(7), is not among the voters"),
+        (valid_builder().election_timeout(Duration::ZERO..=Duration::ZERO), "election_timeout is 0ns to 0ns"),
+        (
+            valid_builder().election_timeout(500 * MILLISECOND..=500 * MILLISECOND),
+            "the max must be above the min",
+        ),
+        (valid_builder().election_timeout(MILLISECOND..=Duration::MAX), "at most a day"),
+        (valid_builder().heartbeat(Duration::ZERO), "heartbeat is 0ns"),
+        (valid_builder().heartbeat(501 * MILLISECOND), "at most half the min election timeout, which is 1s"),
+        (valid_builder().entries_per_message(0), "entries_per_message is 0"),
+        (valid_builder().entries_in_flight(0), "entries_in_flight is 0"),
+        (valid_builder().snapshot_every(0), "snapshot_every is 0"),
+        (valid_builder().snapshot_chunk_bytes(0), "snapshot_chunk_bytes is 0"),
     ] {
-        let error = builder.start(MS, Disk::default(), ByteLog::default()).unwrap_err().to_string();
+        let error = builder
+            .start(MILLISECOND, FaultyStorage::default(), ByteListStateMachine::default())
+            .unwrap_err()
+            .to_string();
         assert!(error.contains(expected), "{error}");
     }
 }
 
 #[test]
-fn default_leader_steps_down_only_after_losing_quorum() {
-    let mut cluster = Cluster::new(|builder, _| builder);
-    (0..100).for_each(|_| cluster.heartbeat(0, |_| true));
-    let write = cluster.nodes[0].propose(cluster.now, 1).unwrap();
-    let read = cluster.nodes[0].read(cluster.now).unwrap();
-    (0..25).for_each(|_| cluster.heartbeat(0, |_| false));
+fn pending_requests_fail_when_leader_loses_contact_with_quorum() {
+    let mut cluster = TestCluster::new(|builder, _| builder);
+    (0..100).for_each(|_| cluster.advance_and_heartbeat(0, |_| true));
+    let write_id = cluster.nodes[0].propose(cluster.now, 1).unwrap();
+    let read_id = cluster.nodes[0].read(cluster.now).unwrap();
+    (0..25).for_each(|_| cluster.advance_and_heartbeat(0, |_| false));
     assert!(
-        matches!(cluster.outcomes[..], [
-        Output::Failed { request: first, error: Error::NotLeader { .. } },
-        Output::Failed { request: second, error: Error::OutcomeUnknown },
-    ] if (first, second) == (read, write)),
+        matches!(cluster.client_outputs[..], [
+        Output::Failed { request: first_failed, error: Error::NotLeader { .. } },
+        Output::Failed { request: second_failed, error: Error::OutcomeUnknown },
+    ] if (first_failed, second_failed) == (read_id, write_id)),
         "{:?}",
-        cluster.outcomes
+        cluster.client_outputs
     );
 }
 
 #[test]
-fn lease_expires_and_clock_regression_is_an_error() {
-    let mut cluster = Cluster::new(|builder, _| builder.lease_reads(10));
-    cluster.heartbeat(0, |_| true);
+fn read_needs_quorum_confirmation_after_lease_expires() {
+    let mut cluster = TestCluster::new(|builder, _| builder.lease_reads(10));
+    cluster.advance_and_heartbeat(0, |_| true);
     let (leader, now) = (&mut cluster.nodes[0], cluster.now);
-    leader.read(now + 900 * MS).unwrap();
+    leader.read(now + 900 * MILLISECOND).unwrap();
     assert!(matches!(leader.poll(), Ok(Some(Output::Readable { .. }))));
-    leader.read(now + 910 * MS).unwrap();
+    leader.read(now + 910 * MILLISECOND).unwrap();
     assert!(matches!(leader.poll(), Ok(Some(Output::Send(_)))));
-    assert!(matches!(leader.read(now + 900 * MS), Err(Error::ClockWentBack { by }) if by == 10 * MS));
+    assert!(
+        matches!(leader.read(now + 900 * MILLISECOND), Err(Error::ClockWentBack { by }) if by == 10 * MILLISECOND)
+    );
 }
 
 #[test]
-fn batched_proposals_are_sent_before_their_single_sync() {
-    let mut cluster = Cluster::new(|builder, _| builder);
-    let syncs = Arc::clone(&cluster.disks[0].syncs);
-    syncs.store(0, SeqCst);
+fn batched_proposals_are_replicated_before_one_shared_fsync() {
+    let mut cluster = TestCluster::new(|builder, _| builder);
+    let sync_count = Arc::clone(&cluster.disks[0].sync_count);
+    sync_count.store(0, SeqCst);
     (0..10).for_each(|byte| _ = cluster.nodes[0].propose(cluster.now, byte).unwrap());
-    assert!(matches!(cluster.nodes[0].poll(), Ok(Some(Output::Send(_)))) && syncs.load(SeqCst) == 0);
-    cluster.deliver(|_| true);
-    assert_eq!((cluster.outcomes.len(), syncs.load(SeqCst)), (10, 1));
+    assert!(matches!(cluster.nodes[0].poll(), Ok(Some(Output::Send(_)))) && sync_count.load(SeqCst) == 0);
+    cluster.deliver_messages(|_| true);
+    assert_eq!((cluster.client_outputs.len(), sync_count.load(SeqCst)), (10, 1));
 }
 
 #[test]
-fn a_node_whose_sync_fails_acknowledges_nothing_and_stops() {
-    let mut cluster = Cluster::new(|builder, _| builder);
-    cluster.disks[1].sync_fails.store(true, SeqCst);
+fn node_stops_permanently_after_fsync_failure() {
+    let mut cluster = TestCluster::new(|builder, _| builder);
+    cluster.disks[1].should_fail_sync.store(true, SeqCst);
     cluster.nodes[0].propose(cluster.now, 1).unwrap();
     let Ok(Some(Output::Send(envelope))) = cluster.nodes[0].poll() else { panic!("nothing was sent") };
     assert!(matches!(cluster.nodes[2].receive(cluster.now, envelope.clone()), Err(Error::Invalid(_))));
     let error = cluster.nodes[1].receive(cluster.now, envelope).unwrap_err();
     assert!(error.is_fatal() && error.to_string() == "the storage failed: disk full");
-    cluster.disks[1].sync_fails.store(false, SeqCst);
+    cluster.disks[1].should_fail_sync.store(false, SeqCst);
     assert!(matches!(cluster.nodes[1].poll(), Err(Error::Stopped)));
     assert!(matches!(cluster.nodes[1].tick(cluster.now), Err(Error::Stopped)));
 }
 
 #[test]
-fn a_restart_keeps_the_stored_voters_and_rejects_an_inconsistent_storage() {
-    let mut cluster = Cluster::new(|builder, _| builder);
+fn restart_rejects_inconsistent_stored_state() {
+    let mut cluster = TestCluster::new(|builder, _| builder);
     cluster.nodes[0].propose(cluster.now, 1).unwrap();
-    cluster.deliver(|_| true);
+    cluster.deliver_messages(|_| true);
     let disk = cluster.nodes.remove(0).into_storage();
-    let restart = |corrupt| {
-        Builder::new(IDS[0], [IDS[0]]).start(MS, Disk { corrupt, ..disk.clone() }, ByteLog::default())
+    let restart = |corrupt_state| {
+        Builder::new(NODE_IDS[0], [NODE_IDS[0]]).start(
+            MILLISECOND,
+            FaultyStorage { corrupt_state, ..disk.clone() },
+            ByteListStateMachine::default(),
+        )
     };
     assert_eq!(restart(None).unwrap().members().voters.len(), 3);
-    let error = |corrupt| restart(Some(corrupt)).unwrap_err().to_string();
+    let restart_error = |corrupt_state| restart(Some(corrupt_state)).unwrap_err().to_string();
     assert!(
-        error(|saved| saved.hard_state.current_term = 0)
+        restart_error(|saved_state| saved_state.hard_state.current_term = 0)
             .ends_with("the current term is 0, but the log ends in term 1")
     );
     assert!(
-        error(|saved| _ = saved.entries.remove(0)).ends_with("entry 2 (term 1) follows index 0 (term 0)")
+        restart_error(|saved_state| _ = saved_state.entries.remove(0))
+            .ends_with("entry 2 (term 1) follows index 0 (term 0)")
     );
-    assert!(error(|saved| saved.snapshot = None).ends_with("but no snapshot"));
+    assert!(restart_error(|saved_state| saved_state.snapshot = None).ends_with("but no snapshot"));
     assert!(
-        error(|saved| saved.snapshot.as_mut().unwrap().members = Default::default())
+        restart_error(|saved_state| saved_state.snapshot.as_mut().unwrap().members = Default::default())
             .contains("snapshot differs")
     );
-    let wrong_node_error = Builder::joining(IDS[1]).start(MS, disk, ByteLog::default()).unwrap_err();
+    let wrong_node_error =
+        Builder::joining(NODE_IDS[1]).start(MILLISECOND, disk, ByteListStateMachine::default()).unwrap_err();
     assert!(
         wrong_node_error.to_string().ends_with("it belongs to n1, and this node is n2"),
         "{wrong_node_error}"
@@ -208,64 +225,70 @@ fn a_restart_keeps_the_stored_voters_and_rejects_an_inconsistent_storage() {
 }
 
 #[test]
-fn chunks_of_leaders_with_different_chunk_sizes_are_not_mixed() {
-    let mut cluster = Cluster::new(|builder, id| builder.snapshot_chunk_bytes(4 + 2 * usize::from(id.0)));
-    let without_n3 = |envelope: &Envelope<u8>| envelope.to() != IDS[2];
+fn snapshot_chunks_from_leaders_with_different_chunk_sizes_are_not_mixed() {
+    let mut cluster = TestCluster::new(|builder, id| builder.snapshot_chunk_bytes(4 + 2 * usize::from(id.0)));
+    let is_not_for_n3 = |envelope: &Envelope<u8>| envelope.to() != NODE_IDS[2];
     (0..18).for_each(|byte| _ = cluster.nodes[0].propose(cluster.now, byte).unwrap());
-    (0..2).for_each(|_| cluster.heartbeat(0, without_n3));
+    (0..2).for_each(|_| cluster.advance_and_heartbeat(0, is_not_for_n3));
     (0..2).for_each(|node| cluster.nodes[node].compact(cluster.now).unwrap());
-    let mut chunks = 0..;
-    cluster.heartbeat(0, |envelope| without_n3(envelope) || chunks.next() == Some(0));
-    cluster.nodes[0].transfer(cluster.now, IDS[1]).unwrap();
-    cluster.deliver(without_n3);
-    (0..5).for_each(|_| cluster.heartbeat(1, |_| true));
+    let mut chunk_counter = 0..;
+    cluster.advance_and_heartbeat(0, |envelope| is_not_for_n3(envelope) || chunk_counter.next() == Some(0));
+    cluster.nodes[0].transfer(cluster.now, NODE_IDS[1]).unwrap();
+    cluster.deliver_messages(is_not_for_n3);
+    (0..5).for_each(|_| cluster.advance_and_heartbeat(1, |_| true));
     assert_eq!(cluster.nodes[2].state_machine().0, Vec::from_iter(0..18));
 }
 
 #[test]
 fn new_node_must_catch_up_as_learner_before_promotion() {
-    let mut cluster = Cluster::new(|builder, _| builder);
-    let error = cluster.nodes[0].change_members(cluster.now, [IDS[0], NodeId(7)], []).unwrap_err();
+    let mut cluster = TestCluster::new(|builder, _| builder);
+    let error = cluster.nodes[0].change_members(cluster.now, [NODE_IDS[0], NodeId(7)], []).unwrap_err();
     assert!(error.to_string().starts_with("n8 is not a member"), "{error}");
-    cluster.nodes[0].change_members(cluster.now, IDS, [NodeId(7)]).unwrap();
-    cluster.deliver(|envelope| IDS.contains(&envelope.to()));
-    let promoted = cluster.nodes[0].change_members(cluster.now, [IDS[0], NodeId(7)], []);
-    assert!(matches!(promoted, Err(Error::LearnerBehind(NodeId(7)))), "{promoted:?}");
+    cluster.nodes[0].change_members(cluster.now, NODE_IDS, [NodeId(7)]).unwrap();
+    cluster.deliver_messages(|envelope| NODE_IDS.contains(&envelope.to()));
+    let promotion_result = cluster.nodes[0].change_members(cluster.now, [NODE_IDS[0], NodeId(7)], []);
+    assert!(matches!(promotion_result, Err(Error::LearnerBehind(NodeId(7)))), "{promotion_result:?}");
 }
 
 #[test]
-fn a_restarted_follower_honours_a_lease_without_using_leases() {
-    let mut cluster = Cluster::new(|builder, id| if id == IDS[0] { builder.lease_reads(0) } else { builder });
-    cluster.heartbeat(0, |_| true);
-    for id in [IDS[1], IDS[2]] {
+fn restarted_follower_honours_leader_lease_even_with_lease_reads_off() {
+    let mut cluster =
+        TestCluster::new(|builder, id| if id == NODE_IDS[0] { builder.lease_reads(0) } else { builder });
+    cluster.advance_and_heartbeat(0, |_| true);
+    for id in [NODE_IDS[1], NODE_IDS[2]] {
         let disk = cluster.nodes.remove(1).into_storage();
-        cluster.nodes.push(Builder::new(id, IDS).start(cluster.now, disk, ByteLog::default()).unwrap());
+        cluster.nodes.push(
+            Builder::new(id, NODE_IDS).start(cluster.now, disk, ByteListStateMachine::default()).unwrap(),
+        );
     }
     cluster.nodes[1].campaign(cluster.now).unwrap();
-    cluster.deliver(|envelope| envelope.to() != IDS[0]);
+    cluster.deliver_messages(|envelope| envelope.to() != NODE_IDS[0]);
     assert_eq!(cluster.nodes[1].node().role(), Role::Follower);
 }
 
 #[test]
-fn a_wiped_node_that_joins_does_not_vote_and_a_lost_commit_is_fatal() {
-    let mut cluster = Cluster::new(|builder, _| builder);
+fn node_with_wiped_disk_must_rejoin_as_non_voter_to_avoid_divergence() {
+    let mut cluster = TestCluster::new(|builder, _| builder);
     cluster.nodes[0].propose(cluster.now, 1).unwrap();
-    cluster.deliver(|envelope| envelope.to() != IDS[2]);
+    cluster.deliver_messages(|envelope| envelope.to() != NODE_IDS[2]);
     for (builder, role) in
-        [(Builder::joining(IDS[1]), Role::Follower), (Builder::new(IDS[1], IDS), Role::Leader)]
+        [(Builder::joining(NODE_IDS[1]), Role::Follower), (Builder::new(NODE_IDS[1], NODE_IDS), Role::Leader)]
     {
-        cluster.nodes[1] = builder.start(MS, Disk::default(), ByteLog::default()).unwrap();
-        cluster.now += 5_000 * MS;
+        cluster.nodes[1] =
+            builder.start(MILLISECOND, FaultyStorage::default(), ByteListStateMachine::default()).unwrap();
+        cluster.now += 5_000 * MILLISECOND;
         cluster.nodes[2].campaign(cluster.now).unwrap();
-        cluster.deliver(|envelope| envelope.to() != IDS[0]);
+        cluster.deliver_messages(|envelope| envelope.to() != NODE_IDS[0]);
         assert_eq!(cluster.nodes[2].node().role(), role);
     }
-    cluster.nodes[2].tick(cluster.now + 100 * MS).unwrap();
+    cluster.nodes[2].tick(cluster.now + 100 * MILLISECOND).unwrap();
     let mut results = Vec::new();
     while let Some(Output::Send(envelope)) =
         [2, 0].into_iter().find_map(|node| cluster.nodes[node].poll().ok()?)
     {
-        results.push(cluster.nodes[usize::from(envelope.to().0)].receive(cluster.now + 100 * MS, envelope));
+        results.push(
+            cluster.nodes[usize::from(envelope.to().0)].receive(cluster.now + 100 * MILLISECOND, envelope),
+        );
     }
     assert!(results.iter().any(|result| matches!(result, Err(Error::Diverged(2)))), "{results:?}");
 }

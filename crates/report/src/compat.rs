@@ -4,18 +4,19 @@
 
 use crate::check::CheckedFile;
 use crate::check::FileDiagnostic;
-use crate::columns::Table;
+use crate::columns::ShortTraceTable;
 use crate::explanation::ExplainedRun;
 use crate::explore::Counterexample;
 use crate::explore::FullReport;
 use crate::explore::Report;
-use crate::figure::Published;
+use crate::figure::PublishedStatistics;
 use crate::figure::Samples;
 use crate::history_import::CheckResult;
 use crate::history_import::ImportedHistory;
 use crate::html::RunView;
 use crate::html::recorded::RecordedRun;
 use crate::identity::Identity;
+use crate::record::Shards;
 use crate::replay::ReplayReport;
 use crate::run_json::CommandSummary;
 use crate::run_json::Document;
@@ -29,12 +30,27 @@ use crate::test_report::Suite;
 use crate::test_report::TestReport;
 use crate::zoo::BugResult;
 use std::ops::Range;
+use whitewater_campaign::explore::Outcome;
 use whitewater_campaign::group::FailureGroup;
+use whitewater_campaign::seeds::SeedRange;
+use whitewater_campaign::shard::Shard;
 use whitewater_check::exemptions::Exemptions;
 use whitewater_check::finding::Finding;
 use whitewater_scenario::plan::TimelineEntry;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::trace::Record;
+
+pub(crate) mod plot {
+    pub use crate::plot::LineStyle as Dash;
+}
+
+pub(crate) mod github {
+    pub use crate::github::{campaign_with_paths as campaign_at, report_with_paths as report_at};
+}
+
+pub(crate) mod columns {
+    pub use crate::columns::ShortTraceTable as Table;
+}
 
 pub(crate) mod root {
     pub use crate::{
@@ -62,6 +78,7 @@ pub(crate) mod check {
 }
 
 pub(crate) mod debugger {
+    pub use crate::debugger::format_response as answer;
     pub use crate::debugger::{command_error as cannot, syntax_error as mistaken};
 }
 
@@ -89,6 +106,7 @@ pub(crate) mod failure {
 }
 
 pub(crate) mod failure_groups {
+    pub use crate::failure_groups::hung_run_sections as hung;
     pub use crate::failure_groups::{
         HungRun as Hung, RetriedFailure as Earlier, RetryResult as Fate, determinism_summary as repeated,
         retried_failures as earlier, scenario_section as entry,
@@ -96,6 +114,9 @@ pub(crate) mod failure_groups {
 }
 
 pub(crate) mod figure {
+    pub use crate::figure::{
+        FigureCurve as Line, PublishedStatistics as Published, relative_deviation as deviation,
+    };
     pub use crate::figure::{
         Samples as Values, distribution_table as distributions, median_mean_table as centres,
     };
@@ -148,6 +169,7 @@ pub(crate) mod run_json {
 
 pub(crate) mod scenario {
     pub use crate::scenario::{Verbosity as Talk, scenario_section as entry};
+    pub use crate::scenario::{scenario_result as result, scenario_result_with_logs as result_with_logs};
 }
 
 pub(crate) mod shrunk {
@@ -158,6 +180,7 @@ pub(crate) mod shrunk {
 }
 
 pub(crate) mod slice {
+    pub use crate::slice::log_overwrites as overwritten;
     pub use crate::slice::{relevant_messages as messages, relevant_steps as steps};
 }
 
@@ -167,9 +190,13 @@ pub(crate) mod styled {
 
 pub(crate) mod subject {
     pub use crate::subject::CommandOptions as Asked;
+    pub use crate::subject::{
+        shell_quote as quoted, start_message as announcement, with_external_program as with_external,
+    };
 }
 
 pub(crate) mod totals {
+    pub use crate::totals::sum_totals as sum;
     pub use crate::totals::{determinism_summary as repeated, totals_text as seen};
 }
 
@@ -264,7 +291,7 @@ impl ImportedHistory {
 }
 
 #[doc(hidden)]
-impl Published {
+impl PublishedStatistics {
     pub fn centre(&self) -> [Option<u32>; 2] {
         self.median_and_mean()
     }
@@ -304,6 +331,15 @@ impl crate::history_import::Report<'_> {
 
 #[doc(hidden)]
 impl<'a> Report<'a> {
+    pub fn full(
+        self,
+        outcome: &Outcome,
+        external_program: Option<&'a str>,
+        is_resumed: bool,
+    ) -> FullReport<'a> {
+        self.with_outcome(outcome, external_program, is_resumed)
+    }
+
     pub fn page(&self) -> StyledText {
         self.render()
     }
@@ -350,7 +386,7 @@ impl Suite {
 }
 
 #[doc(hidden)]
-impl Table {
+impl ShortTraceTable {
     pub fn last(self, lines: usize) -> Self {
         self.keep_last(lines)
     }
@@ -366,6 +402,10 @@ impl Table {
 
 #[doc(hidden)]
 impl TestReport {
+    pub fn limit_to(&mut self, started_ranges: impl IntoIterator<Item = Option<SeedRange>>) {
+        self.limit_to_started_seeds(started_ranges)
+    }
+
     pub fn page(&self, verbosity: Verbosity) -> StyledText {
         self.render(verbosity)
     }
@@ -375,5 +415,12 @@ impl TestReport {
 impl Verbosity {
     pub fn of(quiet: bool, verbose: bool, scenarios: usize) -> Self {
         Self::from_flags(quiet, verbose, scenarios)
+    }
+}
+
+#[doc(hidden)]
+impl Shards {
+    pub fn one(shard: Shard) -> Self {
+        Self::from_shard(shard)
     }
 }

@@ -1,4 +1,4 @@
-//! Turns results into text, JSON, HTML and pictures.
+//! Formats simulation results as text, JSON, HTML and diagrams.
 //!
 //! | module | job |
 //! |---|---|
@@ -13,8 +13,8 @@
 //! | `paper` | comparisons with the figures of the Raft paper |
 //! | [`subject`], `text`, `encoding` | the scenario that a report is about, and building blocks of text and JSON |
 //!
-//! Equal results give equal text. This crate reads no clock and no files, and it leaves colours and line lengths to the
-//! caller.
+//! Output is deterministic: equal results give equal text. This crate reads no clock and no files,
+//! and leaves colours and line wrapping to the caller.
 
 mod ci;
 mod commands;

@@ -1,11 +1,11 @@
-//! The scenario that a report is about, with the user's options, and the commands that reproduce its
-//! runs.
+//! Describes what a report is about: a scenario together with the user's command-line options. Also
+//! builds the commands that reproduce the scenario's runs.
 
 use crate::text::format::printable;
 use std::fmt;
 use whitewater_campaign::batch::Overrides;
 use whitewater_campaign::seeds::SeedRange;
-use whitewater_check::exemptions::Source;
+use whitewater_check::exemptions::ExemptionSource;
 use whitewater_scenario::plan::{EXTERNAL_SYSTEM, TimelineEntry};
 use whitewater_scenario::scenario::{Scenario, is_terminal_control};
 
@@ -15,11 +15,11 @@ pub use crate::compat::subject::*;
 /// A scenario with the seeds and options that the user requested.
 #[derive(Clone, Debug)]
 pub struct Subject {
-    /// The name to show.
+    /// The scenario's name as shown in reports.
     pub name: String,
-    /// The path of the file, as the user can pass it to the command again.
+    /// The path of the scenario file, in a form that the user can pass back on the command line.
     pub file: String,
-    /// The scenario itself.
+    /// The parsed scenario.
     pub scenario: Scenario,
     /// The seeds to run.
     pub seeds: SeedRange,
@@ -32,11 +32,12 @@ pub struct Subject {
 /// The command-line options that affect a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CommandOptions {
-    /// The start of every command that a report shows: the name of this executable, and `--program` if it was given.
+    /// The prefix of every command that a report prints: the name of this executable, followed by
+    /// `--program` if the user gave that flag.
     pub program: String,
-    /// The system and the bug, if the user gave them.
+    /// The system under test and the planted bug, if the user chose them with `--system` or `--bug`.
     pub overrides: Overrides,
-    /// The changes to the scenario, as `path=value`.
+    /// The scenario settings that the user overrode with `--set`, each as `path=value`.
     pub settings: Vec<String>,
     /// Whether a protocol invariant violation ends the run.
     pub stop_early: bool,
@@ -45,28 +46,36 @@ pub struct CommandOptions {
 }
 
 /// The option that names an external program, as it appears in [`CommandOptions::program`].
-const PROGRAM_OPTION: &str = " --program ";
+const PROGRAM_FLAG: &str = " --program ";
 
-/// Returns the command prefix `program` with `--program command`, replacing any existing one.
+/// Appends `--program` and the quoted `external_command` to the command prefix `program`. Any `--program`
+/// flag that the prefix already has is replaced.
 #[must_use]
-pub fn with_external(program: &str, command: &str) -> String {
-    let executable = program.split_once(PROGRAM_OPTION).map_or(program, |(executable, _)| executable);
-    format!("{executable}{PROGRAM_OPTION}{}", shlex::try_quote(command).unwrap_or(command.into()))
+pub fn with_external_program(command_prefix: &str, external_command: &str) -> String {
+    let executable =
+        command_prefix.split_once(PROGRAM_FLAG).map_or(command_prefix, |(executable, _)| executable);
+    format!(
+        "{executable}{PROGRAM_FLAG}{}",
+        shlex::try_quote(external_command).unwrap_or(external_command.into())
+    )
 }
 
-/// Splits the start of a command line, up to `--program`, into the executable and its project flags.
-fn split_project_flags(program: &str) -> (&str, &str) {
-    let start = program.split_once(PROGRAM_OPTION).map_or(program, |(start, _)| start);
-    let flags = [" --project ", " --no-project", " --start-timeout ", " --step-timeout "];
-    let flags = flags.iter().filter_map(|flag| start.find(flag)).min();
-    start.split_at(flags.unwrap_or(start.len()))
+/// Splits a command prefix into the executable and the project flags (`--project`, `--no-project`
+/// and the timeouts). A trailing `--program` flag is dropped.
+fn split_project_flags(command_prefix: &str) -> (&str, &str) {
+    let before_program_flag = command_prefix
+        .split_once(PROGRAM_FLAG)
+        .map_or(command_prefix, |(before_program_flag, _)| before_program_flag);
+    let flag_names = [" --project ", " --no-project", " --start-timeout ", " --step-timeout "];
+    let first_flag_offset = flag_names.iter().filter_map(|flag| before_program_flag.find(flag)).min();
+    before_program_flag.split_at(first_flag_offset.unwrap_or(before_program_flag.len()))
 }
 
 /// Returns the command prefix `program` with its project flags replaced by `flags`, unless `flags` is
 /// empty.
-pub(crate) fn with_project_flags(program: &str, flags: &[String]) -> String {
-    let start = if flags.is_empty() { program } else { split_project_flags(program).0 };
-    flags.iter().fold(start.to_owned(), |line, flag| format!("{line} {}", quoted(flag)))
+pub(crate) fn with_project_flags(command_prefix: &str, flags: &[String]) -> String {
+    let base_command = if flags.is_empty() { command_prefix } else { split_project_flags(command_prefix).0 };
+    flags.iter().fold(base_command.to_owned(), |line, flag| format!("{line} {}", shell_quote(flag)))
 }
 
 impl CommandOptions {
@@ -77,22 +86,23 @@ impl CommandOptions {
 
     /// The command that starts the external program, if one is tested.
     pub(crate) fn external_program(&self) -> Option<String> {
-        shlex::split(self.program.split_once(PROGRAM_OPTION)?.1)?.pop()
+        shlex::split(self.program.split_once(PROGRAM_FLAG)?.1)?.pop()
     }
 }
 
-/// The system that runs a scenario.
+/// The Raft implementation that a scenario tests.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct SystemUnderTest {
     /// The name of the system, or the command of an external program.
     pub(crate) system: String,
-    /// The planted bug.
+    /// The name of the bug that is deliberately planted in the system, if any.
     pub(crate) bug: Option<String>,
     pub(crate) is_external: bool,
 }
 
 impl SystemUnderTest {
-    /// The systems of these scenarios. A bug is named if all scenarios of its system have it.
+    /// Returns the distinct systems that these scenarios test. A system's `bug` is set only if all of
+    /// that system's scenarios plant the same bug.
     pub(crate) fn distinct<'a>(subjects: impl Iterator<Item = &'a Subject>) -> Vec<Self> {
         let mut systems: Vec<Self> = Vec::new();
         for system in subjects.map(Subject::tested_system) {
@@ -106,16 +116,16 @@ impl SystemUnderTest {
     }
 }
 
-/// The start of the line that announces a test of these scenarios.
+/// Returns the start of the line that is printed before testing: `Testing <systems> on <scenarios>`.
 #[must_use]
-pub fn announcement(subjects: &[&Subject]) -> String {
+pub fn start_message(subjects: &[&Subject]) -> String {
     let systems: Vec<String> =
         SystemUnderTest::distinct(subjects.iter().copied()).iter().map(SystemUnderTest::to_string).collect();
-    let scenarios = match subjects {
-        [only] => printable(&only.file),
+    let scenarios_text = match subjects {
+        [subject] => printable(&subject.file),
         _ => format!("{} scenarios", subjects.len()),
     };
-    format!("Testing {} on {scenarios}", systems.join(", "))
+    format!("Testing {} on {scenarios_text}", systems.join(", "))
 }
 
 impl fmt::Display for SystemUnderTest {
@@ -135,26 +145,26 @@ impl Subject {
         self.asked.external_program().or_else(|| self.scenario.project_program().map(str::to_owned))
     }
 
-    /// The system that runs this scenario.
+    /// Returns the system that this scenario tests, after applying the command-line overrides.
     pub(crate) fn tested_system(&self) -> SystemUnderTest {
         let mut plan = self.scenario.plan(self.seeds.first());
         self.asked.overrides.apply(&mut plan);
-        let external = self.external_program().filter(|_| plan.system.name == EXTERNAL_SYSTEM);
+        let external_command = self.external_program().filter(|_| plan.system.name == EXTERNAL_SYSTEM);
         SystemUnderTest {
-            is_external: external.is_some(),
-            system: external.unwrap_or(plan.system.name),
+            is_external: external_command.is_some(),
+            system: external_command.unwrap_or(plan.system.name),
             bug: plan.system.bug,
         }
     }
 
-    /// The command that repeats the run of `seed`, with `extra_args` at its end.
+    /// Returns the command that reruns this scenario with `seed`, followed by `extra_args`.
     #[must_use]
     pub fn rerun_command(&self, seed: u64, extra_args: &str) -> String {
-        self.command(&format!("--seed {seed}"), extra_args)
+        self.run_command(&format!("--seed {seed}"), extra_args)
     }
 
-    /// Returns the command that reproduces the run of `seed` and prints its trace. For a capsule this is
-    /// `replay`, which also checks that the run is identical.
+    /// Returns the command that reproduces the run of `seed` and prints its trace. For a capsule (saved
+    /// failing run), the command is `replay`, which also verifies that the run matches the saved one.
     #[must_use]
     pub fn reproduce_command(&self, seed: u64) -> String {
         let extra_args = "--trace short";
@@ -162,75 +172,83 @@ impl Subject {
             Some(_) => format!(
                 "{} replay {}{} {extra_args}",
                 self.asked.program,
-                quoted(&self.file),
+                shell_quote(&self.file),
                 self.exemption_options()
             ),
             None => self.rerun_command(seed, extra_args),
         }
     }
 
-    /// The command that repeats all runs.
+    /// Returns the command that reruns this scenario with all its seeds.
     #[must_use]
     pub fn rerun_all_command(&self) -> String {
         match (self.seeds.first(), self.seeds.last()) {
             (first, last) if first == last => self.rerun_command(first, ""),
-            (_, _) => self.command(&format!("--seeds {}", self.seeds.to_argument()), ""),
+            (_, _) => self.run_command(&format!("--seeds {}", self.seeds.to_argument()), ""),
         }
     }
 
-    /// The seeds as text.
+    /// Formats the seed range, followed by `(fixed)` if the scenario has a fixed seed.
     #[must_use]
     pub fn seeds(&self) -> String {
         format!("{}{}", self.seeds, if self.fixed { " (fixed)" } else { "" })
     }
 
-    /// The timeline for a seed.
+    /// Returns the scenario's timeline of scheduled actions for `seed`.
     #[must_use]
     pub fn timeline(&self, seed: u64) -> Vec<TimelineEntry> {
         self.scenario.plan(seed).without_annotations().timeline
     }
 
-    /// The options for waivers and known failures that the user gave, each after a space.
+    /// Returns the `--waive`, `--known-failure` and `--no-known-failures` flags that the user gave. Each
+    /// flag is preceded by a space.
     #[must_use]
     pub fn exemption_options(&self) -> String {
         let exemptions = self.scenario.exemptions();
-        let waivers = exemptions.waivers().iter().filter(|waiver| waiver.source == Source::CommandLine);
-        let known =
-            exemptions.known_failures().iter().filter(|failure| failure.source == Source::CommandLine);
+        let waivers =
+            exemptions.waivers().iter().filter(|waiver| waiver.source == ExemptionSource::CommandLine);
+        let known_failures = exemptions
+            .known_failures()
+            .iter()
+            .filter(|failure| failure.source == ExemptionSource::CommandLine);
         waivers
             .map(|waiver| format!(" --waive {}", waiver.property.name()))
-            .chain(known.map(|failure| format!(" --known-failure {}", quoted(&failure.cause.to_string()))))
+            .chain(
+                known_failures
+                    .map(|failure| format!(" --known-failure {}", shell_quote(&failure.cause.to_string()))),
+            )
             .chain(exemptions.is_strict().then(|| " --no-known-failures".to_owned()))
             .collect()
     }
 
-    fn command(&self, seeds: &str, extra_args: &str) -> String {
-        let CommandOptions { program, overrides, settings, stop_early, judge } = &self.asked;
-        let mut line = format!("{program} run {} {seeds}", quoted(&self.file));
-        settings.iter().for_each(|setting| line += &format!(" --set {}", quoted(setting)));
+    fn run_command(&self, seed_args: &str, extra_args: &str) -> String {
+        let CommandOptions { program, overrides, settings, stop_early, judge: checks_linearizability } =
+            &self.asked;
+        let mut command_line = format!("{program} run {} {seed_args}", shell_quote(&self.file));
+        settings.iter().for_each(|setting| command_line += &format!(" --set {}", shell_quote(setting)));
         for (option, value) in [("--system", &overrides.system), ("--bug", &overrides.bug)] {
             // An external program is selected by `--program`, which precedes the subcommand.
             if let Some(value) = value.as_ref().filter(|value| *value != EXTERNAL_SYSTEM) {
-                line += &format!(" {option} {}", quoted(value));
+                command_line += &format!(" {option} {}", shell_quote(value));
             }
         }
-        line += &self.exemption_options();
+        command_line += &self.exemption_options();
         if *stop_early {
-            line += " --stop early";
+            command_line += " --stop early";
         }
-        if *judge {
-            line += " --judge";
+        if *checks_linearizability {
+            command_line += " --judge";
         }
         if !extra_args.is_empty() {
-            line += &format!(" {extra_args}");
+            command_line += &format!(" {extra_args}");
         }
-        line
+        command_line
     }
 }
 
 /// Quotes a word for the shell if needed.
 #[must_use]
-pub fn quoted(word: &str) -> String {
+pub fn shell_quote(word: &str) -> String {
     let is_safe = |c: char| c.is_ascii_alphanumeric() || "-_./:=+@%".contains(c);
     match !word.is_empty() && word.chars().all(is_safe) {
         true => word.to_owned(),
@@ -241,7 +259,7 @@ pub fn quoted(word: &str) -> String {
     }
 }
 
-/// Escapes a character between `$'` and `'`. Control characters become escape sequences.
+/// Escapes a character for the shell's `$'...'` quoting. Control characters become `\u` sequences.
 fn escape_char(c: char) -> String {
     match c {
         '\'' | '\\' => format!("\\{c}"),
@@ -254,7 +272,7 @@ fn escape_char(c: char) -> String {
 mod tests {
     use super::*;
 
-    fn subject(file: &str) -> Subject {
+    fn subject_for_file(file: &str) -> Subject {
         let options = CommandOptions { program: "whitewater".to_owned(), ..CommandOptions::default() };
         let seeds = "3..9".parse().unwrap();
         let text = r#"{ "version": 1, "name": "a", "about": "A.", "nodes": 3, "run_for": "1s" }"#;
@@ -264,15 +282,15 @@ mod tests {
 
     #[test]
     fn rerun_command_includes_all_options_that_affect_the_run() {
-        let mut subject = subject("scenarios/a.json");
+        let mut subject = subject_for_file("scenarios/a.json");
         assert_eq!(subject.rerun_command(7, ""), "whitewater run scenarios/a.json --seed 7");
         subject.asked.overrides =
             Overrides { system: Some("noraft".to_owned()), bug: Some("a-bug".to_owned()) };
         (subject.asked.stop_early, subject.asked.judge) = (true, true);
         subject.asked.settings = vec!["run_for=5s".to_owned(), "chaos[0].every=1s".to_owned()];
-        let line = "whitewater run scenarios/a.json --seed 7 --set run_for=5s --set 'chaos[0].every=1s' \
+        let expected_command = "whitewater run scenarios/a.json --seed 7 --set run_for=5s --set 'chaos[0].every=1s' \
                     --system noraft --bug a-bug --stop early --judge --trace short";
-        assert_eq!(subject.rerun_command(7, "--trace short"), line);
+        assert_eq!(subject.rerun_command(7, "--trace short"), expected_command);
         assert!(
             subject.rerun_all_command().starts_with("whitewater run scenarios/a.json --seeds 3..9 --set")
         );
@@ -282,18 +300,21 @@ mod tests {
 
     #[test]
     fn special_characters_are_quoted_for_the_shell() {
-        assert_eq!(subject("my file.json").rerun_command(1, ""), "whitewater run 'my file.json' --seed 1");
-        assert_eq!(quoted("it's"), "\"it's\"");
-        assert_eq!(quoted(""), "''");
-        assert_eq!(quoted("$(rm)"), "'$(rm)'");
-        assert_eq!(quoted("a\u{1b}[2J'b\\c\u{202e}.json"), r"$'a\u001b[2J\'b\\c\u202e.json'");
+        assert_eq!(
+            subject_for_file("my file.json").rerun_command(1, ""),
+            "whitewater run 'my file.json' --seed 1"
+        );
+        assert_eq!(shell_quote("it's"), "\"it's\"");
+        assert_eq!(shell_quote(""), "''");
+        assert_eq!(shell_quote("$(rm)"), "'$(rm)'");
+        assert_eq!(shell_quote("a\u{1b}[2J'b\\c\u{202e}.json"), r"$'a\u001b[2J\'b\\c\u202e.json'");
     }
 
     #[test]
-    fn fixed_seed_is_labelled_as_fixed() {
-        let mut fixed_seed = subject("a.json");
-        (fixed_seed.seeds, fixed_seed.fixed) = (SeedRange::single(8), true);
-        assert_eq!(fixed_seed.seeds(), "seed 8 (fixed)");
-        assert_eq!(subject("a.json").seeds(), "seeds 3..9");
+    fn seed_label_says_fixed_when_scenario_has_a_fixed_seed() {
+        let mut fixed_seed_subject = subject_for_file("a.json");
+        (fixed_seed_subject.seeds, fixed_seed_subject.fixed) = (SeedRange::single(8), true);
+        assert_eq!(fixed_seed_subject.seeds(), "seed 8 (fixed)");
+        assert_eq!(subject_for_file("a.json").seeds(), "seeds 3..9");
     }
 }

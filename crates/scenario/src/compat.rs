@@ -2,7 +2,9 @@
 //!
 //! Each module here belongs to the public module of the same name, which re-exports its contents.
 
+use crate::draws::Chance;
 use crate::draws::Key;
+use crate::draws::KeyGenerator;
 use crate::family::Family;
 use crate::ladder::DigestLadder;
 use crate::ladder::Divergence;
@@ -20,10 +22,10 @@ use crate::plan::ScriptedRequest;
 use crate::plan::SystemConfig;
 use crate::plan::Target;
 use crate::plan::TrafficAction;
-use crate::predicate::Aspects;
 use crate::predicate::ClusterView;
 use crate::predicate::Condition;
 use crate::predicate::Predicate;
+use crate::predicate::StateDependencies;
 use crate::scenario::Diagnostic;
 use crate::scenario::Scenario;
 use crate::scenario::capsule::RecordedFailure;
@@ -33,6 +35,10 @@ use whitewater_check::exemptions::Exemptions;
 use whitewater_check::membership::Membership;
 use whitewater_check::operation::Operation;
 use whitewater_check::types::NodeId;
+
+pub(crate) mod draws {
+    pub use crate::draws::{KeyGenerator as Keys, KeyPurpose as Purpose, uniform_between as between};
+}
 
 pub(crate) mod root {
     pub use crate::{draws as chance, per_node as single};
@@ -59,13 +65,23 @@ pub(crate) mod plan {
         MembershipChange as Change, MessageFilter as MessagePick, MessageSelector as Messages,
         ScriptedRequest as Ask, TimelineEntry as TimelineAct, TrafficAction as Traffic, Trigger as Due,
     };
+    pub use crate::plan::{
+        AnnotatedAction as Annotated, ClientPacing as Pace, FEATURE_OPTIONS as FEATURES,
+        LateMessagePlan as Straggle,
+    };
 }
 
 pub(crate) mod predicate {
     pub use crate::predicate::{CompareOp as Compare, SyntaxError as Mistake};
+    pub use crate::predicate::{
+        NodeField as Field, NodeGroup as Group, StateDependencies as Aspects, closest_match as nearest,
+    };
 }
 
 pub(crate) mod scenario {
+    pub use crate::scenario::{
+        TopLevelField as Field, coverage_marker_names as marker_names, top_level_fields as fields,
+    };
     pub use crate::scenario::{
         capsule as found, is_terminal_control as steers, setting as set, system_config as asked,
     };
@@ -91,6 +107,10 @@ pub(crate) mod text {
 
 #[doc(hidden)]
 impl Action {
+    pub fn messages(&self) -> Option<MessageSelector> {
+        self.message_selector()
+    }
+
     pub fn aimed_at(&self, target: Target) -> Self {
         self.with_target(target)
     }
@@ -109,7 +129,11 @@ impl Action {
 }
 
 #[doc(hidden)]
-impl Aspects {
+impl StateDependencies {
+    pub const MARKERS: Self = Self::COVERAGE_MARKERS;
+
+    pub const NUMBERS: Self = Self::TERMS_AND_LOGS;
+
     pub fn meets(self, other: Self) -> bool {
         self.intersects(other)
     }
@@ -117,7 +141,11 @@ impl Aspects {
 
 #[doc(hidden)]
 impl Condition {
-    pub fn reads(&self) -> Aspects {
+    pub fn ids(&self) -> Vec<&str> {
+        self.timeline_entry_ids()
+    }
+
+    pub fn reads(&self) -> StateDependencies {
         self.dependencies()
     }
 
@@ -211,6 +239,14 @@ impl NetworkPlan {
 
 #[doc(hidden)]
 impl Plan {
+    pub fn waits_for_marker(&self) -> bool {
+        self.waits_for_coverage_marker()
+    }
+
+    pub fn without_pooled_expectations(self) -> Self {
+        self.without_cross_seed_expectations()
+    }
+
     pub fn counts_messages(&self) -> bool {
         self.selects_nth_message()
     }
@@ -222,7 +258,11 @@ impl Plan {
 
 #[doc(hidden)]
 impl Predicate {
-    pub fn reads(&self) -> Aspects {
+    pub fn reads_markers(&self) -> bool {
+        self.reads_coverage_markers()
+    }
+
+    pub fn reads(&self) -> StateDependencies {
         self.dependencies()
     }
 }
@@ -285,6 +325,10 @@ impl ScriptedRequest {
 
 #[doc(hidden)]
 impl SystemConfig {
+    pub fn renumbered(&self, remap: impl Fn(NodeId) -> Option<NodeId>) -> Self {
+        self.with_nodes_renumbered(remap)
+    }
+
     pub fn moved_to(&self, name: &str) -> Self {
         self.for_system(name)
     }
@@ -296,7 +340,23 @@ impl SystemConfig {
 
 #[doc(hidden)]
 impl TrafficAction {
+    pub fn messages(&self) -> Option<&MessageSelector> {
+        self.message_selector()
+    }
+
     pub fn aimed_at(&self, remap: impl Fn(Target) -> Option<Target>) -> Option<Self> {
         self.map_targets(remap)
+    }
+}
+
+#[doc(hidden)]
+impl Chance {
+    pub const RULED_OUT: Self = Self::ORDERED_LINK;
+}
+
+#[doc(hidden)]
+impl KeyGenerator {
+    pub fn link(&self, from: NodeId, to: NodeId) -> Key {
+        self.link_key(from, to)
     }
 }

@@ -3,7 +3,7 @@
 //! Parsing and formatting are exact and use no floating point.
 
 use crate::syntax::lexer::{Lexer, SyntaxError, TokenKind};
-use crate::syntax::suggest::nearest;
+use crate::syntax::suggest::closest_match;
 use serde::de::{self, Deserialize, Deserializer, Visitor};
 use std::fmt;
 use whitewater_check::types::Nanos;
@@ -14,8 +14,8 @@ pub use crate::compat::duration::*;
 /// One day in nanoseconds: the longest duration allowed.
 pub const DAY: Nanos = 86_400_000_000_000;
 
-/// The units, longest first, with their lengths in nanoseconds.
-const UNITS: [(&str, Nanos); 6] = [
+/// The duration units, longest first, each with its length in nanoseconds.
+const DURATION_UNITS: [(&str, Nanos); 6] = [
     ("h", 3_600_000_000_000),
     ("m", 60_000_000_000),
     ("s", 1_000_000_000),
@@ -24,66 +24,75 @@ const UNITS: [(&str, Nanos); 6] = [
     ("ns", 1),
 ];
 
-const TOO_LONG: &str = "a duration must be at most 24h";
+const TOO_LONG_MESSAGE: &str = "a duration must be at most 24h";
 
-/// Parses a duration into nanoseconds: a number and a unit (`ns`, `us`, `ms`, `s`, `m` or `h`), or several
-/// with the largest unit first, as in `1h30m`.
+/// Parses a duration into nanoseconds. A duration is a number followed by a unit (`ns`, `us`, `ms`,
+/// `s`, `m` or `h`), or several such pairs with the largest unit first, as in `1h30m`.
 ///
 /// # Errors
 ///
-/// If the text is anything else, is finer than a nanosecond, or is longer than 24 hours.
+/// If the text is malformed, is not a whole number of nanoseconds, or exceeds 24 hours.
 pub fn parse(text: &str) -> Result<Nanos, SyntaxError> {
     let mut lexer = Lexer::new(text);
     let mut token = lexer.next();
     if token.kind != TokenKind::Number {
         return Err(token.error(format!("expected a duration such as \"150ms\", found {token}")));
     }
-    let (mut total, mut previous_unit) = (0, Nanos::MAX);
+    let (mut total_nanos, mut previous_unit_nanos) = (0, Nanos::MAX);
     while token.kind == TokenKind::Number {
-        let unit = parse_unit(&mut lexer)?;
-        if unit >= previous_unit {
+        let unit_nanos = parse_unit(&mut lexer)?;
+        if unit_nanos >= previous_unit_nanos {
             return Err(token.error("use each unit once, largest first, as in \"1h30m\""));
         }
-        total += scale_to_nanos(token.text, unit).map_err(|message| token.error(message))?;
-        if total > DAY {
-            return Err(token.error(TOO_LONG));
+        total_nanos += scale_to_nanos(token.text, unit_nanos).map_err(|message| token.error(message))?;
+        if total_nanos > DAY {
+            return Err(token.error(TOO_LONG_MESSAGE));
         }
-        (previous_unit, token) = (unit, lexer.next());
+        (previous_unit_nanos, token) = (unit_nanos, lexer.next());
     }
     if token.kind != TokenKind::End {
         return Err(token.error(format!("expected the end of the duration, found {token}")));
     }
-    Ok(total)
+    Ok(total_nanos)
 }
 
-/// Parses a unit and returns its length in nanoseconds.
+/// Parses a duration unit such as `ms`, and returns the unit's length in nanoseconds.
 fn parse_unit(lexer: &mut Lexer<'_>) -> Result<Nanos, SyntaxError> {
-    let unit = lexer.next_unit();
-    UNITS.iter().find(|(name, _)| unit.is(name)).map(|(_, nanos)| *nanos).ok_or_else(|| {
-        let suggestion =
-            nearest(unit.text, UNITS.map(|(name, _)| name)).filter(|_| unit.kind == TokenKind::Word);
-        unit.error(format!("expected a unit (ns, us, ms, s, m or h), found {unit}"))
-            .with_suggestion(suggestion)
-    })
+    let unit_token = lexer.next_duration_unit();
+    DURATION_UNITS
+        .iter()
+        .find(|(unit_name, _)| unit_token.is_text(unit_name))
+        .map(|(_, nanos)| *nanos)
+        .ok_or_else(|| {
+            let suggestion = closest_match(unit_token.text, DURATION_UNITS.map(|(unit_name, _)| unit_name))
+                .filter(|_| unit_token.kind == TokenKind::Word);
+            unit_token
+                .error(format!("expected a unit (ns, us, ms, s, m or h), found {unit_token}"))
+                .with_suggestion(suggestion)
+        })
 }
 
 /// Multiplies a decimal number by a unit, exactly, and returns nanoseconds.
-fn scale_to_nanos(number: &str, unit: Nanos) -> Result<Nanos, &'static str> {
-    const TOO_FINE: &str = "a duration must be a whole number of nanoseconds";
-    let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
+fn scale_to_nanos(number: &str, unit_nanos: Nanos) -> Result<Nanos, &'static str> {
+    const SUB_NANOSECOND_MESSAGE: &str = "a duration must be a whole number of nanoseconds";
+    let (integer_part, fraction) = number.split_once('.').unwrap_or((number, ""));
     let fraction = fraction.trim_end_matches('0');
-    let mut nanos = u128::from(whole.parse::<u64>().map_err(|_| TOO_LONG)?) * u128::from(unit);
+    let mut nanos =
+        u128::from(integer_part.parse::<u64>().map_err(|_| TOO_LONG_MESSAGE)?) * u128::from(unit_nanos);
     if !fraction.is_empty() {
-        let decimals =
-            u32::try_from(fraction.len()).ok().filter(|&decimals| decimals <= 13).ok_or(TOO_FINE)?;
-        let scaled_fraction = u128::from(fraction.parse::<u64>().map_err(|_| TOO_FINE)?) * u128::from(unit);
-        let scale = 10_u128.pow(decimals);
+        let decimal_places = u32::try_from(fraction.len())
+            .ok()
+            .filter(|&decimal_places| decimal_places <= 13)
+            .ok_or(SUB_NANOSECOND_MESSAGE)?;
+        let scaled_fraction =
+            u128::from(fraction.parse::<u64>().map_err(|_| SUB_NANOSECOND_MESSAGE)?) * u128::from(unit_nanos);
+        let scale = 10_u128.pow(decimal_places);
         if scaled_fraction % scale != 0 {
-            return Err(TOO_FINE);
+            return Err(SUB_NANOSECOND_MESSAGE);
         }
         nanos += scaled_fraction / scale;
     }
-    Nanos::try_from(nanos).ok().filter(|&nanos| nanos <= DAY).ok_or(TOO_LONG)
+    Nanos::try_from(nanos).ok().filter(|&nanos| nanos <= DAY).ok_or(TOO_LONG_MESSAGE)
 }
 
 /// Formats nanoseconds exactly, in scenario file syntax. Uses the largest unit, up to seconds, that
@@ -93,44 +102,44 @@ pub struct DisplayDuration(pub Nanos);
 
 impl fmt::Display for DisplayDuration {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (name, unit) = match self.0 {
+        let (unit_name, unit_nanos) = match self.0 {
             0 => ("s", 1_000_000_000),
             1..1_000 => ("ns", 1),
             1_000..1_000_000 => ("us", 1_000),
             1_000_000..1_000_000_000 => ("ms", 1_000_000),
             1_000_000_000.. => ("s", 1_000_000_000),
         };
-        let (whole, remainder) = (self.0 / unit, self.0 % unit);
+        let (integer_part, remainder) = (self.0 / unit_nanos, self.0 % unit_nanos);
         if remainder == 0 {
-            return write!(f, "{whole}{name}");
+            return write!(f, "{integer_part}{unit_name}");
         }
-        let decimals = unit.ilog10() as usize;
-        let digits = format!("{remainder:0decimals$}");
-        write!(f, "{whole}.{}{name}", digits.trim_end_matches('0'))
+        let decimal_places = unit_nanos.ilog10() as usize;
+        let fraction_digits = format!("{remainder:0decimal_places$}");
+        write!(f, "{integer_part}.{}{unit_name}", fraction_digits.trim_end_matches('0'))
     }
 }
 
 /// A duration in a scenario file, in nanoseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Time(pub(crate) Nanos);
+pub(crate) struct DurationSpec(pub(crate) Nanos);
 
-impl<'de> Deserialize<'de> for Time {
+impl<'de> Deserialize<'de> for DurationSpec {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_str(TimeVisitor)
+        deserializer.deserialize_str(DurationVisitor)
     }
 }
 
-struct TimeVisitor;
+struct DurationVisitor;
 
-impl Visitor<'_> for TimeVisitor {
-    type Value = Time;
+impl Visitor<'_> for DurationVisitor {
+    type Value = DurationSpec;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("a duration such as \"150ms\"")
     }
 
-    fn visit_str<E: de::Error>(self, text: &str) -> Result<Time, E> {
-        parse(text).map(Time).map_err(|error| match error.help {
+    fn visit_str<E: de::Error>(self, text: &str) -> Result<DurationSpec, E> {
+        parse(text).map(DurationSpec).map_err(|error| match error.help {
             None => E::custom(error.message),
             Some(help) => E::custom(format!("{}; {help}", error.message)),
         })
@@ -145,7 +154,7 @@ mod tests {
 
     #[test]
     fn valid_durations_parse_to_exact_nanoseconds() {
-        let table = [
+        let cases = [
             ("150ms", 150_000_000),
             ("1.5s", 1_500_000_000),
             ("10us", 10_000),
@@ -165,14 +174,14 @@ mod tests {
             ("0.0000000000025h", 9),
             (" 3 ms ", 3_000_000),
         ];
-        for (text, nanos) in table {
+        for (text, nanos) in cases {
             assert_eq!(parse(text), Ok(nanos), "{text}");
         }
     }
 
     #[test]
-    fn invalid_duration_is_rejected_with_its_offset() {
-        let table = [
+    fn invalid_duration_error_reports_byte_offset() {
+        let cases = [
             ("150", 3, "unit"),
             ("", 0, "duration"),
             ("ms", 0, "duration"),
@@ -195,17 +204,17 @@ mod tests {
             (".5s", 0, "duration"),
             ("1µs", 1, "unit"),
         ];
-        for (text, offset, fragment) in table {
+        for (text, offset, message_fragment) in cases {
             let error = parse(text).unwrap_err();
             assert_eq!(error.at, offset, "{text}: {error}");
-            assert!(error.message.contains(fragment), "{text}: {error}");
+            assert!(error.message.contains(message_fragment), "{text}: {error}");
         }
         assert_eq!(parse("5Ms").unwrap_err().help.as_deref(), Some("did you mean `ms`?"));
     }
 
     #[test]
-    fn display_uses_largest_unit_up_to_seconds() {
-        let table = [
+    fn duration_is_displayed_in_largest_unit_up_to_seconds() {
+        let cases = [
             (0, "0s"),
             (999, "999ns"),
             (1_500, "1.5us"),
@@ -213,7 +222,7 @@ mod tests {
             (1_500_000_000, "1.5s"),
             (DAY, "86400s"),
         ];
-        for (nanos, text) in table {
+        for (nanos, text) in cases {
             assert_eq!(DisplayDuration(nanos).to_string(), text);
         }
     }
@@ -227,7 +236,7 @@ mod tests {
         }
 
         #[test]
-        fn parse_never_panics_on_arbitrary_text(text in ".{0,40}") {
+        fn duration_parser_never_panics_on_arbitrary_text(text in ".{0,40}") {
             let _ = parse(&text);
         }
     }

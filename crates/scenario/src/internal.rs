@@ -12,17 +12,17 @@ use whitewater_check::types::NodeId;
 /// An option or a bug that applies to one node only.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NodeSetting<'a> {
-    /// The node that it applies to.
+    /// The node that the option or bug applies to.
     pub node: NodeId,
-    /// Its name, such as `entries_per_append`.
+    /// The name of the option or bug without the node prefix, such as `entries_per_append`.
     pub name: &'a str,
-    /// Its name with the node, as error messages quote it.
+    /// The name with the node prefix, such as `n3.entries_per_append`. Error messages quote this form.
     pub full_name: &'a str,
 }
 
 /// Accessors for the per-node settings of a [`SystemConfig`].
 pub trait SystemConfigExt {
-    /// The options, and then the bugs, that apply to one node only.
+    /// Iterates over the per-node options, followed by the per-node bugs.
     fn node_settings(&self) -> impl Iterator<Item = NodeSetting<'_>>;
 }
 

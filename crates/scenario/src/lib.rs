@@ -12,7 +12,7 @@
 //! | `random` | keyed random numbers and distributions of durations |
 //! | [`measure`] | metrics and their histograms |
 //! | [`duration`], [`text`] | durations, rates and node sets as text |
-//! | [`ladder`] | the digest checkpoints that a capsule stores |
+//! | [`ladder`] | the digest checkpoints that a capsule (a saved failing run) stores |
 
 mod compat;
 pub mod duration;

@@ -1,19 +1,23 @@
 //! The metrics that a scenario can record, and histograms of their values.
 //!
 //! A histogram's size is bounded regardless of the number of values. The histograms of individual
-//! runs can be merged in any order into that of a campaign. No floating point is used.
+//! runs can be merged in any order to give the histogram of a multi-seed campaign. No floating point
+//! is used.
 
 use std::fmt;
 
 /// A metric that a scenario can record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Measure {
-    /// From the first candidacy since the last leader was elected until the next leader is elected.
+    /// The time from the first node becoming a candidate after the previous successful election until
+    /// the next leader is elected.
     ElectionTime,
-    /// From the crash of a leader until a node receives the first AppendEntries of a leader with a later term.
+    /// The time from a leader's crash until any node receives an AppendEntries from a leader with a later
+    /// term.
     FailoverTime,
-    /// From the crash of a leader until every other live node has received the first AppendEntries of one leader with a
-    /// later term (§9.3). A leader that crashes before that does not count.
+    /// The time from a leader's crash until every other live node has received an AppendEntries from the
+    /// same new leader with a later term (§9.3). A new leader that crashes before reaching all of those
+    /// nodes does not end the measurement.
     ReplacementTime,
     /// The time from a client's request to its response, including retries.
     CommitLatency,
@@ -109,7 +113,7 @@ impl fmt::Display for Measure {
 
 /// The histogram's precision: a bucket's width is at most 1/64 of its value.
 const PRECISION_BITS: u32 = 6;
-const SUB_BUCKETS: u64 = 1 << PRECISION_BITS;
+const BUCKETS_PER_OCTAVE: u64 = 1 << PRECISION_BITS;
 
 /// A log-linear histogram with a relative error of at most 1/64. The min, max, sum and count are
 /// exact.
@@ -152,8 +156,8 @@ impl Histogram {
         self.sum += other.sum;
     }
 
-    /// Rebuilds a histogram from the output of [`Histogram::buckets`] and its sum, min and max.
-    /// Returns `None` if they are inconsistent.
+    /// Rebuilds a histogram from the output of [`Histogram::buckets`] and the original sum, min and max.
+    /// Returns `None` if the buckets are malformed or contradict the min and max.
     #[must_use]
     pub fn from_buckets(
         buckets: impl IntoIterator<Item = (u64, u32)>,
@@ -170,9 +174,9 @@ impl Histogram {
             histogram.buckets[bucket] = count;
             histogram.count += u64::from(count);
         }
-        let (low, high) = (bucket_index(min), bucket_index(max));
-        let bounds_match = histogram.buckets.iter().position(|count| *count > 0) == Some(low)
-            && histogram.buckets.len() == high + 1
+        let (min_bucket, max_bucket) = (bucket_index(min), bucket_index(max));
+        let bounds_match = histogram.buckets.iter().position(|count| *count > 0) == Some(min_bucket)
+            && histogram.buckets.len() == max_bucket + 1
             && min <= max;
         (histogram.count == 0 || bounds_match).then_some(histogram)
     }
@@ -219,39 +223,40 @@ impl Histogram {
     pub fn quantile(&self, percent: u8) -> Option<u64> {
         let max = self.max()?;
         let rank = (u128::from(self.count) * u128::from(percent.min(100))).div_ceil(100).max(1) as u64;
-        let mut cumulative = 0;
-        let index = self.buckets.iter().position(|&bucket| {
-            cumulative += u64::from(bucket);
-            cumulative >= rank
+        let mut cumulative_count = 0;
+        let quantile_bucket = self.buckets.iter().position(|&bucket_count| {
+            cumulative_count += u64::from(bucket_count);
+            cumulative_count >= rank
         });
-        Some(index.map_or(max, |bucket| bucket_upper_bound(bucket).clamp(self.min, max)))
+        Some(quantile_bucket.map_or(max, |bucket| bucket_upper_bound(bucket).clamp(self.min, max)))
     }
 
     /// Iterates over the upper bound and count of each non-empty bucket.
     pub fn buckets(&self) -> impl Iterator<Item = (u64, u32)> {
-        let non_empty = self.buckets.iter().enumerate().filter(|(_, count)| **count > 0);
-        non_empty.map(|(bucket, &count)| (bucket_upper_bound(bucket), count))
+        let non_empty_buckets = self.buckets.iter().enumerate().filter(|(_, count)| **count > 0);
+        non_empty_buckets.map(|(bucket, &count)| (bucket_upper_bound(bucket), count))
     }
 }
 
-/// The bucket of a value. Values below 128 are exact; above that, each power of two has 64 buckets.
+/// The index of the bucket that holds `value`. Each value below 128 has its own bucket. Above that,
+/// each power of two is split into 64 buckets.
 fn bucket_index(value: u64) -> usize {
-    let shift = (u64::BITS - (value | SUB_BUCKETS).leading_zeros()) - (PRECISION_BITS + 1);
-    (u64::from(shift) * SUB_BUCKETS + (value >> shift)) as usize
+    let shift = (u64::BITS - (value | BUCKETS_PER_OCTAVE).leading_zeros()) - (PRECISION_BITS + 1);
+    (u64::from(shift) * BUCKETS_PER_OCTAVE + (value >> shift)) as usize
 }
 
 /// The largest value that falls into a bucket.
 fn bucket_upper_bound(bucket: usize) -> u64 {
     let bucket = bucket as u64;
-    let shift = (bucket / SUB_BUCKETS).saturating_sub(1);
-    let mantissa = bucket - shift * SUB_BUCKETS;
+    let shift = (bucket / BUCKETS_PER_OCTAVE).saturating_sub(1);
+    let mantissa = bucket - shift * BUCKETS_PER_OCTAVE;
     (((u128::from(mantissa) + 1) << shift) - 1) as u64
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::random::draws::{Key, Purpose};
+    use crate::random::draws::{Key, KeyPurpose};
 
     fn histogram_of(values: impl IntoIterator<Item = u64>) -> Histogram {
         let mut histogram = Histogram::default();
@@ -260,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn buckets_are_contiguous() {
+    fn histogram_buckets_cover_values_without_gaps() {
         for bucket in 0..3_000 {
             let upper_bound = bucket_upper_bound(bucket);
             assert_eq!(bucket_index(upper_bound), bucket);
@@ -270,15 +275,18 @@ mod tests {
     }
 
     #[test]
-    fn quantiles_are_accurate_to_one_64th() {
-        let key = Key::new(3, Purpose::Scenario, 0);
-        let mut values: Vec<u64> = (0..5_000).map(|n| key.draw(n) >> (20 + n % 40)).collect();
+    fn histogram_quantiles_are_within_one_64th_of_exact_values() {
+        let key = Key::new(3, KeyPurpose::Scenario, 0);
+        let mut values: Vec<u64> = (0..5_000).map(|i| key.draw(i) >> (20 + i % 40)).collect();
         let histogram = histogram_of(values.iter().copied());
         values.sort_unstable();
         for percent in [0, 1, 50, 90, 99, 100] {
             let rank = (values.len() * usize::from(percent)).div_ceil(100).max(1);
-            let (exact, estimate) = (values[rank - 1], histogram.quantile(percent).unwrap());
-            assert!(estimate >= exact && estimate - exact <= exact / 64, "{percent}: {estimate} for {exact}");
+            let (exact_quantile, estimate) = (values[rank - 1], histogram.quantile(percent).unwrap());
+            assert!(
+                estimate >= exact_quantile && estimate - exact_quantile <= exact_quantile / 64,
+                "{percent}: {estimate} for {exact_quantile}"
+            );
         }
         assert_eq!(histogram.min(), values.first().copied());
         assert_eq!(histogram.max(), values.last().copied());
@@ -286,33 +294,41 @@ mod tests {
     }
 
     #[test]
-    fn merge_equals_adding_all_values_to_one_histogram() {
-        let (mut few, many) = (histogram_of([7]), histogram_of(1..=1_000));
-        few.merge(&Histogram::default());
-        few.merge(&many);
-        assert_eq!(few, histogram_of((1..=1_000).chain([7])));
-        let mut empty = Histogram::default();
-        empty.merge(&many);
-        assert_eq!(empty, many);
+    fn merged_histogram_equals_histogram_of_all_values() {
+        let (mut merged_histogram, large_histogram) = (histogram_of([7]), histogram_of(1..=1_000));
+        merged_histogram.merge(&Histogram::default());
+        merged_histogram.merge(&large_histogram);
+        assert_eq!(merged_histogram, histogram_of((1..=1_000).chain([7])));
+        let mut empty_histogram = Histogram::default();
+        empty_histogram.merge(&large_histogram);
+        assert_eq!(empty_histogram, large_histogram);
     }
 
     #[test]
     fn empty_histogram_has_no_statistics() {
-        let empty = Histogram::default();
-        assert_eq!((empty.quantile(50), empty.mean(), empty.min(), empty.max()), (None, None, None, None));
+        let empty_histogram = Histogram::default();
+        assert_eq!(
+            (
+                empty_histogram.quantile(50),
+                empty_histogram.mean(),
+                empty_histogram.min(),
+                empty_histogram.max()
+            ),
+            (None, None, None, None)
+        );
     }
 
     #[test]
-    fn from_buckets_round_trips_and_rejects_inconsistent_input() {
+    fn histogram_is_rebuilt_only_from_consistent_buckets() {
         let histogram = histogram_of([5, 5, 900, 1_000_000, u64::MAX]);
-        let restore = |buckets: &[(u64, u32)]| {
+        let rebuild_histogram = |buckets: &[(u64, u32)]| {
             Histogram::from_buckets(buckets.to_vec(), histogram.sum(), (5, u64::MAX))
         };
         let buckets: Vec<_> = histogram.buckets().collect();
-        assert_eq!(restore(&buckets), Some(histogram.clone()));
+        assert_eq!(rebuild_histogram(&buckets), Some(histogram.clone()));
         assert_eq!(Histogram::from_buckets([], 0, (0, 0)), Some(Histogram::default()));
-        for invalid in [&buckets[1..], &buckets[..2], &[(5, 0)], &[(5, 1), (5, 1)], &[(900, 2)]] {
-            assert_eq!(restore(invalid), None, "{invalid:?}");
+        for invalid_buckets in [&buckets[1..], &buckets[..2], &[(5, 0)], &[(5, 1), (5, 1)], &[(900, 2)]] {
+            assert_eq!(rebuild_histogram(invalid_buckets), None, "{invalid_buckets:?}");
         }
     }
 

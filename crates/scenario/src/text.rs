@@ -7,10 +7,10 @@ pub use crate::compat::text::*;
 
 /// Formats a virtual duration: in milliseconds below one second, else in seconds to three decimals.
 #[must_use]
-pub fn format_duration(time: Nanos) -> String {
-    match time {
-        1_000_000_000.. => format!("{}.{:03}s", time / 1_000_000_000, time / 1_000_000 % 1_000),
-        _ => format!("{}.{:01}ms", time / 1_000_000, time / 100_000 % 10),
+pub fn format_duration(nanos: Nanos) -> String {
+    match nanos {
+        1_000_000_000.. => format!("{}.{:03}s", nanos / 1_000_000_000, nanos / 1_000_000 % 1_000),
+        _ => format!("{}.{:01}ms", nanos / 1_000_000, nanos / 100_000 % 10),
     }
 }
 
@@ -23,15 +23,15 @@ pub fn format_rate(ppm: u32) -> String {
 
 /// The names of the nodes in a bitmask, separated by spaces.
 #[must_use]
-pub fn node_names(mask: u64) -> String {
-    let names: Vec<String> = nodes_in_mask(mask).map(|node| node.to_string()).collect();
+pub fn node_names(node_mask: u64) -> String {
+    let names: Vec<String> = nodes_in_mask(node_mask).map(|node| node.to_string()).collect();
     names.join(" ")
 }
 
 /// Iterates over the nodes in a bitmask.
-pub fn nodes_in_mask(mask: u64) -> impl Iterator<Item = NodeId> {
-    let all = (0..NodeId::MAX as u8).map(NodeId);
-    all.filter(move |node| mask & node.bit() != 0)
+pub fn nodes_in_mask(node_mask: u64) -> impl Iterator<Item = NodeId> {
+    let all_nodes = (0..NodeId::MAX as u8).map(NodeId);
+    all_nodes.filter(move |node| node_mask & node.bit() != 0)
 }
 
 #[cfg(test)]
@@ -39,8 +39,9 @@ mod tests {
     use super::format_duration;
 
     #[test]
-    fn durations_use_milliseconds_below_one_second() {
-        let formatted = [0, 1_500_000, 999_999_999, 1_000_000_000, 61_234_567_890].map(format_duration);
-        assert_eq!(formatted, ["0.0ms", "1.5ms", "999.9ms", "1.000s", "61.234s"]);
+    fn durations_below_one_second_are_formatted_in_milliseconds() {
+        let formatted_durations =
+            [0, 1_500_000, 999_999_999, 1_000_000_000, 61_234_567_890].map(format_duration);
+        assert_eq!(formatted_durations, ["0.0ms", "1.5ms", "999.9ms", "1.000s", "61.234s"]);
     }
 }

@@ -2,13 +2,33 @@
 //!
 //! Each module here belongs to the public module of the same name, which re-exports its contents.
 
+use crate::admin_requests::AdminEvent;
+use crate::decoded::LinkState;
+use crate::decoded::TraceEvent;
 use crate::effects::Effects;
 use crate::replica::Replica;
 use crate::run::RunMonitor;
+use crate::stall::Stall;
+use crate::trace::LogLine;
+use crate::trace::NodeLog;
+use crate::trace::Record;
 use crate::verdict::ExpectationResult;
 use crate::verdict::Verdict;
 use whitewater_check::finding::Finding;
 use whitewater_check::property::Property;
+use whitewater_check::types::Command;
+
+pub(crate) mod interleave {
+    pub use crate::interleave::{RunTask as Task, SessionFailure as Failure};
+}
+
+pub(crate) mod contract_types {
+    pub use crate::contract_types::LeaseStatus as Leases;
+}
+
+pub(crate) mod contents {
+    pub use crate::contents::RecordContent as Content;
+}
 
 pub(crate) mod root {
     pub use crate::{
@@ -29,15 +49,23 @@ pub(crate) mod admin_requests {
 
 pub(crate) mod expectations {
     pub use crate::expectations::{
+        RECOVERY_EXPECTATION_KEY as SETTLES, RECOVERY_SKIPPED_KEY as SETTLES_IF_IT_CAN,
+        SEARCH_FINISHES_KEY as JUDGE_DECIDES,
+    };
+    pub use crate::expectations::{
         check_bound as bounded, format_duration as span, format_measure as amount,
     };
 }
 
 pub(crate) mod explore {
+    pub use crate::explore::{
+        AFTER_LAST_EFFECT as LAST_EFFECT, FingerprintHasher as Fingerprint, FingerprintMap as Table,
+    };
     pub use crate::explore::{ExploreEvent as Happens, Granularity as Grain, ScheduleProgress as Reached};
 }
 
 pub(crate) mod panic {
+    pub use crate::panic::ExternalSystemFailure as Blame;
     pub use crate::panic::record_panic_location as note_place;
 }
 
@@ -46,6 +74,7 @@ pub(crate) mod run {
 }
 
 pub(crate) mod scene {
+    pub use crate::scene::LeaseStatus as Leases;
     pub use crate::scene::{
         ClusterState as Scene, DiskContents as Stored, MessageInFlight as Flight, ProcessState as Server,
         RunObserver as Spectator,
@@ -54,11 +83,16 @@ pub(crate) mod scene {
 
 pub(crate) mod trace {
     pub use crate::trace::RecordKind as What;
+    pub use crate::trace::{PartitionShape as Shape, TraceRetention as Keep};
 }
 
 pub(crate) mod verdict {
     pub use crate::verdict::{
         ExpectationResult as Measured, RecoveryOutcome as Settling, StepDigest as Rung,
+    };
+    pub use crate::verdict::{
+        PROBE_OMITTED_KEY as PROBE_OMITTED, RECOVERY_EXPECTATION_KEY as SETTLES,
+        RECOVERY_SKIPPED_KEY as SETTLES_IF_IT_CAN, SEARCH_FINISHES_KEY as JUDGE_DECIDES,
     };
 }
 
@@ -96,5 +130,47 @@ impl Verdict {
 
     pub fn unmet_but_stall(&self) -> impl Iterator<Item = &ExpectationResult> {
         self.unmet_except_stall()
+    }
+}
+
+#[doc(hidden)]
+impl AdminEvent {
+    pub fn of(record: &Record) -> Option<Self> {
+        Self::from_record(record)
+    }
+}
+
+#[doc(hidden)]
+impl ExpectationResult {
+    pub fn title_of(key: &str) -> &str {
+        Self::title_for_key(key)
+    }
+}
+
+#[doc(hidden)]
+impl LinkState {
+    pub fn after(records: &[Record]) -> Self {
+        Self::after_records(records)
+    }
+}
+
+#[doc(hidden)]
+impl NodeLog {
+    pub fn after(&self, record_position: usize) -> impl Iterator<Item = &LogLine> {
+        self.lines_after_record(record_position)
+    }
+}
+
+#[doc(hidden)]
+impl Stall {
+    pub fn of(finding: &Finding) -> Self {
+        Self::from_finding(finding)
+    }
+}
+
+#[doc(hidden)]
+impl TraceEvent {
+    pub fn is_about(self, command: Command) -> bool {
+        self.concerns_command(command)
     }
 }

@@ -2,7 +2,10 @@
 
 use whitewater_check::types::{Entry, Index, NodeId, Term};
 
-/// The two timers that every node has. For more, see `Effects::set_timer`.
+#[doc(hidden)]
+pub use crate::compat::contract_types::*;
+
+/// The two built-in timers of every node. Use `Effects::set_timer` for additional timers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Timer {
     /// Fires once, after a randomized election timeout.
@@ -19,12 +22,12 @@ impl TimerId {
     pub(crate) const ELECTION: Self = Self(0);
     pub(crate) const INTERVAL: Self = Self(1);
 
-    /// The custom timer with this system-defined ID.
+    /// Returns the `TimerId` of the custom timer that the system under test identifies by `id`.
     pub(crate) fn custom(id: u8) -> Self {
         Self(u16::from(id) + 2)
     }
 
-    /// The system-defined ID, or `None` for a built-in timer.
+    /// The ID that the system under test gave a custom timer, or `None` for a built-in timer.
     #[inline]
     pub(crate) fn custom_id(self) -> Option<u8> {
         self.0.checked_sub(2).map(|id| id as u8)
@@ -42,23 +45,24 @@ impl From<Timer> for TimerId {
 pub struct HardState {
     /// The latest term that the node has seen.
     pub term: Term,
-    /// The node that it voted for in that term.
+    /// The candidate that the node voted for in `term` (`votedFor`).
     pub vote: Option<NodeId>,
 }
 
-/// A snapshot (§7), which replaces the log up to an index. The simulator stores the state; the system only
-/// passes its handle around.
+/// A snapshot (§7), which replaces the log up to an index. The simulator stores the state machine's
+/// contents, and the system under test holds only a handle to them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Snapshot {
     /// The last index that the snapshot covers; 0 if there is no snapshot.
     pub last_index: Index,
-    /// The term of the entry at that index.
+    /// The term of the entry at `last_index`.
     pub last_term: Term,
-    /// The handle of the state at that index.
+    /// The handle of the state machine's state at `last_index`.
     pub state: StateName,
 }
 
-/// A handle to a state machine state, returned by `Effects::capture`. It is valid on every node.
+/// A handle to a saved copy of a state machine's state, returned by `Effects::capture`. The handle
+/// is valid on every node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct StateName(pub u64);
 
@@ -72,7 +76,7 @@ pub struct NotLeader {
 /// The result of a leadership transfer, as seen by the node that received the request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Transferred {
-    /// This node is no longer leader. If it knows that the target was elected, use
+    /// The node is no longer leader. If the node knows that the transfer target was elected, call
     /// `Effects::transfer_completed` instead.
     Done,
     /// The transfer timed out, or another node was elected.
@@ -81,20 +85,20 @@ pub enum Transferred {
     Refused,
 }
 
-/// The readable part of a record that a crash has torn.
+/// The readable part of a disk record that was only partly written before a crash (a torn write).
 #[derive(Clone, Copy, Debug)]
 pub struct TornRecord<'a> {
     /// The hard state, if it was part of the record.
     pub hard_state: Option<HardState>,
-    /// The index from which the record was to replace the log, and the entries that can be read. The last one is
-    /// incomplete: its command is missing. `None` for a record with a snapshot.
+    /// The first log index that the record was to overwrite, and the readable entries. The last entry
+    /// is incomplete: its command is missing. `None` for a record with a snapshot.
     pub suffix: Option<(Index, &'a [Entry])>,
 }
 
 /// Whether leaders may serve reads under a lease, without contacting a quorum (thesis §6.4.1).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Leases {
-    /// No node has leases.
+pub enum LeaseStatus {
+    /// No node serves lease reads.
     #[default]
     Off,
     /// Leases are enabled, and clock drift has stayed within the option `lease_drift`.
@@ -103,15 +107,15 @@ pub enum Leases {
     Outrun,
 }
 
-/// The start of every message of [`contract_violation`].
+/// The prefix of every panic message that [`raise_contract_violation`] raises.
 pub(crate) const CONTRACT_VIOLATION_PREFIX: &str = "broke the simulator contract: ";
 
 /// Fails the current step because the system under test requested an invalid effect.
 ///
-/// Unwinds without calling the panic hook, which would point at the simulator's source. The payload is a
-/// `String`, so that any handler of panics can print it.
+/// Unwinds without calling the panic hook, because the hook would report a location in the
+/// simulator's source. The payload is a `String`, so that any panic handler can print the message.
 #[cold]
 #[inline(never)]
-pub(crate) fn contract_violation(cause: std::fmt::Arguments<'_>) -> ! {
-    std::panic::resume_unwind(Box::new(format!("{CONTRACT_VIOLATION_PREFIX}{cause}")))
+pub(crate) fn raise_contract_violation(description: std::fmt::Arguments<'_>) -> ! {
+    std::panic::resume_unwind(Box::new(format!("{CONTRACT_VIOLATION_PREFIX}{description}")))
 }

@@ -1,37 +1,44 @@
 //! Lets several runs share a thread, for a system that spends its time waiting for another process.
 
-/// A closure that performs one run, on a runner of its own.
-pub type Task = Box<dyn FnOnce()>;
+#[doc(hidden)]
+pub use crate::compat::interleave::*;
 
-/// A system that can wait for several runs at once.
+/// A closure that performs one simulation run, using its own `Runner`.
+pub type RunTask = Box<dyn FnOnce()>;
+
+/// A system under test that can have several runs in progress on one thread.
 pub trait Interleaver {
-    /// The number of slots in a session.
+    /// The maximum number of concurrent runs in a session. Each run occupies one numbered slot.
     fn limit(&self) -> usize;
 
     /// Opens a session on this thread.
     fn open(&self) -> Box<dyn Session>;
 }
 
-/// Switches between tasks whenever one of them has to wait for the system. Between calls, the thread may perform
-/// other runs, which the tasks do not affect. Dropping a session abandons its tasks.
+/// A set of runs (tasks) that share a thread. The session switches to another task whenever a task
+/// has to wait for the system under test. Between calls, the thread may perform unrelated runs,
+/// which the tasks do not affect. Dropping a session abandons its tasks.
 pub trait Session {
     /// Starts a task in a free slot.
-    fn start(&mut self, slot: usize, task: Task);
+    fn start(&mut self, slot: usize, task: RunTask);
 
-    /// Continues until a task has ended, and returns its slot. At least one task must be in progress.
+    /// Runs tasks until one finishes, and returns the slot of the finished task. At least one task must
+    /// be in progress.
     ///
     /// # Errors
     ///
     /// If the system has failed. All tasks have then ended, without valid results, and no more can be started.
-    fn wait(&mut self) -> Result<usize, Failure>;
+    fn wait(&mut self) -> Result<usize, SessionFailure>;
 }
 
 /// Why a session has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Failure {
-    /// The system took longer for the steps of all runs than it may for one. It may only be slow.
+pub enum SessionFailure {
+    /// The system under test took longer for the pending steps of all runs together than the timeout
+    /// for a single step. The system is not necessarily hung: it may just be slow.
     TimedOut,
-    /// The system exited or broke the contract. The run in this slot was the first to end because of that.
+    /// The system under test exited or violated the simulator contract. Holds the slot of the first run
+    /// that the failure ended.
     Broke(usize),
 }

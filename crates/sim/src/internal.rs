@@ -1,9 +1,10 @@
 //! Items that only the other crates of the workspace use. They are not part of the stable API.
 
 pub use crate::verdict::kind::{ExpectationKind, HasExpectationKind};
-pub use crate::world::liveness::passive_stages::SILENT_LEADER;
+pub use crate::world::liveness::passive_stages::SILENT_LEADER_REASON;
 
-/// Whether memory sufficed for a run, and suffices for its trace as text.
+/// Functions that report whether a run ran out of memory, and whether there is enough memory to
+/// render a trace as text.
 pub mod memory {
-    pub use crate::memory::{can_render, ran_out_of_memory};
+    pub use crate::memory::{has_memory_to_render_trace, ran_out_of_memory};
 }

@@ -1,7 +1,8 @@
-//! Ends a run before it exhausts memory, because a failed allocation aborts the whole process.
+//! Ends a run before the run exhausts memory, because a failed allocation aborts the whole process.
 //!
-//! The history and the trace grow with the length of a run, and a fixed limit would reject runs that fit a larger
-//! machine. So a large run asks the allocator, from time to time, whether it could grow further.
+//! The operation history and the trace grow with the length of a run, and a fixed limit would
+//! reject runs that fit on a larger machine. Instead, a large run periodically makes a test
+//! allocation to find out whether there is room to grow.
 
 use crate::environment::Environment;
 use crate::verdict::Verdict;
@@ -9,96 +10,108 @@ use crate::verdict::kind::{ExpectationKind, HasExpectationKind};
 use crate::world::scene::RunObserver;
 use std::hint::black_box;
 
-/// The number of events between two estimates.
-const CHECK_INTERVAL: u64 = 1 << 12;
+/// The number of simulation events between two checks of memory use.
+const EVENTS_PER_MEMORY_CHECK: u64 = 1 << 12;
 
-/// A run that needs fewer bytes than this is not checked.
-const UNCHECKED_BYTES: u64 = 32 << 20;
+/// No test allocation is made while a run's estimated memory use is below this many bytes.
+const MEMORY_CHECK_THRESHOLD_BYTES: u64 = 32 << 20;
 
-/// The bytes that a run needs for each client operation, and for each entry in a log or a message.
+/// The estimated memory use of one client operation, and of one log entry in a log or a message.
 const BYTES_PER_OPERATION: u64 = 256;
-const BYTES_PER_ENTRY: u64 = 32;
+const BYTES_PER_LOG_ENTRY: u64 = 32;
 
-/// The bytes for each record of a trace, with the tables of the debugger or of an explanation.
-const INDEXED_RECORD_BYTES: u64 = 128;
+/// The estimated memory use of one trace record, including the indexes that the debugger or a
+/// failure explanation builds over the trace.
+const BYTES_PER_INDEXED_RECORD: u64 = 128;
 
-/// The bytes for each record of a trace that is turned into text.
-const RENDERED_RECORD_BYTES: u64 = 448;
+/// The estimated memory use of one trace record when the trace is rendered as text.
+const BYTES_PER_RENDERED_RECORD: u64 = 448;
 
 /// The prefix of the message that [`out_of_memory_message`] returns.
-const OUT_OF_MEMORY: &str = "out of memory";
+const OUT_OF_MEMORY_PREFIX: &str = "out of memory";
 
-/// Watches the memory of one run.
+/// Estimates the memory use of one run, and detects when the run must end for lack of memory.
 pub(crate) struct MemoryGuard {
-    /// The number of events at which the next estimate is due.
-    next_estimate: u64,
-    /// The estimate up to which memory is known to suffice.
+    /// The event count at which memory use is checked next.
+    next_check_event_count: u64,
+    /// The size of the latest test allocation. No new test is needed until the estimated memory use
+    /// exceeds this size.
     verified_bytes: u64,
-    /// The bytes for each record of the trace.
-    record_bytes: u64,
+    bytes_per_trace_record: u64,
 }
 
 impl MemoryGuard {
     pub(crate) fn new(observer: Option<&dyn RunObserver>) -> Self {
-        // Reports and exports request the contents. Without an observer, the trace may be printed.
-        let is_rendered = observer.is_none_or(RunObserver::wants_contents);
-        let record_bytes = if is_rendered { RENDERED_RECORD_BYTES } else { INDEXED_RECORD_BYTES };
-        Self { next_estimate: CHECK_INTERVAL, verified_bytes: UNCHECKED_BYTES, record_bytes }
+        // The trace may be rendered as text if there is no observer, or if the observer requests record
+        // contents, as reports and exports do.
+        let trace_may_be_rendered = observer.is_none_or(RunObserver::wants_contents);
+        let bytes_per_trace_record =
+            if trace_may_be_rendered { BYTES_PER_RENDERED_RECORD } else { BYTES_PER_INDEXED_RECORD };
+        Self {
+            next_check_event_count: EVENTS_PER_MEMORY_CHECK,
+            verified_bytes: MEMORY_CHECK_THRESHOLD_BYTES,
+            bytes_per_trace_record,
+        }
     }
 
-    /// Returns true if the run must end now.
+    /// Returns true if the run must end because there is not enough memory for the run to grow.
     #[inline]
-    pub(crate) fn is_exhausted(&mut self, environment: &Environment) -> bool {
-        environment.counters.events >= self.next_estimate && !self.can_grow(environment)
+    pub(crate) fn is_memory_exhausted(&mut self, environment: &Environment) -> bool {
+        environment.counters.event_count >= self.next_check_event_count
+            && !self.has_memory_to_grow(environment)
     }
 
     #[cold]
-    fn can_grow(&mut self, environment: &Environment) -> bool {
-        self.next_estimate = environment.counters.events + CHECK_INTERVAL;
-        let records = environment.trace.records().len() as u64;
-        let estimate = operation_count(environment) * BYTES_PER_OPERATION
-            + environment.stored_entries * BYTES_PER_ENTRY
-            + records * self.record_bytes;
-        if estimate <= self.verified_bytes {
+    fn has_memory_to_grow(&mut self, environment: &Environment) -> bool {
+        self.next_check_event_count = environment.counters.event_count + EVENTS_PER_MEMORY_CHECK;
+        let trace_record_count = environment.trace.records().len() as u64;
+        let estimated_bytes = operation_count(environment) * BYTES_PER_OPERATION
+            + environment.stored_entry_count * BYTES_PER_LOG_ENTRY
+            + trace_record_count * self.bytes_per_trace_record;
+        if estimated_bytes <= self.verified_bytes {
             return true;
         }
-        // The margin of one eighth avoids probing the allocator again at every estimate.
-        self.verified_bytes = estimate + estimate / 8;
-        // Any table may double before the next check, which needs that much additional memory.
+        // Add a margin of one eighth, so that the next check does not need another test allocation.
+        self.verified_bytes = estimated_bytes + estimated_bytes / 8;
+        // Any of the run's vectors may double before the next check, so test that the whole estimate can be
+        // allocated a second time.
         can_allocate(self.verified_bytes)
     }
 }
 
-/// Returns true if there is enough memory to turn the whole trace of this run into text.
+/// Returns true if there is enough memory to render the whole trace in `verdict` as text.
 #[must_use]
-pub fn can_render(verdict: &Verdict) -> bool {
-    can_allocate(verdict.trace.len() as u64 * RENDERED_RECORD_BYTES)
+pub fn has_memory_to_render_trace(verdict: &Verdict) -> bool {
+    can_allocate(verdict.trace.len() as u64 * BYTES_PER_RENDERED_RECORD)
 }
 
-/// Returns true if a run was ended for lack of memory. Another run of its seed may end at a different step.
+/// Returns true if a run was ended for lack of memory. Such a run is not reproducible: the same
+/// seed may end at a different step next time.
 #[must_use]
 pub fn ran_out_of_memory(verdict: &Verdict) -> bool {
-    verdict.unmet().any(|unmet| {
-        unmet.kind() == ExpectationKind::Termination && unmet.measured.starts_with(OUT_OF_MEMORY)
+    verdict.unmet().any(|unmet_expectation| {
+        unmet_expectation.kind() == ExpectationKind::Termination
+            && unmet_expectation.measured.starts_with(OUT_OF_MEMORY_PREFIX)
     })
 }
 
 fn can_allocate(bytes: u64) -> bool {
-    // The probe is never written to, so it costs only address space.
-    let mut probe = Vec::<u8>::new();
-    let fits = usize::try_from(bytes).is_ok_and(|bytes| probe.try_reserve_exact(bytes).is_ok());
+    // The test allocation is never written to, so it costs only address space.
+    let mut test_allocation = Vec::<u8>::new();
+    let allocation_succeeded =
+        usize::try_from(bytes).is_ok_and(|bytes| test_allocation.try_reserve_exact(bytes).is_ok());
     // Keeps the optimizer from removing the allocation.
-    black_box(probe);
-    fits
+    black_box(test_allocation);
+    allocation_succeeded
 }
 
 /// Describes how far a run got before it ran out of memory.
 pub(crate) fn out_of_memory_message(environment: &Environment) -> String {
     format!(
-        "{OUT_OF_MEMORY} after {} ms of virtual time, {} steps and {} client operations; shorten `run_for` \
+        "{OUT_OF_MEMORY_PREFIX} after {} ms of virtual time, {} steps and {} client operations; shorten `run_for` \
          or reduce the load",
         environment.now / 1_000_000,
-        environment.steps,
+        environment.step_count,
         operation_count(environment)
     )
 }

@@ -1,28 +1,28 @@
-//! Runs a plan on a system and returns the verdict.
+//! Runs a plan (a scenario resolved for one seed) on a system and returns the run's result.
 
-use crate::environment::node_messages::MAX_IN_FLIGHT;
-use crate::environment::{Environment, MAX_ENTRIES};
+use crate::environment::node_messages::MAX_MESSAGES_IN_FLIGHT;
+use crate::environment::{Environment, MAX_STORED_LOG_ENTRIES};
 use crate::explore::{Bounds, Exploration, Explorer, Granularity};
 use crate::interleave::Interleaver;
 use crate::memory::{MemoryGuard, out_of_memory_message};
 use crate::net::payloads::Payloads;
 use crate::record::admin_requests::AdminCounts;
-use crate::record::trace::Keep;
+use crate::record::trace::TraceRetention;
 use crate::replica::{Message, System, Unsupported};
 use crate::verdict::{RecoveryOutcome, Verdict};
 use crate::world::World;
-use crate::world::expectations::unmet_termination;
+use crate::world::expectations::unmet_termination_expectation;
 use crate::world::failures::{Failures, expects_violation};
-use crate::world::liveness::storm::{describe_message_storm, messages_fill_memory};
+use crate::world::liveness::message_storm::{are_most_entries_in_messages, describe_message_storm};
 use crate::world::scene::RunObserver;
-use crate::world::systems::Systems;
+use crate::world::systems::NodeSystems;
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use whitewater_check::exemptions::{Cause, Exemptions};
 use whitewater_check::finding::{Finding, Findings};
-use whitewater_check::internal::exercised::{Check, Exercised};
+use whitewater_check::internal::exercised::{ExercisedChecks, OptionalCheck};
 use whitewater_check::property::Property;
 use whitewater_check::types::NodeId;
 use whitewater_scenario::plan::{Expect, Plan};
@@ -30,33 +30,34 @@ use whitewater_scenario::plan::{Expect, Plan};
 #[doc(hidden)]
 pub use crate::compat::run::*;
 
-/// A run is aborted after `BASE_EVENT_BUDGET` events, plus one per 2^`EVENT_BUDGET_SHIFT` nanoseconds of virtual time,
-/// or about 16 million per second. Three nodes at full load over zero-latency links produce 8
-/// million per second.
+/// A run is aborted after `BASE_EVENT_BUDGET` events, plus one event per 2^`LOG2_NANOS_PER_EXTRA_EVENT`
+/// nanoseconds of virtual time, or about 16 million per second. For comparison, three nodes at full
+/// load over zero-latency links produce 8 million events per second.
 const BASE_EVENT_BUDGET: u64 = 10_000_000;
-const EVENT_BUDGET_SHIFT: u32 = 6;
+const LOG2_NANOS_PER_EXTRA_EVENT: u32 = 6;
 
-/// How many client operations may wait for a response at once. Open-loop clients that send faster than the cluster
-/// responds reach this.
-const MAX_PENDING: u32 = 1 << 19;
+/// The maximum number of client operations that may await a response at once. Open-loop clients
+/// reach the limit if they send faster than the cluster responds.
+const MAX_PENDING_CLIENT_OPERATIONS: u32 = 1 << 19;
 
 /// Controls what a run records and when it stops early. Does not otherwise affect simulated behaviour.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Settings {
-    /// Whether to check properties. Forced on if a timeline action waits for a marker, because the checkers
-    /// count markers.
+    /// Whether to run the property checkers. Forced on if a timeline action waits for a coverage marker
+    /// (a named situation, such as a lost write), because the checkers count those markers.
     pub checks: bool,
-    /// How much of the trace is kept.
-    pub keep: Keep,
+    /// The trace retention: how much of the event trace is kept.
+    pub keep: TraceRetention,
     /// Whether a protocol invariant violation stops the run. By default only a safety violation does.
     pub stop_early: bool,
-    /// Whether to continue past every violation, to show its consequences.
+    /// Whether to continue the run after any violation, to show the violation's consequences.
     pub goes_on: bool,
     /// Stops the run when this protocol invariant is violated.
     pub until: Option<Property>,
-    /// Whether the digest after each step is kept.
+    /// Whether to keep the run's digest (a hash of its events so far) after every step.
     pub ladder: bool,
-    /// Whether to record the run as scenario actions, in the verdict's `story`.
+    /// Whether to record an action log, which describes the run as scenario actions, in
+    /// [`Verdict::story`].
     pub story: bool,
     /// Whether to keep the client history.
     pub history: bool,
@@ -70,7 +71,7 @@ impl Default for Settings {
     fn default() -> Self {
         Self {
             checks: true,
-            keep: Keep::Nothing,
+            keep: TraceRetention::Nothing,
             stop_early: false,
             goes_on: false,
             until: None,
@@ -83,25 +84,26 @@ impl Default for Settings {
     }
 }
 
-/// Progress counters for a watchdog thread, which can cancel a run but not otherwise affect it.
+/// Progress counters for a watchdog thread. The watchdog can cancel a run through the monitor, but
+/// cannot otherwise affect the run.
 #[derive(Debug, Default)]
 pub struct RunMonitor {
-    runs: AtomicU64,
-    events: AtomicU64,
+    runs_started: AtomicU64,
+    event_count: AtomicU64,
     cancelled: AtomicBool,
 }
 
 impl RunMonitor {
-    /// The number of events in the current run. If it stops increasing, a step has hung.
+    /// The number of events handled in the current run. If the count stops increasing, a step has hung.
     #[must_use]
     pub fn events(&self) -> u64 {
-        self.events.load(Ordering::Relaxed)
+        self.event_count.load(Ordering::Relaxed)
     }
 
-    /// The number of runs started. One seed may need several.
+    /// The number of runs started. A single seed may be run several times.
     #[must_use]
     pub fn runs(&self) -> u64 {
-        self.runs.load(Ordering::Relaxed)
+        self.runs_started.load(Ordering::Relaxed)
     }
 
     /// Cancels the run after its current event, and every later run after its first event. Discard the
@@ -117,8 +119,8 @@ impl RunMonitor {
     }
 
     /// Publishes the run's event count.
-    fn set_events(&self, events: u64) {
-        self.events.store(events, Ordering::Relaxed);
+    fn set_event_count(&self, event_count: u64) {
+        self.event_count.store(event_count, Ordering::Relaxed);
     }
 }
 
@@ -138,8 +140,9 @@ pub trait Runner {
         self.run(plan.clone(), &Settings { max_events: 0, ..Settings::default() }).err()
     }
 
-    /// Like [`Runner::run`], but reports to an observer, which may stop the run. In that case the
-    /// verdict's end-of-run results, such as expectations, are invalid. The default ignores the observer.
+    /// Like [`Runner::run`], but shows each step to an observer, which may stop the run. If the
+    /// observer does, the end-of-run results in the verdict, such as expectations, are invalid. The
+    /// default implementation ignores the observer.
     ///
     /// # Errors
     ///
@@ -181,8 +184,8 @@ pub trait Runner {
         None
     }
 
-    /// Sets the user's waivers and known failures for later runs. An explorer applies only the waivers. The
-    /// default ignores both, so every failure counts.
+    /// Sets the user's waived properties and known failures for later runs. State-space exploration
+    /// applies only the waivers. The default implementation ignores both, so every failure is reported.
     fn exempt(&mut self, exemptions: &Exemptions) {
         let _ = exemptions;
     }
@@ -192,9 +195,10 @@ pub trait Runner {
         Vec::new()
     }
 
-    /// The optional checks that got their input in the last run. `None` by default, which means unknown.
+    /// The optional checks for which the system supplied data in the last run. `None` by default, which
+    /// means unknown.
     #[doc(hidden)]
-    fn exercised(&self) -> Option<Exercised> {
+    fn exercised(&self) -> Option<ExercisedChecks> {
         None
     }
 
@@ -203,8 +207,8 @@ pub trait Runner {
         AdminCounts::default()
     }
 
-    /// Reports progress to `monitor` and stops a run when `monitor` cancels it. The default does neither, so the
-    /// runner appears hung to a watchdog.
+    /// Attaches a watchdog's `monitor`: the runner reports progress to the monitor and stops a run that
+    /// is cancelled. The default implementation does neither, so the runner appears hung to a watchdog.
     fn show(&mut self, monitor: Arc<RunMonitor>) {
         drop(monitor);
     }
@@ -217,11 +221,11 @@ pub trait Runner {
 
 /// The [`Runner`] for system `S`. Simulates one run at a time and reuses allocations between runs.
 pub struct Simulation<S: System> {
-    allocations: Option<(Environment, Payloads<Message<S>>)>,
+    reusable_buffers: Option<(Environment, Payloads<Message<S>>)>,
     monitor: Option<Arc<RunMonitor>>,
     exemptions: Exemptions,
-    causes: Vec<Cause>,
-    exercised: Exercised,
+    failure_causes: Vec<Cause>,
+    exercised_checks: ExercisedChecks,
 }
 
 /// The former name of [`Simulation`].
@@ -233,11 +237,11 @@ impl<S: System> Simulation<S> {
     #[must_use]
     pub fn new() -> Self {
         Self {
-            allocations: None,
+            reusable_buffers: None,
             monitor: None,
             exemptions: Exemptions::default(),
-            causes: Vec::new(),
-            exercised: Exercised::default(),
+            failure_causes: Vec::new(),
+            exercised_checks: ExercisedChecks::default(),
         }
     }
 }
@@ -260,7 +264,7 @@ impl<S: System> Runner for Simulation<S> {
     }
 
     fn refusal(&mut self, plan: &Plan) -> Option<Unsupported> {
-        Systems::<S>::configure(plan).err()
+        NodeSystems::<S>::configure(plan).err()
     }
 
     fn watched(
@@ -282,7 +286,7 @@ impl<S: System> Runner for Simulation<S> {
             plan,
             bounds,
             granularity,
-            self.exemptions.waived().collect(),
+            self.exemptions.waived_properties().collect(),
         )?)))
     }
 
@@ -299,17 +303,17 @@ impl<S: System> Runner for Simulation<S> {
     }
 
     fn causes(&self) -> Vec<Cause> {
-        self.causes.clone()
+        self.failure_causes.clone()
     }
 
-    fn exercised(&self) -> Option<Exercised> {
-        Some(self.exercised)
+    fn exercised(&self) -> Option<ExercisedChecks> {
+        Some(self.exercised_checks)
     }
 
     fn orders(&self) -> AdminCounts {
-        self.allocations
+        self.reusable_buffers
             .as_ref()
-            .map_or_else(AdminCounts::default, |(environment, _)| environment.counters.admin_counts)
+            .map_or_else(AdminCounts::default, |(environment, _)| environment.counters.admin_request_counts)
     }
 
     fn show(&mut self, monitor: Arc<RunMonitor>) {
@@ -328,187 +332,198 @@ impl<S: System> Simulation<S> {
         settings: &Settings,
         observer: Option<Box<dyn RunObserver>>,
     ) -> Result<Verdict, Unsupported> {
-        self.causes.clear();
-        // A scenario that expects a violation must see it, even if it is listed as a known failure.
-        let strict = expects_violation(&plan).then(|| self.exemptions.strict());
-        let exemptions = strict.as_ref().unwrap_or(&self.exemptions);
-        let systems = Systems::<S>::configure(&plan)?;
-        self.monitor.iter().for_each(|monitor| _ = monitor.runs.fetch_add(1, Ordering::Relaxed));
-        let waits_for_marker = plan.waits_for_marker();
-        let mut world = World::new(systems, plan, self.allocations.take());
-        // Markers are counted by the checkers, so a timeline that waits for one needs them.
-        world.environment.checks_enabled = settings.checks || waits_for_marker;
+        self.failure_causes.clear();
+        // If the scenario expects a violation, report the violation even if it is a known failure.
+        let strict_exemptions = expects_violation(&plan).then(|| self.exemptions.without_known_failures());
+        let exemptions = strict_exemptions.as_ref().unwrap_or(&self.exemptions);
+        let systems = NodeSystems::<S>::configure(&plan)?;
+        self.monitor.iter().for_each(|monitor| _ = monitor.runs_started.fetch_add(1, Ordering::Relaxed));
+        let needs_coverage_markers = plan.waits_for_coverage_marker();
+        let mut world = World::new(systems, plan, self.reusable_buffers.take());
+        // The checkers count coverage markers, so they must run if a timeline action waits for one.
+        world.environment.checks_enabled = settings.checks || needs_coverage_markers;
         world.environment.checks.waive(S::waives());
-        world.environment.checks.exempt(exemptions);
-        // A scenario that demonstrates a later consequence of an early reply must be allowed to reach it.
+        world.environment.checks.apply_exemptions(exemptions);
+        // A reply to a write that is not yet durable is itself a violation and would end the run. Ignore
+        // such replies if the scenario expects another violation, which may be a later consequence.
         if expects_violation(&world.plan)
             && !world.plan.expect.contains(&Expect::Violates(Property::AcknowledgedMeansKept))
         {
             world.environment.checks.ignore_replies();
         }
         world.environment.trace.reset(settings.keep);
-        let wants_contents = observer.as_ref().is_some_and(|observer| observer.wants_contents());
-        // Contents refer to positions in the trace, so they are useless without one.
-        world.environment.contents.reset(wants_contents && settings.keep == Keep::All);
+        let wants_message_contents = observer.as_ref().is_some_and(|observer| observer.wants_contents());
+        // Recorded message contents are indexed by trace position, so they need the full trace.
+        world
+            .environment
+            .trace_contents
+            .reset(wants_message_contents && settings.keep == TraceRetention::All);
         if let Some(observer) = &observer {
-            world.environment.log = observer.wants_log().then(Box::default);
+            world.environment.node_log = observer.wants_log().then(Box::default);
             world.environment.breakpoint = observer.breakpoint().unwrap_or(world.environment.breakpoint);
         }
         world.environment.action_log = settings.story.then(Box::default);
         (world.step_digests, world.observer) = (settings.ladder.then(Vec::new), observer);
         // A panic in the system under test is a result of the run, not a reason to abort the campaign.
-        let result = catch_unwind(AssertUnwindSafe(|| world.run(settings, self.monitor.as_deref())));
-        let panicked = match result {
-            // Without its trace, the run may fit. A failure would make the result depend on observing it.
-            Ok(Err(reason)) if settings.keep == Keep::All => {
+        let caught_result = catch_unwind(AssertUnwindSafe(|| world.run(settings, self.monitor.as_deref())));
+        let panic_finding = match caught_result {
+            // The run ran out of memory while keeping a full trace, and might fit without one. Return an
+            // error rather than a failed verdict, so that tracing never changes a run's verdict.
+            Ok(Err(reason)) if settings.keep == TraceRetention::All => {
                 return Err(Unsupported(format!("the run is too long to record: {reason}")));
             }
-            Ok(result) => {
-                world.livelock.diagnosis = result.err().or(world.livelock.diagnosis.take());
+            Ok(run_result) => {
+                world.livelock_detector.diagnosis =
+                    run_result.err().or(world.livelock_detector.diagnosis.take());
                 None
             }
-            Err(panic) => Some(world.panic_finding(panic)),
+            Err(panic_payload) => Some(world.panic_finding(panic_payload)),
         };
-        let (verdict, causes) = world.verdict(panicked, settings, exemptions);
-        (self.causes, self.exercised) = (causes, world.environment.checks.exercised());
+        let (verdict, causes) = world.build_verdict(panic_finding, settings, exemptions);
+        (self.failure_causes, self.exercised_checks) = (causes, world.environment.checks.exercised_checks());
         if verdict.settling == RecoveryOutcome::Settled {
-            self.exercised.insert(Check::Recovery);
+            self.exercised_checks.insert(OptionalCheck::Recovery);
         }
         world.notify_observer_of_end();
-        self.allocations = Some((world.environment, world.payloads));
+        self.reusable_buffers = Some((world.environment, world.payloads));
         Ok(verdict)
     }
 }
 
-/// Returns true if these violations end the run. `findings` must not be empty.
+/// Returns true if the violations in `findings` should stop the run. `findings` must not be empty.
 #[cold]
-fn ends_run(findings: &Findings, settings: &Settings) -> bool {
-    let violated = |property| findings.early().iter().any(|invariant| invariant.finding.property == property);
-    let should_stop = findings.outcome().is_some() || settings.stop_early;
-    !settings.goes_on && (should_stop || settings.until.is_some_and(violated))
+fn should_stop_on_violations(findings: &Findings, settings: &Settings) -> bool {
+    let is_violated = |property| {
+        findings.invariant_violations().iter().any(|violation| violation.finding.property == property)
+    };
+    let has_stopping_violation = findings.safety_violation().is_some() || settings.stop_early;
+    !settings.goes_on && (has_stopping_violation || settings.until.is_some_and(is_violated))
 }
 
 impl<S: System> World<S> {
-    /// Returns an error with a description if memory runs out.
+    /// Runs the event loop until the run ends. Returns an error with a description if memory runs out.
     fn run(&mut self, settings: &Settings, monitor: Option<&RunMonitor>) -> Result<(), String> {
         let mut memory_guard = MemoryGuard::new(self.observer.as_deref());
         self.start();
-        while !self.is_over(settings) && self.advance() {
-            if memory_guard.is_exhausted(&self.environment) {
+        while !self.should_end_run(settings) && self.handle_next_event() {
+            if memory_guard.is_memory_exhausted(&self.environment) {
                 return Err(out_of_memory_message(&self.environment));
             }
             if let Some(monitor) = monitor {
-                monitor.set_events(self.environment.counters.events);
+                monitor.set_event_count(self.environment.counters.event_count);
                 if monitor.is_cancelled() {
                     return Ok(());
                 }
             }
         }
-        // The audit is slow, so skip it if the run ended early or has already violated safety.
+        // The full-state checks are slow. Skip them if the run ended early or has violated safety.
         if (self.recovery.is_some() || self.faults_ended)
-            && self.environment.checks.findings().outcome().is_none()
+            && self.environment.checks.findings().safety_violation().is_none()
         {
-            self.audit();
+            self.run_full_state_checks();
         }
         Ok(())
     }
 
-    fn is_over(&mut self, settings: &Settings) -> bool {
+    fn should_end_run(&mut self, settings: &Settings) -> bool {
         let findings = self.environment.checks.findings();
-        !findings.is_empty() && ends_run(findings, settings)
+        !findings.is_empty() && should_stop_on_violations(findings, settings)
             || self.stop_requested
             || self.exceeds_limits(settings)
-            || self.environment.steps >= self.livelock.next_check && self.detect_livelock()
+            || self.environment.step_count >= self.livelock_detector.next_check_step && self.detect_livelock()
             || self.is_finished()
     }
 
-    /// Returns true if the run has exceeded a resource limit. A system that answers every message with
-    /// two would otherwise exhaust memory long before the virtual time is over.
+    /// Returns true if the run has exceeded a resource limit. Without limits, a system that answers
+    /// each message with two more would exhaust memory long before the run's virtual time is over.
     fn exceeds_limits(&self, settings: &Settings) -> bool {
-        let Environment { counters, messages, stored_entries: entries, .. } = &self.environment;
-        counters.events >= settings.max_events
-            || counters.events >= self.event_budget()
-            || messages.in_use() > MAX_IN_FLIGHT
-            || *entries > MAX_ENTRIES
-            || self.environment.clients.pending_count() > MAX_PENDING
+        let Environment { counters, messages, stored_entry_count: stored_entries, .. } = &self.environment;
+        counters.event_count >= settings.max_events
+            || counters.event_count >= self.event_budget()
+            || messages.used_slot_count() > MAX_MESSAGES_IN_FLIGHT
+            || *stored_entries > MAX_STORED_LOG_ENTRIES
+            || self.environment.clients.pending_count() > MAX_PENDING_CLIENT_OPERATIONS
     }
 
     /// The maximum number of events at the current virtual time.
     fn event_budget(&self) -> u64 {
-        BASE_EVENT_BUDGET + (self.environment.now >> EVENT_BUDGET_SHIFT)
+        BASE_EVENT_BUDGET + (self.environment.now >> LOG2_NANOS_PER_EXTRA_EVENT)
     }
 
     /// Describes the limit that the run has exceeded, if any.
-    fn exceeded_limit(&self, settings: &Settings) -> Option<String> {
+    fn describe_exceeded_limit(&self, settings: &Settings) -> Option<String> {
         let Environment { counters, messages, .. } = &self.environment;
         let limit_message = self.exceeds_limits(settings).then(|| {
-            // The first limit that applies is reported. A message storm also lists the busiest links.
-            let (limit, is_storm) = if counters.events >= settings.max_events {
+            // Report the first exceeded limit. For a message storm, also list the busiest links.
+            let (description, is_message_storm) = if counters.event_count >= settings.max_events {
                 (format!("still running after {} events", settings.max_events), false)
-            } else if counters.events >= self.event_budget() {
-                let limit =
-                    format!("{} events within {} ms", counters.events, self.environment.now / 1_000_000);
-                // Timers can cause this too. A high sequence number shows that a link is responsible.
-                let link_threshold = counters.events / u64::from(self.plan.nodes).pow(2) / 2;
-                (limit, messages.occupied().any(|message| u64::from(message.sequence) > link_threshold))
-            } else if self.environment.clients.pending_count() > MAX_PENDING {
-                (format!("more than {MAX_PENDING} client operations are pending; reduce the load"), false)
-            } else if messages.in_use() > MAX_IN_FLIGHT {
-                (format!("more than {MAX_IN_FLIGHT} messages in flight"), true)
+            } else if counters.event_count >= self.event_budget() {
+                let description =
+                    format!("{} events within {} ms", counters.event_count, self.environment.now / 1_000_000);
+                // Either timers or messages can exhaust the event budget. A high message sequence number
+                // on some link shows that messages did.
+                let busy_link_threshold = counters.event_count / u64::from(self.plan.nodes).pow(2) / 2;
+                (description, messages.used_values().any(|message| u64::from(message.sequence) > busy_link_threshold))
+            } else if self.environment.clients.pending_count() > MAX_PENDING_CLIENT_OPERATIONS {
+                (format!("more than {MAX_PENDING_CLIENT_OPERATIONS} client operations are pending; reduce the load"), false)
+            } else if messages.used_slot_count() > MAX_MESSAGES_IN_FLIGHT {
+                (format!("more than {MAX_MESSAGES_IN_FLIGHT} messages in flight"), true)
             } else {
-                let limit = format!("more than {MAX_ENTRIES} entries in logs and messages");
-                (limit, messages_fill_memory(&self.environment))
+                let description = format!("more than {MAX_STORED_LOG_ENTRIES} entries in logs and messages");
+                (description, are_most_entries_in_messages(&self.environment))
             };
-            if is_storm { describe_message_storm(&self.environment, &limit) } else { limit }
+            if is_message_storm { describe_message_storm(&self.environment, &description) } else { description }
         });
-        self.livelock.diagnosis.clone().or(limit_message)
+        self.livelock_detector.diagnosis.clone().or(limit_message)
     }
 
     /// Runs the slow, exhaustive checks over the full state of all running nodes.
-    pub(crate) fn audit(&mut self) {
+    pub(crate) fn run_full_state_checks(&mut self) {
         if !self.environment.checks_enabled {
             return;
         }
-        let live: Vec<_> = self
+        let live_replicas: Vec<_> = self
             .nodes()
             .filter_map(|node| self.replicas[node.slot()].as_ref().map(|replica| (node, replica)))
             .collect();
-        let at = self.environment.at(self.current_node);
-        self.environment.checks.audit(at, &live);
+        let at = self.environment.current_step_of(self.current_node);
+        self.environment.checks.audit(at, &live_replicas);
     }
 
-    fn verdict(
+    fn build_verdict(
         &mut self,
-        panicked: Option<Finding>,
+        panic_finding: Option<Finding>,
         settings: &Settings,
         exemptions: &Exemptions,
     ) -> (Verdict, Vec<Cause>) {
-        self.stop_livelock_sampling();
+        self.stop_livelock_tracing();
         self.restore_admin_counts();
-        panicked.iter().for_each(|finding| self.environment.checks.report(finding.clone()));
-        // An undecided history follows a Log Order violation. If that violation is exempt, only the
-        // search can still fail the run.
+        panic_finding.iter().for_each(|finding| self.environment.checks.report(finding.clone()));
+        // After a Log Order violation, the incremental checker cannot decide whether the history is
+        // linearizable. If that violation is exempt, only the full search can still fail the run.
         let checks = &self.environment.checks;
-        let is_undecided =
-            checks.is_history_undecided() && checks.findings().of(Property::LogOrder).is_none();
-        let run_search = (settings.judge || is_undecided) && !exemptions.waives(Property::Linearizability);
-        let search_result = if run_search { self.check_linearizability() } else { None };
-        let exceeded = self.exceeded_limit(settings);
-        let Failures { violation, stalled, mut expectations, causes } =
-            self.failures(panicked, exceeded.is_none(), exemptions);
-        // A run that has failed already does not count as undecided.
-        // Neither does one whose known Log Order violation made the search necessary.
-        let is_known = causes.iter().any(|cause| cause.property() == Property::LogOrder);
-        let has_failed = is_known
-            || exceeded.is_some()
+        let is_history_undecided =
+            checks.is_history_undecided() && checks.findings().violation_of(Property::LogOrder).is_none();
+        let needs_linearizability_search =
+            (settings.judge || is_history_undecided) && !exemptions.waives(Property::Linearizability);
+        let linearizability_result =
+            if needs_linearizability_search { self.check_linearizability() } else { None };
+        let exceeded_limit = self.describe_exceeded_limit(settings);
+        let Failures { violation, stall_violation: stalled, mut expectations, causes } =
+            self.collect_failures(panic_finding, exceeded_limit.is_none(), exemptions);
+        // Report an inconclusive linearizability search only if the run has not failed otherwise, and
+        // the search was not caused by a Log Order violation that is a known failure.
+        let has_log_order_violation = causes.iter().any(|cause| cause.property() == Property::LogOrder);
+        let has_failed = has_log_order_violation
+            || exceeded_limit.is_some()
             || expectations.iter().any(|expectation| !expectation.held && !expectation.over_seeds);
-        expectations.extend(search_result.filter(|search_result| search_result.held || !has_failed));
-        expectations.extend(exceeded.map(unmet_termination));
+        expectations.extend(linearizability_result.filter(|result| result.held || !has_failed));
+        expectations.extend(exceeded_limit.map(unmet_termination_expectation));
         let environment = &self.environment;
         let findings = environment.checks.findings();
-        let unobserved = |property: &Property| {
-            let is_checkable = !matches!(property, Property::Progress | Property::Panicked);
-            is_checkable && !environment.checks.observed(*property)
+        let is_unchecked = |property: &Property| {
+            let needs_observation = !matches!(property, Property::Progress | Property::Panicked);
+            needs_observation && !environment.checks.was_checked(*property)
         };
         let verdict = Verdict {
             scenario: self.plan.name.clone(),
@@ -516,20 +531,20 @@ impl<S: System> World<S> {
             system: self.systems.for_node(NodeId(0)).title().unwrap_or_else(|| self.plan.system.name.clone()),
             bug: self.plan.system.bug.clone(),
             nodes: self.plan.nodes,
-            steps: environment.steps,
-            events: environment.counters.events,
+            steps: environment.step_count,
+            events: environment.counters.event_count,
             time: environment.now,
             digest: environment.digest.value(),
             ladder: self.step_digests.take().unwrap_or_default(),
-            faults: environment.counters.faults,
+            faults: environment.counters.fault_count,
             families: environment.counters.faults_by_kind,
             commits: environment.counters.commits,
             violation,
-            early: findings.early().to_vec(),
+            early: findings.invariant_violations().to_vec(),
             expected: expectations,
-            not_observed: Property::ALL.into_iter().filter(unobserved).collect(),
+            not_observed: Property::ALL.into_iter().filter(is_unchecked).collect(),
             markers: *environment.checks.markers(),
-            measures: self.measures(),
+            measures: self.requested_metrics(),
             settling: self.recovery_outcome(),
             stalled,
             history: settings.history.then(|| environment.checks.history().clone()),

@@ -1,4 +1,4 @@
-//! The verdict on one run: its violations, its expectations, and what was counted and measured.
+//! The result of one run: property violations, expectation results, counters and metrics.
 
 pub(crate) mod kind;
 
@@ -19,46 +19,47 @@ use whitewater_scenario::plan::Quantifier;
 #[doc(hidden)]
 pub use crate::compat::verdict::*;
 
-/// The result of one run: of one scenario and one seed on one system.
+/// The result of running one scenario with one seed on one system.
 #[derive(Clone, Debug)]
 pub struct Verdict {
     /// The scenario's name.
     pub scenario: String,
-    /// The seed.
+    /// The run's random seed.
     pub seed: u64,
     /// The system under test.
     pub system: String,
-    /// The bug that is planted in the system, if any.
+    /// The name of the bug that was deliberately injected into the system, if any.
     pub bug: Option<String>,
     /// How many nodes the cluster has.
     pub nodes: u8,
-    /// How many steps there were. A step is one event that one node handles.
+    /// The number of steps in the run. A step is one node handling one event.
     pub steps: u32,
-    /// How many events were taken from the queue.
+    /// The number of events that the simulator took from its event queue.
     pub events: u64,
     /// Virtual time at the end, in nanoseconds.
     pub time: Nanos,
-    /// The digest over every event and its outcome.
+    /// A hash of every event in the run and its outcome. Identical runs have identical digests.
     pub digest: u64,
-    /// The digest after each step, in the order in which the steps ended. Empty unless the settings ask for it.
+    /// The run's digest after each step, in the order in which the steps ended. Empty unless
+    /// [`Settings::ladder`](crate::run::Settings::ladder) is set.
     pub ladder: Vec<StepDigest>,
     /// How many faults were injected.
     pub faults: u32,
-    /// How many faults of each kind there were, in the order of [`Family::ALL`].
+    /// The number of injected faults of each kind, in the order of [`Family::ALL`].
     pub families: [u32; Family::COUNT],
     /// How many client commands were applied.
     pub commits: u64,
-    /// The safety violation, if any. It ends the run, unless the settings say otherwise.
+    /// The safety violation, if any. By default, a safety violation ends the run.
     pub violation: Option<Finding>,
     /// The protocol invariants that were violated, each with its first violation.
     pub early: Vec<InvariantViolation>,
-    /// The expectation results: the scenario's, in order, then the built-in ones.
+    /// The expectation results: first the scenario's expectations, in order, then the built-in ones.
     pub expected: Vec<ExpectationResult>,
     /// The properties that could not be checked on this system, or that are waived.
     pub not_observed: Vec<Property>,
-    /// How often each marker occurred.
+    /// How often each coverage marker (a named situation, such as a lost write) occurred.
     pub markers: Markers,
-    /// The measures that the scenario asks for, with their values.
+    /// The metrics that the scenario requests, each with a histogram of its samples.
     pub measures: Vec<(Measure, Histogram)>,
     /// The outcome of the recovery phase.
     pub settling: RecoveryOutcome,
@@ -66,7 +67,8 @@ pub struct Verdict {
     pub stalled: Option<Finding>,
     /// The client history, if the settings request it.
     pub history: Option<History>,
-    /// The values that were drawn for this seed, each with its path in the scenario.
+    /// The scenario parameters that were chosen at random for this seed, as pairs of the parameter's
+    /// path in the scenario and its value.
     pub drawn: Vec<(String, String)>,
     /// The action log, if the settings request it.
     pub story: Option<Box<ActionLog>>,
@@ -77,11 +79,11 @@ pub struct Verdict {
 /// The outcome of the recovery phase, which checks liveness after faults end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RecoveryOutcome {
-    /// The run ended before the phase, or during it.
+    /// The run ended before the recovery phase began or before the phase finished.
     NotReached,
     /// The cluster recovered: a new request was answered, and the live nodes agree.
     Settled,
-    /// The cluster did not recover, and no injected fault accounts for that.
+    /// The cluster did not recover, and no injected fault explains the stall.
     Stalled,
     /// The check was skipped: an injected fault prevents recovery. [`Verdict::liveness_skip_reason`] gives the reason.
     Impossible,
@@ -90,10 +92,11 @@ pub enum RecoveryOutcome {
 /// The result of evaluating one expectation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExpectationResult {
-    /// The key of the expectation. Capsules and campaign folders store it, so it never changes. Print
-    /// [`ExpectationResult::sentence`] or [`ExpectationResult::title_of`] instead.
+    /// The key that identifies the expectation. Saved failing runs and campaign results store the key,
+    /// so its text never changes. For display, use [`ExpectationResult::sentence`] or
+    /// [`ExpectationResult::title_for_key`].
     pub what: String,
-    /// What was measured.
+    /// The observed value or outcome, as text.
     pub measured: String,
     /// Whether the expectation was met.
     pub held: bool,
@@ -102,10 +105,10 @@ pub struct ExpectationResult {
 }
 
 impl ExpectationResult {
-    /// The expectation `key` as reports print it, for example `cluster recovers after faults end`.
+    /// The display title for the expectation `key`, for example `cluster recovers after faults end`.
     #[must_use]
-    pub fn title_of(key: &str) -> &str {
-        match ExpectationKind::of(key) {
+    pub fn title_for_key(key: &str) -> &str {
+        match ExpectationKind::from_key(key) {
             ExpectationKind::Recovery => "cluster recovers after faults end",
             ExpectationKind::RecoverySkipped => "liveness check skipped",
             ExpectationKind::ProbeOmitted => "liveness probe omitted",
@@ -126,37 +129,39 @@ impl ExpectationResult {
     pub fn sentence(&self) -> String {
         let Self { what: key, measured, .. } = self;
         if self.held {
-            return format!("{}: {measured}", Self::title_of(key));
+            return format!("{}: {measured}", Self::title_for_key(key));
         }
-        let actual = measured.strip_prefix("no: ").unwrap_or("it was false");
+        let actual_values = measured.strip_prefix("no: ").unwrap_or("it was false");
         match self.kind() {
-            // Older campaign folders store only the end of the sentence.
+            // Campaign results saved by earlier releases omit the start of the sentence, so add the title.
             ExpectationKind::Recovery | ExpectationKind::SearchFinishes
                 if measured.starts_with("not within") =>
             {
-                format!("{}: {measured}", Self::title_of(key))
+                format!("{}: {measured}", Self::title_for_key(key))
             }
-            // The measured text of these is a complete sentence.
+            // For these kinds, the measured text is already a complete sentence.
             ExpectationKind::Recovery | ExpectationKind::SearchFinishes | ExpectationKind::TimelineRuns => {
                 measured.clone()
             }
             ExpectationKind::Termination => format!("run did not terminate: {measured}"),
             ExpectationKind::Violation(property) => {
-                let verb = if measured.parse::<Property>().is_ok() { " was violated instead" } else { "" };
-                format!("expected a violation of {property}, but {measured}{verb}")
+                let suffix = if measured.parse::<Property>().is_ok() { " was violated instead" } else { "" };
+                format!("expected a violation of {property}, but {measured}{suffix}")
             }
-            ExpectationKind::LeaderWithin(limit) => match measured.as_str() {
-                "no leader" => format!("no leader was elected within {limit}"),
-                time => format!("no leader was elected within {limit} (first leader at {time})"),
+            ExpectationKind::LeaderWithin(time_limit) => match measured.as_str() {
+                "no leader" => format!("no leader was elected within {time_limit}"),
+                elected_at => {
+                    format!("no leader was elected within {time_limit} (first leader at {elected_at})")
+                }
             },
-            ExpectationKind::CommittedAtLeast(min) => {
-                format!("too few client commands committed: {measured}, expected at least {min}")
+            ExpectationKind::CommittedAtLeast(min_commits) => {
+                format!("too few client commands committed: {measured}, expected at least {min_commits}")
             }
             ExpectationKind::Condition(Quantifier::Finally, predicate) => {
-                format!("expected `{predicate}` at the end of the run, but {actual}")
+                format!("expected `{predicate}` at the end of the run, but {actual_values}")
             }
             ExpectationKind::Condition(Quantifier::BeforeRecovery, predicate) => {
-                format!("expected `{predicate}` before the recovery check, but {actual}")
+                format!("expected `{predicate}` before the recovery check, but {actual_values}")
             }
             ExpectationKind::Condition(Quantifier::Sometimes, predicate) => {
                 format!("expected `{predicate}` at some point, but it was never true")
@@ -185,12 +190,12 @@ pub enum Outcome {
 }
 
 impl Verdict {
-    /// The outcome of this run. Expectations over many seeds are left to the campaign.
+    /// The outcome of this run, ignoring expectations that a campaign evaluates over all its seeds.
     #[must_use]
     pub fn outcome(&self) -> Outcome {
-        let has_violation = self.violations().any(|finding| !self.is_expected(finding.property));
-        let unmet = self.unmet().next().is_some();
-        match (has_violation, unmet) {
+        let has_violation = self.violations().any(|finding| !self.is_violation_expected(finding.property));
+        let has_unmet_expectation = self.unmet().next().is_some();
+        match (has_violation, has_unmet_expectation) {
             (true, _) => Outcome::Violated,
             (false, true) => Outcome::Unmet,
             (false, false) => Outcome::Held,
@@ -200,43 +205,46 @@ impl Verdict {
     /// Why the liveness check was skipped, if the run ended as [`RecoveryOutcome::Impossible`].
     #[must_use]
     pub fn liveness_skip_reason(&self) -> Option<&str> {
-        let skipped =
-            self.expected.iter().find(|expected| expected.kind() == ExpectationKind::RecoverySkipped)?;
-        Some(&skipped.measured)
+        let skipped_check = self
+            .expected
+            .iter()
+            .find(|expectation| expectation.kind() == ExpectationKind::RecoverySkipped)?;
+        Some(&skipped_check.measured)
     }
 
-    /// What the run left unfinished, if the probe that would repeat it could not run.
+    /// Describes what was left unchecked because a liveness probe (a retry of an unfinished request on
+    /// the recovered cluster) or a recovery stage could not run.
     #[must_use]
     pub fn omitted_probe(&self) -> Option<&str> {
-        let omitted =
-            self.expected.iter().find(|expected| expected.kind() == ExpectationKind::ProbeOmitted)?;
-        Some(&omitted.measured)
+        let omitted_probe =
+            self.expected.iter().find(|expectation| expectation.kind() == ExpectationKind::ProbeOmitted)?;
+        Some(&omitted_probe.measured)
     }
 
     /// The expectations that this run did not meet.
     pub fn unmet(&self) -> impl Iterator<Item = &ExpectationResult> {
-        self.expected.iter().filter(|expected| !expected.held && !expected.over_seeds)
+        self.expected.iter().filter(|expectation| !expectation.held && !expectation.over_seeds)
     }
 
     /// The unmet expectations, excluding the one that reports a liveness stall.
     pub fn unmet_except_stall(&self) -> impl Iterator<Item = &ExpectationResult> {
         let is_stall = |expectation: &ExpectationResult| {
-            let mut facts = self.stalled.iter().flat_map(|stalled| &stalled.facts);
-            facts.any(|fact| fact.text == expectation.measured)
+            let mut stall_details = self.stalled.iter().flat_map(|stall| &stall.facts);
+            stall_details.any(|detail| detail.text == expectation.measured)
         };
         self.unmet().filter(move |expectation| !is_stall(expectation))
     }
 
-    /// Returns true if the scenario expects a violation. If it occurs, protocol invariant violations
-    /// before it count as expected too.
+    /// Returns true if the scenario expects a property violation. If that violation occurs, earlier
+    /// protocol invariant violations count as expected too.
     #[must_use]
     pub fn expects_violation(&self) -> bool {
-        self.expected.iter().any(|expected| matches!(expected.kind(), ExpectationKind::Violation(_)))
+        self.expected.iter().any(|expectation| matches!(expectation.kind(), ExpectationKind::Violation(_)))
     }
 
-    /// All violations: the safety violation first, then those of protocol invariants.
+    /// All violations: the safety violation first, then the protocol invariant violations.
     pub fn violations(&self) -> impl Iterator<Item = &Finding> {
-        self.violation.iter().chain(self.early.iter().map(|invariant| &invariant.finding))
+        self.violation.iter().chain(self.early.iter().map(|violation| &violation.finding))
     }
 
     /// All violations, followed by the liveness stall, if there was one.
@@ -250,28 +258,32 @@ impl Verdict {
         self.failures().find(|finding| finding.property == property)
     }
 
-    fn is_expected(&self, property: Property) -> bool {
-        let expects_property =
-            |expected: &ExpectationResult| expected.kind() == ExpectationKind::Violation(property.name());
-        let expected_violation_occurred = |expected: &ExpectationResult| {
-            expected.held && matches!(expected.kind(), ExpectationKind::Violation(_))
+    fn is_violation_expected(&self, property: Property) -> bool {
+        let expects_property = |expectation: &ExpectationResult| {
+            expectation.kind() == ExpectationKind::Violation(property.name())
         };
-        let is_invariant = self.early.iter().any(|violation| violation.finding.property == property);
-        // Invariant violations on the way to an expected violation are part of the same bug.
+        let is_met_violation_expectation = |expectation: &ExpectationResult| {
+            expectation.held && matches!(expectation.kind(), ExpectationKind::Violation(_))
+        };
+        let is_invariant_violation =
+            self.early.iter().any(|violation| violation.finding.property == property);
+        // Invariant violations that precede an expected violation come from the same bug.
         self.expected.iter().any(expects_property)
-            || is_invariant && self.expected.iter().any(expected_violation_occurred)
+            || is_invariant_violation && self.expected.iter().any(is_met_violation_expectation)
     }
 }
 
 /// The key of the expectation that the cluster recovers after faults end.
-pub const SETTLES: &str = "settles once faults have ended";
+pub const RECOVERY_EXPECTATION_KEY: &str = "settles once faults have ended";
 
-/// The key of the expectation that the linearizability search finishes. A run that misses it is undecided.
-pub const JUDGE_DECIDES: &str = "the judge comes to an end";
+/// The key of the expectation that the linearizability search finishes within its step budget. If
+/// the search does not finish, the run is reported as undecided.
+pub const SEARCH_FINISHES_KEY: &str = "the judge comes to an end";
 
-/// The key of a liveness check that was skipped because an injected fault prevents recovery. It counts as
-/// met, and the measured text gives the reason.
-pub const SETTLES_IF_IT_CAN: &str = "settles as far as Raft promises it";
+/// The key of the expectation result for a liveness check that was skipped because an injected
+/// fault prevents recovery. The expectation counts as met, and its measured text gives the reason.
+pub const RECOVERY_SKIPPED_KEY: &str = "settles as far as Raft promises it";
 
-/// The key of a probe that could not run. It counts as met, and the measured text says what was unfinished.
-pub const PROBE_OMITTED: &str = "probe omitted";
+/// The key of the expectation result for a liveness probe that could not run. The expectation
+/// counts as met, and its measured text says what was left unchecked.
+pub const PROBE_OMITTED_KEY: &str = "probe omitted";

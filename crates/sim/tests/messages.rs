@@ -11,44 +11,48 @@ use whitewater_sim::contract_types::{HardState, Timer};
 use whitewater_sim::effects::Effects;
 use whitewater_sim::replica::{Event, Replica, StartState, System, Unsupported};
 use whitewater_sim::run::{Runner, Settings, Simulation};
-use whitewater_sim::trace::{Keep, RecordKind};
+use whitewater_sim::trace::{RecordKind, TraceRetention};
 use whitewater_sim::verdict::Verdict;
 
-struct GrowingMessages;
+struct GrowingMessageSystem;
 
-struct Node {
-    sent: usize,
+struct GrowingMessageNode {
+    sent_count: usize,
 }
 
-impl System for GrowingMessages {
-    type Replica = Node;
+impl System for GrowingMessageSystem {
+    type Replica = GrowingMessageNode;
 
     fn configure(_: &SystemConfig) -> Result<Self, Unsupported> {
         Ok(Self)
     }
 
-    fn start(&self, boot: StartState<'_>, effects: &mut Effects<'_, Node>) -> Node {
-        if boot.node == NodeId(0) {
+    fn start(
+        &self,
+        start_state: StartState<'_>,
+        effects: &mut Effects<'_, GrowingMessageNode>,
+    ) -> GrowingMessageNode {
+        if start_state.node == NodeId(0) {
             effects.set_interval_timer(10_000_000);
         }
-        Node { sent: 0 }
+        GrowingMessageNode { sent_count: 0 }
     }
 }
 
 /// The nth message: n bytes, each with the value n.
-fn nth_message(nth: usize) -> Vec<u8> {
-    vec![nth as u8; nth]
+fn nth_message(sequence_number: usize) -> Vec<u8> {
+    vec![sequence_number as u8; sequence_number]
 }
 
-impl Replica for Node {
+impl Replica for GrowingMessageNode {
     type Message = Vec<u8>;
 
     fn handle(&mut self, event: Event<'_, Vec<u8>>, effects: &mut Effects<'_, Self>) {
         match event {
             Event::Timer(Timer::Interval) => {
-                self.sent += 1;
-                let payload = nth_message(self.sent);
-                if self.sent.is_multiple_of(2) {
+                self.sent_count += 1;
+                let payload = nth_message(self.sent_count);
+                if self.sent_count.is_multiple_of(2) {
                     effects.send(NodeId(1), &payload);
                 } else {
                     effects.send_with(NodeId(1), &Self::describe(&payload), |buffer| {
@@ -56,15 +60,15 @@ impl Replica for Node {
                         buffer.extend(&payload);
                     });
                 }
-                // Effects after a sync wait for it, including messages.
+                // A message that is sent after a sync is held back until the sync completes.
                 effects.sync();
                 effects.send_with(NodeId(2), &Self::describe(&payload), |buffer| payload.clone_into(buffer));
                 effects.set_interval_timer(10_000_000);
             }
-            // Persist the received length as a term, so that it appears in the trace.
-            Event::Message { message: received, .. } => {
-                assert_eq!(*received, nth_message(received.len()));
-                effects.write(Some(HardState { term: received.len() as u64, vote: None }), None);
+            // Persist the length of the received message as the term, so that the trace records the length.
+            Event::Message { message: received_payload, .. } => {
+                assert_eq!(*received_payload, nth_message(received_payload.len()));
+                effects.write(Some(HardState { term: received_payload.len() as u64, vote: None }), None);
             }
             Event::Timer(Timer::Election) | Event::Request { .. } | Event::Durable(_) | Event::DiskFailed => {
             }
@@ -76,7 +80,7 @@ impl Replica for Node {
     }
 }
 
-impl Observe for Node {
+impl Observe for GrowingMessageNode {
     fn look(&self) -> Observation {
         Observation::default()
     }
@@ -88,55 +92,61 @@ impl Observe for Node {
     fn seen(&mut self) {}
 }
 
-/// Runs for one second with these network settings.
-fn run(network: &str) -> Verdict {
-    let text = format!(
+/// Runs the cluster for one second. `network_json` holds the JSON fields of the scenario's network section.
+fn run_with_network(network_json: &str) -> Verdict {
+    let scenario_json = format!(
         r#"{{ "version": 1, "name": "say", "about": "One node speaks.", "nodes": 3, "run_for": "1s",
-              "settle": false, "network": {{ {network} }}, "disk": {{ "sync": "1ms" }}, "system": "growing" }}"#
+              "settle": false, "network": {{ {network_json} }}, "disk": {{ "sync": "1ms" }}, "system": "growing" }}"#
     );
-    let plan = Scenario::parse("say.json", &text).expect("it is a scenario").plan(1);
-    let settings = Settings { keep: Keep::All, ..Settings::default() };
-    Simulation::<GrowingMessages>::new().run(plan, &settings).expect("the system has all options")
+    let plan = Scenario::parse("say.json", &scenario_json).expect("it is a scenario").plan(1);
+    let settings = Settings { keep: TraceRetention::All, ..Settings::default() };
+    Simulation::<GrowingMessageSystem>::new().run(plan, &settings).expect("the system has all options")
 }
 
-/// The lengths of the messages that a node received, in order. Also checks that each matches the
-/// length in its `MessageInfo`.
+/// The lengths of the messages that a node received, in order. Also asserts that each received length
+/// equals the length that the sender declared in the message's `MessageInfo`.
 fn received_lengths(verdict: &Verdict, node: u8) -> Vec<u32> {
-    let records_of = |kind: RecordKind| {
+    let records_of_kind = |kind: RecordKind| {
         verdict.trace.iter().filter(move |record| record.node == NodeId(node) && record.what == kind)
     };
-    let lengths: Vec<u32> = records_of(RecordKind::Received(Kind::Other)).map(|record| record.a).collect();
+    let message_lengths: Vec<u32> =
+        records_of_kind(RecordKind::Received(Kind::Other)).map(|record| record.a).collect();
     assert!(
-        records_of(RecordKind::Wrote).map(|record| record.term).eq(lengths.iter().copied()),
-        "{lengths:?}"
+        records_of_kind(RecordKind::Wrote).map(|record| record.term).eq(message_lengths.iter().copied()),
+        "{message_lengths:?}"
     );
-    lengths
+    message_lengths
 }
 
 #[test]
 fn messages_arrive_unmodified_and_in_order() {
-    let verdict = run(r#""latency": "35ms""#);
+    let verdict = run_with_network(r#""latency": "35ms""#);
     assert_eq!(verdict.violation, None);
     for node in [1, 2] {
-        let lengths = received_lengths(&verdict, node);
-        assert!(lengths.len() > 80 && lengths.iter().copied().eq(1..=lengths.len() as u32), "{lengths:?}");
+        let message_lengths = received_lengths(&verdict, node);
+        assert!(
+            message_lengths.len() > 80
+                && message_lengths.iter().copied().eq(1..=message_lengths.len() as u32),
+            "{message_lengths:?}"
+        );
     }
 }
 
 #[test]
 fn duplicated_message_matches_the_original() {
-    let verdict = run(r#""latency": { "uniform": ["1ms", "90ms"] }, "duplicate": 1.0"#);
+    let verdict = run_with_network(r#""latency": { "uniform": ["1ms", "90ms"] }, "duplicate": 1.0"#);
     assert_eq!(verdict.violation, None);
     for node in [1, 2] {
-        let mut lengths = received_lengths(&verdict, node);
-        lengths.sort_unstable();
-        let duplicates = lengths.chunks(2).filter(|pair| pair[0] == *pair.last().unwrap_or(&0)).count();
-        assert!(lengths.len() > 150 && duplicates > 60, "{lengths:?}");
+        let mut message_lengths = received_lengths(&verdict, node);
+        message_lengths.sort_unstable();
+        let duplicate_count =
+            message_lengths.chunks(2).filter(|pair| pair[0] == *pair.last().unwrap_or(&0)).count();
+        assert!(message_lengths.len() > 150 && duplicate_count > 60, "{message_lengths:?}");
     }
 }
 
 #[test]
 fn lost_messages_are_not_delivered() {
-    let verdict = run(r#""latency": "5ms", "loss": 1.0"#);
+    let verdict = run_with_network(r#""latency": "5ms", "loss": 1.0"#);
     assert_eq!((&verdict.violation, received_lengths(&verdict, 1)), (&None, vec![]));
 }

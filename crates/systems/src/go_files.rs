@@ -1,16 +1,17 @@
 //! The files that `whitewater new --language go` writes, as `(path, contents)`.
 
-/// The Go client library, its goroutine package and its build tool.
+/// The Go client library, its package for testing code that uses goroutines, and the `simbuild`
+/// build tool.
 pub const CLIENT: &[(&str, &str)] = whitewater_clients::internal::GO_CLIENT;
 
 /// A goroutine-based starter Raft and its adapter.
 pub const STARTER: &[(&str, &str)] = whitewater_clients::internal::GO_STARTER;
 
-/// The kit for MIT 6.5840.
+/// The files that connect a solution of the MIT 6.5840 Raft lab to the simulator.
 pub const LAB: &[(&str, &str)] = whitewater_clients::internal::GO_LAB;
 
 /// The adapter for hashicorp/raft.
 pub const HASHICORP: &[(&str, &str)] = whitewater_clients::internal::GO_HASHICORP;
 
-/// The project file for [`HASHICORP`], with the library's known failures.
+/// The `whitewater.toml` for [`HASHICORP`], which lists hashicorp/raft's known failures.
 pub const HASHICORP_PROJECT: &str = whitewater_clients::internal::GO_HASHICORP_PROJECT;

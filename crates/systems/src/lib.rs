@@ -43,7 +43,7 @@ pub struct SystemEntry {
     pub name: &'static str,
     /// A description in one sentence.
     pub about: &'static str,
-    /// The version of the implementation.
+    /// The version of the Raft implementation under test.
     pub version: &'static str,
     /// Short phrases describing the supported options and features, shown by `list systems`.
     pub supports: &'static [&'static str],
@@ -121,12 +121,13 @@ pub const SYSTEMS: &[SystemEntry] = &[
             "the options of whitewater, except single_changes, recover_wiped and planted bugs",
             "membership changes in which a new voter is a learner first (so membership/old-majority-lost fails)",
         ],
-        runner: runner!(whitewater::service::Service),
+        runner: runner!(whitewater::service::ServiceApiSystem),
     },
 ];
 
-/// Published libraries, each behind a Cargo feature. They are not expected to pass every scenario: most have
-/// known bugs, and the rest depart from the paper's rules. See `reports/found.md`.
+/// Published consensus libraries, each behind a Cargo feature. They are not expected to pass every
+/// scenario: most have known bugs, and the rest depart from the Raft paper's rules. See
+/// `reports/found.md`.
 pub const THIRD_PARTY: &[SystemEntry] = &[
     #[cfg(feature = "omnipaxos")]
     SystemEntry {

@@ -10,10 +10,10 @@ pub mod prelude;
 #[doc(hidden)]
 pub use crate::compat::*;
 
-// Adapters need only `Trial`, which is in the prelude.
+// Hidden from the docs because adapters need only this crate's `Trial`, which the prelude exports.
 #[doc(hidden)]
 pub use whitewater_campaign as campaign;
-/// The checkers. [`prelude`] lists the items that adapters commonly need.
+/// The property checkers, which judge a run. [`prelude`] lists the items that adapters commonly need.
 #[doc(no_inline)]
 pub use whitewater_check as check;
 #[cfg(feature = "command")]

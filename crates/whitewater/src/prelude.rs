@@ -1,8 +1,8 @@
 //! Everything needed to write and test an adapter: `use whitewater::prelude::*`.
 //!
-//! Implement [`System`] to start nodes, [`Replica`] to handle events and [`Observe`] to expose a node's state
-//! to the checkers. Then run a scenario with [`Trial`]. [`Effects`] documents what must be durable before
-//! what.
+//! Implement [`System`] to start nodes, [`Replica`] to handle events and [`Observe`] to expose a
+//! node's state to the property checkers. Then run a scenario with [`Trial`]. [`Effects`] documents
+//! which writes must be durable before a message is sent.
 //!
 //! | Purpose | Items |
 //! |---|---|

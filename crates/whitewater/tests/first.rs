@@ -8,8 +8,8 @@ mod raft;
 use whitewater::prelude::*;
 
 #[test]
-fn the_crate_that_init_writes_passes_its_test() {
-    let runner = || -> Box<dyn Runner> { Box::new(Simulation::<adapter::MyRaft>::new()) };
-    let summary = Trial::new("my-raft", runner, "../cli/templates/first.json").assert_holds();
+fn project_generated_by_the_init_command_passes_its_scenario() {
+    let new_runner = || -> Box<dyn Runner> { Box::new(Simulation::<adapter::MyRaft>::new()) };
+    let summary = Trial::new("my-raft", new_runner, "../cli/templates/first.json").assert_holds();
     assert!(summary.held >= 200, "{} runs", summary.held);
 }

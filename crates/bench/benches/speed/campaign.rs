@@ -1,19 +1,19 @@
-//! Campaign throughput on one and two threads, run as the CLI does: one runner per thread and a
-//! shared seed counter.
+//! Measures the throughput of a campaign (one scenario run on many seeds) on one and two threads. As in
+//! the CLI, each thread has its own runner and takes seeds from a shared counter.
 
 use crate::table::{Table, format_number};
-use crate::timing::{CHECKED, CpuTimer, runner};
+use crate::timing::{CpuTimer, DEFAULT_SETTINGS, runner_for};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 use std::time::Duration;
 use whitewater_built_in::ALL;
 use whitewater_scenario::scenario::Scenario;
 
-/// Number of seeds per round.
-const SEEDS: u64 = 1_000;
+/// The number of seeds that one timing round simulates.
+const SEEDS_PER_ROUND: u64 = 1_000;
 
-/// Rounds per thread count. The fastest is reported.
-const ROUNDS: usize = 5;
+/// How often each thread count is timed. The fastest round is reported.
+const TIMING_ROUNDS: usize = 5;
 
 /// Parses the built-in scenario with this name.
 pub(crate) fn built_in_scenario(name: &str) -> Scenario {
@@ -22,69 +22,71 @@ pub(crate) fn built_in_scenario(name: &str) -> Scenario {
 }
 
 /// A campaign's throughput, in seeds per second.
-pub(crate) struct Throughput {
-    pub(crate) one_thread: f64,
-    pub(crate) two_threads: f64,
+pub(crate) struct CampaignThroughput {
+    pub(crate) one_thread_rate: f64,
+    pub(crate) two_thread_rate: f64,
 }
 
-impl Throughput {
+impl CampaignThroughput {
     pub(crate) fn measure(scenario: &Scenario) -> Self {
-        let mut best = [(Duration::MAX, 0); 2];
-        for _ in 0..ROUNDS {
-            best = [(1, best[0]), (2, best[1])].map(|(threads, best)| best.min(run_seeds(scenario, threads)));
+        let mut fastest_rounds = [(Duration::MAX, 0); 2];
+        for _ in 0..TIMING_ROUNDS {
+            fastest_rounds = [(1, fastest_rounds[0]), (2, fastest_rounds[1])]
+                .map(|(thread_count, fastest_round)| fastest_round.min(run_seeds(scenario, thread_count)));
         }
-        let [(one_thread_time, digests), (two_thread_time, two_thread_digests)] = best;
-        assert_eq!(digests, two_thread_digests, "the digests do not depend on the threads");
-        let [one_thread, two_threads] =
-            [one_thread_time, two_thread_time].map(|elapsed| SEEDS as f64 / elapsed.as_secs_f64());
-        Self { one_thread, two_threads }
+        let [(one_thread_time, one_thread_digest), (two_thread_time, two_thread_digest)] = fastest_rounds;
+        assert_eq!(one_thread_digest, two_thread_digest, "the digests do not depend on the threads");
+        let [one_thread_rate, two_thread_rate] =
+            [one_thread_time, two_thread_time].map(|elapsed| SEEDS_PER_ROUND as f64 / elapsed.as_secs_f64());
+        Self { one_thread_rate, two_thread_rate }
     }
 
     /// The speedup of two threads over one.
     fn speedup(&self) -> f64 {
-        self.two_threads / self.one_thread
+        self.two_thread_rate / self.one_thread_rate
     }
 }
 
-/// Tabulates the throughput of the named campaigns.
-pub(crate) fn table(results: &[(&str, &Throughput)]) -> Table {
+/// Builds a table of seeds per second, with one row for each named campaign.
+pub(crate) fn throughput_table(throughputs: &[(&str, &CampaignThroughput)]) -> Table {
     let description = format!(
-        "{SEEDS} seeds with all checks enabled, best of {ROUNDS} rounds. Time is the total CPU time \
+        "{SEEDS_PER_ROUND} seeds with all checks enabled, best of {TIMING_ROUNDS} rounds. Time is the total CPU time \
          divided by the number of threads, which never wait for each other."
     );
     let mut table =
         Table::new("Seeds per second", &description, &["campaign", "1 thread", "2 threads", "speedup"]);
-    for (name, throughput) in results {
+    for (name, throughput) in throughputs {
         let speedup = format!("{:.2}", throughput.speedup());
-        table.add([
+        table.add_row([
             format!("`{name}`"),
-            format_number(throughput.one_thread),
-            format_number(throughput.two_threads),
+            format_number(throughput.one_thread_rate),
+            format_number(throughput.two_thread_rate),
             speedup,
         ]);
     }
     table
 }
 
-/// Runs all seeds on `threads` threads. Returns the time per thread and the XOR of all digests.
-fn run_seeds(scenario: &Scenario, threads: u32) -> (Duration, u64) {
+/// Runs all seeds on `thread_count` threads. Returns the time per thread and the XOR of all digests.
+fn run_seeds(scenario: &Scenario, thread_count: u32) -> (Duration, u64) {
     let next_seed = AtomicU64::new(1);
-    let work = || {
-        let (start, mut runner, mut digests) = (CpuTimer::now(), runner("whitewater"), 0);
+    let run_worker = || {
+        let (timer, mut runner, mut combined_digest) = (CpuTimer::start(), runner_for("whitewater"), 0);
         loop {
             let seed = next_seed.fetch_add(1, Ordering::Relaxed);
-            if seed > SEEDS {
-                return (start.elapsed(), digests);
+            if seed > SEEDS_PER_ROUND {
+                return (timer.elapsed(), combined_digest);
             }
-            let verdict = runner.run(scenario.plan(seed), &CHECKED).expect("our node can do all of it");
+            let verdict =
+                runner.run(scenario.plan(seed), &DEFAULT_SETTINGS).expect("our node can do all of it");
             assert!(verdict.violation.is_none(), "{:?}", verdict.violation);
-            digests ^= verdict.digest;
+            combined_digest ^= verdict.digest;
         }
     };
-    let (cpu_time, digests) = thread::scope(|scope| {
-        let workers: Vec<_> = (0..threads).map(|_| scope.spawn(work)).collect();
-        let results = workers.into_iter().map(|worker| worker.join().expect("no run panics"));
-        results.fold((Duration::ZERO, 0), |total, result| (total.0 + result.0, total.1 ^ result.1))
+    let (cpu_time, combined_digest) = thread::scope(|scope| {
+        let workers: Vec<_> = (0..thread_count).map(|_| scope.spawn(run_worker)).collect();
+        let worker_results = workers.into_iter().map(|worker| worker.join().expect("no run panics"));
+        worker_results.fold((Duration::ZERO, 0), |total, result| (total.0 + result.0, total.1 ^ result.1))
     });
-    (cpu_time / threads, digests)
+    (cpu_time / thread_count, combined_digest)
 }

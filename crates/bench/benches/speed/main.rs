@@ -4,100 +4,106 @@
 //! |---|---|
 //! | CPU time to find each planted bug | `detection` |
 //! | seeds per second | `campaign` |
-//! | simulator overhead, and third-party Raft libraries | `layers` |
+//! | simulator overhead, and third-party Raft libraries | `overhead` |
 //! | the node without the simulator, compared with raft-rs | `node` |
-//! | the same Raft on another simulator | `turmoil_cluster` |
-//! | single-parameter sweeps | `growth` |
+//! | the same Raft library on another simulator | `turmoil_cluster` |
+//! | cost per event as one parameter grows | `scaling` |
 //! | heap size and allocations | `memory` |
 //! | the workloads | `plans` |
 //! | interleaved timing | `timing` |
 //! | report formatting | `report`, `table`, `plot` |
 //! | static sections of the report | `method.md`, `builds.md` |
 //!
-//! `make bench` runs this and writes `reports/performance.md`.
+//! `make bench` runs this benchmark and writes `reports/performance.md`.
 
 mod campaign;
 mod detection;
-mod growth;
-mod layers;
 mod memory;
 #[cfg(feature = "raft-rs")]
 mod node;
+mod overhead;
 mod plans;
 mod plot;
 mod report;
+mod scaling;
 mod table;
 mod timing;
 #[cfg(feature = "bench-turmoil")]
 mod turmoil_cluster;
 
-use crate::campaign::{Throughput, built_in_scenario};
-use crate::detection::{DetectionCosts, Figure8};
-use crate::growth::Sweep;
-use crate::layers::{compare_libraries, simulator_overhead};
+use crate::campaign::{CampaignThroughput, built_in_scenario};
+use crate::detection::{DetectionCosts, Figure8SearchCost};
+use crate::overhead::{compare_libraries, simulator_overhead_table};
+use crate::scaling::ParameterSweep;
 use crate::table::Table;
 use std::fs;
 use std::path::PathBuf;
 
 fn main() {
-    let arguments = Arguments::parse(std::env::args().skip(1));
-    let [default, night] =
-        ["campaign/default", "campaign/night"].map(|name| Throughput::measure(&built_in_scenario(name)));
+    let arguments = BenchArguments::parse(std::env::args().skip(1));
+    let [default_throughput, night_throughput] = ["campaign/default", "campaign/night"]
+        .map(|name| CampaignThroughput::measure(&built_in_scenario(name)));
     let mut tables = Vec::new();
-    let mut add = |table: Table| {
+    let mut add_table = |table: Table| {
         print_table(&table);
         tables.push(table);
     };
-    add(campaign::table(&[("campaign/default", &default), ("campaign/night", &night)]));
-    add(simulator_overhead());
-    add(compare_libraries());
+    add_table(campaign::throughput_table(&[
+        ("campaign/default", &default_throughput),
+        ("campaign/night", &night_throughput),
+    ]));
+    add_table(simulator_overhead_table());
+    add_table(compare_libraries());
     #[cfg(feature = "raft-rs")]
-    add(node::table());
+    add_table(node::commit_throughput_table());
     #[cfg(feature = "bench-turmoil")]
-    add(layers::compare_simulators());
-    let growth = [
-        growth::by_cluster_size(),
-        growth::by_log_length(),
-        growth::by_request_rate(),
-        growth::by_run_length(),
+    add_table(overhead::compare_simulators());
+    let sweeps = [
+        scaling::sweep_cluster_size(),
+        scaling::sweep_log_length(),
+        scaling::sweep_request_rate(),
+        scaling::sweep_run_length(),
     ];
-    growth.iter().map(Sweep::table).for_each(&mut add);
-    add(memory::table());
-    add(Figure8::measure().table());
+    sweeps.iter().map(ParameterSweep::table).for_each(&mut add_table);
+    add_table(memory::memory_usage_table());
+    add_table(Figure8SearchCost::measure().table());
     let detection_costs = DetectionCosts::measure();
-    add(detection_costs.table());
+    add_table(detection_costs.table());
     if let Some(report_dir) = &arguments.report_dir {
-        let markdown =
-            report::render(&report::summary(&default, &detection_costs), &arguments.environment, &tables);
-        let panels: Vec<_> = growth.iter().map(Sweep::panel).collect();
+        let markdown = report::render_markdown(
+            &report::headline_figures(&default_throughput, &detection_costs),
+            &arguments.environment_notes,
+            &tables,
+        );
+        let bar_charts: Vec<_> = sweeps.iter().map(ParameterSweep::bar_chart).collect();
         fs::write(report_dir.join("performance.md"), markdown).expect("the report folder is writable");
-        fs::write(report_dir.join("performance.svg"), plot::svg(&panels))
+        fs::write(report_dir.join("performance.svg"), plot::render_svg(&bar_charts))
             .expect("the report folder is writable");
     }
 }
 
 #[expect(clippy::print_stdout, reason = "a benchmark prints its figures")]
 fn print_table(table: &Table) {
-    println!("{}", table.text());
+    println!("{}", table.to_plain_text());
 }
 
-/// The command line.
+/// The benchmark's parsed command-line arguments.
 #[derive(Debug, Default)]
-struct Arguments {
-    /// Where the report goes.
+struct BenchArguments {
+    /// The directory in which to write `performance.md` and `performance.svg`.
     report_dir: Option<PathBuf>,
-    /// The date and the machine, for the report.
-    environment: Vec<String>,
+    /// Descriptions of the date and the machine, which are printed in the performance report.
+    environment_notes: Vec<String>,
 }
 
-impl Arguments {
+impl BenchArguments {
     fn parse(args: impl Iterator<Item = String>) -> Self {
         let mut arguments = Self::default();
         let mut args = args.filter(|arg| arg != "--bench");
         while let Some(arg) = args.next() {
             match arg.as_str() {
                 "--report-dir" => arguments.report_dir = args.next().map(PathBuf::from),
-                _ => arguments.environment.push(arg),
+                _ => arguments.environment_notes.push(arg),
             }
         }
         arguments

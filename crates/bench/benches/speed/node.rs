@@ -10,33 +10,34 @@ use std::sync::Arc;
 use std::time::Duration;
 use whitewater_raft::service::{BoxError, Builder, Index, MemoryStorage, NodeId, Output, StateMachine};
 
-const ENTRIES: u64 = 192_000;
-const COMMAND: [u8; 16] = [7; 16];
-const COMPACT_EVERY: u64 = 10_000;
+const ENTRIES_TO_COMMIT: u64 = 192_000;
+const COMMAND_PAYLOAD: [u8; 16] = [7; 16];
+const ENTRIES_PER_COMPACTION: u64 = 10_000;
 
-/// Committed entries per CPU second.
-pub(crate) fn table() -> Table {
-    let mut rows = Vec::new();
+/// Builds a table of committed entries per CPU second, for both libraries and two batch sizes.
+pub(crate) fn commit_throughput_table() -> Table {
+    let mut bench_cases = Vec::new();
     for batch_size in [1, 64] {
-        rows.push(BenchCase::new(format!("raft-rs, {batch_size} per batch"), move || {
+        bench_cases.push(BenchCase::new(format!("raft-rs, {batch_size} per batch"), move || {
             run_raft_rs(batch_size)
         }));
-        rows.push(BenchCase::new(format!("whitewater-raft, {batch_size} per batch"), move || {
+        bench_cases.push(BenchCase::new(format!("whitewater-raft, {batch_size} per batch"), move || {
             run_whitewater_raft(batch_size)
         }));
     }
-    let measurements = measure_interleaved(&mut rows, 5);
+    let measurements = measure_interleaved(&mut bench_cases, 5);
     let description = "Three nodes on one thread, each library with its own in-memory storage, PreVote and CheckQuorum, and no \
                  simulator or serialization. The leader gets a batch of 16-byte commands, and messages are delivered until \
                  none is left. Best of 5 rounds. raft-rs 0.7 also tells followers of each commit at once, which \
                  whitewater-raft leaves to the next message.";
     let mut table = Table::new("The node without I/O", description, &["library", "entries/s", "relative"]);
-    for (i, (row, measurement)) in rows.iter().zip(&measurements).enumerate() {
-        let relative = measurement.events_per_second() / measurements[i / 2 * 2].events_per_second();
-        table.add([
-            row.name.clone(),
+    for (i, (bench_case, measurement)) in bench_cases.iter().zip(&measurements).enumerate() {
+        let relative_throughput =
+            measurement.events_per_second() / measurements[i / 2 * 2].events_per_second();
+        table.add_row([
+            bench_case.name.clone(),
             format_number(measurement.events_per_second()),
-            format!("{relative:.2}"),
+            format!("{relative_throughput:.2}"),
         ]);
     }
     table
@@ -46,7 +47,8 @@ pub(crate) fn table() -> Table {
 struct ByteCounter(u64);
 
 impl StateMachine for ByteCounter {
-    /// Shared between copies, like the `Bytes` of raft-rs.
+    /// Reference-counted, so that cloning a command does not copy its bytes. raft-rs does the same with
+    /// `Bytes`.
     type Command = Arc<[u8]>;
     type Output = ();
 
@@ -65,48 +67,48 @@ impl StateMachine for ByteCounter {
 }
 
 fn run_whitewater_raft(batch_size: u64) -> u64 {
-    let run = || -> Result<u64, BoxError> {
-        let (ids, now) = ([0, 1, 2].map(NodeId), Duration::from_secs(5));
-        let start = |id| {
-            Builder::new(id, ids).snapshot_every(COMPACT_EVERY).start(
+    let commit_entries = || -> Result<u64, BoxError> {
+        let (node_ids, now) = ([0, 1, 2].map(NodeId), Duration::from_secs(5));
+        let start_node = |id| {
+            Builder::new(id, node_ids).snapshot_every(ENTRIES_PER_COMPACTION).start(
                 Duration::ZERO,
                 MemoryStorage::default(),
                 ByteCounter(0),
             )
         };
-        let mut nodes = ids.into_iter().map(start).collect::<Result<Vec<_>, _>>()?;
-        let mut network = VecDeque::new();
+        let mut nodes = node_ids.into_iter().map(start_node).collect::<Result<Vec<_>, _>>()?;
+        let mut in_flight = VecDeque::new();
         nodes[0].campaign(now)?;
-        for round in 0..=ENTRIES / batch_size {
+        for round in 0..=ENTRIES_TO_COMMIT / batch_size {
             for _ in (0..batch_size).filter(|_| round > 0) {
-                nodes[0].propose(now, COMMAND.into())?;
+                nodes[0].propose(now, COMMAND_PAYLOAD.into())?;
             }
             loop {
                 for node in &mut nodes {
                     while let Some(output) = node.poll()? {
                         if let Output::Send(envelope) = output {
-                            network.push_back(envelope);
+                            in_flight.push_back(envelope);
                         }
                     }
                 }
-                if network.is_empty() {
+                if in_flight.is_empty() {
                     break;
                 }
-                network
+                in_flight
                     .drain(..)
                     .try_for_each(|envelope| nodes[usize::from(envelope.to().0)].receive(now, envelope))?;
             }
         }
         Ok(nodes[0].state_machine().0)
     };
-    committed_count(run())
+    checked_entry_count(commit_entries())
 }
 
 fn run_raft_rs(batch_size: u64) -> u64 {
-    let run = || -> Result<u64, BoxError> {
+    let commit_entries = || -> Result<u64, BoxError> {
         let logger = slog::Logger::root(slog::Discard, slog::o!());
-        let start = |id| {
-            // The default size limit allows only one entry per message.
+        let start_node = |id| {
+            // raft-rs's default `max_size_per_msg` allows only one entry per message, so raise the limit.
             let config = Config {
                 id,
                 pre_vote: true,
@@ -117,38 +119,38 @@ fn run_raft_rs(batch_size: u64) -> u64 {
             };
             RawNode::new(&config, MemStorage::new_with_conf_state((vec![1, 2, 3], vec![])), &logger)
         };
-        let mut nodes = (1..=3).map(start).collect::<Result<Vec<_>, _>>()?;
-        let (mut network, mut applied) = (VecDeque::new(), [0; 3]);
+        let mut nodes = (1..=3).map(start_node).collect::<Result<Vec<_>, _>>()?;
+        let (mut in_flight, mut applied_bytes) = (VecDeque::new(), [0; 3]);
         nodes[0].campaign()?;
-        for round in 0..=ENTRIES / batch_size {
+        for round in 0..=ENTRIES_TO_COMMIT / batch_size {
             for _ in (0..batch_size).filter(|_| round > 0) {
-                nodes[0].propose(Vec::new(), COMMAND.to_vec())?;
+                nodes[0].propose(Vec::new(), COMMAND_PAYLOAD.to_vec())?;
             }
             loop {
-                for (node, applied) in nodes.iter_mut().zip(&mut applied) {
-                    *applied += handle_ready(node, &mut network)?;
+                for (node, applied_bytes) in nodes.iter_mut().zip(&mut applied_bytes) {
+                    *applied_bytes += handle_ready(node, &mut in_flight)?;
                 }
-                if network.is_empty() {
+                if in_flight.is_empty() {
                     break;
                 }
-                network.drain(..).try_for_each(|message| nodes[message.to as usize - 1].step(message))?;
+                in_flight.drain(..).try_for_each(|message| nodes[message.to as usize - 1].step(message))?;
             }
-            if round.is_multiple_of(COMPACT_EVERY / batch_size) {
+            if round.is_multiple_of(ENTRIES_PER_COMPACTION / batch_size) {
                 nodes.iter().try_for_each(|node| node.store().wl().compact(node.raft.raft_log.applied))?;
             }
         }
-        Ok(applied[0])
+        Ok(applied_bytes[0])
     };
-    committed_count(run())
+    checked_entry_count(commit_entries())
 }
 
 /// Handles one raft-rs `Ready`. Returns the number of bytes applied.
-fn handle_ready(node: &mut RawNode<MemStorage>, network: &mut VecDeque<Message>) -> Result<u64, BoxError> {
+fn handle_ready(node: &mut RawNode<MemStorage>, in_flight: &mut VecDeque<Message>) -> Result<u64, BoxError> {
     if !node.has_ready() {
         return Ok(0);
     }
     let mut ready = node.ready();
-    network.extend(ready.take_messages());
+    in_flight.extend(ready.take_messages());
     let committed_entries = ready.take_committed_entries();
     let mut store = node.store().wl();
     store.append(ready.entries())?;
@@ -156,20 +158,20 @@ fn handle_ready(node: &mut RawNode<MemStorage>, network: &mut VecDeque<Message>)
         store.set_hardstate(hard_state.clone());
     }
     drop(store);
-    network.extend(ready.take_persisted_messages());
+    in_flight.extend(ready.take_persisted_messages());
     let mut light_ready = node.advance(ready);
-    network.extend(light_ready.take_messages());
-    let bytes = committed_entries
+    in_flight.extend(light_ready.take_messages());
+    let applied_bytes = committed_entries
         .iter()
         .chain(light_ready.committed_entries())
         .map(|entry| entry.data.len() as u64)
         .sum();
     node.advance_apply();
-    Ok(bytes)
+    Ok(applied_bytes)
 }
 
-fn committed_count(applied_bytes: Result<u64, BoxError>) -> u64 {
-    let entries = applied_bytes.expect("nothing fails in memory") / COMMAND.len() as u64;
-    assert_eq!(entries, ENTRIES);
-    entries
+fn checked_entry_count(applied_bytes: Result<u64, BoxError>) -> u64 {
+    let entry_count = applied_bytes.expect("nothing fails in memory") / COMMAND_PAYLOAD.len() as u64;
+    assert_eq!(entry_count, ENTRIES_TO_COMMIT);
+    entry_count
 }

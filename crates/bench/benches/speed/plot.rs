@@ -2,51 +2,52 @@
 
 use std::fmt::Write;
 
-/// One bar chart: the cost at each value of a parameter, relative to the first value.
+/// A bar chart of the cost per event at each value of one parameter, relative to the cost at the first
+/// value.
 #[derive(Debug)]
-pub(crate) struct Panel {
+pub(crate) struct BarChart {
     pub(crate) title: &'static str,
     pub(crate) bars: Vec<(String, f64)>,
 }
 
-const WIDTH: usize = 260;
-const HEIGHT: usize = 200;
-const BASELINE_Y: usize = 150;
+const CHART_WIDTH: usize = 260;
+const CHART_HEIGHT: usize = 200;
+const X_AXIS_Y: usize = 150;
 
-/// Renders the panels side by side as one SVG.
-pub(crate) fn svg(panels: &[Panel]) -> String {
-    let width = WIDTH * panels.len();
+/// Renders the bar charts side by side as one SVG image.
+pub(crate) fn render_svg(charts: &[BarChart]) -> String {
+    let total_width = CHART_WIDTH * charts.len();
     let mut svg = format!(
-        r#"<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {width} {HEIGHT}" font-family="sans-serif" font-size="11">
-<rect width="{width}" height="{HEIGHT}" fill="white"/>
+        r#"<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {total_width} {CHART_HEIGHT}" font-family="sans-serif" font-size="11">
+<rect width="{total_width}" height="{CHART_HEIGHT}" fill="white"/>
 "#
     );
-    for (i, panel) in panels.iter().enumerate() {
-        draw_panel(&mut svg, i * WIDTH, panel);
+    for (i, chart) in charts.iter().enumerate() {
+        draw_chart(&mut svg, i * CHART_WIDTH, chart);
     }
     svg + "</svg>\n"
 }
 
-fn draw_panel(svg: &mut String, left: usize, panel: &Panel) {
-    let max_cost = panel.bars.iter().map(|(_, cost)| *cost).fold(1.0, f64::max);
-    let bar_spacing = (WIDTH - 30) / panel.bars.len().max(1);
-    let _ = writeln!(svg, r#"<text x="{}" y="16" font-weight="bold">{}</text>"#, left + 15, panel.title);
-    for (i, (name, cost)) in panel.bars.iter().enumerate() {
-        let height = (cost / max_cost * 105.0) as usize;
-        let (x, y) = (left + 15 + i * bar_spacing, BASELINE_Y - height);
+fn draw_chart(svg: &mut String, left_x: usize, chart: &BarChart) {
+    let max_cost = chart.bars.iter().map(|(_, relative_cost)| *relative_cost).fold(1.0, f64::max);
+    let bar_spacing = (CHART_WIDTH - 30) / chart.bars.len().max(1);
+    let _ = writeln!(svg, r#"<text x="{}" y="16" font-weight="bold">{}</text>"#, left_x + 15, chart.title);
+    for (i, (bar_label, relative_cost)) in chart.bars.iter().enumerate() {
+        let bar_height = (relative_cost / max_cost * 105.0) as usize;
+        let (x, y) = (left_x + 15 + i * bar_spacing, X_AXIS_Y - bar_height);
         let (bar_width, center_x) = (bar_spacing - 6, x + (bar_spacing - 6) / 2);
         let _ = writeln!(
             svg,
-            r##"<rect x="{x}" y="{y}" width="{bar_width}" height="{height}" fill="#4a7fb5"/>
-<text x="{center_x}" y="{}" text-anchor="middle">{cost:.2}</text>
-<text x="{center_x}" y="{}" text-anchor="middle">{name}</text>"##,
+            r##"<rect x="{x}" y="{y}" width="{bar_width}" height="{bar_height}" fill="#4a7fb5"/>
+<text x="{center_x}" y="{}" text-anchor="middle">{relative_cost:.2}</text>
+<text x="{center_x}" y="{}" text-anchor="middle">{bar_label}</text>"##,
             y - 4,
-            BASELINE_Y + 14
+            X_AXIS_Y + 14
         );
     }
-    let (axis_start, axis_end) = (left + 10, left + WIDTH - 15);
+    let (axis_start, axis_end) = (left_x + 10, left_x + CHART_WIDTH - 15);
     let _ = writeln!(
         svg,
-        r#"<line x1="{axis_start}" y1="{BASELINE_Y}" x2="{axis_end}" y2="{BASELINE_Y}" stroke="black"/>"#
+        r#"<line x1="{axis_start}" y1="{X_AXIS_Y}" x2="{axis_end}" y2="{X_AXIS_Y}" stroke="black"/>"#
     );
 }

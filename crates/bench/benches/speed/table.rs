@@ -12,23 +12,22 @@ pub(crate) struct Table {
 }
 
 impl Table {
-    /// An empty table with these columns.
+    /// Creates a table with the column headings in `header` and no rows.
     pub(crate) fn new(title: &str, description: &str, header: &[&str]) -> Self {
         let header = header.iter().map(|cell| (*cell).to_owned()).collect();
         Self { title: title.into(), description: description.into(), header, rows: Vec::new() }
     }
 
-    /// Adds a row.
-    pub(crate) fn add(&mut self, cells: impl IntoIterator<Item = String>) {
+    pub(crate) fn add_row(&mut self, cells: impl IntoIterator<Item = String>) {
         self.rows.push(cells.into_iter().collect());
     }
 
     /// Formats the table as plain text, with the first column left-aligned and the rest right-aligned.
-    pub(crate) fn text(&self) -> String {
+    pub(crate) fn to_plain_text(&self) -> String {
         let mut text = format!("{}\n", self.title);
         for row in std::iter::once(&self.header).chain(&self.rows) {
             for (column, cell) in row.iter().enumerate() {
-                let width = self.width(column);
+                let width = self.column_width(column);
                 let padding = " ".repeat(width - cell.chars().count());
                 let _ = match column {
                     0 => write!(text, "  {cell}{padding}"),
@@ -41,9 +40,9 @@ impl Table {
     }
 
     /// Formats the table as a Markdown section.
-    pub(crate) fn markdown(&self) -> String {
+    pub(crate) fn to_markdown(&self) -> String {
         let format_row = |cells: &[String]| format!("| {} |\n", cells.join(" | "));
-        let separator: Vec<String> =
+        let separator_row: Vec<String> =
             (0..self.header.len()).map(|column| if column == 0 { "---" } else { "---:" }.into()).collect();
         let rows: String = self.rows.iter().map(|row| format_row(row)).collect();
         format!(
@@ -51,17 +50,17 @@ impl Table {
             self.title,
             self.description,
             format_row(&self.header),
-            format_row(&separator)
+            format_row(&separator_row)
         )
     }
 
-    fn width(&self, column: usize) -> usize {
+    fn column_width(&self, column: usize) -> usize {
         let cells = std::iter::once(&self.header).chain(&self.rows).filter_map(|row| row.get(column));
         cells.map(|cell| cell.chars().count()).max().unwrap_or(0)
     }
 }
 
-/// Formats a number with only its significant digits.
+/// Formats a number with about three significant digits. Millions get the suffix "M".
 pub(crate) fn format_number(value: f64) -> String {
     match value {
         _ if value >= 1e6 => format!("{:.1} M", value / 1e6),

@@ -1,7 +1,8 @@
-//! Interleaved timing: every round runs all benchmark cases, and each case's fastest round counts.
+//! Interleaved timing: every round runs all benchmark cases, and the fastest round of each case is
+//! reported.
 //!
-//! It measures thread CPU time where the OS reports it, as Linux does, and wall-clock time elsewhere.
-//! Background load then has little effect, and slows all cases in a round equally.
+//! Times are thread CPU time where the OS reports it, as Linux does, and wall-clock time elsewhere.
+//! Background load therefore has little effect, and slows all cases in a round equally.
 
 use crate::plans::Workload;
 use std::fs;
@@ -9,27 +10,28 @@ use std::thread;
 use std::time::{Duration, Instant};
 use whitewater_scenario::plan::Plan;
 use whitewater_sim::run::{Runner, Settings, Simulation};
-use whitewater_sim::trace::Keep;
+use whitewater_sim::trace::TraceRetention;
 use whitewater_sim::verdict::Verdict;
 use whitewater_systems::noraft::Noraft;
 use whitewater_systems::whitewater::Whitewater;
 
-/// A named benchmark. Its closure returns the number of events processed.
+/// A named benchmark case, with a closure that runs the case once and returns the number of events
+/// processed.
 pub(crate) struct BenchCase {
     pub(crate) name: String,
-    work: Box<dyn FnMut() -> u64>,
+    run_once: Box<dyn FnMut() -> u64>,
 }
 
 /// The event count and duration of one benchmark case.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Measurement {
-    pub(crate) events: u64,
+    pub(crate) event_count: u64,
     pub(crate) elapsed: Duration,
 }
 
 impl Measurement {
     pub(crate) fn nanos_per_event(&self) -> f64 {
-        self.elapsed.as_nanos() as f64 / self.events as f64
+        self.elapsed.as_nanos() as f64 / self.event_count as f64
     }
 
     pub(crate) fn events_per_second(&self) -> f64 {
@@ -38,27 +40,28 @@ impl Measurement {
 }
 
 impl BenchCase {
-    pub(crate) fn new(name: impl Into<String>, work: impl FnMut() -> u64 + 'static) -> Self {
-        Self { name: name.into(), work: Box::new(work) }
+    pub(crate) fn new(name: impl Into<String>, run_once: impl FnMut() -> u64 + 'static) -> Self {
+        Self { name: name.into(), run_once: Box::new(run_once) }
     }
 
-    /// A case that simulates this workload.
-    pub(crate) fn run(name: impl Into<String>, workload: Workload, settings: Settings) -> Self {
-        let (mut runner, plan) = (runner(workload.system), workload.plan(1));
-        Self::new(name, move || run_passing(runner.as_mut(), plan.clone(), &settings).events)
+    /// Creates a benchmark case that simulates `workload` with seed 1.
+    pub(crate) fn simulating(name: impl Into<String>, workload: Workload, settings: Settings) -> Self {
+        let (mut runner, plan) = (runner_for(workload.system), workload.plan(1));
+        Self::new(name, move || run_and_assert_safe(runner.as_mut(), plan.clone(), &settings).events)
     }
 }
 
 /// Settings with the checkers disabled.
-pub(crate) const UNCHECKED: Settings = Settings { checks: false, ..CHECKED };
+pub(crate) const UNCHECKED_SETTINGS: Settings = Settings { checks: false, ..DEFAULT_SETTINGS };
 
 /// Settings that record a full trace.
-pub(crate) const TRACED: Settings = Settings { keep: Keep::All, ..CHECKED };
+pub(crate) const TRACING_SETTINGS: Settings = Settings { keep: TraceRetention::All, ..DEFAULT_SETTINGS };
 
-/// The normal settings: checkers on, no trace. A failing run is repeated to get its trace.
-pub(crate) const CHECKED: Settings = Settings {
+/// The settings of an ordinary run: checkers on, and no trace. A campaign records a trace only by
+/// repeating a run that has failed.
+pub(crate) const DEFAULT_SETTINGS: Settings = Settings {
     checks: true,
-    keep: Keep::Nothing,
+    keep: TraceRetention::Nothing,
     stop_early: false,
     goes_on: false,
     ladder: false,
@@ -70,7 +73,7 @@ pub(crate) const CHECKED: Settings = Settings {
 };
 
 /// Creates a runner for the named system.
-pub(crate) fn runner(system: &str) -> Box<dyn Runner> {
+pub(crate) fn runner_for(system: &str) -> Box<dyn Runner> {
     match system {
         "noraft" => Box::new(Simulation::<Noraft>::new()),
         #[cfg(feature = "raft-rs")]
@@ -80,7 +83,7 @@ pub(crate) fn runner(system: &str) -> Box<dyn Runner> {
 }
 
 /// Runs a plan and asserts that it violates no safety property. Protocol invariants are ignored.
-pub(crate) fn run_passing(runner: &mut dyn Runner, plan: Plan, settings: &Settings) -> Verdict {
+pub(crate) fn run_and_assert_safe(runner: &mut dyn Runner, plan: Plan, settings: &Settings) -> Verdict {
     let verdict = runner.run(plan, settings).expect("the plan asks for nothing special");
     assert!(verdict.violation.is_none(), "{:?}", verdict.violation);
     verdict
@@ -88,23 +91,23 @@ pub(crate) fn run_passing(runner: &mut dyn Runner, plan: Plan, settings: &Settin
 
 /// Measures elapsed thread CPU time, or wall-clock time if that is unavailable.
 pub(crate) struct CpuTimer {
-    cpu_time: Option<Duration>,
-    wall_time: Instant,
+    start_cpu_time: Option<Duration>,
+    start_wall_time: Instant,
 }
 
 impl CpuTimer {
-    pub(crate) fn now() -> Self {
-        Self { cpu_time: thread_cpu_time(), wall_time: Instant::now() }
+    pub(crate) fn start() -> Self {
+        Self { start_cpu_time: thread_cpu_time(), start_wall_time: Instant::now() }
     }
 
     pub(crate) fn elapsed(&self) -> Duration {
-        let cpu_elapsed = || thread_cpu_time()?.checked_sub(self.cpu_time?);
-        cpu_elapsed().unwrap_or_else(|| self.wall_time.elapsed())
+        let cpu_elapsed = || thread_cpu_time()?.checked_sub(self.start_cpu_time?);
+        cpu_elapsed().unwrap_or_else(|| self.start_wall_time.elapsed())
     }
 }
 
-/// This thread's total CPU time. Linux updates it on scheduler ticks, a few milliseconds apart, and
-/// when the thread yields, so this yields first.
+/// The total CPU time of the current thread. Linux updates the counter only on scheduler ticks, a few
+/// milliseconds apart, and when the thread yields. The function therefore yields before reading it.
 fn thread_cpu_time() -> Option<Duration> {
     thread::yield_now();
     let schedstat = fs::read_to_string("/proc/thread-self/schedstat").ok()?;
@@ -112,17 +115,18 @@ fn thread_cpu_time() -> Option<Duration> {
 }
 
 /// Runs the cases round-robin for `rounds` rounds, and returns the fastest measurement of each.
-pub(crate) fn measure_interleaved(cases: &mut [BenchCase], rounds: usize) -> Vec<Measurement> {
-    let mut best = vec![Measurement { events: 0, elapsed: Duration::MAX }; cases.len()];
+pub(crate) fn measure_interleaved(bench_cases: &mut [BenchCase], rounds: usize) -> Vec<Measurement> {
+    let mut fastest_per_case =
+        vec![Measurement { event_count: 0, elapsed: Duration::MAX }; bench_cases.len()];
     for _ in 0..rounds {
-        for (case, best) in cases.iter_mut().zip(&mut best) {
-            let start = CpuTimer::now();
-            let events = (case.work)();
-            let elapsed = start.elapsed();
-            if elapsed < best.elapsed {
-                *best = Measurement { events, elapsed };
+        for (bench_case, fastest) in bench_cases.iter_mut().zip(&mut fastest_per_case) {
+            let timer = CpuTimer::start();
+            let event_count = (bench_case.run_once)();
+            let elapsed = timer.elapsed();
+            if elapsed < fastest.elapsed {
+                *fastest = Measurement { event_count, elapsed };
             }
         }
     }
-    best
+    fastest_per_case
 }

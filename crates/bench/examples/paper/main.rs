@@ -1,13 +1,14 @@
 //! Reproduces the figures of the extended Raft paper from simulated clusters: `make paper`.
 //!
-//! Each line of figure 16 is a scenario in `scenarios/paper`. This example runs each with many seeds,
-//! and writes the values, the plots and a comparison with the published results to `reports/paper`.
-//! It repeats the runs with other networks, disks and cluster sizes to show what the results depend
-//! on. It is not part of the CLI: to collect such values for another scenario, use `measure`.
+//! Each curve of figure 16 (one election timeout range) has a scenario in `scenarios/paper`. This
+//! example runs each scenario with many seeds. It writes the measurements, the plots and a
+//! comparison with the published results to `reports/paper`. It also repeats the runs with other
+//! networks, disks and cluster sizes, to show what the results depend on. To collect such
+//! measurements for another scenario, use the CLI's `measure` command.
 
 mod page;
 
-use page::{ComparisonPage, Row};
+use page::{ComparisonPage, ConfigurationRow};
 use std::error::Error;
 use std::fs;
 use std::path::Path;
@@ -18,28 +19,27 @@ use whitewater_campaign::batch::{Batch, Overrides};
 use whitewater_campaign::run::{RunOptions, run};
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_campaign::summary::{ScenarioStatus, Summary};
-use whitewater_report::figure::{Line, Published, Samples, csv};
-use whitewater_report::plot::{Curve, Dash, Plot, svg};
+use whitewater_report::figure::{FigureCurve, PublishedStatistics, Samples, csv};
+use whitewater_report::plot::{Curve, LineStyle, Plot, svg};
 use whitewater_scenario::measure::Measure;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_scenario::scenario::setting::Setting;
 use whitewater_sim::run::Settings;
-use whitewater_sim::trace::Keep;
+use whitewater_sim::trace::TraceRetention;
 use whitewater_systems::SYSTEMS;
 
 type AnyResult<T> = Result<T, Box<dyn Error>>;
 
-/// The input and output folders.
-const SCENARIOS: &str = "scenarios/paper";
-const REPORTS: &str = "reports/paper";
+const SCENARIO_DIR: &str = "scenarios/paper";
+const REPORT_DIR: &str = "reports/paper";
 
-/// The quantity that figure 16 plots.
-const MEASURE: Measure = Measure::ReplacementTime;
+/// The quantity that figure 16 plots: the time to replace a crashed leader.
+const PLOTTED_MEASURE: Measure = Measure::ReplacementTime;
 
-/// No overrides: as in the scenarios, a message takes 0.1 to 0.5 ms and a write 1 to 7 ms.
-const BASELINE: &[&str] = &[];
+/// No overrides. In the scenario files, a message takes 0.1 to 0.5 ms and a disk write 1 to 7 ms.
+const BASELINE_SETTINGS: &[&str] = &[];
 
-/// Makes 15 ms the mean broadcast time instead of the maximum.
+/// Slows disk writes so that the paper's broadcast time of 15 ms is the mean, not the maximum.
 const SLOW_BROADCAST: &[&str] = &[r#"disk.sync={ "uniform": ["1ms", "10500us"] }"#];
 
 /// Halves the broadcast time.
@@ -52,9 +52,9 @@ const FAST_BROADCAST: &[&str] = &[
 const NINE_NODES: &[&str] = &["nodes=9"];
 
 /// Nearly uniform write latency. Split votes can then repeat for a long time, so runs are longer.
-const LOW_JITTER: &[&str] =
+const LOW_WRITE_JITTER: &[&str] =
     &[r#"disk.sync={ "uniform": ["3ms", "5ms"] }"#, "run_for=1200s", "settle_within=1200s"];
-const MIN_JITTER: &[&str] =
+const MIN_WRITE_JITTER: &[&str] =
     &[r#"disk.sync={ "uniform": ["3750us", "4250us"] }"#, "run_for=1200s", "settle_within=1200s"];
 
 fn main() -> ExitCode {
@@ -69,98 +69,112 @@ fn main() -> ExitCode {
 
 /// Runs all trials, and writes the report, the CSV file and the plots.
 fn generate_figures() -> AnyResult<()> {
-    let published = Published::parse_csv(&fs::read_to_string(Path::new(REPORTS).join("published.csv"))?)?;
-    let narrow = &published[..3];
-    let wide = &published[3..];
-    let baseline = run_trials(&published, BASELINE, true)?;
+    let published =
+        PublishedStatistics::parse_csv(&fs::read_to_string(Path::new(REPORT_DIR).join("published.csv"))?)?;
+    let narrow_ranges = &published[..3];
+    let wide_ranges = &published[3..];
+    let baseline = run_trials(&published, BASELINE_SETTINGS, true)?;
     let [low_jitter, min_jitter] =
-        [LOW_JITTER, MIN_JITTER].map(|settings| run_trials(narrow, settings, false));
-    let [slower, faster, nine_nodes] =
-        [SLOW_BROADCAST, FAST_BROADCAST, NINE_NODES].map(|settings| run_trials(wide, settings, false));
-    let (low_jitter, min_jitter, slower, faster, nine_nodes) =
-        (low_jitter?, min_jitter?, slower?, faster?, nine_nodes?);
-    let lines = lines(&published, &baseline);
-    let row = |name, published, values| Row { name, lines: self::lines(published, values) };
+        [LOW_WRITE_JITTER, MIN_WRITE_JITTER].map(|settings| run_trials(narrow_ranges, settings, false));
+    let [slow_broadcast, fast_broadcast, nine_nodes] =
+        [SLOW_BROADCAST, FAST_BROADCAST, NINE_NODES].map(|settings| run_trials(wide_ranges, settings, false));
+    let (low_jitter, min_jitter, slow_broadcast, fast_broadcast, nine_nodes) =
+        (low_jitter?, min_jitter?, slow_broadcast?, fast_broadcast?, nine_nodes?);
+    let lines = figure_lines(&published, &baseline);
+    let make_row =
+        |name, published, samples| ConfigurationRow { name, lines: figure_lines(published, samples) };
     let page = ComparisonPage {
         lines: &lines,
-        narrow: vec![
-            row("writes of 1 to 7 ms, baseline", narrow, &baseline[..3]),
-            row("writes of 3 to 5 ms", narrow, &low_jitter),
-            row("writes of 3.75 to 4.25 ms", narrow, &min_jitter),
+        narrow_range_rows: vec![
+            make_row("writes of 1 to 7 ms, baseline", narrow_ranges, &baseline[..3]),
+            make_row("writes of 3 to 5 ms", narrow_ranges, &low_jitter),
+            make_row("writes of 3.75 to 4.25 ms", narrow_ranges, &min_jitter),
         ],
-        wide: vec![
-            row("simulated", wide, &baseline[3..]),
-            row("mean broadcast time of 15 ms", wide, &slower),
-            row("broadcast time halved", wide, &faster),
-            row("nine nodes", wide, &nine_nodes),
+        wide_range_rows: vec![
+            make_row("simulated", wide_ranges, &baseline[3..]),
+            make_row("mean broadcast time of 15 ms", wide_ranges, &slow_broadcast),
+            make_row("broadcast time halved", wide_ranges, &fast_broadcast),
+            make_row("nine nodes", wide_ranges, &nine_nodes),
         ],
     };
-    write_report_file("figure-16.md", &page.markdown())?;
+    write_report_file("figure-16.md", &page.to_markdown())?;
     write_report_file("figure-16.csv", &csv(&lines, "replacement_time_ns"))?;
-    write_report_file("figure-16-randomness.svg", &randomness_plot(&lines))?;
-    write_report_file("figure-16-scale.svg", &scale_plot(&lines))?;
+    write_report_file("figure-16-randomness.svg", &timeout_randomness_plot(&lines))?;
+    write_report_file("figure-16-scale.svg", &timeout_length_plot(&lines))?;
     write_report_file("figure-16-narrow.svg", &narrow_ranges_plot(&page))
 }
 
 fn write_report_file(name: &str, text: &str) -> AnyResult<()> {
-    Ok(fs::write(Path::new(REPORTS).join(name), text)?)
+    Ok(fs::write(Path::new(REPORT_DIR).join(name), text)?)
 }
 
-/// The number of trials for a line of the figure, the same as in the paper.
-fn trial_count(line: &str) -> u64 {
-    if line == "150-150" { 100 } else { 1_000 }
+/// The number of trials that the paper ran for an election timeout range, such as `150-155`.
+fn trial_count(timeout_range: &str) -> u64 {
+    if timeout_range == "150-150" { 100 } else { 1_000 }
 }
 
-fn lines<'a>(published: &'a [Published], values: &'a [Samples]) -> Vec<Line<'a>> {
-    published.iter().zip(values).map(|(published, values)| Line { published, values }).collect()
+fn figure_lines<'a>(published: &'a [PublishedStatistics], samples: &'a [Samples]) -> Vec<FigureCurve<'a>> {
+    published
+        .iter()
+        .zip(samples)
+        .map(|(published, samples)| FigureCurve { published, values: samples })
+        .collect()
 }
 
-/// Measures each line with these settings applied to its scenario. With `must_pass`, every trial must pass.
-fn run_trials(published: &[Published], settings: &[&str], must_pass: bool) -> AnyResult<Vec<Samples>> {
+/// Measures each timeout range in `published`, with `settings` applied to the range's scenario.
+/// With `must_pass`, a trial that does not pass is an error.
+fn run_trials(
+    published: &[PublishedStatistics],
+    settings: &[&str],
+    must_pass: bool,
+) -> AnyResult<Vec<Samples>> {
     let settings: Vec<Setting> = settings
         .iter()
         .map(|setting| Setting::parse(setting).map_err(|error| error.to_string()))
         .collect::<Result<_, _>>()?;
-    published.iter().map(|line| run_line_trials(&line.line, &settings, must_pass)).collect()
+    published.iter().map(|line| run_range_trials(&line.line, &settings, must_pass)).collect()
 }
 
-/// Runs the trials of one line. Each seed is its own batch, so that its value is reported separately.
-fn run_line_trials(line: &str, settings: &[Setting], must_pass: bool) -> AnyResult<Samples> {
-    let file = format!("{SCENARIOS}/figure-16-{line}.json");
-    let scenario = Scenario::parse_with(&file, &fs::read_to_string(&file)?, settings)
+/// Runs the trials for one election timeout range. Each seed is a separate batch, because a batch
+/// reports only aggregated measurements.
+fn run_range_trials(timeout_range: &str, settings: &[Setting], must_pass: bool) -> AnyResult<Samples> {
+    let path = format!("{SCENARIO_DIR}/figure-16-{timeout_range}.json");
+    let scenario = Scenario::parse_with(&path, &fs::read_to_string(&path)?, settings)
         .map_err(|errors| errors[0].to_string())?;
     let overrides = Overrides::default();
-    let batch = |seed| Batch {
+    let batch_for_seed = |seed| Batch {
         scenario: &scenario,
         seeds: SeedRange::single(seed),
         overrides: &overrides,
         runner: SYSTEMS[0].runner,
     };
-    let batches: Vec<Batch<'_>> = (1..=trial_count(line)).map(batch).collect();
-    let settings = Settings { keep: Keep::Nothing, ..Settings::default() };
+    let batches: Vec<Batch<'_>> = (1..=trial_count(timeout_range)).map(batch_for_seed).collect();
+    let settings = Settings { keep: TraceRetention::Nothing, ..Settings::default() };
     let threads = available_parallelism().map_or(1, usize::from);
     let options = RunOptions { settings, twice: false, tells_why: false, threads };
     let summaries = run(&batches, &options, &AtomicBool::new(false), &mut |_| {});
-    let trials =
-        batches.iter().zip(&summaries).map(|(batch, summary)| trial_value(batch, summary, must_pass));
+    let trials = batches
+        .iter()
+        .zip(&summaries)
+        .map(|(batch, summary)| seed_and_measurement(batch, summary, must_pass));
     Ok(Samples::new(trials.collect::<Result<_, _>>()?))
 }
 
 /// Returns the seed of a trial and its measured value.
-fn trial_value(batch: &Batch<'_>, summary: &Summary, must_pass: bool) -> Result<(u64, u64), String> {
+fn seed_and_measurement(batch: &Batch<'_>, summary: &Summary, must_pass: bool) -> Result<(u64, u64), String> {
     let (name, seed) = (batch.scenario.name(), batch.seeds.first());
     let status = summary.status();
     if status == ScenarioStatus::Violated || must_pass && status != ScenarioStatus::Held {
         return Err(format!("{name}, seed {seed}: the run did not pass ({status:?})"));
     }
-    let value = summary.measures.get(&MEASURE).filter(|values| values.count() == 1);
+    let value = summary.measures.get(&PLOTTED_MEASURE).filter(|values| values.count() == 1);
     let value = value.and_then(|values| values.max());
     value
         .map(|value| (seed, value))
-        .ok_or_else(|| format!("{name}, seed {seed}: expected exactly one {MEASURE}"))
+        .ok_or_else(|| format!("{name}, seed {seed}: expected exactly one {PLOTTED_MEASURE}"))
 }
 
-fn curve<'a>(line: &Line<'a>, colour: usize, dash: Dash) -> Curve<'a> {
+fn to_curve<'a>(line: &FigureCurve<'a>, colour: usize, dash: LineStyle) -> Curve<'a> {
     Curve {
         label: &line.published.line,
         colour,
@@ -171,41 +185,45 @@ fn curve<'a>(line: &Line<'a>, colour: usize, dash: Dash) -> Curve<'a> {
 }
 
 const AXIS_LABEL: &str = "time without a leader, from the crash until all survivors hear from the new leader";
-const DASHES: [Dash; 3] = [Dash::Solid, Dash::Dashed, Dash::Dotted];
+const DASH_STYLES: [LineStyle; 3] = [LineStyle::Solid, LineStyle::Dashed, LineStyle::Dotted];
 
-fn curves<'a>(lines: &[&Line<'a>]) -> Vec<Curve<'a>> {
-    (0..).zip(lines).map(|(index, line)| curve(line, index, DASHES[index % DASHES.len()])).collect()
+fn to_curves<'a>(lines: &[&FigureCurve<'a>]) -> Vec<Curve<'a>> {
+    (0..)
+        .zip(lines)
+        .map(|(index, line)| to_curve(line, index, DASH_STYLES[index % DASH_STYLES.len()]))
+        .collect()
 }
 
-/// The upper graph: the effect of randomness in election timeouts.
-fn randomness_plot(lines: &[Line<'_>]) -> String {
+/// Plots the upper graph of figure 16: the effect of randomness in election timeouts.
+fn timeout_randomness_plot(lines: &[FigureCurve<'_>]) -> String {
     svg(&Plot {
         title: "Figure 16, top: randomness in election timeouts",
         label: AXIS_LABEL,
         range_ms: (50.0, 600_000.0),
-        curves: curves(&lines[..6].iter().collect::<Vec<_>>()),
+        curves: to_curves(&lines[..6].iter().collect::<Vec<_>>()),
     })
 }
 
-/// The lower graph: the effect of the length of election timeouts.
-fn scale_plot(lines: &[Line<'_>]) -> String {
+/// Plots the lower graph of figure 16: the effect of the length of election timeouts.
+fn timeout_length_plot(lines: &[FigureCurve<'_>]) -> String {
     svg(&Plot {
         title: "Figure 16, bottom: scaled election timeouts",
         label: AXIS_LABEL,
         range_ms: (10.0, 1_000.0),
-        curves: curves(&lines[5..].iter().rev().collect::<Vec<_>>()),
+        curves: to_curves(&lines[5..].iter().rev().collect::<Vec<_>>()),
     })
 }
 
 /// Plots the narrow timeout ranges, which are sensitive to write latency, for each disk model.
 fn narrow_ranges_plot(page: &ComparisonPage<'_>) -> String {
-    let labels: Vec<Vec<String>> = page.narrow.iter().map(Row::labels).collect();
-    let rows = page.narrow.iter().zip(&labels).zip(DASHES);
+    let labels: Vec<Vec<String>> =
+        page.narrow_range_rows.iter().map(ConfigurationRow::legend_labels).collect();
+    let rows = page.narrow_range_rows.iter().zip(&labels).zip(DASH_STYLES);
     let curves = rows.flat_map(|((row, labels), dash)| {
         row.lines.iter().zip(labels).enumerate().map(move |(colour, (line, label))| Curve {
             label,
-            published: line.published.quantiles().filter(|_| dash == Dash::Solid).collect(),
-            ..curve(line, colour * 2, dash)
+            published: line.published.quantiles().filter(|_| dash == LineStyle::Solid).collect(),
+            ..to_curve(line, colour * 2, dash)
         })
     });
     svg(&Plot {

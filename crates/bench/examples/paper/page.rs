@@ -1,29 +1,29 @@
 //! The Markdown page that compares the simulated figure 16 with the published one.
 //!
-//! It only formats results, and does not depend on how they were measured.
+//! This module only formats the results, and does not depend on how they were measured.
 
-use whitewater_report::figure::{Line, distribution_table, median_mean_table};
+use whitewater_report::figure::{FigureCurve, distribution_table, median_mean_table};
 
-/// The results shown on the page.
+/// The simulated and published results that the Markdown page compares.
 pub(crate) struct ComparisonPage<'a> {
-    /// The lines of figure 16, in the paper's order.
-    pub(crate) lines: &'a [Line<'a>],
+    /// The curves of figure 16, one per election timeout range, in the paper's order.
+    pub(crate) lines: &'a [FigureCurve<'a>],
     /// The narrow timeout ranges under different disk models. The first row is the baseline.
-    pub(crate) narrow: Vec<Row<'a>>,
+    pub(crate) narrow_range_rows: Vec<ConfigurationRow<'a>>,
     /// The other timeout ranges under different configurations. The first row is the baseline.
-    pub(crate) wide: Vec<Row<'a>>,
+    pub(crate) wide_range_rows: Vec<ConfigurationRow<'a>>,
 }
 
-/// Lines of the figure that were measured with the same configuration.
-pub(crate) struct Row<'a> {
-    /// A description of the configuration.
+/// A table row: the curves of figure 16, measured with one network, disk and cluster size.
+pub(crate) struct ConfigurationRow<'a> {
+    /// A description of the network, disk or cluster size, such as "broadcast time halved".
     pub(crate) name: &'static str,
-    pub(crate) lines: Vec<Line<'a>>,
+    pub(crate) lines: Vec<FigureCurve<'a>>,
 }
 
-impl Row<'_> {
-    /// The legend label of each line.
-    pub(crate) fn labels(&self) -> Vec<String> {
+impl ConfigurationRow<'_> {
+    /// The plot legend for each curve: the election timeout range and the disk write latency.
+    pub(crate) fn legend_labels(&self) -> Vec<String> {
         let write_latency = self.name.trim_start_matches("writes of ").split(',').next().unwrap_or_default();
         self.lines.iter().map(|line| format!("{}, {write_latency}", line.published.line)).collect()
     }
@@ -47,7 +47,7 @@ p90, p99 and max.
 
 ";
 
-const MODEL_TEXT: &str = "
+const SETUP_AND_MODEL_TEXT: &str = "
 ## Setup
 
 As in the paper, there are five nodes, and the leader broadcasts heartbeats at half the minimum election
@@ -74,7 +74,7 @@ simulated p90 is 25% above the published one.
 
 ";
 
-const NARROW_INTRO_TEXT: &str = "
+const NARROW_RANGES_INTRO: &str = "
 ## Sensitivity of the narrow ranges
 
 With little or no randomness in the timeouts, only differences in disk and network latency resolve a split
@@ -84,7 +84,7 @@ elections:
 
 ";
 
-const NARROW_OUTRO_TEXT: &str = "
+const NARROW_RANGES_CONCLUSION: &str = "
 ![The three narrow ranges with three write latency distributions](figure-16-narrow.svg)
 
 The published median of 41 s for 150-150 requires write latencies within half a millisecond of each other,
@@ -94,7 +94,7 @@ the write. The simulation therefore does not claim to reproduce these three rang
 
 ";
 
-const WIDE_TEXT: &str = "## Sensitivity of the other ranges
+const WIDE_RANGES_TEXT: &str = "## Sensitivity of the other ranges
 
 These results depend mainly on the election timeouts. Broadcast time matters when it approaches the width of
 the timeout range. In the nine-node cluster, four nodes start with empty logs, and four of the eight
@@ -103,24 +103,23 @@ survivors can win. The paper reports that its results for nine nodes are similar
 ";
 
 impl ComparisonPage<'_> {
-    /// The page as Markdown.
-    pub(crate) fn markdown(&self) -> String {
-        let summary_table = |rows: &[Row<'_>]| {
+    pub(crate) fn to_markdown(&self) -> String {
+        let summary_table = |rows: &[ConfigurationRow<'_>]| {
             let rows: Vec<_> = rows.iter().map(|row| (row.name, row.lines.clone())).collect();
             median_mean_table(&rows)
         };
         [
             INTRO_TEXT,
-            &summary_table(&self.wide[..1]),
+            &summary_table(&self.wide_range_rows[..1]),
             "\nPercentages are differences from the published values. The full distributions, in ms:\n\n",
             &distribution_table(self.lines),
-            MODEL_TEXT.trim_end(),
+            SETUP_AND_MODEL_TEXT.trim_end(),
             "\n",
-            NARROW_INTRO_TEXT,
-            &summary_table(&self.narrow),
-            NARROW_OUTRO_TEXT,
-            WIDE_TEXT,
-            &summary_table(&self.wide),
+            NARROW_RANGES_INTRO,
+            &summary_table(&self.narrow_range_rows),
+            NARROW_RANGES_CONCLUSION,
+            WIDE_RANGES_TEXT,
+            &summary_table(&self.wide_range_rows),
         ]
         .concat()
     }

@@ -1,4 +1,5 @@
-//! Finds steps in a trace: the event that began a step, and the chain of events that caused it.
+//! Looks up steps in the trace of a run: the event that began a step, and the chain of events that
+//! caused the step. A step is one node's handling of one input event.
 //!
 //! Steps are numbered in the order in which they begin, so their start events are sorted within the
 //! trace. A binary search finds them without an index.
@@ -7,7 +8,8 @@ use std::cmp::Ordering;
 use std::iter::successors;
 use whitewater_sim::trace::{Record, RecordKind};
 
-/// Returns true if a step begins with this event.
+/// Returns true for the kinds of trace record that begin a step (one node's handling of one input
+/// event, such as a message or a timeout).
 #[must_use]
 pub fn begins_step(kind: RecordKind) -> bool {
     matches!(
@@ -22,8 +24,9 @@ pub fn begins_step(kind: RecordKind) -> bool {
     )
 }
 
-/// The position of the event that began a step. `None` if the trace has no such step.
-pub(crate) fn step_start(trace: &[Record], step: u32) -> Option<usize> {
+/// Returns the trace position of the event that began `step`, or `None` if the trace has no such
+/// step.
+pub(crate) fn step_start_pos(trace: &[Record], step: u32) -> Option<usize> {
     let (mut low, mut high) = (0, trace.len());
     while low < high {
         let middle = low.midpoint(high);
@@ -40,10 +43,12 @@ pub(crate) fn step_start(trace: &[Record], step: u32) -> Option<usize> {
     None
 }
 
-/// The event that began a step, the event that caused it, and so on back to an event without a cause. Each comes with
-/// its position in the trace.
-pub(crate) fn causes(trace: &[Record], step: u32) -> impl Iterator<Item = (usize, &Record)> {
+/// Iterates backwards over the causal chain of `step`: the event that began the step, then the
+/// event that began the causing step, and so on until an event has no cause. Yields each event with
+/// its trace position.
+pub(crate) fn causal_chain(trace: &[Record], step: u32) -> impl Iterator<Item = (usize, &Record)> {
     // A cause precedes its effect, so only the earlier part of the trace is searched.
-    let positions = successors(step_start(trace, step), |pos| step_start(&trace[..*pos], trace[*pos].cause));
-    positions.map(|pos| (pos, &trace[pos]))
+    let chain_positions =
+        successors(step_start_pos(trace, step), |pos| step_start_pos(&trace[..*pos], trace[*pos].cause));
+    chain_positions.map(|pos| (pos, &trace[pos]))
 }

@@ -1,11 +1,12 @@
-//! The causal trail of a violation: one label per step that led to it, latest first.
+//! Computes the causal trail of a violation: a list of labels, latest first, for the events that
+//! led to the violating step.
 //!
-//! Every step has one cause: the step that sent its message, set its timer or requested its fsync.
-//! The trail follows these causes. It ends at a root event that occurs in any run, such as a
-//! timeout, a request or an AppendEntries, or before a label would repeat. Failures of the same
-//! kind therefore have the same trail, even if their runs differ.
+//! Every step has one cause: the earlier step that sent the message, set the timer or requested the
+//! fsync. The trail follows these causes. It ends at a routine event that occurs in any run, such
+//! as a timeout, a client request or an AppendEntries, or just before a label would repeat.
+//! Failures of the same kind therefore have the same trail, even if their runs differ.
 
-use crate::causes::steps::causes;
+use crate::causes::steps::causal_chain;
 use whitewater_check::finding::Finding;
 use whitewater_check::observe::Kind;
 use whitewater_check::property::Property;
@@ -17,7 +18,8 @@ use whitewater_sim::trace::{Record, RecordKind};
 #[doc(hidden)]
 pub use crate::compat::trail::*;
 
-/// Every event that can begin a step, and its label.
+/// Maps each kind of event that can begin a step to the label that represents the event in a causal
+/// trail.
 const EVENT_LABELS: [(RecordKind, &str); 12] = [
     (RecordKind::Received(Kind::RequestVote), "request_vote"),
     (RecordKind::Received(Kind::RequestVoteReply), "request_vote_reply"),
@@ -33,20 +35,22 @@ const EVENT_LABELS: [(RecordKind, &str); 12] = [
     (RecordKind::Started, "start"),
 ];
 
-/// The events that end a trail. They occur in any run, so their causes say little about the
-/// failure.
-const ROOT_LABELS: [&str; 6] =
+/// The labels of the events at which a causal trail ends. These events occur in any run, so
+/// following their causes further would say little about the failure.
+const TRAIL_ENDING_LABELS: [&str; 6] =
     ["append_entries", "install_snapshot", "election_timeout", "interval", "request", "start"];
 
-/// The first label in the trail of an unmet expectation.
-pub(crate) const EXPECTATION_LABEL: &str = "expectation";
+/// The first label in the causal trail of a run that failed an `expect` statement of its scenario.
+pub(crate) const UNMET_EXPECTATION_LABEL: &str = "expectation";
 
-/// The expectation kinds that each get their own capsule, by their names in scenario files. All
-/// other kinds share one.
-const EXPECTATION_KINDS: [&str; 6] =
+/// The kinds of scenario expectation that get a trail label of their own, and thus a separate
+/// capsule (saved failing run). Each label is the kind's keyword in scenario files. All other kinds
+/// share one capsule.
+const EXPECTATION_KIND_LABELS: [&str; 6] =
     ["violates", "leader_within", "committed_at_least", "finally", "sometimes", "never"];
 
-/// The stalls that each form their own failure group, with the single label of their trail.
+/// Maps each kind of liveness stall that forms a separate failure group to the only label in that
+/// stall's causal trail.
 const STALL_LABELS: [(Stall, &str); 5] = [
     (Stall::Joint, "joint_consensus"),
     (Stall::Change, "membership_change"),
@@ -55,67 +59,73 @@ const STALL_LABELS: [(Stall, &str); 5] = [
     (Stall::CatchUp, "catch_up"),
 ];
 
-/// The trail of an unmet expectation of this kind.
+/// Returns the trail labels for an unmet scenario expectation: `expectation`, followed by the label
+/// of `kind` if that kind has one.
 #[expect(clippy::wildcard_enum_match_arm, reason = "all other kinds share one trail")]
 pub(crate) fn expectation_trail(kind: ExpectationKind<'_>) -> Vec<&'static str> {
-    let [violates, leader_within, committed_at_least, finally, sometimes, never] = EXPECTATION_KINDS;
+    let [violates_label, leader_within_label, min_commits_label, finally_label, sometimes_label, never_label] =
+        EXPECTATION_KIND_LABELS;
     let kind_label = match kind {
-        ExpectationKind::Violation(_) => Some(violates),
-        ExpectationKind::LeaderWithin(_) => Some(leader_within),
-        ExpectationKind::CommittedAtLeast(_) => Some(committed_at_least),
-        ExpectationKind::Condition(Quantifier::Finally, _) => Some(finally),
-        ExpectationKind::Condition(Quantifier::Sometimes, _) => Some(sometimes),
-        ExpectationKind::Condition(Quantifier::Never, _) => Some(never),
+        ExpectationKind::Violation(_) => Some(violates_label),
+        ExpectationKind::LeaderWithin(_) => Some(leader_within_label),
+        ExpectationKind::CommittedAtLeast(_) => Some(min_commits_label),
+        ExpectationKind::Condition(Quantifier::Finally, _) => Some(finally_label),
+        ExpectationKind::Condition(Quantifier::Sometimes, _) => Some(sometimes_label),
+        ExpectationKind::Condition(Quantifier::Never, _) => Some(never_label),
         _ => None,
     };
-    [EXPECTATION_LABEL].into_iter().chain(kind_label).collect()
+    [UNMET_EXPECTATION_LABEL].into_iter().chain(kind_label).collect()
 }
 
-/// The causal trail of a violation, latest first. Empty for properties that are not tied to a
-/// single step, such as client responses or a cluster that does not recover. For other stalls, it
-/// names what was stuck.
+/// Returns the causal trail of a violation: the labels of the events that led to the violating
+/// step, latest first.
+///
+/// The trail is empty for violations that are not tied to a single step, such as inconsistent
+/// client responses or a cluster that does not recover. For any other liveness stall, the trail is
+/// one label that names the stuck operation.
 #[must_use]
 pub fn trail(trace: &[Record], finding: &Finding) -> Vec<&'static str> {
     use Property::{AcknowledgedMeansKept, FreshReads, Linearizability, LogOrder, Progress, StepsDownInTime};
     if finding.property == Progress {
         return STALL_LABELS
             .into_iter()
-            .filter(|(stall, _)| *stall == Stall::of(finding))
+            .filter(|(stall, _)| *stall == Stall::from_finding(finding))
             .map(|(_, label)| label)
             .collect();
     }
-    let has_no_step = matches!(
+    let is_not_tied_to_step = matches!(
         finding.property,
         AcknowledgedMeansKept | FreshReads | Linearizability | LogOrder | StepsDownInTime
     );
-    if has_no_step { Vec::new() } else { trail_of_step(trace, finding.at.step) }
+    if is_not_tied_to_step { Vec::new() } else { causal_trail_of_step(trace, finding.at.step) }
 }
 
-fn trail_of_step(trace: &[Record], step: u32) -> Vec<&'static str> {
+fn causal_trail_of_step(trace: &[Record], step: u32) -> Vec<&'static str> {
     let mut labels = Vec::new();
-    for (_, event) in causes(trace, step) {
+    for (_, event) in causal_chain(trace, step) {
         let Some(label) = event_label(event.what).filter(|label| !labels.contains(label)) else { break };
         labels.push(label);
-        if ROOT_LABELS.contains(&label) {
+        if TRAIL_ENDING_LABELS.contains(&label) {
             break;
         }
     }
     labels
 }
 
-/// Returns the static trail label that equals this text, if there is one.
+/// Converts `text` to the equal `'static` trail label. Returns `None` if no such label exists.
 #[must_use]
 pub fn parse_label(text: &str) -> Option<&'static str> {
     EVENT_LABELS
         .into_iter()
         .map(|(_, label)| label)
-        .chain([EXPECTATION_LABEL])
-        .chain(EXPECTATION_KINDS)
+        .chain([UNMET_EXPECTATION_LABEL])
+        .chain(EXPECTATION_KIND_LABELS)
         .chain(STALL_LABELS.map(|(_, label)| label))
         .find(|label| *label == text)
 }
 
-/// The label of an event that begins a step. `None` for other events.
+/// Returns the trail label for a record of this `kind`, or `None` if such a record does not begin a
+/// step.
 fn event_label(kind: RecordKind) -> Option<&'static str> {
     let kind = if let RecordKind::Received(Kind::Named(_)) = kind {
         RecordKind::Received(Kind::Other)
@@ -130,58 +140,61 @@ mod tests {
     use super::*;
     use whitewater_check::types::{At, NodeId};
 
-    fn record(step: u32, cause: u32, kind: RecordKind) -> Record {
+    fn trace_record(step: u32, cause_step: u32, kind: RecordKind) -> Record {
         let node = NodeId(0);
-        Record { time: 0, step, cause, term: 0, a: 0, b: 0, node, peer: node, what: kind }
+        Record { time: 0, step, cause: cause_step, term: 0, a: 0, b: 0, node, peer: node, what: kind }
     }
 
     #[test]
-    fn trail_follows_causes_back_to_a_root_event() {
+    fn causal_trail_stops_at_timeout_append_entries_or_startup() {
         let trace = [
-            record(1, 0, RecordKind::Started),
-            record(2, 0, RecordKind::Started),
-            record(3, 1, RecordKind::ElectionTimeout),
-            record(3, 0, RecordKind::Sent(Kind::RequestVote)),
-            record(4, 3, RecordKind::Received(Kind::RequestVote)),
-            record(4, 9, RecordKind::Applied),
-            record(6, 4, RecordKind::Received(Kind::AppendEntries)),
-            record(7, 6, RecordKind::Received(Kind::AppendEntriesReply)),
+            trace_record(1, 0, RecordKind::Started),
+            trace_record(2, 0, RecordKind::Started),
+            trace_record(3, 1, RecordKind::ElectionTimeout),
+            trace_record(3, 0, RecordKind::Sent(Kind::RequestVote)),
+            trace_record(4, 3, RecordKind::Received(Kind::RequestVote)),
+            trace_record(4, 9, RecordKind::Applied),
+            trace_record(6, 4, RecordKind::Received(Kind::AppendEntries)),
+            trace_record(7, 6, RecordKind::Received(Kind::AppendEntriesReply)),
         ];
-        assert_eq!(trail_of_step(&trace, 4), ["request_vote", "election_timeout"]);
-        assert_eq!(trail_of_step(&trace, 7), ["append_entries_reply", "append_entries"]);
-        assert_eq!(trail_of_step(&trace, 2), ["start"]);
-        assert_eq!(trail_of_step(&trace, 5), [""; 0], "nothing is known of that step");
+        assert_eq!(causal_trail_of_step(&trace, 4), ["request_vote", "election_timeout"]);
+        assert_eq!(causal_trail_of_step(&trace, 7), ["append_entries_reply", "append_entries"]);
+        assert_eq!(causal_trail_of_step(&trace, 2), ["start"]);
+        assert_eq!(causal_trail_of_step(&trace, 5), [""; 0], "nothing is known of that step");
     }
 
     #[test]
-    fn trail_ends_before_a_repeated_event_kind() {
-        let syncs: Vec<Record> = (1..100).map(|step| record(step, step - 1, RecordKind::Durable)).collect();
-        assert_eq!(trail_of_step(&syncs, 99), ["durable"]);
+    fn causal_trail_stops_before_an_event_kind_repeats() {
+        let fsync_records: Vec<Record> =
+            (1..100).map(|step| trace_record(step, step - 1, RecordKind::Durable)).collect();
+        assert_eq!(causal_trail_of_step(&fsync_records, 99), ["durable"]);
     }
 
     #[test]
-    fn properties_not_tied_to_a_step_have_an_empty_trail() {
-        let trace = [record(1, 0, RecordKind::Started), record(2, 1, RecordKind::ElectionTimeout)];
-        let at = At { time: 0, step: 2, node: NodeId(0) };
-        let trail_of = |property| trail(&trace, &Finding { property, at, facts: Vec::new() });
-        assert_eq!(trail_of(Property::LeaderCompleteness), ["election_timeout"]);
+    fn violation_without_a_single_faulty_step_has_empty_causal_trail() {
+        let trace =
+            [trace_record(1, 0, RecordKind::Started), trace_record(2, 1, RecordKind::ElectionTimeout)];
+        let violation_location = At { time: 0, step: 2, node: NodeId(0) };
+        let trail_for_property =
+            |property| trail(&trace, &Finding { property, at: violation_location, facts: Vec::new() });
+        assert_eq!(trail_for_property(Property::LeaderCompleteness), ["election_timeout"]);
         use Property::{AcknowledgedMeansKept, FreshReads, Linearizability, LogOrder, Progress};
         for property in [AcknowledgedMeansKept, FreshReads, Linearizability, LogOrder, Progress] {
-            assert_eq!(trail_of(property), [""; 0], "{property}");
+            assert_eq!(trail_for_property(property), [""; 0], "{property}");
         }
     }
 
     #[test]
-    fn each_kind_of_stall_has_its_own_trail() {
+    fn each_kind_of_liveness_stall_gets_its_own_causal_trail_label() {
         for (stall, label) in STALL_LABELS {
-            let facts = vec![whitewater_check::finding::Fact::new(At::default(), stall.title())];
-            let finding = Finding { property: Property::Progress, at: At::default(), facts };
+            let finding_details = vec![whitewater_check::finding::Fact::new(At::default(), stall.title())];
+            let finding = Finding { property: Property::Progress, at: At::default(), facts: finding_details };
             assert_eq!((trail(&[], &finding), parse_label(label)), (vec![label], Some(label)));
         }
     }
 
     #[test]
-    fn parse_label_accepts_only_known_labels() {
+    fn parsing_a_causal_trail_label_rejects_unknown_text() {
         assert_eq!(parse_label("interval"), Some("interval"));
         assert_eq!(parse_label("heartbeat"), None);
     }

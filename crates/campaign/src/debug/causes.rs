@@ -1,5 +1,5 @@
-//! Queries on the trace up to a debugger stop: the steps that caused it, the pending client
-//! requests, and the messages in flight.
+//! Queries on the trace up to the debugger's current position: the steps that caused the current
+//! step, the pending client requests, and the messages in flight.
 
 use crate::causes::steps;
 use crate::recording::indexed_trace::is_sent;
@@ -13,25 +13,29 @@ use whitewater_sim::trace::{Record, RecordKind};
 pub use crate::compat::debug_causes::*;
 
 /// The maximum length of a chain of causes.
-const MAX_LINKS: usize = 24;
+const MAX_CAUSE_CHAIN_LEN: usize = 24;
 
-/// A link in a chain of causes.
+/// One simulation step in the chain of events that caused a later step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CauseLink {
     /// The position in the trace of the record that begins the step.
     pub place: usize,
-    /// The number of consecutive firings of the same node's interval timer folded into this link.
+    /// How many further consecutive firings of the same node's interval timer were merged into this
+    /// link to shorten the chain.
     pub repeated: u32,
 }
 
-/// The chain of events that led to a step, latest first. Each link was caused by the link after it.
+/// Returns the chain of events that led to a step, latest first. Each event in the result was caused
+/// by the next one.
 pub(crate) fn cause_chain(trace: &[Record], step: u32) -> Vec<CauseLink> {
     let mut links: Vec<CauseLink> = Vec::new();
-    for (position, record) in steps::causes(trace, step) {
-        let is_full = links.len() == MAX_LINKS;
+    for (position, record) in steps::causal_chain(trace, step) {
+        let is_chain_full = links.len() == MAX_CAUSE_CHAIN_LEN;
         match links.last_mut() {
-            Some(last) if is_same_interval_timer(&trace[last.place], record) => last.repeated += 1,
-            Some(_) | None if is_full => break,
+            Some(last_link) if is_same_interval_timer(&trace[last_link.place], record) => {
+                last_link.repeated += 1
+            }
+            Some(_) | None if is_chain_full => break,
             Some(_) | None => links.push(CauseLink { place: position, repeated: 0 }),
         }
     }
@@ -60,23 +64,26 @@ pub struct PendingRequest {
 /// The requests still unanswered at the end of `trace`, oldest first. `trace` must begin at the
 /// start of the run.
 pub(crate) fn pending_requests(trace: &[Record]) -> Vec<PendingRequest> {
-    let mut waiting: BTreeMap<(u32, u32), PendingRequest> = BTreeMap::new();
+    let mut unanswered: BTreeMap<(u32, u32), PendingRequest> = BTreeMap::new();
     for record in trace {
         let Some(RequestId { client, serial, .. }) = record.event().request() else { continue };
-        let Record { time: since, node, .. } = *record;
+        let Record { time: first_sent_at, node, .. } = *record;
         if record.what == RecordKind::Asked {
-            waiting.insert((client, serial), PendingRequest { client, serial, since, node, asked: 1 });
+            unanswered.insert(
+                (client, serial),
+                PendingRequest { client, serial, since: first_sent_at, node, asked: 1 },
+            );
         } else if record.what == RecordKind::Answered {
-            waiting.remove(&(client, serial));
+            unanswered.remove(&(client, serial));
         } else if record.what == RecordKind::AskedAgain
-            && let Some(pending) = waiting.get_mut(&(client, serial))
+            && let Some(request) = unanswered.get_mut(&(client, serial))
         {
-            (pending.node, pending.asked) = (node, pending.asked + 1);
+            (request.node, request.asked) = (node, request.asked + 1);
         }
     }
-    let mut pending: Vec<PendingRequest> = waiting.into_values().collect();
-    pending.sort_by_key(|pending| pending.since);
-    pending
+    let mut requests: Vec<PendingRequest> = unanswered.into_values().collect();
+    requests.sort_by_key(|request| request.since);
+    requests
 }
 
 /// A message in flight, with its number and its position in the trace.
@@ -86,25 +93,29 @@ pub struct InFlightMessage {
     pub number: usize,
     /// The position of its send record in the trace.
     pub place: usize,
-    /// The message.
+    /// The simulator's record of the in-flight message.
     pub flight: MessageInFlight,
 }
 
 /// Numbers the given in-flight messages and returns them in send order.
-pub(crate) fn in_flight_messages(trace: &[Record], flights: &[MessageInFlight]) -> Vec<InFlightMessage> {
+pub(crate) fn in_flight_messages(trace: &[Record], in_flight: &[MessageInFlight]) -> Vec<InFlightMessage> {
     let mut sent_per_link: BTreeMap<(NodeId, NodeId), u32> = BTreeMap::new();
-    let mut sent = BTreeMap::new();
-    for (number, position) in (1..).zip(send_positions(trace)) {
+    let mut sends_by_link_seq = BTreeMap::new();
+    for (message_number, position) in (1..).zip(send_positions(trace)) {
         let Record { node: from, peer: to, .. } = trace[position];
-        let on_link = sent_per_link.entry((from, to)).or_default();
-        *on_link += 1;
-        sent.insert((from, to, *on_link), (number, position));
+        let link_send_count = sent_per_link.entry((from, to)).or_default();
+        *link_send_count += 1;
+        sends_by_link_seq.insert((from, to, *link_send_count), (message_number, position));
     }
-    let with_number = |flight: &MessageInFlight| {
-        let (number, position) = *sent.get(&(flight.from, flight.to, flight.number))?;
-        Some(InFlightMessage { number, place: position, flight: *flight })
+    let to_numbered_message = |in_flight_message: &MessageInFlight| {
+        let (message_number, position) = *sends_by_link_seq.get(&(
+            in_flight_message.from,
+            in_flight_message.to,
+            in_flight_message.number,
+        ))?;
+        Some(InFlightMessage { number: message_number, place: position, flight: *in_flight_message })
     };
-    let mut messages: Vec<InFlightMessage> = flights.iter().filter_map(with_number).collect();
+    let mut messages: Vec<InFlightMessage> = in_flight.iter().filter_map(to_numbered_message).collect();
     messages.sort_by_key(|message| (message.place, message.flight.copy));
     messages
 }

@@ -1,16 +1,18 @@
-//! Breakpoints on conditions that a [`Breakpoint`] cannot represent, and input that can set them.
+//! Conditional breakpoints, for conditions too general for a [`Breakpoint`], and the debugger input
+//! that sets them.
 
 use crate::debug::breakpoints::{Breakpoint, parse_condition};
 use crate::debug::command::{Command, CommandSpec};
-use crate::debug::recording::rising_edges;
+use crate::debug::recording::states_where_condition_becomes_true;
 use crate::debug::{ConditionBreak, Debugger, Response};
 use whitewater_scenario::predicate::{Condition, SyntaxError};
 
-/// A line of debugger input. Unlike [`Command`], this enum can gain variants.
+/// A parsed line of debugger input. This enum wraps [`Command`] and is non-exhaustive, so it can gain
+/// variants without breaking callers.
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub enum Input {
-    /// A command.
+    /// An ordinary debugger command.
     Command(Command),
     /// Stop whenever this condition becomes true.
     BreakWhen(Condition),
@@ -28,15 +30,15 @@ impl Input {
     /// # Errors
     ///
     /// Returns an error if the line is not a command.
-    pub fn parse(line: &str, nodes: u8) -> Result<Option<Self>, SyntaxError> {
+    pub fn parse(line: &str, node_count: u8) -> Result<Option<Self>, SyntaxError> {
         match line.trim_start().split_once(char::is_whitespace) {
-            Some((name, rest)) if CommandSpec::find(name) == CommandSpec::find("break") => {
-                let text = rest.trim_start();
+            Some((name, argument)) if CommandSpec::find(name) == CommandSpec::find("break") => {
+                let text = argument.trim_start();
                 let adjust_offset =
                     |error: SyntaxError| SyntaxError { at: line.len() - text.len() + error.at, ..error };
-                Self::breakpoint(text, nodes).map(Some).map_err(adjust_offset)
+                Self::breakpoint(text, node_count).map(Some).map_err(adjust_offset)
             }
-            _ => Ok(Command::parse(line, nodes)?.map(Self::Command)),
+            _ => Ok(Command::parse(line, node_count)?.map(Self::Command)),
         }
     }
 
@@ -45,61 +47,68 @@ impl Input {
     /// # Errors
     ///
     /// Returns an error if the text is neither a condition nor of the form `VALUE changes`.
-    pub fn breakpoint(text: &str, nodes: u8) -> Result<Self, SyntaxError> {
-        match parse_condition(text, nodes) {
+    pub fn breakpoint(text: &str, node_count: u8) -> Result<Self, SyntaxError> {
+        match parse_condition(text, node_count) {
             Ok(condition) if condition.as_predicate().is_none() => Ok(Self::BreakWhen(condition)),
-            _ => Ok(Command::Break(Breakpoint::parse(text, nodes)?).into()),
+            _ => Ok(Command::Break(Breakpoint::parse(text, node_count)?).into()),
         }
     }
 }
 
 impl Debugger {
-    /// Like [`Debugger::dispatch`], for any input. The response does not list the
-    /// [`Debugger::condition_breaks`].
+    /// Executes a command, as [`Debugger::dispatch`] does, or sets a conditional breakpoint. The response
+    /// never lists conditional breakpoints; get those from [`Debugger::condition_breaks`].
     pub fn execute(&mut self, input: &Input) -> Response {
         match input {
             Input::Command(command) => self.dispatch(command),
             Input::BreakWhen(condition) => self
-                .add_condition_break(condition)
+                .add_conditional_breakpoint(condition)
                 .map_or_else(Response::Cannot, |()| Response::Breaks(Vec::new())),
         }
     }
 
-    /// The breakpoints set by [`Input::BreakWhen`]. They share one sequence of numbers with the others.
+    /// The conditional breakpoints set by [`Input::BreakWhen`]. Conditional and ordinary breakpoints are
+    /// numbered in a single sequence.
     #[must_use]
     pub fn condition_breaks(&self) -> &[ConditionBreak] {
-        &self.condition_breaks
+        &self.conditional_breakpoints
     }
 
-    fn add_condition_break(&mut self, condition: &Condition) -> Result<(), String> {
-        let is_unknown = |id: &&str| self.plan.actions().all(|entry| entry.id() != Some(*id));
-        if let Some(id) = condition.ids().into_iter().find(is_unknown) {
+    fn add_conditional_breakpoint(&mut self, condition: &Condition) -> Result<(), String> {
+        let is_unknown_id =
+            |id: &&str| self.plan.actions().all(|timeline_entry| timeline_entry.id() != Some(*id));
+        if let Some(id) = condition.timeline_entry_ids().into_iter().find(is_unknown_id) {
             return Err(format!("no timeline entry has the ID `{id}`"));
         }
-        if self.condition_breaks.iter().all(|breakpoint| breakpoint.condition != *condition) {
-            let hit_stops = self.stops_where_true(condition.clone())?;
+        if self.conditional_breakpoints.iter().all(|breakpoint| breakpoint.condition != *condition) {
+            let hit_stops = self.stops_where_condition_becomes_true(condition.clone())?;
             self.last_breakpoint_number += 1;
             let (number, condition) = (self.last_breakpoint_number, condition.clone());
-            self.condition_breaks.push(ConditionBreak { number, condition, moments: hit_stops });
+            self.conditional_breakpoints.push(ConditionBreak { number, condition, moments: hit_stops });
         }
         Ok(())
     }
 
     /// Recomputes the hits of all conditional breakpoints after the run was edited.
-    pub(super) fn refresh_condition_breaks(&mut self) -> Result<(), String> {
-        for i in 0..self.condition_breaks.len() {
-            let condition = self.condition_breaks[i].condition.clone();
-            self.condition_breaks[i].moments = self.stops_where_true(condition)?;
+    pub(super) fn refresh_conditional_breakpoints(&mut self) -> Result<(), String> {
+        for i in 0..self.conditional_breakpoints.len() {
+            let condition = self.conditional_breakpoints[i].condition.clone();
+            self.conditional_breakpoints[i].moments = self.stops_where_condition_becomes_true(condition)?;
         }
         Ok(())
     }
 
-    fn stops_where_true(&mut self, condition: Condition) -> Result<Vec<usize>, String> {
-        let state_numbers = rising_edges(self.runner.as_mut(), self.plan.clone(), self.stop_early, condition)
-            .map_err(|error| error.to_string())?;
+    fn stops_where_condition_becomes_true(&mut self, condition: Condition) -> Result<Vec<usize>, String> {
+        let state_numbers = states_where_condition_becomes_true(
+            self.runner.as_mut(),
+            self.plan.clone(),
+            self.stop_on_invariant,
+            condition,
+        )
+        .map_err(|error| error.to_string())?;
         Ok(state_numbers
             .into_iter()
-            .map(|state_number| self.stop_index.first_stop_where(|stop| stop.state_number >= state_number))
+            .map(|state_number| self.stop_table.first_stop_where(|stop| stop.state_number >= state_number))
             .collect())
     }
 }

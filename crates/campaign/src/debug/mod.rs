@@ -1,12 +1,13 @@
 //! A debugger for one run that can go forward and back.
 //!
-//! [`Debugger::dispatch`] takes a command and returns a structured response, which the caller formats.
-//! The debugger records the whole run once and then moves a cursor over its stops. To show the
-//! cluster state at a stop, it reruns the plan up to that stop.
+//! [`Debugger::dispatch`] takes a command and returns a structured response, which the caller
+//! formats. The debugger records the whole run once and then moves a cursor over the run's stops. A
+//! stop is the end of a simulation step or an injected action. To show the cluster state at a stop,
+//! the debugger reruns the plan up to that stop.
 //!
 //! **Editing the run edits its plan.** The debugger adds an action right after the current stop and
-//! records the run again. The earlier part of the run is unchanged, because every random draw has
-//! its own key.
+//! records the run again. The earlier part of the run is unchanged, because each random value is
+//! derived from a key for that decision and not from a shared stream.
 //!
 //! | subject | module |
 //! |---|---|
@@ -32,9 +33,9 @@ use crate::debug::causes::{
     CauseLink, InFlightMessage, PendingRequest, cause_chain, in_flight_messages, pending_requests,
 };
 use crate::debug::command::{Command, CommandSpec, GotoTarget};
-use crate::debug::edits::Edit;
+use crate::debug::edits::RunEdit;
 use crate::debug::paused::{PausedCluster, PausedNode};
-use crate::debug::recording::{Stop, StopIndex, record, recording_settings, run_observed};
+use crate::debug::recording::{Stop, StopTable, record_stops, recording_settings, run_observed};
 use crate::jobs::batch::Batch;
 use crate::why::single_run::explain_single_run;
 use crate::why::{Explanation, evaluate_single_run};
@@ -58,42 +59,44 @@ pub struct Debugger {
     /// The plan of the current run, including all edits.
     plan: Plan,
     /// Whether a protocol invariant violation ends the run.
-    stop_early: bool,
-    edits: Vec<Edit>,
-    stop_index: StopIndex,
-    log: NodeLog,
+    stop_on_invariant: bool,
+    edits: Vec<RunEdit>,
+    stop_table: StopTable,
+    node_log: NodeLog,
     exemptions: Exemptions,
-    /// Whether a single run can fail a `sometimes` expectation.
-    checks_sometimes: bool,
+    /// Whether an unmet `sometimes` expectation, which normally applies across many seeds, fails this
+    /// single run.
+    enforces_sometimes: bool,
     cursor: usize,
     breakpoints: Vec<NumberedBreakpoint>,
-    condition_breaks: Vec<ConditionBreak>,
+    conditional_breakpoints: Vec<ConditionBreak>,
     /// The number given to the most recently added breakpoint. Numbers are never reused.
     last_breakpoint_number: u32,
-    /// The most recently shown stop and its cluster state, cached to avoid a rerun.
+    /// The cursor position at which the cluster was last shown, and the cluster state there. Caching the
+    /// state avoids a rerun.
     cached_cluster: Option<(usize, PausedCluster)>,
 }
 
-/// A breakpoint with its number and its hits.
+/// A breakpoint, with the number that identifies it to the user and the positions where it triggers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NumberedBreakpoint {
     /// The number of the breakpoint, counted from 1.
     pub number: u32,
     /// The breakpoint's condition.
     pub trap: Breakpoint,
-    /// All stops of the current run at which the breakpoint triggers.
+    /// All positions in the current run at which the breakpoint triggers.
     pub hits: Vec<Hit>,
 }
 
-/// Like [`NumberedBreakpoint`], for any condition.
+/// A breakpoint on a general [`Condition`], with its number and the positions where it triggers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ConditionBreak {
     /// The number of the breakpoint, counted from 1.
     pub number: u32,
-    /// The condition.
+    /// The condition that triggers the breakpoint when it becomes true.
     pub condition: Condition,
-    /// All stops of the current run at which the condition becomes true.
+    /// The cursor positions in the current run at which the condition becomes true.
     pub moments: Vec<usize>,
 }
 
@@ -118,17 +121,17 @@ pub enum Response {
     Net(Vec<InFlightMessage>),
     /// The pending client requests.
     Clients(Vec<PendingRequest>),
-    /// Show this many lines of the trace up to the current stop.
+    /// The caller should show this many of the trace lines that precede the current position.
     Trace(usize),
-    /// The steps that caused the current stop, latest first.
+    /// The chain of events that caused the current step, latest first.
     Causes(Vec<CauseLink>),
-    /// The explanation of the current run.
+    /// The explanation of why the current run fails.
     Why(Explanation),
     /// The run was edited and has diverged from the original. The cursor is at the edit.
     Left,
-    /// The last change was undone.
+    /// The user's most recent edit to the run was undone.
     Undone,
-    /// The name of a file, and the text of the scenario to write into it.
+    /// The caller should save a scenario. Holds the file name and the scenario text.
     Save(String, String),
     /// Show help: for one command, or for all.
     Help(Option<&'static CommandSpec>),
@@ -143,7 +146,7 @@ pub enum Response {
 pub enum StopReason {
     /// A breakpoint hit: the breakpoint's number, its condition and the observed change.
     Trap(u32, Breakpoint, Hit),
-    /// A violation is detected here.
+    /// A violation is detected at the current position.
     Finding(Box<Finding>),
     /// The start of the run.
     Start,
@@ -152,52 +155,58 @@ pub enum StopReason {
 }
 
 impl Debugger {
-    /// Records a run of the plan and puts the cursor at its start. With `stop_early`, a protocol
+    /// Records a run of the plan and puts the cursor at its start. With `stop_on_invariant`, a protocol
     /// invariant violation ends the run.
     ///
     /// # Errors
     ///
     /// Returns an error if the system cannot run the plan.
-    pub fn new(mut runner: Box<dyn Runner>, plan: Plan, stop_early: bool) -> Result<Self, Unsupported> {
-        let (mut stop_index, log, _) = record(runner.as_mut(), plan.clone(), stop_early, &[])?;
-        evaluate_single_run(&mut stop_index.verdict, false);
+    pub fn new(
+        mut runner: Box<dyn Runner>,
+        plan: Plan,
+        stop_on_invariant: bool,
+    ) -> Result<Self, Unsupported> {
+        let (mut stop_table, log, _) = record_stops(runner.as_mut(), plan.clone(), stop_on_invariant, &[])?;
+        evaluate_single_run(&mut stop_table.verdict, false);
         Ok(Self {
             runner,
             original_plan: plan.clone(),
             plan,
-            stop_early,
+            stop_on_invariant,
             edits: Vec::new(),
-            stop_index,
-            log,
+            stop_table,
+            node_log: log,
             exemptions: Exemptions::default(),
-            checks_sometimes: false,
+            enforces_sometimes: false,
             cursor: 0,
             breakpoints: Vec::new(),
-            condition_breaks: Vec::new(),
+            conditional_breakpoints: Vec::new(),
             last_breakpoint_number: 0,
             cached_cluster: None,
         })
     }
 
-    /// Like [`Debugger::new`], for the first seed of a batch, with its waivers and known failures.
+    /// Like [`Debugger::new`], but runs the first seed of a batch and applies the waived properties and
+    /// known failures of the batch's scenario.
     ///
     /// # Errors
     ///
     /// Returns an error if the system cannot run the plan.
-    pub fn from_batch(batch: &Batch<'_>, stop_early: bool) -> Result<Self, Unsupported> {
-        let mut debugger = Self::new(batch.new_runner(), batch.plan(batch.seeds.first()), stop_early)?;
-        let checks_sometimes = batch.scenario.single_run_can_fail();
-        evaluate_single_run(&mut debugger.stop_index.verdict, checks_sometimes);
-        Ok(Self { exemptions: batch.scenario.exemptions().clone(), checks_sometimes, ..debugger })
+    pub fn from_batch(batch: &Batch<'_>, stop_on_invariant: bool) -> Result<Self, Unsupported> {
+        let mut debugger = Self::new(batch.new_runner(), batch.plan(batch.seeds.first()), stop_on_invariant)?;
+        let enforces_sometimes = batch.scenario.single_run_can_fail();
+        evaluate_single_run(&mut debugger.stop_table.verdict, enforces_sometimes);
+        Ok(Self { exemptions: batch.scenario.exemptions().clone(), enforces_sometimes, ..debugger })
     }
 
-    /// The stops and the verdict of the current run, including all edits.
+    /// The positions at which the debugger can stop in the current run, and the verdict of that run.
+    /// Both reflect all edits.
     #[must_use]
-    pub fn stop_index(&self) -> &StopIndex {
-        &self.stop_index
+    pub fn stop_table(&self) -> &StopTable {
+        &self.stop_table
     }
 
-    /// The plan of the current run, with all changes.
+    /// The plan of the current run, including the user's edits.
     #[must_use]
     pub fn plan(&self) -> &Plan {
         &self.plan
@@ -206,25 +215,25 @@ impl Debugger {
     /// The lines that the nodes logged in the current run.
     #[must_use]
     pub fn log(&self) -> &NodeLog {
-        &self.log
+        &self.node_log
     }
 
-    /// The current stop, as an index into [`StopIndex::moments`].
+    /// The debugger's current position in the run, as an index into [`StopTable::moments`].
     #[must_use]
     pub fn cursor(&self) -> usize {
         self.cursor
     }
 
-    /// The stop at the cursor.
+    /// The step count, virtual time and trace length at the debugger's current position.
     #[must_use]
     pub fn current_stop(&self) -> &Stop {
-        &self.stop_index.moments[self.cursor]
+        &self.stop_table.moments[self.cursor]
     }
 
-    /// The step after which the earliest change was made. `None` if the run was not changed.
+    /// The step after which the user's earliest edit was made. `None` if the run was not edited.
     #[must_use]
     pub fn first_edit_step(&self) -> Option<u32> {
-        self.edits.iter().map(|edit| edit.step).min()
+        self.edits.iter().map(|edit| edit.steps_before).min()
     }
 
     /// Executes a command.
@@ -233,19 +242,23 @@ impl Debugger {
             Command::Where => self.move_to(self.cursor),
             Command::Step(count) => self.move_to(self.cursor.saturating_add(*count)),
             Command::Back(count) => self.move_to(self.cursor.saturating_sub(*count)),
-            Command::Continue => self.move_to(self.next_stop()),
-            Command::ReverseContinue => self.move_to(self.previous_stop()),
+            Command::Continue => self.move_to(self.next_continue_target()),
+            Command::ReverseContinue => self.move_to(self.previous_continue_target()),
             Command::Go(target) => self.jump_to(*target),
             Command::Break(breakpoint) => self.add_breakpoint(breakpoint),
             Command::Breaks => Response::Breaks(self.breakpoints.clone()),
-            Command::Delete(number) => self.delete(*number),
-            Command::Print(None) => self.with_cluster(|cluster| Response::Nodes(Box::new(cluster.clone()))),
-            Command::Print(Some(node)) => {
-                self.with_cluster(|cluster| Response::Node(Box::new(cluster.clone()), *node))
+            Command::Delete(number) => self.delete_breakpoints(*number),
+            Command::Print(None) => {
+                self.respond_with_cluster(|cluster| Response::Nodes(Box::new(cluster.clone())))
             }
-            Command::Log(node, from) => self.with_node(*node, |node| Response::Log(node, *from)),
-            Command::Disk(node) => self.with_node(*node, Response::Disk),
-            Command::Net => self.in_flight().map_or_else(Response::Cannot, Response::Net),
+            Command::Print(Some(node)) => {
+                self.respond_with_cluster(|cluster| Response::Node(Box::new(cluster.clone()), *node))
+            }
+            Command::Log(node, first_index) => {
+                self.respond_with_node(*node, |node| Response::Log(node, *first_index))
+            }
+            Command::Disk(node) => self.respond_with_node(*node, Response::Disk),
+            Command::Net => self.messages_in_flight().map_or_else(Response::Cannot, Response::Net),
             Command::Clients => Response::Clients(pending_requests(self.trace_so_far())),
             Command::Trace(count) => Response::Trace(*count),
             Command::Why => self.explain(),
@@ -254,79 +267,88 @@ impl Debugger {
             Command::Message(edit, number) => self.edit_message(*edit, *number),
             Command::Undo => self.undo(),
             Command::Save(file) => Response::Save(file.clone(), self.to_scenario_text()),
-            Command::Help(spec) => Response::Help(*spec),
+            Command::Help(command_spec) => Response::Help(*command_spec),
             Command::Quit => Response::Quit,
         }
     }
 
-    /// The trace up to the current stop.
+    /// The trace records up to the debugger's current position.
     fn trace_so_far(&self) -> &[whitewater_sim::trace::Record] {
-        &self.stop_index.verdict.trace[..self.current_stop().noted]
+        &self.stop_table.verdict.trace[..self.current_stop().noted]
     }
 
-    /// The step that the current stop belongs to.
+    /// The number of the simulation step at the debugger's current position.
     fn current_step(&self) -> u32 {
-        let positions = self.stop_index.records_of(self.cursor);
-        self.stop_index.verdict.trace[positions].last().map_or(self.current_stop().step, |record| record.step)
+        let positions = self.stop_table.records_of(self.cursor);
+        self.stop_table.verdict.trace[positions].last().map_or(self.current_stop().step, |record| record.step)
     }
 
     fn move_to(&mut self, stop: usize) -> Response {
-        self.cursor = stop.min(self.stop_index.last());
+        self.cursor = stop.min(self.stop_table.last());
         Response::Here(self.stop_reasons())
     }
 
     fn stop_reasons(&self) -> Vec<StopReason> {
         let cursor = self.cursor;
-        let hit_reason = |entry: &NumberedBreakpoint| {
-            let hit = entry.hits.iter().find(|hit| hit.moment == cursor)?;
-            Some(StopReason::Trap(entry.number, entry.trap.clone(), *hit))
+        let hit_reason = |breakpoint: &NumberedBreakpoint| {
+            let hit = breakpoint.hits.iter().find(|hit| hit.moment == cursor)?;
+            Some(StopReason::Trap(breakpoint.number, breakpoint.trap.clone(), *hit))
         };
         let mut reasons: Vec<StopReason> = self.breakpoints.iter().filter_map(hit_reason).collect();
-        let findings: Vec<&Finding> = self.stop_index.verdict.failures().collect();
-        let findings_here = self.stop_index.findings().filter(|(stop, _)| *stop == cursor);
-        reasons
-            .extend(findings_here.map(|(_, index)| StopReason::Finding(Box::new(findings[index].clone()))));
+        let findings: Vec<&Finding> = self.stop_table.verdict.failures().collect();
+        let findings_at_cursor = self.stop_table.stops_with_findings().filter(|(stop, _)| *stop == cursor);
+        reasons.extend(
+            findings_at_cursor
+                .map(|(_, finding_index)| StopReason::Finding(Box::new(findings[finding_index].clone()))),
+        );
         reasons.extend((cursor == 0).then_some(StopReason::Start));
-        reasons.extend((cursor == self.stop_index.last()).then_some(StopReason::End));
+        reasons.extend((cursor == self.stop_table.last()).then_some(StopReason::End));
         reasons
     }
 
-    /// Every breakpoint hit, as (breakpoint number, stop index).
-    fn hits(&self) -> impl Iterator<Item = (u32, usize)> {
-        let hits =
-            self.breakpoints.iter().flat_map(|entry| entry.hits.iter().map(|hit| (entry.number, hit.moment)));
-        let conditions = self.condition_breaks.iter();
-        hits.chain(conditions.flat_map(|entry| entry.moments.iter().map(|stop| (entry.number, *stop))))
+    /// Every breakpoint hit, as (breakpoint number, cursor position).
+    fn breakpoint_hits(&self) -> impl Iterator<Item = (u32, usize)> {
+        let hits = self
+            .breakpoints
+            .iter()
+            .flat_map(|breakpoint| breakpoint.hits.iter().map(|hit| (breakpoint.number, hit.moment)));
+        let conditional_breakpoints = self.conditional_breakpoints.iter();
+        hits.chain(
+            conditional_breakpoints
+                .flat_map(|breakpoint| breakpoint.moments.iter().map(|stop| (breakpoint.number, *stop))),
+        )
     }
 
-    /// The stops at which `continue` halts: breakpoint hits and violations.
-    fn halting_stops(&self) -> impl Iterator<Item = usize> {
-        let hits = self.hits().map(|(_, stop)| stop);
-        hits.chain(self.stop_index.findings().map(|(stop, _)| stop))
+    /// The cursor positions at which the `continue` command halts: breakpoint hits and violations.
+    fn continue_targets(&self) -> impl Iterator<Item = usize> {
+        let hits = self.breakpoint_hits().map(|(_, stop)| stop);
+        hits.chain(self.stop_table.stops_with_findings().map(|(stop, _)| stop))
     }
 
-    fn next_stop(&self) -> usize {
-        self.halting_stops().filter(|stop| *stop > self.cursor).min().unwrap_or(self.stop_index.last())
+    fn next_continue_target(&self) -> usize {
+        self.continue_targets().filter(|stop| *stop > self.cursor).min().unwrap_or(self.stop_table.last())
     }
 
-    fn previous_stop(&self) -> usize {
-        self.halting_stops().filter(|stop| *stop < self.cursor).max().unwrap_or(0)
+    fn previous_continue_target(&self) -> usize {
+        self.continue_targets().filter(|stop| *stop < self.cursor).max().unwrap_or(0)
     }
 
     fn jump_to(&mut self, target: GotoTarget) -> Response {
-        let stop_index = &self.stop_index;
+        let stop_table = &self.stop_table;
         let stop = match target {
             GotoTarget::Start => 0,
-            GotoTarget::End => stop_index.last(),
-            GotoTarget::Step(step) => stop_index.first_stop_where(|stop| stop.step >= step),
+            GotoTarget::End => stop_table.last(),
+            GotoTarget::Step(step) => stop_table.first_stop_where(|stop| stop.step >= step),
             GotoTarget::Time(time) => {
-                stop_index.moments.partition_point(|stop| stop.time <= time).saturating_sub(1)
+                stop_table.moments.partition_point(|stop| stop.time <= time).saturating_sub(1)
             }
-            GotoTarget::Hit(number) => match self.hits().find(|(hit_number, _)| *hit_number == number) {
-                Some((_, stop)) => stop,
-                None => return Response::Cannot("the breakpoint is never hit in this run".to_owned()),
-            },
-            GotoTarget::Violation => match stop_index.findings().next() {
+            GotoTarget::Hit(number) => {
+                match self.breakpoint_hits().find(|(breakpoint_number, _)| *breakpoint_number == number) {
+                    Some((_, stop)) => stop,
+                    None => return Response::Cannot("the breakpoint is never hit in this run".to_owned()),
+                }
+            }
+            GotoTarget::Violation => match stop_table.stops_with_findings().next() {
                 Some((stop, _)) => stop,
                 None => return Response::Cannot("this run has no violation".to_owned()),
             },
@@ -335,49 +357,54 @@ impl Debugger {
     }
 
     fn add_breakpoint(&mut self, breakpoint: &Breakpoint) -> Response {
-        if self.breakpoints.iter().any(|entry| entry.trap == *breakpoint) {
+        if self.breakpoints.iter().any(|existing| existing.trap == *breakpoint) {
             return Response::Breaks(
-                self.breakpoints.iter().filter(|entry| entry.trap == *breakpoint).cloned().collect(),
+                self.breakpoints.iter().filter(|existing| existing.trap == *breakpoint).cloned().collect(),
             );
         }
-        match record(self.runner.as_mut(), self.plan.clone(), self.stop_early, &[breakpoint]) {
+        match record_stops(self.runner.as_mut(), self.plan.clone(), self.stop_on_invariant, &[breakpoint]) {
             Ok((_, _, mut hits)) => {
                 self.last_breakpoint_number += 1;
                 let hits = hits.pop().unwrap_or_default();
-                let entry = NumberedBreakpoint {
+                let numbered_breakpoint = NumberedBreakpoint {
                     number: self.last_breakpoint_number,
                     trap: breakpoint.clone(),
                     hits,
                 };
-                self.breakpoints.push(entry.clone());
-                Response::Breaks(vec![entry])
+                self.breakpoints.push(numbered_breakpoint.clone());
+                Response::Breaks(vec![numbered_breakpoint])
             }
             Err(error) => Response::Cannot(error.to_string()),
         }
     }
 
-    fn delete(&mut self, number: Option<u32>) -> Response {
-        let count_before = self.breakpoints.len() + self.condition_breaks.len();
-        self.breakpoints.retain(|entry| number.is_some_and(|number| entry.number != number));
-        self.condition_breaks.retain(|entry| number.is_some_and(|number| entry.number != number));
-        match count_before - self.breakpoints.len() - self.condition_breaks.len() {
+    fn delete_breakpoints(&mut self, number: Option<u32>) -> Response {
+        let count_before = self.breakpoints.len() + self.conditional_breakpoints.len();
+        self.breakpoints.retain(|breakpoint| number.is_some_and(|number| breakpoint.number != number));
+        self.conditional_breakpoints
+            .retain(|breakpoint| number.is_some_and(|number| breakpoint.number != number));
+        match count_before - self.breakpoints.len() - self.conditional_breakpoints.len() {
             0 => Response::Cannot("no such breakpoint; see `breaks`".to_owned()),
-            deleted => Response::Deleted(deleted),
+            deleted_count => Response::Deleted(deleted_count),
         }
     }
 
-    fn with_cluster(&mut self, respond: impl FnOnce(&PausedCluster) -> Response) -> Response {
+    fn respond_with_cluster(&mut self, make_response: impl FnOnce(&PausedCluster) -> Response) -> Response {
         match self.paused_cluster() {
-            Ok(cluster) => respond(cluster),
+            Ok(cluster) => make_response(cluster),
             Err(reason) => Response::Cannot(reason),
         }
     }
 
-    fn with_node(&mut self, node: NodeId, respond: impl FnOnce(Box<PausedNode>) -> Response) -> Response {
-        self.with_cluster(|cluster| respond(Box::new(cluster.nodes[node.slot()].clone())))
+    fn respond_with_node(
+        &mut self,
+        node: NodeId,
+        make_response: impl FnOnce(Box<PausedNode>) -> Response,
+    ) -> Response {
+        self.respond_with_cluster(|cluster| make_response(Box::new(cluster.nodes[node.slot()].clone())))
     }
 
-    fn in_flight(&mut self) -> Result<Vec<InFlightMessage>, String> {
+    fn messages_in_flight(&mut self) -> Result<Vec<InFlightMessage>, String> {
         let in_flight = self.paused_cluster()?.flights.clone();
         Ok(in_flight_messages(self.trace_so_far(), &in_flight))
     }
@@ -387,39 +414,45 @@ impl Debugger {
         match explain_single_run(
             self.runner.as_mut(),
             self.plan.clone(),
-            &recording_settings(self.stop_early),
-            self.checks_sometimes,
+            &recording_settings(self.stop_on_invariant),
+            self.enforces_sometimes,
         ) {
             Ok((_, explanation)) => Response::Why(explanation),
             Err(error) => Response::Cannot(error.to_string()),
         }
     }
 
-    /// The cluster state at the current stop. Reruns the plan up to that stop unless it is cached.
+    /// Returns the cluster state at the cursor. Unless that state is cached, reruns the plan up to the
+    /// cursor.
     fn paused_cluster(&mut self) -> Result<&PausedCluster, String> {
         let cursor = self.cursor;
-        if self.cached_cluster.as_ref().is_none_or(|(cached_at, _)| *cached_at != cursor) {
+        if self.cached_cluster.as_ref().is_none_or(|(cached_cursor, _)| *cached_cursor != cursor) {
             let state_number = self.current_stop().state_number;
-            let run_settings = recording_settings(self.stop_early);
-            let captured = (0, None);
+            let run_settings = recording_settings(self.stop_on_invariant);
+            let capture_state = (0, None);
             let plan = self.plan.clone();
-            let (captured, _) = run_observed(
+            let (capture_state, _) = run_observed(
                 self.runner.as_mut(),
                 plan,
                 &run_settings,
                 None,
-                captured,
-                move |(count, cluster), state| {
-                    *count += 1;
-                    if *count == state_number {
+                capture_state,
+                move |(states_seen, cluster), state| {
+                    *states_seen += 1;
+                    if *states_seen == state_number {
                         *cluster = Some(PausedCluster::capture(state));
                     }
-                    // The runner may report further states at the same instant before it stops.
-                    if *count < state_number { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+                    // Break on every state from the target onward, because the runner may report further
+                    // states at the same virtual time before it stops.
+                    if *states_seen < state_number {
+                        ControlFlow::Continue(())
+                    } else {
+                        ControlFlow::Break(())
+                    }
                 },
             )
             .map_err(|error| error.to_string())?;
-            let cluster = captured.1.ok_or("this system does not expose its state")?;
+            let cluster = capture_state.1.ok_or("this system does not expose its state")?;
             self.cached_cluster = Some((cursor, cluster));
         }
         let (_, cluster) = self.cached_cluster.as_ref().expect("it was just looked at");

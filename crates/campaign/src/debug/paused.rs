@@ -1,4 +1,5 @@
-//! A copy of the whole cluster's state at one debugger stop. It stays valid after the run ends.
+//! A copy of the whole cluster's state at one position in a debugged run. The copy stays valid after
+//! the run ends.
 
 use whitewater_check::observe::{Observation, Progress};
 use whitewater_check::types::{Entry, Index, Nanos, NodeId};
@@ -9,23 +10,23 @@ use whitewater_sim::trace::DiskState;
 #[doc(hidden)]
 pub use crate::compat::debug_paused::*;
 
-/// The state of the cluster at a debugger stop.
+/// The state of the cluster at the position where the debugger is paused.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PausedCluster {
     /// The number of steps so far.
     pub step: u32,
     /// Virtual time in nanoseconds.
     pub time: Nanos,
-    /// The nodes, by slot.
+    /// The state of each node, indexed by zero-based node ID.
     pub nodes: Vec<PausedNode>,
     /// The messages in flight, including held messages.
     pub flights: Vec<MessageInFlight>,
 }
 
-/// The state of a node at a debugger stop.
+/// The state of one node at the position where the debugger is paused.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PausedNode {
-    /// The slot of the node.
+    /// The ID of the node.
     pub node: NodeId,
     /// The node's observed Raft state after its last step.
     pub look: Observation,
@@ -33,7 +34,7 @@ pub struct PausedNode {
     pub server: ProcessState,
     /// The log, from index 1. If the node is down, the log on its disk.
     pub log: Vec<Entry>,
-    /// The last index of this log that a snapshot covers. 0 if there is no snapshot.
+    /// The last index of the node's log that is included in a snapshot. 0 if there is no snapshot.
     pub covered: Index,
     /// The durable term and vote.
     pub hard_state: HardState,
@@ -41,7 +42,7 @@ pub struct PausedNode {
     pub stored: Vec<Entry>,
     /// The last index of the durable log that a snapshot covers. 0 if there is no snapshot.
     pub covered_on_disk: Index,
-    /// The number of records that are written but not yet durable.
+    /// The number of disk records that are written but not yet fsynced.
     pub unsynced: usize,
     /// The state of the disk.
     pub disk: DiskState,
@@ -65,25 +66,26 @@ impl PausedCluster {
 
 impl PausedNode {
     fn capture(cluster: &dyn ClusterState, node: NodeId) -> Self {
-        let (observation, process, stored) = (cluster.look(node), cluster.server(node), cluster.stored(node));
+        let (observation, process, disk_contents) =
+            (cluster.look(node), cluster.server(node), cluster.stored(node));
         let peers = || node_ids(cluster).filter(|peer| *peer != node);
-        let entries = || (1..).map_while(|index| cluster.entry(node, index)).collect();
-        let on_disk: Vec<Entry> = (1..).map_while(|index| cluster.stored_entry(node, index)).collect();
-        let progress = |peer| cluster.progress(node, peer).map(|progress| (peer, progress));
-        let cut_off = peers().filter(|peer| !cluster.reaches(node, *peer));
+        let read_memory_log = || (1..).map_while(|index| cluster.entry(node, index)).collect();
+        let durable_log: Vec<Entry> = (1..).map_while(|index| cluster.stored_entry(node, index)).collect();
+        let peer_progress = |peer| cluster.progress(node, peer).map(|progress| (peer, progress));
+        let unreachable_peers = peers().filter(|peer| !cluster.reaches(node, *peer));
         Self {
             node,
             look: observation,
             server: process,
-            log: if process.up { entries() } else { on_disk.clone() },
-            hard_state: stored.hard_state,
-            covered: if process.up { cluster.covered(node) } else { stored.covered },
-            stored: on_disk,
-            covered_on_disk: stored.covered,
-            unsynced: stored.unsynced,
-            disk: stored.state,
-            progress: peers().filter_map(progress).collect(),
-            cut_off: cut_off.fold(0, |mask, peer| mask | peer.bit()),
+            log: if process.up { read_memory_log() } else { durable_log.clone() },
+            hard_state: disk_contents.hard_state,
+            covered: if process.up { cluster.covered(node) } else { disk_contents.covered },
+            stored: durable_log,
+            covered_on_disk: disk_contents.covered,
+            unsynced: disk_contents.unsynced,
+            disk: disk_contents.state,
+            progress: peers().filter_map(peer_progress).collect(),
+            cut_off: unreachable_peers.fold(0, |mask, peer| mask | peer.bit()),
         }
     }
 }

@@ -4,7 +4,7 @@
 //! so jumping to one is a table lookup.
 
 use crate::debug::breakpoints::{Breakpoint, BreakpointTracker, Hit};
-use crate::recording::node_log::LogReader;
+use crate::recording::node_log::NodeLogCollector;
 use std::cell::{Cell, RefCell};
 use std::ops::ControlFlow;
 use std::rc::Rc;
@@ -14,13 +14,13 @@ use whitewater_scenario::predicate::Condition;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Runner, Settings};
 use whitewater_sim::scene::ClusterState;
-use whitewater_sim::trace::{Keep, NodeLog, Record, RecordKind};
+use whitewater_sim::trace::{NodeLog, Record, RecordKind, TraceRetention};
 use whitewater_sim::verdict::Verdict;
 
 #[doc(hidden)]
 pub use crate::compat::debug_recording::*;
 
-/// A position at which the debugger can stop: the end of a step, or an action on the cluster.
+/// A position at which the debugger can stop: the end of a simulation step, or an injected action.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Stop {
     /// The number of steps so far.
@@ -29,40 +29,41 @@ pub struct Stop {
     pub time: Nanos,
     /// The trace length: the number of records so far.
     pub noted: usize,
-    /// Which observed cluster state belongs to this stop, counted from 1. 0 if the runner reported
-    /// no state.
+    /// The sequence number, counted from 1, of the cluster state that the runner reported at this
+    /// position. 0 if the runner reported no state.
     pub(crate) state_number: usize,
 }
 
-/// The stops and the verdict of a complete run.
+/// All positions at which the debugger can stop in a complete run, and the verdict of that run.
 #[derive(Clone, Debug)]
-pub struct StopIndex {
-    /// The stops, in order. There is at least one.
+pub struct StopTable {
+    /// The positions at which the debugger can stop, in run order. Never empty.
     pub moments: Vec<Stop>,
-    /// The verdict, with its trace and its intermediate digests.
+    /// The verdict of the run, including the full trace and the intermediate trace digests.
     pub verdict: Verdict,
 }
 
-pub(crate) fn recording_settings(stop_early: bool) -> Settings {
-    Settings { keep: Keep::All, ladder: true, stop_early, ..Settings::default() }
+pub(crate) fn recording_settings(stop_on_invariant: bool) -> Settings {
+    Settings { keep: TraceRetention::All, ladder: true, stop_early: stop_on_invariant, ..Settings::default() }
 }
 
-/// Runs a plan and returns its stops, the nodes' log lines, and the hits of each breakpoint.
-pub(crate) fn record(
+/// Runs a plan. Returns the positions at which the debugger can stop, the lines that the nodes
+/// logged, and the hits of each breakpoint.
+pub(crate) fn record_stops(
     runner: &mut dyn Runner,
     plan: Plan,
-    stop_early: bool,
+    stop_on_invariant: bool,
     breakpoints: &[&Breakpoint],
-) -> Result<(StopIndex, NodeLog, Vec<Vec<Hit>>), Unsupported> {
+) -> Result<(StopTable, NodeLog, Vec<Vec<Hit>>), Unsupported> {
     let trackers: Vec<BreakpointTracker> =
         breakpoints.iter().map(|breakpoint| BreakpointTracker::new((*breakpoint).clone())).collect();
-    let (collected, log) = ((Vec::new(), trackers), Rc::default());
-    let (collected, verdict) = run_observed(
+    let (accumulator, node_log) = ((Vec::new(), trackers), Rc::default());
+    let (accumulator, verdict) = run_observed(
         runner,
         plan,
-        &recording_settings(stop_early),
-        Some(&log),
-        collected,
+        &recording_settings(stop_on_invariant),
+        Some(&node_log),
+        accumulator,
         |(states, trackers), cluster| {
             let (step, time, trace_len) = (cluster.step(), cluster.time(), cluster.noted());
             states.push(Stop { step, time, noted: trace_len, state_number: states.len() + 1 });
@@ -70,108 +71,122 @@ pub(crate) fn record(
             ControlFlow::Continue(())
         },
     )?;
-    let (states, trackers) = collected;
-    let index = StopIndex { moments: to_stops(&states, &verdict), verdict };
-    let hits = trackers.into_iter().map(|tracker| index.resolve_hits(tracker.into_hits())).collect();
-    Ok((index, log.take(), hits))
+    let (states, trackers) = accumulator;
+    let stop_table = StopTable { moments: to_stops(&states, &verdict), verdict };
+    let hits =
+        trackers.into_iter().map(|tracker| stop_table.map_hits_to_stops(tracker.into_hits())).collect();
+    Ok((stop_table, node_log.take(), hits))
 }
 
-/// The numbers of the cluster states in which a condition changes from false to true.
-pub(crate) fn rising_edges(
+/// Runs a plan and returns the sequence numbers, counted from 1, of the cluster states in which
+/// `condition` changes from false to true.
+pub(crate) fn states_where_condition_becomes_true(
     runner: &mut dyn Runner,
     plan: Plan,
-    stop_early: bool,
+    stop_on_invariant: bool,
     condition: Condition,
 ) -> Result<Vec<usize>, Unsupported> {
-    let (mut number, mut was_true) = (0, false);
-    let (edges, _) = run_observed(
+    let (mut state_number, mut was_true) = (0, false);
+    let (state_numbers, _) = run_observed(
         runner,
         plan,
-        &recording_settings(stop_early),
+        &recording_settings(stop_on_invariant),
         None,
         Vec::new(),
-        move |edges, cluster| {
+        move |state_numbers, cluster| {
             let is_true = cluster.satisfies(&condition);
-            number += 1;
-            edges.extend((is_true && !was_true).then_some(number));
+            state_number += 1;
+            state_numbers.extend((is_true && !was_true).then_some(state_number));
             was_true = is_true;
             ControlFlow::Continue(())
         },
     )?;
-    Ok(edges)
+    Ok(state_numbers)
 }
 
-/// Runs a plan and calls `observe` on every cluster state. Returns what it accumulated in `collected`.
+/// Runs a plan and calls `observe` with `accumulator` on every cluster state. Returns the final value
+/// of `accumulator` and the verdict of the run.
 pub(crate) fn run_observed<T: 'static>(
     runner: &mut dyn Runner,
     plan: Plan,
     settings: &Settings,
-    log: Option<&Rc<Cell<NodeLog>>>,
-    collected: T,
+    node_log: Option<&Rc<Cell<NodeLog>>>,
+    accumulator: T,
     mut observe: impl FnMut(&mut T, &dyn ClusterState) -> ControlFlow<()> + 'static,
 ) -> Result<(T, Verdict), Unsupported> {
-    let collected = Rc::new(RefCell::new(collected));
-    let shared = Rc::clone(&collected);
-    let on_state = move |cluster: &dyn ClusterState| observe(&mut shared.borrow_mut(), cluster);
-    let verdict = runner.watched(plan, settings, Box::new(LogReader { on_state, log: log.cloned() }))?;
-    let collected = Rc::into_inner(collected).expect("a spectator goes when its run is over");
-    Ok((collected.into_inner(), verdict))
+    let accumulator = Rc::new(RefCell::new(accumulator));
+    let shared_accumulator = Rc::clone(&accumulator);
+    let on_state = move |cluster: &dyn ClusterState| observe(&mut shared_accumulator.borrow_mut(), cluster);
+    let verdict = runner.watched(
+        plan,
+        settings,
+        Box::new(NodeLogCollector { on_cluster_state: on_state, log_output: node_log.cloned() }),
+    )?;
+    let accumulator = Rc::into_inner(accumulator).expect("a spectator goes when its run is over");
+    Ok((accumulator.into_inner(), verdict))
 }
 
-/// Converts observed states to stops. A state that only adds action records at the same instant
-/// replaces the previous stop. If the trace continues after the last state because the system
-/// panicked, the end of the trace is also a stop.
+/// Converts the observed cluster states to the positions at which the debugger can stop.
+///
+/// If a state has the same virtual time as the previous position and adds only action records to the
+/// trace, the two are merged. If the trace continues after the last state because the system
+/// panicked, the end of the trace is added as a position.
 fn to_stops(states: &[Stop], verdict: &Verdict) -> Vec<Stop> {
     let mut stops: Vec<Stop> = Vec::new();
     for state in states {
-        let adds_nothing = |last: &&mut Stop| {
-            let new_records: &[Record] = &verdict.trace[last.noted..state.noted];
-            last.time == state.time && new_records.iter().all(|record| record.what == RecordKind::Act)
+        let is_same_stop = |last_stop: &&mut Stop| {
+            let new_records: &[Record] = &verdict.trace[last_stop.noted..state.noted];
+            last_stop.time == state.time && new_records.iter().all(|record| record.what == RecordKind::Act)
         };
-        match stops.last_mut().filter(adds_nothing) {
-            Some(last) => *last = *state,
+        match stops.last_mut().filter(is_same_stop) {
+            Some(last_stop) => *last_stop = *state,
             None => stops.push(*state),
         }
     }
     let trace_len = verdict.trace.len();
-    if stops.last().is_none_or(|last| last.noted < trace_len) {
+    if stops.last().is_none_or(|last_stop| last_stop.noted < trace_len) {
         let (step, time) = (verdict.steps, verdict.time);
         stops.push(Stop { step, time, noted: trace_len, state_number: states.len() });
     }
     stops
 }
 
-impl StopIndex {
-    /// The trace positions of the records that belong to this stop.
+impl StopTable {
+    /// The range of trace records that were added between the previous debugger stop and this one.
     #[must_use]
     pub fn records_of(&self, stop: usize) -> std::ops::Range<usize> {
-        let begin = stop.checked_sub(1).map_or(0, |previous| self.moments[previous].noted);
-        begin..self.moments[stop].noted
+        let first_position = stop.checked_sub(1).map_or(0, |previous_stop| self.moments[previous_stop].noted);
+        first_position..self.moments[stop].noted
     }
 
-    /// The index of the last stop.
+    /// The cursor position of the last debugger stop in the run.
     #[must_use]
     pub fn last(&self) -> usize {
         self.moments.len() - 1
     }
 
-    /// The first stop for which `reached` is true, or else the last stop. `reached` must be monotonic.
-    pub(crate) fn first_stop_where(&self, reached: impl Fn(&Stop) -> bool) -> usize {
-        self.moments.partition_point(|stop| !reached(stop)).min(self.last())
+    /// The cursor position of the first debugger stop for which `is_at_or_past_target` is true, or else of the last
+    /// stop. This is a binary search, so once `is_at_or_past_target` is true it must be true for all later stops.
+    pub(crate) fn first_stop_where(&self, is_at_or_past_target: impl Fn(&Stop) -> bool) -> usize {
+        self.moments.partition_point(|stop| !is_at_or_past_target(stop)).min(self.last())
     }
 
-    /// The stop at which each violation is detected, as (stop index, violation index).
-    pub(crate) fn findings(&self) -> impl Iterator<Item = (usize, usize)> {
-        self.verdict.failures().enumerate().map(|(index, finding)| {
-            let at = finding.at;
-            (self.first_stop_where(|stop| stop.step >= at.step && stop.time >= at.time), index)
+    /// For each violation, the cursor position at which it is detected and its index among the verdict's
+    /// failures.
+    pub(crate) fn stops_with_findings(&self) -> impl Iterator<Item = (usize, usize)> {
+        self.verdict.failures().enumerate().map(|(finding_index, finding)| {
+            let detected_at = finding.at;
+            (
+                self.first_stop_where(|stop| stop.step >= detected_at.step && stop.time >= detected_at.time),
+                finding_index,
+            )
         })
     }
 
-    /// Converts the state number in each hit to a stop index.
-    fn resolve_hits(&self, hits: Vec<Hit>) -> Vec<Hit> {
-        let resolve =
+    /// Converts the position of each breakpoint hit from a cluster state number to a cursor position.
+    fn map_hits_to_stops(&self, hits: Vec<Hit>) -> Vec<Hit> {
+        let to_stop_hit =
             |hit: Hit| Hit { moment: self.first_stop_where(|stop| stop.state_number >= hit.moment), ..hit };
-        hits.into_iter().map(resolve).collect()
+        hits.into_iter().map(to_stop_hit).collect()
     }
 }

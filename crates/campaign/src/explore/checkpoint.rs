@@ -1,12 +1,17 @@
-//! Checkpoints: an unfinished search as a file.
+//! Saves an unfinished state-space search to a checkpoint file, and reads it back.
 //!
-//! A line of text names the format. Then come little-endian numbers of eight bytes: the [`SearchIdentity`]; the
-//! progress; the number of levels, and for each level its length and its branches; the branches of the next
-//! level; and the two tables of fingerprints, sorted. A branch has four bytes for its parent and three for
-//! the choice. The file ends with a CRC-32 of everything after the first line.
+//! The first line is text and names the format. Little-endian 8-byte numbers follow:
+//!
+//! 1. the [`SearchIdentity`] and the progress counters;
+//! 2. the number of levels in the search tree, and for each level its length and its branches;
+//! 3. the branches of the next level, which is still incomplete;
+//! 4. the two sorted tables of state fingerprints.
+//!
+//! A branch takes four bytes for its parent and three for its scheduling choice. The file ends with
+//! a CRC-32 of everything after the first line.
 
 use crate::explore::spot_check::behaviour_digest;
-use crate::explore::tree::{Branch, Tree};
+use crate::explore::tree::{ParentEdge, StateTree};
 use crate::explore::worker::Search;
 use crc32fast::Hasher;
 use std::io::{BufRead, Error, ErrorKind, Read, Result, Write};
@@ -16,25 +21,26 @@ use whitewater_check::property::Property;
 use whitewater_sim::explore::{Choice, ScheduleProgress, fingerprint};
 
 /// The prefix of the first line, common to all format versions.
-const MAGIC: &str = "whitewater exploration ";
+const MAGIC_PREFIX: &str = "whitewater exploration ";
 
-/// The rest of the first line.
-const FORMAT: &str = concat!("2, version ", env!("CARGO_PKG_VERSION"), "\n");
+/// The format version and crate version, which follow [`MAGIC_PREFIX`] on a checkpoint's first line.
+const FORMAT_VERSION_LINE: &str = concat!("2, version ", env!("CARGO_PKG_VERSION"), "\n");
 
-/// The resumable state of an exploration between two rounds.
+/// The progress of an unfinished state-space search, from which the search can be resumed.
 #[derive(Clone, Debug)]
 pub struct SearchCheckpoint {
-    pub(super) tree: Arc<Tree>,
-    /// The states of the next level that were found so far.
-    pub(super) next_level: Vec<Branch>,
-    /// How many states of the last level were visited.
-    pub(super) visited: u64,
+    pub(super) tree: Arc<StateTree>,
+    /// The states found so far at the next depth of the breadth-first search.
+    pub(super) next_level: Vec<ParentEdge>,
+    /// The number of states at the deepest complete level whose successors have been explored.
+    pub(super) expanded_states: u64,
     /// The number of state transitions explored so far.
-    pub(super) steps: u64,
-    pub(super) reached: ScheduleProgress,
+    pub(super) transitions: u64,
+    pub(super) milestones: ScheduleProgress,
 }
 
-/// What a checkpoint is valid for: the cluster and bounds, the code, and the behaviour of the system.
+/// Identifies the search that a checkpoint belongs to, by hashes of the cluster and search bounds,
+/// the system's code, and the system's behaviour.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SearchIdentity {
     search_hash: u64,
@@ -47,16 +53,19 @@ impl SearchIdentity {
     /// `code_hash` is a hash of whatever else identifies the system's version, such as its files.
     #[must_use]
     pub fn of(search: &Search, code_hash: u64) -> Self {
-        let Search { plan, bounds, grain, .. } = search;
-        let search_hash = fingerprint(&(format!("{plan:?}"), bounds, format!("{grain:?}")));
+        let Search { plan, bounds, grain: granularity, .. } = search;
+        let search_hash = fingerprint(&(format!("{plan:?}"), bounds, format!("{granularity:?}")));
         Self { search_hash, code_hash, behaviour_hash: behaviour_digest(search) }
     }
 
-    /// The identity of the same search with these waivers.
+    /// Returns this identity with the names of the waived (unchecked) properties mixed into its hash.
     #[must_use]
     pub fn with_waivers(self, exemptions: &Exemptions) -> Self {
-        let names = exemptions.waived().map(Property::name);
-        Self { search_hash: names.fold(self.search_hash, |hash, name| fingerprint(&(hash, name))), ..self }
+        let waived_names = exemptions.waived_properties().map(Property::name);
+        Self {
+            search_hash: waived_names.fold(self.search_hash, |hash, name| fingerprint(&(hash, name))),
+            ..self
+        }
     }
 }
 
@@ -64,13 +73,13 @@ impl SearchIdentity {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum CheckpointRejection {
-    /// It has another format, or another version wrote it.
+    /// The checkpoint has another format, or was written by another version of Whitewater.
     Version,
-    /// It is truncated, or its checksum is wrong.
+    /// The checkpoint is truncated, or its checksum is wrong.
     Damaged,
     /// The code of the system has changed.
     Code,
-    /// The system behaves differently on the same schedules.
+    /// The system behaves differently on a sample of schedules than when the checkpoint was written.
     Behaviour,
 }
 
@@ -90,8 +99,14 @@ impl std::error::Error for CheckpointRejection {}
 impl SearchCheckpoint {
     /// The checkpoint of an exploration that has not started.
     pub(super) fn initial(initial_fingerprint: u64) -> Self {
-        let tree = Arc::new(Tree::new(initial_fingerprint));
-        Self { tree, next_level: Vec::new(), visited: 0, steps: 0, reached: ScheduleProgress::default() }
+        let tree = Arc::new(StateTree::new(initial_fingerprint));
+        Self {
+            tree,
+            next_level: Vec::new(),
+            expanded_states: 0,
+            transitions: 0,
+            milestones: ScheduleProgress::default(),
+        }
     }
 
     /// Writes a checkpoint for [`SearchCheckpoint::read`].
@@ -126,27 +141,27 @@ impl SearchCheckpoint {
     ///
     /// If `out` cannot be written.
     pub fn write_for(&self, identity: SearchIdentity, out: &mut impl Write) -> Result<()> {
-        write!(out, "{MAGIC}{FORMAT}")?;
+        write!(out, "{MAGIC_PREFIX}{FORMAT_VERSION_LINE}")?;
         let mut checksum = Hasher::new();
         let mut write_bytes = |bytes: &[u8]| {
             checksum.update(bytes);
             out.write_all(bytes)
         };
-        let ScheduleProgress { elections, commits, acknowledged, .. } = self.reached;
+        let ScheduleProgress { elections, commits, acknowledged, .. } = self.milestones;
         let header = [
             [identity.search_hash, identity.code_hash, identity.behaviour_hash],
             [elections, commits, acknowledged],
-            [self.visited, self.steps, self.tree.levels.len() as u64],
+            [self.expanded_states, self.transitions, self.tree.levels.len() as u64],
         ];
         header.iter().flatten().try_for_each(|number| write_bytes(&number.to_le_bytes()))?;
         for level in self.tree.levels.iter().chain([&self.next_level]) {
             write_bytes(&(level.len() as u64).to_le_bytes())?;
-            for Branch { parent, choice } in level {
+            for ParentEdge { parent, choice } in level {
                 write_bytes(&parent.to_le_bytes())?;
                 write_bytes(&choice.to_bytes())?;
             }
         }
-        for fingerprints in self.tree.sorted_tables() {
+        for fingerprints in self.tree.sorted_fingerprints() {
             write_bytes(&(fingerprints.len() as u64).to_le_bytes())?;
             fingerprints.iter().try_for_each(|fingerprint| write_bytes(&fingerprint.to_le_bytes()))?;
         }
@@ -157,26 +172,30 @@ impl SearchCheckpoint {
     ///
     /// # Errors
     ///
-    /// If `reader` cannot be read, is not a checkpoint, or is a valid checkpoint of another search. Such a file
-    /// should not be overwritten.
+    /// Returns an error if `reader` cannot be read, does not contain a checkpoint, or contains a valid
+    /// checkpoint of another search. The caller should not overwrite the file in these cases.
     pub fn read_for(
         identity: SearchIdentity,
         reader: &mut impl BufRead,
     ) -> Result<std::result::Result<Self, CheckpointRejection>> {
         let invalid_data = |message: &str| Err(Error::new(ErrorKind::InvalidData, message));
-        let mut line = Vec::new();
-        reader.take(200).read_until(b'\n', &mut line)?;
-        match line.strip_prefix(MAGIC.as_bytes()) {
+        let mut first_line = Vec::new();
+        reader.take(200).read_until(b'\n', &mut first_line)?;
+        match first_line.strip_prefix(MAGIC_PREFIX.as_bytes()) {
             None => return invalid_data("this is not a checkpoint of `explore`"),
-            Some(format) if format != FORMAT.as_bytes() => return Ok(Err(CheckpointRejection::Version)),
+            Some(format_version) if format_version != FORMAT_VERSION_LINE.as_bytes() => {
+                return Ok(Err(CheckpointRejection::Version));
+            }
             Some(_) => {}
         }
         match (CheckpointReader { reader, checksum: Hasher::new() }).read_checkpoint() {
-            Ok((stored, _)) if stored.code_hash != identity.code_hash => Ok(Err(CheckpointRejection::Code)),
-            Ok((stored, _)) if stored.search_hash != identity.search_hash => invalid_data(
+            Ok((stored_identity, _)) if stored_identity.code_hash != identity.code_hash => {
+                Ok(Err(CheckpointRejection::Code))
+            }
+            Ok((stored_identity, _)) if stored_identity.search_hash != identity.search_hash => invalid_data(
                 "this checkpoint is for a different cluster, bounds or system, or has other waivers",
             ),
-            Ok((stored, _)) if stored.behaviour_hash != identity.behaviour_hash => {
+            Ok((stored_identity, _)) if stored_identity.behaviour_hash != identity.behaviour_hash => {
                 Ok(Err(CheckpointRejection::Behaviour))
             }
             Ok((_, checkpoint)) => Ok(Ok(checkpoint)),
@@ -201,20 +220,22 @@ impl<R: BufRead> CheckpointReader<R> {
             code_hash: self.read_u64()?,
             behaviour_hash: self.read_u64()?,
         };
-        let mut reached = ScheduleProgress::default();
-        for field in [&mut reached.elections, &mut reached.commits, &mut reached.acknowledged] {
-            *field = self.read_u64()?;
+        let mut milestones = ScheduleProgress::default();
+        for counter in [&mut milestones.elections, &mut milestones.commits, &mut milestones.acknowledged] {
+            *counter = self.read_u64()?;
         }
-        let (visited, steps) = (self.read_u64()?, self.read_u64()?);
+        let (expanded_states, transitions) = (self.read_u64()?, self.read_u64()?);
         let levels = self.read_list(|reader| reader.read_list(Self::read_branch))?;
         let next_level = self.read_list(Self::read_branch)?;
-        let (seen, checked) = (self.read_list(Self::read_u64)?, self.read_list(Self::read_u64)?);
-        let expected = self.checksum.clone().finalize();
-        if u32::from_le_bytes(self.read_bytes()?) != expected || !self.reader.fill_buf()?.is_empty() {
+        let (seen_states, checked_states) =
+            (self.read_list(Self::read_u64)?, self.read_list(Self::read_u64)?);
+        let expected_checksum = self.checksum.clone().finalize();
+        if u32::from_le_bytes(self.read_bytes()?) != expected_checksum || !self.reader.fill_buf()?.is_empty()
+        {
             return Err(ErrorKind::InvalidData.into());
         }
-        let tree = Arc::new(Tree::from_parts(levels, seen, checked));
-        Ok((identity, SearchCheckpoint { tree, next_level, visited, steps, reached }))
+        let tree = Arc::new(StateTree::from_parts(levels, seen_states, checked_states));
+        Ok((identity, SearchCheckpoint { tree, next_level, expanded_states, transitions, milestones }))
     }
 
     fn read_bytes<const N: usize>(&mut self) -> Result<[u8; N]> {
@@ -232,8 +253,11 @@ impl<R: BufRead> CheckpointReader<R> {
         (0..self.read_u64()?).map(|_| read_item(self)).collect()
     }
 
-    fn read_branch(&mut self) -> Result<Branch> {
+    fn read_branch(&mut self) -> Result<ParentEdge> {
         let parent = u32::from_le_bytes(self.read_bytes()?);
-        Ok(Branch { parent, choice: Choice::from_bytes(self.read_bytes()?).ok_or(ErrorKind::InvalidData)? })
+        Ok(ParentEdge {
+            parent,
+            choice: Choice::from_bytes(self.read_bytes()?).ok_or(ErrorKind::InvalidData)?,
+        })
     }
 }

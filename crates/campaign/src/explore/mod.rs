@@ -1,10 +1,9 @@
 //! Explores every schedule of a small cluster up to a bound, the shortest ones first.
 //!
-//! The search is breadth-first: it visits all states that are one choice away, then all that are
-//! two away, and never visits a state twice. [`whitewater_sim::explore`] defines states and
-//! choices. Worker threads expand states (`worker`), and the calling thread merges their results
-//! into the state tree (`tree`) in a fixed order, so the number of threads does not affect the
-//! result.
+//! The search is breadth-first over scheduling choices, such as delivering a message or firing a
+//! timeout, and never visits a state twice. [`whitewater_sim::explore`] defines states and choices.
+//! Worker threads expand states (module `worker`). The calling thread merges their results into the
+//! state tree (module `tree`) in a fixed order, so the number of threads does not affect the result.
 
 mod checkpoint;
 mod progress_estimate;
@@ -26,17 +25,18 @@ use whitewater_sim::replica::Unsupported;
 #[doc(hidden)]
 pub use crate::compat::explore::*;
 
-/// Called by the workers after each state. If it returns true, they end the current round early.
+/// A callback that workers call after each state. Returning true makes them end their current batch
+/// of states early.
 pub type PauseCheck<'a> = &'a (dyn Fn() -> bool + Sync);
 
-/// Called after each round with the result so far and, unless a violation was found, a checkpoint.
-/// If it returns false, the search stops.
+/// A callback that receives the result so far after each batch of states, and a checkpoint unless a
+/// violation was found. Returning false stops the search.
 pub type ProgressCallback<'a> = &'a mut dyn FnMut(&ExploreResult, Option<&SearchCheckpoint>) -> bool;
 
-/// The limits of an exploration.
+/// The thread and memory limits of a state-space search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// The number of threads. It does not change the result.
+    /// The number of worker threads. The result of the search does not depend on this number.
     pub threads: usize,
     /// The memory limit for the stored states, in bytes.
     pub memory: usize,
@@ -51,18 +51,18 @@ pub enum EndReason {
     Longest,
     /// A property is violated.
     Violated,
-    /// The memory was used up.
+    /// The stored states reached the memory limit.
     Memory,
-    /// The caller stopped it.
+    /// The caller's progress callback stopped the search.
     Stopped,
 }
 
 /// A schedule that violates a property.
 #[derive(Clone, Debug)]
 pub struct Violation {
-    /// The violation.
+    /// The violated property, and where and how it was violated.
     pub finding: Finding,
-    /// The schedule as a scenario.
+    /// A plan that replays the violating schedule.
     pub plan: Plan,
 }
 
@@ -75,7 +75,7 @@ pub struct ExploreResult {
     pub states: u64,
     /// The number of states at each depth, excluding the level that is still being discovered.
     pub levels: Vec<u64>,
-    /// How many states of the last level were visited.
+    /// The number of states at the deepest level whose successors have been explored.
     pub visited: u64,
     /// The number of state transitions.
     pub steps: u64,
@@ -86,14 +86,16 @@ pub struct ExploreResult {
 }
 
 impl ExploreResult {
-    /// The depth of the last visited level, in choices. All shorter schedules were explored.
+    /// The depth of the last visited level, as a number of scheduling choices. All shorter schedules
+    /// were explored.
     #[must_use]
     pub fn depth(&self) -> usize {
         self.levels.len().saturating_sub(1)
     }
 }
 
-/// The result of a search, with the evidence for it.
+/// The result of a search, with the protocol milestones that it reached and a checkpoint if it is
+/// unfinished.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Outcome {
@@ -101,8 +103,8 @@ pub struct Outcome {
     pub explored: ExploreResult,
     /// The protocol milestones that the schedules reached, such as elections and commits.
     pub reached: ScheduleProgress,
-    /// The search finished without electing a leader, although its bounds allow an election. It proves
-    /// nothing.
+    /// Whether the search finished without electing a leader although its bounds allow an election. Such
+    /// a search proves nothing.
     pub is_vacuous: bool,
     /// The checkpoint to resume from, if the search is unfinished.
     pub rest: Option<SearchCheckpoint>,
@@ -126,28 +128,34 @@ impl Outcome {
 ///
 /// # Panics
 ///
-/// If a thread has panicked, this panics with the same message. That is always a bug in Whitewater.
+/// If a worker thread panics, this function panics with the same message. Such a panic is always a
+/// bug in Whitewater.
 pub fn explore(
     search: &Search,
     limits: Limits,
     resume_from: Option<SearchCheckpoint>,
     should_continue: &mut dyn FnMut(&ExploreResult) -> bool,
 ) -> Result<(ExploreResult, Option<SearchCheckpoint>), Unsupported> {
-    let outcome =
-        explore_with(search, &Exemptions::default(), limits, resume_from, &|| false, &mut |explored, _| {
-            should_continue(explored)
-        })?;
+    let outcome = explore_with(
+        search,
+        &Exemptions::default(),
+        limits,
+        resume_from,
+        &|| false,
+        &mut |explore_result, _| should_continue(explore_result),
+    )?;
     if outcome.is_vacuous {
-        let name = &search.plan.system.name;
+        let system_name = &search.plan.system.name;
         return Err(Unsupported(format!(
-            "no schedule of {name} elects a leader, so the search proves nothing"
+            "no schedule of {system_name} elects a leader, so the search proves nothing"
         )));
     }
     Ok((outcome.explored, outcome.rest))
 }
 
-/// Like [`explore`], for a caller that stops promptly, writes checkpoints, or reports what was reached.
-/// It applies the waivers of `exemptions`, but not the known failures.
+/// Like [`explore`], but lets the caller pause the search promptly, save checkpoints, and see which
+/// protocol milestones were reached. Properties waived in `exemptions` are not checked. The known
+/// failures in `exemptions` are ignored, so they still count as violations.
 ///
 /// # Errors
 ///
@@ -155,7 +163,7 @@ pub fn explore(
 ///
 /// # Panics
 ///
-/// As [`explore`] does.
+/// Panics if a worker thread panics.
 pub fn explore_with(
     search: &Search,
     exemptions: &Exemptions,
@@ -164,28 +172,32 @@ pub fn explore_with(
     should_pause: PauseCheck<'_>,
     on_progress: ProgressCallback<'_>,
 ) -> Result<Outcome, Unsupported> {
-    let (initial_fingerprint, repeats_messages, counts_elections) = search
+    let (initial_fingerprint, allows_message_repeats, system_reports_elections) = search
         .with_explorer(exemptions, |explorer| {
             (explorer.fingerprint(), explorer.repeats_messages(), explorer.reached().is_some())
         })?;
     let resume_from = resume_from.unwrap_or_else(|| SearchCheckpoint::initial(initial_fingerprint));
-    let (explored, checkpoint) = visit::search_breadth_first(
+    let (explore_result, checkpoint) = visit::search_breadth_first(
         search,
         exemptions,
         limits,
-        (resume_from, repeats_messages),
+        (resume_from, allows_message_repeats),
         should_pause,
         on_progress,
     )?;
-    let mut outcome = Outcome { explored, reached: checkpoint.reached, is_vacuous: false, rest: None };
+    let mut outcome =
+        Outcome { explored: explore_result, reached: checkpoint.milestones, is_vacuous: false, rest: None };
     match outcome.explored.end {
         EndReason::Violated => {}
         EndReason::Memory | EndReason::Stopped => outcome.rest = Some(checkpoint),
-        end @ (EndReason::Complete | EndReason::Longest) => {
-            let elects_later = spot_check::cross_check(search, exemptions)? && end == EndReason::Longest;
-            let is_election_out_of_bounds = search.bounds.timeouts == 0 || elects_later;
-            outcome.is_vacuous =
-                counts_elections && checkpoint.reached.elections == 0 && !is_election_out_of_bounds;
+        end_reason @ (EndReason::Complete | EndReason::Longest) => {
+            let elects_beyond_depth_limit =
+                spot_check::cross_check_with_random_schedules(search, exemptions)?
+                    && end_reason == EndReason::Longest;
+            let is_election_out_of_bounds = search.bounds.timeouts == 0 || elects_beyond_depth_limit;
+            outcome.is_vacuous = system_reports_elections
+                && checkpoint.milestones.elections == 0
+                && !is_election_out_of_bounds;
         }
     }
     Ok(outcome)

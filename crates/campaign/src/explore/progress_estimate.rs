@@ -1,33 +1,35 @@
-//! Estimates how much of an exploration remains, from the growth of its levels.
+//! Estimates how many states a breadth-first search has yet to visit, from the number of states at
+//! each depth (level) so far.
 //!
 //! Level sizes follow a bell curve: the second difference of their logarithms is roughly constant
 //! and negative. The estimate extrapolates this curvature.
 
-/// The number of recent levels that the estimate is based on.
-const WINDOW_LEVELS: usize = 6;
+/// The number of most recent breadth-first search levels used to estimate the remaining states.
+const RECENT_LEVELS_USED: usize = 6;
 
-/// The maximum number of levels to extrapolate.
-const MAX_FUTURE_LEVELS: u32 = 200;
+/// The maximum number of future breadth-first search levels whose sizes are estimated.
+const MAX_EXTRAPOLATED_LEVELS: u32 = 200;
 
-/// Estimates the number of states in the levels after these. `None` until growth is slowing down.
+/// Estimates the total number of states at all deeper levels, given the number of states at each
+/// level so far. Returns `None` if there are too few levels or their growth is not yet slowing down.
 #[must_use]
-pub fn estimate_remaining_states(levels: &[u64]) -> Option<u64> {
-    let recent = &levels[levels.len().saturating_sub(WINDOW_LEVELS)..];
-    let log_sizes: Vec<f64> = recent.iter().map(|states| (*states as f64).ln()).collect();
-    let growth: Vec<f64> = log_sizes.windows(2).map(|pair| pair[1] - pair[0]).collect();
-    let (first, last) = (growth.first()?, growth.last()?);
-    let curvature = (last - first) / (growth.len() as f64 - 1.0);
-    if growth.len() < WINDOW_LEVELS - 1 || curvature > -0.01 {
+pub fn estimate_remaining_states(level_sizes: &[u64]) -> Option<u64> {
+    let recent_sizes = &level_sizes[level_sizes.len().saturating_sub(RECENT_LEVELS_USED)..];
+    let log_sizes: Vec<f64> = recent_sizes.iter().map(|state_count| (*state_count as f64).ln()).collect();
+    let growth_rates: Vec<f64> = log_sizes.windows(2).map(|pair| pair[1] - pair[0]).collect();
+    let (first_rate, last_rate) = (growth_rates.first()?, growth_rates.last()?);
+    let curvature = (last_rate - first_rate) / (growth_rates.len() as f64 - 1.0);
+    if growth_rates.len() < RECENT_LEVELS_USED - 1 || curvature > -0.01 {
         return None;
     }
-    let (mut log_size, mut growth_rate, mut total) = (*log_sizes.last()?, *last, 0.0);
-    for _ in 0..MAX_FUTURE_LEVELS {
+    let (mut log_size, mut growth_rate, mut remaining_states) = (*log_sizes.last()?, *last_rate, 0.0);
+    for _ in 0..MAX_EXTRAPOLATED_LEVELS {
         growth_rate += curvature;
         log_size += growth_rate;
         if log_size < 0.0 {
             break;
         }
-        total += log_size.exp();
+        remaining_states += log_size.exp();
     }
-    Some(total as u64)
+    Some(remaining_states as u64)
 }

@@ -1,26 +1,28 @@
 //! The discovered states, each with the path by which it was first reached.
 
-use whitewater_sim::explore::{Choice, Table};
+use whitewater_sim::explore::{Choice, FingerprintMap};
 
-const TABLE_ENTRY_BYTES: usize = 9;
+const BYTES_PER_FINGERPRINT_SLOT: usize = 9;
 
-/// The edge by which a state was first reached: its parent in the previous level, and the choice.
+/// The edge by which the search first reached a state: the index of its parent state in the previous
+/// level, and the scheduling choice made in that parent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Branch {
+pub(super) struct ParentEdge {
     pub parent: u32,
     pub choice: Choice,
 }
 
-/// All states discovered so far. Level `n` holds those that are `n` choices from the initial state.
+/// All states that the breadth-first search has discovered so far. Level `n` holds the states that
+/// are `n` scheduling choices away from the initial state.
 #[derive(Debug, Default)]
-pub(super) struct Tree {
-    /// Levels 1 and up. Level 0 is the initial state.
-    pub levels: Vec<Vec<Branch>>,
-    seen: Table<()>,
-    checked: Table<()>,
+pub(super) struct StateTree {
+    /// The states at each depth, starting at depth 1. The initial state, at depth 0, is not stored.
+    pub levels: Vec<Vec<ParentEdge>>,
+    discovered_states: FingerprintMap<()>,
+    checked_states: FingerprintMap<()>,
 }
 
-impl Tree {
+impl StateTree {
     /// A tree that contains only the initial state.
     pub(super) fn new(initial_fingerprint: u64) -> Self {
         let mut tree = Self::default();
@@ -28,15 +30,24 @@ impl Tree {
         tree
     }
 
-    pub(super) fn from_parts(levels: Vec<Vec<Branch>>, seen: Vec<u64>, checked: Vec<u64>) -> Self {
-        let table =
+    pub(super) fn from_parts(
+        levels: Vec<Vec<ParentEdge>>,
+        discovered_states: Vec<u64>,
+        checked_states: Vec<u64>,
+    ) -> Self {
+        let to_table =
             |fingerprints: Vec<u64>| fingerprints.into_iter().map(|fingerprint| (fingerprint, ())).collect();
-        Self { levels, seen: table(seen), checked: table(checked) }
+        Self {
+            levels,
+            discovered_states: to_table(discovered_states),
+            checked_states: to_table(checked_states),
+        }
     }
 
-    /// The fingerprints of the discovered states and of the checked states, each sorted.
-    pub(super) fn sorted_tables(&self) -> [Vec<u64>; 2] {
-        [&self.seen, &self.checked].map(|table| {
+    /// The sorted fingerprints of all discovered states, and those of the states whose safety properties
+    /// were checked.
+    pub(super) fn sorted_fingerprints(&self) -> [Vec<u64>; 2] {
+        [&self.discovered_states, &self.checked_states].map(|table| {
             let mut fingerprints: Vec<u64> = table.keys().copied().collect();
             fingerprints.sort_unstable();
             fingerprints
@@ -44,50 +55,53 @@ impl Tree {
     }
 
     pub(super) fn state_count(&self) -> u64 {
-        self.seen.len() as u64
+        self.discovered_states.len() as u64
     }
 
-    /// The number of states in a level.
-    pub(super) fn width(&self, level: usize) -> usize {
-        level.checked_sub(1).map_or(1, |previous| self.levels[previous].len())
+    /// The number of states at the given depth of the search.
+    pub(super) fn level_size(&self, level: usize) -> usize {
+        level.checked_sub(1).map_or(1, |level_index| self.levels[level_index].len())
     }
 
     pub(super) fn contains(&self, fingerprint: u64) -> bool {
-        self.seen.contains_key(&fingerprint)
+        self.discovered_states.contains_key(&fingerprint)
     }
 
-    /// Adds a state. Returns false if it was already present.
+    /// Records a state's fingerprint as discovered. Returns false if the state was already known.
     pub(super) fn insert(&mut self, fingerprint: u64) -> bool {
-        self.seen.insert(fingerprint, ()).is_none()
+        self.discovered_states.insert(fingerprint, ()).is_none()
     }
 
     pub(super) fn is_checked(&self, fingerprint: u64) -> bool {
-        self.checked.contains_key(&fingerprint)
+        self.checked_states.contains_key(&fingerprint)
     }
 
     pub(super) fn mark_checked(&mut self, fingerprints: impl IntoIterator<Item = u64>) {
-        self.checked.extend(fingerprints.into_iter().map(|fingerprint| (fingerprint, ())));
+        self.checked_states.extend(fingerprints.into_iter().map(|fingerprint| (fingerprint, ())));
     }
 
-    /// Computes the path to a state, as one index per level, excluding the initial state.
-    pub(super) fn path(&self, level: usize, index: u32, path: &mut Vec<u32>) {
-        path.clear();
-        let mut index = index;
-        for states in self.levels[..level].iter().rev() {
-            path.push(index);
-            index = states[index as usize].parent;
+    /// Writes the path from the initial state to a given state into the output vector, as one state
+    /// index per level. The initial state is not included.
+    pub(super) fn write_path_to(&self, level: usize, state_index: u32, indexes: &mut Vec<u32>) {
+        indexes.clear();
+        let mut state_index = state_index;
+        for level_edges in self.levels[..level].iter().rev() {
+            indexes.push(state_index);
+            state_index = level_edges[state_index as usize].parent;
         }
-        path.reverse();
+        indexes.reverse();
     }
 
-    /// The peak memory use while `additional` states are added. A full table is copied into one of twice its
-    /// size, so both exist at once.
-    pub(super) fn peak_bytes(&self, additional: usize) -> usize {
-        let table_bytes = |table: &Table<()>| match table.len() + additional > table.capacity() {
-            true => 3 * table.capacity().max(additional) * TABLE_ENTRY_BYTES,
-            false => table.capacity() * TABLE_ENTRY_BYTES,
+    /// Estimates the peak memory use while `added_states` states are added. A full hash table grows by
+    /// copying into a table of twice its size, so it briefly needs three times its current memory.
+    pub(super) fn peak_memory_bytes(&self, added_states: usize) -> usize {
+        let table_bytes = |table: &FingerprintMap<()>| match table.len() + added_states > table.capacity() {
+            true => 3 * table.capacity().max(added_states) * BYTES_PER_FINGERPRINT_SLOT,
+            false => table.capacity() * BYTES_PER_FINGERPRINT_SLOT,
         };
-        let branches: usize = self.levels.iter().map(Vec::capacity).sum();
-        table_bytes(&self.seen) + table_bytes(&self.checked) + (branches + additional) * size_of::<Branch>()
+        let edge_capacity: usize = self.levels.iter().map(Vec::capacity).sum();
+        table_bytes(&self.discovered_states)
+            + table_bytes(&self.checked_states)
+            + (edge_capacity + added_states) * size_of::<ParentEdge>()
     }
 }

@@ -1,8 +1,8 @@
 //! The breadth-first search: distributes states to the workers and merges their results into the
 //! tree.
 
-use crate::explore::tree::Tree;
-use crate::explore::worker::{ChunkResult, Task, process_task};
+use crate::explore::tree::StateTree;
+use crate::explore::worker::{ChunkResult, ExpansionTask, process_task};
 use crate::explore::{
     EndReason, ExploreResult, Limits, PauseCheck, ProgressCallback, Search, SearchCheckpoint, Violation,
 };
@@ -17,8 +17,8 @@ use whitewater_scenario::plan::{Action, Plan};
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::Settings;
 
-/// The number of states expanded before the results are merged into the tree.
-const STATES_PER_ROUND: usize = 1 << 16;
+/// The number of states that the workers expand before their results are merged into the state tree.
+const STATES_PER_BATCH: usize = 1 << 16;
 
 /// Searches from a checkpoint until the search ends or is stopped. Returns the result and the final
 /// checkpoint.
@@ -26,17 +26,19 @@ pub(super) fn search_breadth_first(
     search: &Search,
     exemptions: &Exemptions,
     limits: Limits,
-    (resume_from, repeats_messages): (SearchCheckpoint, bool),
+    (resume_from, allows_message_repeats): (SearchCheckpoint, bool),
     should_pause: PauseCheck<'_>,
     on_progress: ProgressCallback<'_>,
 ) -> Result<(ExploreResult, SearchCheckpoint), Unsupported> {
     thread::scope(|scope| {
         let (mut workers, mut threads) = (Vec::new(), Vec::new());
         for _ in 0..limits.threads.max(1) {
-            let ((tasks, task_receiver), (results, chunks)) = (channel(), channel());
-            workers.push(WorkerHandle { tasks, chunks });
+            let ((task_sender, task_receiver), (result_sender, result_receiver)) = (channel(), channel());
+            workers.push(WorkerHandle { task_sender, result_receiver });
             threads.push(
-                scope.spawn(move || run_worker(search, exemptions, should_pause, &task_receiver, &results)),
+                scope.spawn(move || {
+                    run_worker(search, exemptions, should_pause, &task_receiver, &result_sender)
+                }),
             );
         }
         let mut bfs = BreadthFirstSearch {
@@ -44,30 +46,31 @@ pub(super) fn search_breadth_first(
             exemptions,
             limits,
             workers,
-            explored: initial_result(&resume_from, repeats_messages),
+            explore_result: initial_result(&resume_from, allows_message_repeats),
             checkpoint: resume_from,
         };
         let result = bfs.visit_all_levels(on_progress);
-        let BreadthFirstSearch { workers, explored, checkpoint, .. } = bfs;
+        let BreadthFirstSearch { workers, explore_result, checkpoint, .. } = bfs;
         drop(workers);
         for thread in threads {
             thread.join().unwrap_or_else(|panic| resume_unwind(panic))?;
         }
         result?;
-        Ok((explored, checkpoint))
+        Ok((explore_result, checkpoint))
     })
 }
 
-/// The result so far, reconstructed from a checkpoint.
-fn initial_result(resume_from: &SearchCheckpoint, repeats_messages: bool) -> ExploreResult {
-    let widths = (0..=resume_from.tree.levels.len()).map(|level| resume_from.tree.width(level) as u64);
+/// Reconstructs the statistics of the search so far from a checkpoint.
+fn initial_result(resume_from: &SearchCheckpoint, allows_message_repeats: bool) -> ExploreResult {
+    let level_sizes =
+        (0..=resume_from.tree.levels.len()).map(|level| resume_from.tree.level_size(level) as u64);
     ExploreResult {
         end: EndReason::Complete,
         states: resume_from.tree.state_count(),
-        levels: widths.collect(),
-        visited: resume_from.visited,
-        steps: resume_from.steps,
-        repeats: repeats_messages,
+        levels: level_sizes.collect(),
+        visited: resume_from.expanded_states,
+        steps: resume_from.transitions,
+        repeats: allows_message_repeats,
         violations: Vec::new(),
     }
 }
@@ -77,16 +80,17 @@ fn run_worker(
     search: &Search,
     exemptions: &Exemptions,
     should_pause: PauseCheck<'_>,
-    tasks: &Receiver<Task>,
-    results: &Sender<Result<Vec<ChunkResult>, Unsupported>>,
+    task_receiver: &Receiver<ExpansionTask>,
+    result_sender: &Sender<Result<Vec<ChunkResult>, Unsupported>>,
 ) -> Result<(), Unsupported> {
     search.with_explorer(exemptions, |explorer| {
         let mut path = Vec::new();
-        for task in tasks {
+        for task in task_receiver {
             let result = process_task(explorer, &mut path, &task, should_pause);
-            // The tree can be changed only when no thread holds it.
+            // Release the task's reference to the state tree before replying. The coordinator needs
+            // exclusive access to the tree to merge the results.
             drop(task);
-            if results.send(result).is_err() {
+            if result_sender.send(result).is_err() {
                 return;
             }
         }
@@ -95,24 +99,24 @@ fn run_worker(
 
 /// The coordinator's channels to and from one worker thread.
 struct WorkerHandle {
-    tasks: Sender<Task>,
-    chunks: Receiver<Result<Vec<ChunkResult>, Unsupported>>,
+    task_sender: Sender<ExpansionTask>,
+    result_receiver: Receiver<Result<Vec<ChunkResult>, Unsupported>>,
 }
 
 /// Expands a task's states on all workers. Returns the results in state order.
-fn expand_states(workers: &[WorkerHandle], task: &Task) -> Result<Vec<ChunkResult>, Unsupported> {
-    workers.iter().for_each(|worker| _ = worker.tasks.send(task.clone()));
-    let mut chunks = Vec::new();
+fn expand_states(workers: &[WorkerHandle], task: &ExpansionTask) -> Result<Vec<ChunkResult>, Unsupported> {
+    workers.iter().for_each(|worker| _ = worker.task_sender.send(task.clone()));
+    let mut chunk_results = Vec::new();
     for worker in workers {
         // A panicked worker ends the search. Its panic is propagated when the thread is joined.
         let result = worker
-            .chunks
+            .result_receiver
             .recv()
             .unwrap_or_else(|_| Err(Unsupported("a worker thread exited unexpectedly".to_owned())));
-        chunks.extend(result?);
+        chunk_results.extend(result?);
     }
-    chunks.sort_by_key(|chunk| chunk.first);
-    Ok(chunks)
+    chunk_results.sort_by_key(|chunk| chunk.first_state_index);
+    Ok(chunk_results)
 }
 
 /// An exploration in progress.
@@ -121,7 +125,7 @@ struct BreadthFirstSearch<'a> {
     exemptions: &'a Exemptions,
     limits: Limits,
     workers: Vec<WorkerHandle>,
-    explored: ExploreResult,
+    explore_result: ExploreResult,
     checkpoint: SearchCheckpoint,
 }
 
@@ -132,70 +136,88 @@ impl BreadthFirstSearch<'_> {
             let level = self.checkpoint.tree.levels.len();
             let violations = self.visit_level(level, on_progress)?;
             if !violations.is_empty() {
-                self.explored.end = EndReason::Violated;
-                self.explored.violations =
-                    first_violations(self.search, self.exemptions, &self.checkpoint.tree, level, violations)?;
+                self.explore_result.end = EndReason::Violated;
+                self.explore_result.violations = first_violation_per_property(
+                    self.search,
+                    self.exemptions,
+                    &self.checkpoint.tree,
+                    level,
+                    violations,
+                )?;
                 return Ok(());
             }
-            if self.explored.end != EndReason::Complete || self.checkpoint.next_level.is_empty() {
+            if self.explore_result.end != EndReason::Complete || self.checkpoint.next_level.is_empty() {
                 return Ok(());
             }
             if self.search.most.is_some_and(|max_depth| level >= max_depth) {
-                self.explored.end = EndReason::Longest;
+                self.explore_result.end = EndReason::Longest;
                 return Ok(());
             }
             let next_level = std::mem::take(&mut self.checkpoint.next_level);
-            self.explored.levels.push(next_level.len() as u64);
-            (self.explored.visited, self.checkpoint.visited) = (0, 0);
+            self.explore_result.levels.push(next_level.len() as u64);
+            (self.explore_result.visited, self.checkpoint.expanded_states) = (0, 0);
             tree_mut(&mut self.checkpoint.tree).levels.push(next_level);
         }
     }
 
-    /// Visits the rest of a level. Returns the states that violate a property.
+    /// Expands the remaining states at one depth of the search. Returns the index and the violation of
+    /// each state that violates a property.
     fn visit_level(
         &mut self,
         level: usize,
         on_progress: ProgressCallback<'_>,
     ) -> Result<Vec<(u32, Finding)>, Unsupported> {
-        let Self { limits, workers, explored, checkpoint, .. } = self;
-        let (width, mut violations) = (checkpoint.tree.width(level), Vec::new());
-        while (checkpoint.visited as usize) < width {
-            let states =
-                checkpoint.visited as u32..width.min(checkpoint.visited as usize + STATES_PER_ROUND) as u32;
-            let task =
-                Task { tree: Arc::clone(&checkpoint.tree), level, states, chunks_taken: Arc::default() };
-            let chunks = expand_states(workers, &task)?;
+        let Self { limits, workers, explore_result, checkpoint, .. } = self;
+        let (level_size, mut violations) = (checkpoint.tree.level_size(level), Vec::new());
+        while (checkpoint.expanded_states as usize) < level_size {
+            let state_range = checkpoint.expanded_states as u32
+                ..level_size.min(checkpoint.expanded_states as usize + STATES_PER_BATCH) as u32;
+            let task = ExpansionTask {
+                tree: Arc::clone(&checkpoint.tree),
+                level,
+                state_range,
+                claimed_chunk_count: Arc::default(),
+            };
+            let chunk_results = expand_states(workers, &task)?;
             drop(task);
             let tree = tree_mut(&mut checkpoint.tree);
-            let mut failure = None;
-            for chunk in chunks {
-                // Drop the chunks after an unfinished one, so that states are merged in order.
-                let is_dropped = u64::from(chunk.first) != checkpoint.visited || failure.is_some();
-                failure = failure.or(chunk.program_failure);
-                if is_dropped {
+            let mut program_failure = None;
+            for chunk in chunk_results {
+                // Discard every chunk of states that follows an unfinished chunk, so that states are
+                // merged in order and without gaps.
+                let is_discarded = u64::from(chunk.first_state_index) != checkpoint.expanded_states
+                    || program_failure.is_some();
+                program_failure = program_failure.or(chunk.program_failure);
+                if is_discarded {
                     continue;
                 }
-                checkpoint.visited += chunk.visited;
-                checkpoint.reached.merge(chunk.reached);
-                checkpoint.steps += chunk.choices;
-                tree.mark_checked(chunk.checked);
+                checkpoint.expanded_states += chunk.visited_count;
+                checkpoint.milestones.merge(chunk.milestones);
+                checkpoint.transitions += chunk.transition_count;
+                tree.mark_checked(chunk.checked_fingerprints);
                 let new_states =
                     chunk.successors.into_iter().filter(|(_, fingerprint)| tree.insert(*fingerprint));
-                checkpoint.next_level.extend(new_states.map(|(branch, _)| branch));
+                checkpoint.next_level.extend(new_states.map(|(edge, _)| edge));
                 violations.extend(chunk.violations);
             }
-            (explored.visited, explored.states, explored.steps) =
-                (checkpoint.visited, tree.state_count(), checkpoint.steps);
-            if let Some((violation, length)) = failure {
-                // The failing step may lead to the next level.
-                explored.levels.extend((length > level && violations.is_empty()).then_some(1));
-                (explored.end, explored.violations) = (EndReason::Violated, vec![violation]);
+            (explore_result.visited, explore_result.states, explore_result.steps) =
+                (checkpoint.expanded_states, tree.state_count(), checkpoint.transitions);
+            if let Some((violation, schedule_len)) = program_failure {
+                // If the program failed on a transition out of this level, the failing schedule ends
+                // one level deeper. Count that level as having one state.
+                explore_result.levels.extend((schedule_len > level && violations.is_empty()).then_some(1));
+                (explore_result.end, explore_result.violations) = (EndReason::Violated, vec![violation]);
                 break;
             }
-            let is_full = tree.peak_bytes(checkpoint.next_level.len() + 4 * STATES_PER_ROUND) > limits.memory;
-            // A checkpoint does not store violations, so there is none after a violation was found.
-            if is_full || !on_progress(explored, violations.is_empty().then_some(checkpoint)) {
-                explored.end = if is_full { EndReason::Memory } else { EndReason::Stopped };
+            let exceeds_memory_limit =
+                tree.peak_memory_bytes(checkpoint.next_level.len() + 4 * STATES_PER_BATCH) > limits.memory;
+            // A checkpoint cannot store violations, so offer none to the callback once a violation
+            // has been found.
+            if exceeds_memory_limit
+                || !on_progress(explore_result, violations.is_empty().then_some(checkpoint))
+            {
+                explore_result.end =
+                    if exceeds_memory_limit { EndReason::Memory } else { EndReason::Stopped };
                 break;
             }
         }
@@ -203,51 +225,60 @@ impl BreadthFirstSearch<'_> {
     }
 }
 
-/// Mutable access to the tree. No worker may hold a task.
-fn tree_mut(tree: &mut Arc<Tree>) -> &mut Tree {
+/// Returns mutable access to the shared state tree. Panics if a worker still holds a reference to it.
+fn tree_mut(tree: &mut Arc<StateTree>) -> &mut StateTree {
     Arc::get_mut(tree).expect("no thread has a task")
 }
 
-/// The first schedule for each violated property.
-fn first_violations(
+/// For each violated property, returns the first violation found and the schedule that leads to it.
+fn first_violation_per_property(
     search: &Search,
     exemptions: &Exemptions,
-    tree: &Tree,
+    tree: &StateTree,
     level: usize,
     violations: Vec<(u32, Finding)>,
 ) -> Result<Vec<Violation>, Unsupported> {
-    let mut per_property: Vec<(u32, Finding)> = Vec::new();
-    for (index, finding) in violations {
-        let is_known = |property: Property| per_property.iter().any(|(_, other)| other.property == property);
-        if !is_known(finding.property) {
-            per_property.push((index, finding));
+    let mut first_per_property: Vec<(u32, Finding)> = Vec::new();
+    for (state_index, finding) in violations {
+        let has_violation_of =
+            |property: Property| first_per_property.iter().any(|(_, earlier)| earlier.property == property);
+        if !has_violation_of(finding.property) {
+            first_per_property.push((state_index, finding));
         }
     }
-    let mut results: Vec<Violation> = search.with_explorer(exemptions, |explorer| {
+    let mut shortest_violations: Vec<Violation> = search.with_explorer(exemptions, |explorer| {
         let mut path = Vec::new();
-        let mut to_violation = |(index, finding)| {
-            tree.path(level, index, &mut path);
-            let choices: Vec<_> =
-                tree.levels.iter().zip(&path).map(|(states, index)| states[*index as usize].choice).collect();
+        let mut to_violation = |(state_index, finding)| {
+            tree.write_path_to(level, state_index, &mut path);
+            let choices: Vec<_> = tree
+                .levels
+                .iter()
+                .zip(&path)
+                .map(|(level_edges, state_index)| level_edges[*state_index as usize].choice)
+                .collect();
             explorer.go(0, &choices);
             Violation { finding, plan: explorer.scenario() }
         };
-        per_property.into_iter().map(&mut to_violation).collect()
+        first_per_property.into_iter().map(&mut to_violation).collect()
     })?;
-    results.iter_mut().for_each(|violation| drop_needless_jumps(search, exemptions, violation));
-    Ok(results)
+    shortest_violations
+        .iter_mut()
+        .for_each(|violation| remove_unneeded_clock_jumps(search, exemptions, violation));
+    Ok(shortest_violations)
 }
 
-/// Removes the clock jumps from a schedule that violates its property without them.
-fn drop_needless_jumps(
+/// Removes all clock jumps from a violating schedule, if the schedule still violates the same property
+/// without the jumps.
+fn remove_unneeded_clock_jumps(
     search: &Search,
     exemptions: &Exemptions,
     Violation { finding, plan }: &mut Violation,
 ) {
-    let timeline = plan.timeline.iter().filter(|entry| !matches!(entry.act, Action::Jump(..)));
-    let without_jumps = Plan { timeline: timeline.cloned().collect(), ..plan.clone() };
-    let verdict = search.new_runner(exemptions).run(without_jumps.clone(), &Settings::default());
+    let timeline =
+        plan.timeline.iter().filter(|timeline_entry| !matches!(timeline_entry.act, Action::Jump(..)));
+    let plan_without_jumps = Plan { timeline: timeline.cloned().collect(), ..plan.clone() };
+    let verdict = search.new_runner(exemptions).run(plan_without_jumps.clone(), &Settings::default());
     if verdict.is_ok_and(|verdict| verdict.failure_of(finding.property).is_some()) {
-        *plan = without_jumps;
+        *plan = plan_without_jumps;
     }
 }

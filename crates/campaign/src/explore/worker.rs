@@ -1,7 +1,7 @@
-//! The worker threads of an exploration. Each owns a cluster and expands one chunk of states at a
-//! time.
+//! The worker threads of a state-space search. Each worker owns a simulated cluster and computes the
+//! successors of one chunk of states at a time.
 
-use crate::explore::tree::{Branch, Tree};
+use crate::explore::tree::{ParentEdge, StateTree};
 use crate::explore::{PauseCheck, Violation};
 use crate::jobs::batch::RunnerFactory;
 use std::ops::Range;
@@ -10,54 +10,58 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use whitewater_check::exemptions::Exemptions;
 use whitewater_check::finding::Finding;
 use whitewater_scenario::plan::Plan;
-use whitewater_sim::explore::{Bounds, Choice, Explorer, Granularity, ScheduleProgress, Table};
+use whitewater_sim::explore::{Bounds, Choice, Explorer, FingerprintMap, Granularity, ScheduleProgress};
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::Runner;
 
-/// The number of states that a worker takes at a time. Adjacent states share most of their path.
-const CHUNK_SIZE: u32 = 512;
+/// The number of states that a worker claims at a time. Adjacent states share most of their path from
+/// the initial state, so a worker replays little to move between them.
+const STATES_PER_CHUNK: u32 = 512;
 
-/// A range of states of one level to expand.
+/// A range of states at one search depth, whose successors the workers must compute.
 #[derive(Clone, Debug)]
-pub(super) struct Task {
-    pub tree: Arc<Tree>,
+pub(super) struct ExpansionTask {
+    pub tree: Arc<StateTree>,
     pub level: usize,
-    pub states: Range<u32>,
-    /// The number of chunks that workers have claimed.
-    pub chunks_taken: Arc<AtomicU32>,
+    pub state_range: Range<u32>,
+    /// The number of chunks of this state range that workers have claimed so far.
+    pub claimed_chunk_count: Arc<AtomicU32>,
 }
 
 /// The result of expanding one chunk of states.
 #[derive(Debug, Default)]
 pub(super) struct ChunkResult {
     /// The index of the chunk's first state, used to order the chunks.
-    pub first: u32,
-    /// States that may be new, with their fingerprints.
-    pub successors: Vec<(Branch, u64)>,
-    /// The fingerprints of the state projections that were checked and passed.
-    pub checked: Vec<u64>,
-    /// The states that violate a property.
+    pub first_state_index: u32,
+    /// The successor states that were not yet in the state tree, with their fingerprints. May contain
+    /// duplicates.
+    pub successors: Vec<(ParentEdge, u64)>,
+    /// For each state that passed the safety check, the fingerprint of the part of the state on which
+    /// that check depends.
+    pub checked_fingerprints: Vec<u64>,
+    /// The index and the violation of each state that violates a property.
     pub violations: Vec<(u32, Finding)>,
     /// The number of transitions out of the visited states.
-    pub choices: u64,
+    pub transition_count: u64,
     /// How many states were visited.
-    pub visited: u64,
+    pub visited_count: u64,
     /// The protocol milestones that the schedules reached.
-    pub reached: ScheduleProgress,
-    /// The failure of an external program that ended the chunk, and the length of its schedule.
+    pub milestones: ScheduleProgress,
+    /// Set if the external program under test failed while this chunk was expanded: the violation, and
+    /// the length of the schedule that led to it.
     pub program_failure: Option<(Violation, usize)>,
 }
 
 /// The definition of an exploration: the cluster, the bounds and the system.
 #[derive(Clone, Debug)]
 pub struct Search {
-    /// The cluster. Only the nodes, the system and the disks of this plan are used.
+    /// The plan that describes the cluster. Only its nodes, system and disks are used.
     pub plan: Plan,
-    /// How often each kind of event may occur.
+    /// The maximum number of times that each kind of event, such as a timeout, may occur in a schedule.
     pub bounds: Bounds,
-    /// The granularity: what counts as one choice.
+    /// The granularity of the search: how much of the execution counts as one scheduling choice.
     pub grain: Granularity,
-    /// The maximum depth, in choices.
+    /// The maximum search depth, as a number of scheduling choices.
     pub most: Option<usize>,
     /// Creates runners for the system under test.
     pub runner: RunnerFactory,
@@ -66,7 +70,7 @@ pub struct Search {
 impl Search {
     pub(super) fn new_runner(&self, exemptions: &Exemptions) -> Box<dyn Runner> {
         let mut runner = (self.runner)();
-        runner.exempt(&exemptions.strict());
+        runner.exempt(&exemptions.without_known_failures());
         runner
     }
 
@@ -78,41 +82,46 @@ impl Search {
     pub(super) fn with_explorer<T>(
         &self,
         exemptions: &Exemptions,
-        f: impl FnOnce(&mut dyn Explorer) -> T,
+        use_explorer: impl FnOnce(&mut dyn Explorer) -> T,
     ) -> Result<T, Unsupported> {
         let runner = self.new_runner(exemptions);
         let explorer = runner.explorer(&self.plan, self.bounds, self.grain)?;
-        let name = &self.plan.system.name;
+        let system_name = &self.plan.system.name;
         let mut explorer =
-            explorer.ok_or_else(|| Unsupported(format!("{name} does not support `explore`")))?;
-        Ok(f(explorer.as_mut()))
+            explorer.ok_or_else(|| Unsupported(format!("{system_name} does not support `explore`")))?;
+        Ok(use_explorer(explorer.as_mut()))
     }
 }
 
-/// Claims and expands chunks of a task until none is left.
+/// Repeatedly claims a chunk of the task's states and expands it, until no chunk is left.
 pub(super) fn process_task(
     explorer: &mut dyn Explorer,
-    path: &mut Vec<u32>,
-    task: &Task,
+    current_path: &mut Vec<u32>,
+    task: &ExpansionTask,
     should_pause: PauseCheck<'_>,
 ) -> Result<Vec<ChunkResult>, Unsupported> {
     let mut chunks = Vec::new();
     loop {
-        let first = task.states.start + CHUNK_SIZE * task.chunks_taken.fetch_add(1, Ordering::Relaxed);
-        if first >= task.states.end {
+        let first_state_index = task.state_range.start
+            + STATES_PER_CHUNK * task.claimed_chunk_count.fetch_add(1, Ordering::Relaxed);
+        if first_state_index >= task.state_range.end {
             return Ok(chunks);
         }
-        let states = first..task.states.end.min(first + CHUNK_SIZE);
-        let mut chunk = ChunkResult { first, ..ChunkResult::default() };
-        if let Err(error) = expand_chunk(explorer, path, task, states.clone(), should_pause, &mut chunk) {
-            let (finding, plan, length) = explorer.program_failure().ok_or(error)?;
-            chunk.program_failure = Some((Violation { finding, plan }, length));
+        let state_range = first_state_index..task.state_range.end.min(first_state_index + STATES_PER_CHUNK);
+        let mut chunk = ChunkResult { first_state_index, ..ChunkResult::default() };
+        if let Err(error) =
+            expand_chunk(explorer, current_path, task, state_range.clone(), should_pause, &mut chunk)
+        {
+            let (finding, plan, schedule_len) = explorer.program_failure().ok_or(error)?;
+            chunk.program_failure = Some((Violation { finding, plan }, schedule_len));
         }
-        let is_cut_short = chunk.program_failure.is_some() || chunk.visited < states.len() as u64;
+        let is_incomplete = chunk.program_failure.is_some() || chunk.visited_count < state_range.len() as u64;
         chunks.push(chunk);
-        if is_cut_short {
-            // Later chunks would be dropped, so stop all workers from claiming them.
-            task.chunks_taken.fetch_max(task.states.len() as u32 / CHUNK_SIZE + 1, Ordering::Relaxed);
+        if is_incomplete {
+            // The coordinator discards all chunks after an incomplete one, so mark the remaining
+            // chunks as claimed to stop the other workers.
+            task.claimed_chunk_count
+                .fetch_max(task.state_range.len() as u32 / STATES_PER_CHUNK + 1, Ordering::Relaxed);
         }
     }
 }
@@ -120,31 +129,34 @@ pub(super) fn process_task(
 fn expand_chunk(
     explorer: &mut dyn Explorer,
     current_path: &mut Vec<u32>,
-    task: &Task,
-    states: Range<u32>,
+    task: &ExpansionTask,
+    state_range: Range<u32>,
     should_pause: PauseCheck<'_>,
     chunk: &mut ChunkResult,
 ) -> Result<(), Unsupported> {
-    let Task { tree, level, .. } = task;
-    let (mut checked, mut path) = (Table::<()>::default(), Vec::new());
-    for index in states {
-        if chunk.visited > 0 && should_pause() {
+    let ExpansionTask { tree, level, .. } = task;
+    let (mut checked_in_chunk, mut target_path) = (FingerprintMap::<()>::default(), Vec::new());
+    for state_index in state_range {
+        if chunk.visited_count > 0 && should_pause() {
             break;
         }
-        chunk.visited += 1;
-        tree.path(*level, index, &mut path);
-        let shared_prefix = current_path.iter().zip(&path).take_while(|(a, b)| a == b).count();
-        let choices: Vec<Choice> =
-            (shared_prefix..*level).map(|level| tree.levels[level][path[level] as usize].choice).collect();
-        explorer.go(shared_prefix, &choices);
-        std::mem::swap(current_path, &mut path);
-        let check_key = explorer.judged_by();
+        chunk.visited_count += 1;
+        tree.write_path_to(*level, state_index, &mut target_path);
+        let shared_prefix_len = current_path.iter().zip(&target_path).take_while(|(a, b)| a == b).count();
+        let choices: Vec<Choice> = (shared_prefix_len..*level)
+            .map(|level| tree.levels[level][target_path[level] as usize].choice)
+            .collect();
+        explorer.go(shared_prefix_len, &choices);
+        std::mem::swap(current_path, &mut target_path);
+        let checked_fingerprint = explorer.judged_by();
         let is_discovered = tree.contains(explorer.fingerprint());
-        if !is_discovered || !tree.is_checked(check_key) && !checked.contains_key(&check_key) {
+        if !is_discovered
+            || !tree.is_checked(checked_fingerprint) && !checked_in_chunk.contains_key(&checked_fingerprint)
+        {
             let finding = explorer.judge()?;
-            chunk.reached.merge(explorer.reached().unwrap_or_default());
+            chunk.milestones.merge(explorer.reached().unwrap_or_default());
             if let Some(finding) = finding {
-                chunk.violations.push((index, finding));
+                chunk.violations.push((state_index, finding));
                 continue;
             }
             if !is_discovered {
@@ -152,14 +164,14 @@ fn expand_chunk(
                            has changed, is not deterministic, or has fingerprints that omit some state";
                 return Err(Unsupported(message.to_owned()));
             }
-            checked.insert(check_key, ());
-            chunk.checked.push(check_key);
+            checked_in_chunk.insert(checked_fingerprint, ());
+            chunk.checked_fingerprints.push(checked_fingerprint);
         }
-        let ChunkResult { successors, choices, .. } = chunk;
+        let ChunkResult { successors, transition_count, .. } = chunk;
         explorer.look_ahead(&mut |choice, fingerprint| {
-            *choices += 1;
+            *transition_count += 1;
             if !tree.contains(fingerprint) {
-                successors.push((Branch { parent: index, choice }, fingerprint));
+                successors.push((ParentEdge { parent: state_index, choice }, fingerprint));
             }
         })?;
     }

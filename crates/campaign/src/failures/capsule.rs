@@ -1,7 +1,8 @@
-//! Capsules: a failing run as a scenario file that needs nothing else to replay.
+//! Builds capsules. A capsule is a failing run saved as a self-contained scenario file.
 //!
-//! A capsule is the scenario with every random draw resolved, plus the failure that the run found.
-//! A replay continues to the end of the plan, even if the original run ended early.
+//! The file holds the scenario with every randomized setting fixed to the value that the run used,
+//! plus the failure that the run found. A replay continues to the end of the plan, even if the
+//! original run ended early.
 
 use crate::jobs::batch::{Batch, RunnerFactory};
 use crate::shrink::ShrinkResult;
@@ -13,194 +14,220 @@ use whitewater_scenario::plan::{LinkPlan, NetworkPlan, Plan};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_scenario::scenario::capsule::{RecordedFailure, ShrunkFrom};
 use whitewater_sim::run::Settings;
-use whitewater_sim::trace::Keep;
+use whitewater_sim::trace::TraceRetention;
 use whitewater_sim::verdict::Verdict;
 
 #[doc(hidden)]
 pub use crate::compat::capsule::*;
 
-/// Returns the capsule text for a run of `plan` that ended in `verdict`, including its intermediate
-/// digests. `schema` is the path from the capsule to the JSON schema, for editors.
+/// Returns the text of a capsule (saved failing run) for a run of `plan` that ended in `verdict`,
+/// including the run's intermediate digests. `schema` is the path from the capsule file to the JSON
+/// schema, for editors.
 #[must_use]
 pub fn capsule(
     batch: &Batch<'_>,
     plan: &Plan,
     verdict: &Verdict,
     finding: &Finding,
-    schema: Option<&str>,
+    schema_path: Option<&str>,
 ) -> String {
-    let recorded = recorded_failure(verdict, finding);
-    if recorded.is_unmet_expectation() {
-        return add_schema(
+    let failure_record = recorded_failure(verdict, finding);
+    if failure_record.is_unmet_expectation() {
+        return add_schema_path(
             Scenario::format_plan_with(
-                &single_run(plan),
-                Some(&recorded),
+                &single_run_plan(plan),
+                Some(&failure_record),
                 batch.scenario.about(),
                 batch.scenario.exemptions(),
             ),
-            schema,
+            schema_path,
         );
     }
-    replace_schema(batch.scenario.resolved_text(plan, Some(&recorded)), schema)
+    replace_schema_path(batch.scenario.resolved_text(plan, Some(&failure_record)), schema_path)
 }
 
-/// The plan with a fixed seed, without the expectations that apply to many seeds together.
+/// Returns a copy of the plan with a fixed seed, and without the expectations that are evaluated
+/// across many seeds.
 #[must_use]
-pub fn single_run(plan: &Plan) -> Plan {
-    Plan { free: false, drawn: Vec::new(), ..plan.clone().without_pooled_expectations() }
+pub fn single_run_plan(plan: &Plan) -> Plan {
+    Plan { free: false, drawn: Vec::new(), ..plan.clone().without_cross_seed_expectations() }
 }
 
-/// Returns the capsule text for a plan that was shrunk from another run. Reruns the plan to do so.
-/// Returns `None` if the run does not violate the property, or the plan exceeds the limits of the
-/// scenario format.
+/// Reruns a shrunk plan and returns the text of its capsule (saved failing run). Returns `None` if the
+/// run does not violate the property, or if the plan exceeds the limits of the scenario format.
 #[must_use]
 pub fn small_capsule(
     plan: &Plan,
     property: Property,
-    runner: RunnerFactory,
-    origin: &ShrunkFrom,
-    schema: Option<&str>,
+    make_runner: RunnerFactory,
+    shrunk_from: &ShrunkFrom,
+    schema_path: Option<&str>,
 ) -> Option<String> {
-    small_capsule_with(plan, property, runner, origin, schema, &Exemptions::default())
+    small_capsule_with(plan, property, make_runner, shrunk_from, schema_path, &Exemptions::default())
 }
 
-/// Like [`small_capsule`], for a run with waivers or known failures. The capsule records them.
+/// Like [`small_capsule`], for a run with waived properties or known failures. These exemptions are
+/// written to the saved scenario.
 #[must_use]
 pub fn small_capsule_with(
     plan: &Plan,
     property: Property,
-    runner: RunnerFactory,
-    origin: &ShrunkFrom,
-    schema: Option<&str>,
+    make_runner: RunnerFactory,
+    shrunk_from: &ShrunkFrom,
+    schema_path: Option<&str>,
     exemptions: &Exemptions,
 ) -> Option<String> {
-    shrunk_capsule_text(plan, property, runner, origin, schema, "", exemptions)
+    shrunk_capsule_text(plan, property, make_runner, shrunk_from, schema_path, "", exemptions)
 }
 
-/// Like [`small_capsule`], for the result of [`shrink`](crate::shrink::shrink). The text also says
-/// whether every remaining fault is needed.
+/// Like [`small_capsule`], for the result of [`shrink`](crate::shrink::shrink). The saved scenario's
+/// description also says whether every remaining fault is needed to reproduce the failure.
 #[must_use]
 pub fn shrunk_capsule(
-    shrunk: &ShrinkResult,
+    shrink_result: &ShrinkResult,
     property: Property,
-    runner: RunnerFactory,
-    origin: &ShrunkFrom,
-    schema: Option<&str>,
+    make_runner: RunnerFactory,
+    shrunk_from: &ShrunkFrom,
+    schema_path: Option<&str>,
 ) -> Option<String> {
-    shrunk_capsule_with(shrunk, property, runner, origin, schema, &Exemptions::default())
+    shrunk_capsule_with(
+        shrink_result,
+        property,
+        make_runner,
+        shrunk_from,
+        schema_path,
+        &Exemptions::default(),
+    )
 }
 
-/// Like [`shrunk_capsule`], for a run with waivers or known failures. The capsule records them.
+/// Like [`shrunk_capsule`], for a run with waived properties or known failures. These exemptions are
+/// written to the saved scenario.
 #[must_use]
 pub fn shrunk_capsule_with(
-    shrunk: &ShrinkResult,
+    shrink_result: &ShrinkResult,
     property: Property,
-    runner: RunnerFactory,
-    origin: &ShrunkFrom,
-    schema: Option<&str>,
+    make_runner: RunnerFactory,
+    shrunk_from: &ShrunkFrom,
+    schema_path: Option<&str>,
     exemptions: &Exemptions,
 ) -> Option<String> {
-    let minimality_note = match (shrunk.needs_every_fault(), shrunk.needs.is_empty()) {
-        (true, _) if has_random_faults(&shrunk.plan.network) => {
+    let minimality_note = match (shrink_result.needs_every_fault(), shrink_result.needs.is_empty()) {
+        (true, _) if has_random_faults(&shrink_result.plan.network) => {
             " The network still loses, duplicates or reorders messages at random."
         }
         (true, true) => " No fault is needed.",
         (true, false) => " Every remaining fault is needed.",
         (false, _) => " The shrink budget ran out, so some remaining faults may be unnecessary.",
     };
-    shrunk_capsule_text(&shrunk.plan, property, runner, origin, schema, minimality_note, exemptions)
+    shrunk_capsule_text(
+        &shrink_result.plan,
+        property,
+        make_runner,
+        shrunk_from,
+        schema_path,
+        minimality_note,
+        exemptions,
+    )
 }
 
 fn has_random_faults(network: &NetworkPlan) -> bool {
     network.links.iter().map(|(_, _, link)| link).chain([&network.all]).any(|link| {
-        let reliable = LinkPlan::reliable(link.latency.clone());
-        *link != reliable && *link != reliable.in_order()
+        let reliable_link = LinkPlan::reliable(link.latency.clone());
+        *link != reliable_link && *link != reliable_link.in_order()
     })
 }
 
-/// Returns the capsule text for a shrunk plan. `minimality_note` is appended to its description.
+/// Returns the text of a capsule (saved failing run) for a shrunk plan. `minimality_note` is appended
+/// to the scenario's description.
 fn shrunk_capsule_text(
     plan: &Plan,
     property: Property,
-    runner: RunnerFactory,
-    origin: &ShrunkFrom,
-    schema: Option<&str>,
+    make_runner: RunnerFactory,
+    shrunk_from: &ShrunkFrom,
+    schema_path: Option<&str>,
     minimality_note: &str,
     exemptions: &Exemptions,
 ) -> Option<String> {
-    let recorded = RecordedFailure {
-        shrunk_from: Some(origin.clone()),
-        ..rerun_for_failure(plan, property, runner, exemptions)?
+    let failure_record = RecordedFailure {
+        shrunk_from: Some(shrunk_from.clone()),
+        ..rerun_for_failure(plan, property, make_runner, exemptions)?
     };
-    let size_text = match recorded.step {
+    let size_description = match failure_record.step {
         step if property == Property::Progress => format!("a run that stalls at step {step}"),
         // The shrinker accepts more steps in return for fewer faults or less randomness.
-        step if step > origin.steps => format!("a simpler run of {step} steps"),
-        step => format!("{step} of its {} steps", origin.steps),
+        step if step > shrunk_from.steps => format!("a simpler run of {step} steps"),
+        step => format!("{step} of its {} steps", shrunk_from.steps),
     };
     let description = format!(
-        "Violates {}. Shrunk from seed {} of `{}` to {size_text}.{minimality_note}",
+        "Violates {}. Shrunk from seed {} of `{}` to {size_description}.{minimality_note}",
         property.name(),
-        origin.seed,
-        origin.scenario
+        shrunk_from.seed,
+        shrunk_from.scenario
     );
-    let text =
-        add_schema(Scenario::format_plan_with(plan, Some(&recorded), &description, exemptions), schema);
+    let text = add_schema_path(
+        Scenario::format_plan_with(plan, Some(&failure_record), &description, exemptions),
+        schema_path,
+    );
     // A shrunk plan can fall outside the limits of the scenario format, such as a run shorter than 1 ms.
     Scenario::parse("capsule", &text).is_ok().then_some(text)
 }
 
-/// Returns the capsule text for a schedule that an exploration found, and the number of steps up to
-/// the violation. Returns `None` if a run of the schedule does not violate the property.
+/// Returns the text of a capsule (saved failing run) for a schedule found by exhaustive search, and
+/// the number of steps up to the violation. Returns `None` if a run of the schedule does not violate
+/// the property.
 #[must_use]
 pub fn explored_capsule(
     plan: &Plan,
     property: Property,
-    runner: RunnerFactory,
+    make_runner: RunnerFactory,
     description: &str,
 ) -> Option<(String, u64)> {
-    explored_capsule_with(plan, property, runner, description, &Exemptions::default())
+    explored_capsule_with(plan, property, make_runner, description, &Exemptions::default())
 }
 
-/// Like [`explored_capsule`], for a search with waivers. The capsule records them.
+/// Like [`explored_capsule`], for a search with waived properties. The waivers are written to the
+/// saved scenario.
 #[must_use]
 pub fn explored_capsule_with(
     plan: &Plan,
     property: Property,
-    runner: RunnerFactory,
+    make_runner: RunnerFactory,
     description: &str,
     exemptions: &Exemptions,
 ) -> Option<(String, u64)> {
-    let recorded = rerun_for_failure(plan, property, runner, exemptions)?;
-    Some((Scenario::format_plan_with(plan, Some(&recorded), description, exemptions), recorded.step))
+    let failure_record = rerun_for_failure(plan, property, make_runner, exemptions)?;
+    Some((
+        Scenario::format_plan_with(plan, Some(&failure_record), description, exemptions),
+        failure_record.step,
+    ))
 }
 
 /// Reruns a plan and returns its violation of this property, if any.
 fn rerun_for_failure(
     plan: &Plan,
     property: Property,
-    runner: RunnerFactory,
+    make_runner: RunnerFactory,
     exemptions: &Exemptions,
 ) -> Option<RecordedFailure> {
-    let settings = Settings { keep: Keep::Nothing, ladder: true, ..Settings::default() };
-    let mut runner = runner();
+    let settings = Settings { keep: TraceRetention::Nothing, ladder: true, ..Settings::default() };
+    let mut runner = make_runner();
     runner.exempt(exemptions);
     let verdict = runner.run(plan.clone(), &settings).ok()?;
     Some(recorded_failure(&verdict, verdict.failure_of(property)?))
 }
 
-/// Adds the path of the schema to the text of a scenario that has none.
-fn add_schema(text: String, schema: Option<&str>) -> String {
-    match schema {
+/// Inserts a `$schema` line into the JSON text of a scenario that does not have one.
+fn add_schema_path(text: String, schema_path: Option<&str>) -> String {
+    match schema_path {
         None => text,
-        Some(schema) => {
-            let schema = schema.replace('\\', "\\\\").replace('"', "\\\"");
-            text.replacen("{\n", &format!("{{\n  \"$schema\": \"{schema}\",\n"), 1)
+        Some(schema_path) => {
+            let schema_path = schema_path.replace('\\', "\\\\").replace('"', "\\\"");
+            text.replacen("{\n", &format!("{{\n  \"$schema\": \"{schema_path}\",\n"), 1)
         }
     }
 }
 
-/// Converts a violation to the form that a capsule stores.
+/// Converts a violation to the failure record that is stored in a capsule (saved failing run).
 pub(crate) fn recorded_failure(verdict: &Verdict, finding: &Finding) -> RecordedFailure {
     RecordedFailure {
         property: finding.property,
@@ -215,26 +242,28 @@ pub(crate) fn recorded_failure(verdict: &Verdict, finding: &Finding) -> Recorded
     }
 }
 
-/// Returns the scenario of one run with every random draw resolved. The plan is not run, so the
-/// text records no failure.
+/// Returns the scenario text for one seed, with every randomized setting fixed to that seed's value.
+/// The plan is not run, so the text records no failure.
 #[must_use]
-pub fn resolved_scenario(batch: &Batch<'_>, seed: u64, schema: Option<&str>) -> String {
-    replace_schema(batch.scenario.resolved_text(&batch.plan(seed), None), schema)
+pub fn resolved_scenario(batch: &Batch<'_>, seed: u64, schema_path: Option<&str>) -> String {
+    replace_schema_path(batch.scenario.resolved_text(&batch.plan(seed), None), schema_path)
 }
 
-/// The facts of a finding, as text.
+/// Returns the text of each statement that describes a violation.
 #[must_use]
 pub fn fact_texts(finding: &Finding) -> Vec<String> {
-    finding.facts.iter().map(|fact| fact.text.clone()).collect()
+    finding.facts.iter().map(|violation_detail| violation_detail.text.clone()).collect()
 }
 
 /// Replaces the path of the schema in the text of a scenario file.
-fn replace_schema(text: String, schema: Option<&str>) -> String {
-    const SCHEMA_PREFIX: &str = "  \"$schema\": ";
-    let Some(schema) = schema else { return text };
-    let line = |line: &str| match line.starts_with(SCHEMA_PREFIX) {
-        true => format!("{SCHEMA_PREFIX}\"{}\",\n", schema.replace('\\', "\\\\").replace('"', "\\\"")),
-        false => format!("{line}\n"),
+fn replace_schema_path(text: String, schema_path: Option<&str>) -> String {
+    const SCHEMA_LINE_PREFIX: &str = "  \"$schema\": ";
+    let Some(schema_path) = schema_path else { return text };
+    let rewrite_line = |text_line: &str| match text_line.starts_with(SCHEMA_LINE_PREFIX) {
+        true => {
+            format!("{SCHEMA_LINE_PREFIX}\"{}\",\n", schema_path.replace('\\', "\\\\").replace('"', "\\\""))
+        }
+        false => format!("{text_line}\n"),
     };
-    text.lines().map(line).collect()
+    text.lines().map(rewrite_line).collect()
 }

@@ -1,7 +1,8 @@
-//! Selects the finding that a capsule records for a failed run.
+//! Selects the failure to record in a capsule (saved failing run), as a `Finding`.
 //!
-//! Violations and stalls are findings already. An unmet expectation becomes a finding of `progress`, the property
-//! with the same exit code, at the last step of the run.
+//! The checker already reports violations and stalls as a `Finding`. An unmet expectation is
+//! converted to a violation of the `progress` property at the last step of the run, because both
+//! have the same exit code.
 
 use std::borrow::Cow;
 use whitewater_check::finding::{Fact, Finding};
@@ -13,7 +14,8 @@ use whitewater_sim::verdict::{ExpectationResult, Outcome, Verdict};
 #[doc(hidden)]
 pub use crate::compat::finding::*;
 
-/// The finding that makes this run a failure. For a run that passed, the violation that it expected, if any.
+/// Returns the violation, stall or unmet expectation that fails this run. If the run passed because
+/// its scenario expected a violation, returns that violation.
 pub(crate) fn primary_finding(verdict: &Verdict) -> Option<Cow<'_, Finding>> {
     match (verdict.outcome(), &verdict.stalled) {
         _ if unmet_expectation(verdict).is_some() => expectation_finding(verdict).map(Cow::Owned),
@@ -22,28 +24,39 @@ pub(crate) fn primary_finding(verdict: &Verdict) -> Option<Cow<'_, Finding>> {
     }
 }
 
-/// The first unmet expectation of a run that has no other reason to fail.
+/// Returns the first unmet expectation of a run, unless the run also has a violation or a stall.
 pub(crate) fn unmet_expectation(verdict: &Verdict) -> Option<&ExpectationResult> {
     verdict.unmet().next().filter(|_| verdict.outcome() == Outcome::Unmet && verdict.stalled.is_none())
 }
 
-/// The finding of this run that corresponds to the failure that a capsule records.
+/// Returns the failure in `verdict` that corresponds to the one recorded in a capsule (saved failing
+/// run), if there is one.
 #[must_use]
-pub fn matching_finding<'a>(verdict: &'a Verdict, recorded: &RecordedFailure) -> Option<Cow<'a, Finding>> {
-    match recorded.is_unmet_expectation() {
+pub fn matching_finding<'a>(
+    verdict: &'a Verdict,
+    failure_record: &RecordedFailure,
+) -> Option<Cow<'a, Finding>> {
+    match failure_record.is_unmet_expectation() {
         true => expectation_finding(verdict).map(Cow::Owned),
-        false => verdict.failure_of(recorded.property).map(Cow::Borrowed),
+        false => verdict.failure_of(failure_record.property).map(Cow::Borrowed),
     }
 }
 
-/// The prefix of the fact that reports an unmet expectation. The measured value follows it.
-pub(crate) fn fact_prefix(expectation: &str) -> String {
-    format!("{}{expectation}, measured ", RecordedFailure::EXPECTATION_PREFIX)
+/// Returns the start of the message that reports an unmet expectation. The caller appends the
+/// measured value.
+pub(crate) fn unmet_expectation_prefix(expectation_text: &str) -> String {
+    format!("{}{expectation_text}, measured ", RecordedFailure::EXPECTATION_PREFIX)
 }
 
 fn expectation_finding(verdict: &Verdict) -> Option<Finding> {
-    let at = At { time: verdict.time, step: verdict.steps, node: NodeId(0) };
-    let to_fact = |unmet: &ExpectationResult| Fact::new(at, fact_prefix(&unmet.what) + &unmet.measured);
-    let facts: Vec<Fact> = verdict.unmet_except_stall().map(to_fact).collect();
-    (!facts.is_empty()).then_some(Finding { property: Property::Progress, at, facts })
+    let end_of_run = At { time: verdict.time, step: verdict.steps, node: NodeId(0) };
+    let describe_unmet = |unmet_result: &ExpectationResult| {
+        Fact::new(end_of_run, unmet_expectation_prefix(&unmet_result.what) + &unmet_result.measured)
+    };
+    let descriptions: Vec<Fact> = verdict.unmet_except_stall().map(describe_unmet).collect();
+    (!descriptions.is_empty()).then_some(Finding {
+        property: Property::Progress,
+        at: end_of_run,
+        facts: descriptions,
+    })
 }

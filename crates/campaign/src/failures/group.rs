@@ -1,12 +1,12 @@
 //! Groups failures of the same kind, so that thousands of failing seeds become a short list.
 //!
-//! Two failures are of the same kind if the same system violates the same property in the same way: the kinds of events
-//! on the causal trail are equal. Failures can be added in any order. A group keeps the number of failures and the
-//! smallest of them.
+//! Two failures are of the same kind if the same system violates the same property, and the chains
+//! of events that caused the violations (their causal trails) have the same kinds of events.
+//! Failures can be added in any order. A group keeps its number of failing runs and its shortest run.
 
-use crate::causes::trail::{EXPECTATION_LABEL, expectation_trail, trail};
+use crate::causes::trail::{UNMET_EXPECTATION_LABEL, expectation_trail, trail};
 use crate::failures::capsule::fact_texts;
-use crate::failures::finding::{fact_prefix, primary_finding, unmet_expectation};
+use crate::failures::finding::{primary_finding, unmet_expectation, unmet_expectation_prefix};
 use crate::shrink::RunSize;
 use crate::why::Explanation;
 use std::collections::BTreeMap;
@@ -18,9 +18,9 @@ use whitewater_sim::verdict::Verdict;
 #[doc(hidden)]
 pub use crate::compat::group::*;
 
-/// The maximum number of groups kept per scenario. Beyond it, the groups with the highest keys are
-/// dropped, and their runs are only counted as failures.
-const MAX_GROUPS: usize = 64;
+/// The maximum number of failure groups kept per scenario. Beyond this limit, the groups whose keys
+/// sort last are dropped, and their runs count only toward the total number of failures.
+const MAX_GROUPS_PER_SCENARIO: usize = 64;
 
 /// The failures of one kind in a campaign.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,25 +29,25 @@ pub struct FailureGroup {
     pub scenario: String,
     /// The system under test.
     pub system: String,
-    /// The planted bug, if there is one.
+    /// The bug that was deliberately injected into the system, if any.
     pub bug: Option<String>,
     /// The violated safety property if there is one, otherwise the first violated protocol invariant.
     pub property: Property,
-    /// The kinds of events on the causal trail, latest first, one word each.
+    /// The kinds of the events in the causal chain that led to the violation, latest first.
     pub trail: Vec<&'static str>,
     /// The number of failing runs.
     pub runs: u64,
     /// The seed of the smallest run: the one with the fewest steps, then the lowest seed.
     pub seed: u64,
-    /// The step at which that run's violation is detected.
+    /// The step at which the violation is detected in the group's shortest run.
     pub step: u32,
-    /// The facts of the violation, as text. Shown when there is no capsule.
+    /// The statements that describe the violation. Reports show them if the run was not saved to a file.
     pub facts: Vec<String>,
-    /// The path of the capsule, if it could be written.
+    /// The path of the capsule (saved failing run), if the file could be written.
     pub capsule: Option<String>,
     /// The size of the run before and after shrinking, if it was shrunk.
     pub shrunk: Option<ShrinkSummary>,
-    /// The explanation of the capsule, if there is one.
+    /// The explanation of why the saved run fails. Empty if there is none.
     pub story: Explanation,
 }
 
@@ -62,36 +62,38 @@ pub struct ShrinkSummary {
     pub needs: Vec<String>,
 }
 
-/// What identifies a group within a scenario.
+/// Identifies a failure group within a scenario: the violated property, the kinds of events that led
+/// to the violation, the system and the injected bug.
 type GroupKey = (Property, Vec<&'static str>, String, Option<String>);
 
 impl FailureGroup {
-    /// The file name of the capsule: the property and a hash of eight digits. The hash covers the name of the scenario
-    /// and everything that identifies the group, so the name is the same in every campaign.
+    /// The file name for the group's capsule (saved failing run): the violated property and a hash of
+    /// eight hex digits. The hash covers the scenario name, system, bug and causal event kinds, so the
+    /// name is the same in every campaign.
     #[must_use]
-    pub fn file_name(&self, scenario: &str) -> String {
+    pub fn file_name(&self, scenario_name: &str) -> String {
         let bug = self.bug.as_deref().unwrap_or_default();
-        let parts = [scenario, &self.system, bug].into_iter().chain(self.trail.iter().copied());
-        let hash =
-            parts.fold(0, |hash, part| part.bytes().fold(mix(hash, 1), |hash, byte| mix(hash, byte.into())));
+        let hashed_strings = [scenario_name, &self.system, bug].into_iter().chain(self.trail.iter().copied());
+        let hash = hashed_strings
+            .fold(0, |hash, text| text.bytes().fold(mix(hash, 1), |hash, byte| mix(hash, byte.into())));
         format!("{}-{:08x}.json", self.property.name().replace('_', "-"), hash as u32)
     }
 
-    /// Creates a single-run group from a verdict. `file` is the path of the scenario, as the user gave
+    /// Creates a single-run group from a verdict. `scenario_path` is the path of the scenario, as the user gave
     /// it. Returns `None` if the run has no failure.
     #[must_use]
-    pub fn from_verdict(file: &str, verdict: &Verdict) -> Option<Self> {
+    pub fn from_verdict(scenario_path: &str, verdict: &Verdict) -> Option<Self> {
         let finding = primary_finding(verdict)?;
-        let trail = match unmet_expectation(verdict) {
-            Some(unmet) => expectation_trail(unmet.kind()),
+        let causal_trail = match unmet_expectation(verdict) {
+            Some(unmet_result) => expectation_trail(unmet_result.kind()),
             None => trail(&verdict.trace, &finding),
         };
         Some(Self {
-            scenario: file.to_owned(),
+            scenario: scenario_path.to_owned(),
             system: verdict.system.clone(),
             bug: verdict.bug.clone(),
             property: finding.property,
-            trail,
+            trail: causal_trail,
             runs: 1,
             seed: verdict.seed,
             step: finding.at.step,
@@ -102,26 +104,29 @@ impl FailureGroup {
         })
     }
 
-    /// Returns true if these runs failed only because of an unmet expectation.
+    /// Returns true if the runs in this group failed only because of an unmet expectation.
     #[must_use]
     pub fn is_unmet_expectation(&self) -> bool {
-        self.trail.first() == Some(&EXPECTATION_LABEL)
+        self.trail.first() == Some(&UNMET_EXPECTATION_LABEL)
     }
 
     /// Returns true if this group shows that the expectation with this text was not met.
     #[must_use]
-    pub fn covers(&self, expectation: &str) -> bool {
+    pub fn reports_unmet_expectation(&self, expectation_text: &str) -> bool {
         match self.is_unmet_expectation() {
-            true => self.facts.iter().any(|fact| fact.starts_with(&fact_prefix(expectation))),
+            true => self
+                .facts
+                .iter()
+                .any(|message| message.starts_with(&unmet_expectation_prefix(expectation_text))),
             false => {
                 self.property == Property::Progress
-                    && ExpectationKind::of(expectation) == ExpectationKind::Recovery
+                    && ExpectationKind::from_key(expectation_text) == ExpectationKind::Recovery
             }
         }
     }
 
     /// Orders runs by size: fewest steps first, then lowest seed.
-    fn size_key(&self) -> (u32, u64) {
+    fn run_size_key(&self) -> (u32, u64) {
         (self.step, self.seed)
     }
 
@@ -134,24 +139,28 @@ impl FailureGroup {
 #[derive(Clone, Debug, Default)]
 pub struct FailureGroups(BTreeMap<GroupKey, FailureGroup>);
 
-/// Whether a new failure becomes the representative of its group.
+/// Whether a new failure becomes the example run that its failure group keeps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Placement {
-    /// It is the smallest of its group so far.
+    /// The failure is the shortest run of its group so far, and becomes the group's example.
     Smallest,
-    /// The failure is only counted: a smaller one is known, or there are too many groups.
+    /// The failure does not become an example: its group has a shorter run, or there are too many groups.
     Counted,
 }
 
 impl FailureGroups {
-    /// Returns whether adding this failure would make it the representative of its group.
+    /// Returns whether this failure, if added, would become the example run of its group.
     #[must_use]
     pub fn placement(&self, group: &FailureGroup) -> Placement {
         let key = group.key();
-        let exceeds_limit =
-            || self.0.len() == MAX_GROUPS && self.0.last_key_value().is_some_and(|(last, _)| key > *last);
+        let exceeds_limit = || {
+            self.0.len() == MAX_GROUPS_PER_SCENARIO
+                && self.0.last_key_value().is_some_and(|(highest_key, _)| key > *highest_key)
+        };
         match self.0.get(&key) {
-            Some(existing) if existing.size_key() <= group.size_key() => Placement::Counted,
+            Some(existing_group) if existing_group.run_size_key() <= group.run_size_key() => {
+                Placement::Counted
+            }
             None if exceeds_limit() => Placement::Counted,
             Some(_) | None => Placement::Smallest,
         }
@@ -161,22 +170,22 @@ impl FailureGroups {
     pub fn add(&mut self, mut group: FailureGroup) {
         let placement = self.placement(&group);
         match (self.0.get_mut(&group.key()), placement) {
-            (Some(existing), Placement::Counted) => existing.runs += group.runs,
-            (Some(existing), Placement::Smallest) => {
-                group.runs += existing.runs;
-                *existing = group;
+            (Some(existing_group), Placement::Counted) => existing_group.runs += group.runs,
+            (Some(existing_group), Placement::Smallest) => {
+                group.runs += existing_group.runs;
+                *existing_group = group;
             }
             (None, Placement::Counted) => {}
             (None, Placement::Smallest) => {
                 self.0.insert(group.key(), group);
-                if self.0.len() > MAX_GROUPS {
+                if self.0.len() > MAX_GROUPS_PER_SCENARIO {
                     self.0.pop_last();
                 }
             }
         }
     }
 
-    /// All groups, by property and then by trail.
+    /// Iterates over all failure groups, ordered by violated property and then by causal event kinds.
     pub fn iter(&self) -> impl Iterator<Item = &FailureGroup> {
         self.0.values()
     }
@@ -186,7 +195,7 @@ impl FailureGroups {
 mod tests {
     use super::*;
 
-    fn group(trail_bits: usize, seed: u64, step: u32) -> FailureGroup {
+    fn single_run_group(event_kind_mask: usize, seed: u64, step: u32) -> FailureGroup {
         let event_kinds =
             ["interval", "append_entries", "start", "request", "durable", "message", "election_timeout"];
         FailureGroup {
@@ -194,7 +203,7 @@ mod tests {
             system: "x".to_owned(),
             bug: None,
             property: Property::LogMatching,
-            trail: (0..7).filter(|bit| trail_bits >> bit & 1 == 1).map(|bit| event_kinds[bit]).collect(),
+            trail: (0..7).filter(|bit| event_kind_mask >> bit & 1 == 1).map(|bit| event_kinds[bit]).collect(),
             runs: 1,
             seed,
             step,
@@ -206,44 +215,54 @@ mod tests {
     }
 
     #[test]
-    fn group_keeps_smallest_failure_in_any_insertion_order() {
-        let members = [(5, 30), (3, 20), (9, 20), (4, 25)];
-        for rotation in 0..members.len() {
+    fn failure_group_keeps_its_shortest_run_regardless_of_insertion_order() {
+        let seeds_and_steps = [(5, 30), (3, 20), (9, 20), (4, 25)];
+        for rotation in 0..seeds_and_steps.len() {
             let mut groups = FailureGroups::default();
-            for (seed, step) in (0..members.len()).map(|n| members[(n + rotation) % members.len()]) {
-                groups.add(group(1, seed, step));
+            for (seed, step) in
+                (0..seeds_and_steps.len()).map(|n| seeds_and_steps[(n + rotation) % seeds_and_steps.len()])
+            {
+                groups.add(single_run_group(1, seed, step));
             }
             let [only_group] = &groups.iter().collect::<Vec<_>>()[..] else { panic!("one kind") };
             assert_eq!((only_group.runs, only_group.seed, only_group.step), (4, 3, 20));
-            assert_eq!(groups.placement(&group(1, 3, 20)), Placement::Counted);
-            assert_eq!(groups.placement(&group(1, 2, 20)), Placement::Smallest);
+            assert_eq!(groups.placement(&single_run_group(1, 3, 20)), Placement::Counted);
+            assert_eq!(groups.placement(&single_run_group(1, 2, 20)), Placement::Smallest);
         }
     }
 
     #[test]
-    fn group_limit_keeps_same_groups_in_any_insertion_order() {
-        let kept_groups = |order: &mut dyn Iterator<Item = usize>| {
+    fn groups_kept_at_the_size_limit_do_not_depend_on_insertion_order() {
+        let kept_groups = |insertion_order: &mut dyn Iterator<Item = usize>| {
             let mut groups = FailureGroups::default();
-            order.for_each(|trail| groups.add(group(trail, 1, 1)));
+            insertion_order.for_each(|event_kind_mask| groups.add(single_run_group(event_kind_mask, 1, 1)));
             groups.iter().map(|group| (group.trail.clone(), group.runs)).collect::<Vec<_>>()
         };
-        let ascending = kept_groups(&mut (0..128).chain(0..128));
-        assert_eq!(ascending.len(), MAX_GROUPS);
-        assert!(ascending.iter().all(|(_, runs)| *runs == 2));
-        assert_eq!(kept_groups(&mut (0..128).rev().chain((0..128).rev())), ascending);
+        let groups_when_ascending = kept_groups(&mut (0..128).chain(0..128));
+        assert_eq!(groups_when_ascending.len(), MAX_GROUPS_PER_SCENARIO);
+        assert!(groups_when_ascending.iter().all(|(_, run_count)| *run_count == 2));
+        assert_eq!(kept_groups(&mut (0..128).rev().chain((0..128).rev())), groups_when_ascending);
     }
 
     #[test]
-    fn capsule_file_name_depends_on_group_key_not_on_seed() {
-        let name = group(3, 7, 9).file_name("calm");
-        let digits = name.strip_prefix("log-matching-").and_then(|rest| rest.strip_suffix(".json")).unwrap();
-        assert!(digits.len() == 8 && digits.bytes().all(|byte| byte.is_ascii_hexdigit()), "{name}");
-        assert_eq!(group(3, 8, 1).file_name("calm"), name, "members of one kind share it");
-        let other_bug = FailureGroup { bug: Some("b".to_owned()), ..group(3, 7, 9) };
-        for other in
-            [group(1, 7, 9).file_name("calm"), group(3, 7, 9).file_name("swarm"), other_bug.file_name("calm")]
-        {
-            assert_ne!(other, name);
+    fn saved_failure_file_name_depends_on_failure_kind_not_on_seed() {
+        let file_name = single_run_group(3, 7, 9).file_name("calm");
+        let hash_digits = file_name
+            .strip_prefix("log-matching-")
+            .and_then(|after_prefix| after_prefix.strip_suffix(".json"))
+            .unwrap();
+        assert!(
+            hash_digits.len() == 8 && hash_digits.bytes().all(|byte| byte.is_ascii_hexdigit()),
+            "{file_name}"
+        );
+        assert_eq!(single_run_group(3, 8, 1).file_name("calm"), file_name, "members of one kind share it");
+        let other_bug_group = FailureGroup { bug: Some("b".to_owned()), ..single_run_group(3, 7, 9) };
+        for other_name in [
+            single_run_group(1, 7, 9).file_name("calm"),
+            single_run_group(3, 7, 9).file_name("swarm"),
+            other_bug_group.file_name("calm"),
+        ] {
+            assert_ne!(other_name, file_name);
         }
     }
 }

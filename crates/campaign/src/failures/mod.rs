@@ -1,4 +1,5 @@
-//! Groups failed runs, saves them as capsules and replays them.
+//! Groups failed runs by kind, saves them as self-contained scenario files (capsules), and replays
+//! those files.
 
 pub mod capsule;
 pub mod finding;

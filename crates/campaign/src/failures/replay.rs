@@ -1,13 +1,13 @@
-//! Replays a capsule and compares the run with the one that the capsule records.
+//! Replays a capsule (saved failing run) and compares the new run with the recorded one.
 //!
-//! Both runs must be identical: the same property violated at the same step, the same final digest,
-//! and the same intermediate digests. The caller decides what a difference means.
+//! The runs are identical if they violate the same property at the same step and have the same
+//! final and intermediate digests. The caller decides how to treat runs that differ.
 
 use crate::failures::finding::matching_finding;
 use crate::jobs::batch::Batch;
 use crate::why::{Explanation, run_and_explain};
 use whitewater_check::finding::Finding;
-use whitewater_check::property::Class;
+use whitewater_check::property::PropertyClass;
 use whitewater_scenario::ladder::{DigestLadder, Divergence};
 use whitewater_scenario::scenario::capsule::RecordedFailure;
 use whitewater_sim::replica::Unsupported;
@@ -17,13 +17,15 @@ use whitewater_sim::verdict::Verdict;
 /// The result of a replay.
 #[derive(Clone, Debug)]
 pub struct Replay {
-    /// The verdict on the run, with its whole trace.
+    /// The verdict of the replayed run, including its full trace.
     pub verdict: Verdict,
-    /// Whether the run violates the same property at the same step, or repeatedly from an earlier one.
+    /// Whether the replay violates the recorded property at the recorded step. Also true if the digests
+    /// match and the replay violates that property several times, starting at an earlier step.
     pub same_finding: bool,
-    /// Whether the digests at the end are equal.
+    /// Whether the final trace digest of the replay equals that of the recorded run.
     pub same_digest: bool,
-    /// Whether the run stopped at a protocol invariant violation, as the recorded run may have.
+    /// Whether the replay was set to stop at the first protocol invariant violation, to match a recorded
+    /// run that may have stopped there.
     pub ended_early: bool,
     /// The divergence: the steps between which the intermediate digests start to differ.
     pub parting: Option<Divergence>,
@@ -39,51 +41,56 @@ impl Replay {
     }
 }
 
-/// Replays a capsule with the first seed of the batch and compares the runs. A capsule does not
-/// record whether its run stopped at a protocol invariant violation. If it may have and the first
-/// replay differs, the capsule is replayed again, stopping at that violation.
+/// Replays a capsule (saved failing run) with the first seed of the batch, and compares the runs.
+///
+/// A capsule does not record whether the original run stopped at a protocol invariant violation. So
+/// if the recorded failure is such a violation and a full replay differs, a second replay stops at
+/// the violation.
 ///
 /// # Errors
 ///
 /// Returns an error if the system cannot run the plan.
 pub fn replay(
     batch: &Batch<'_>,
-    recorded: &RecordedFailure,
-    ladder: Option<&DigestLadder>,
+    failure_record: &RecordedFailure,
+    recorded_digests: Option<&DigestLadder>,
 ) -> Result<Replay, Unsupported> {
-    let full_run = replay_once(batch, recorded, ladder, false)?;
-    if full_run.is_identical() || recorded.property.class() == Class::Outcome {
-        return Ok(full_run);
+    let full_replay = replay_once(batch, failure_record, recorded_digests, false)?;
+    if full_replay.is_identical() || failure_record.property.class() == PropertyClass::Outcome {
+        return Ok(full_replay);
     }
-    let stopped_early = replay_once(batch, recorded, ladder, true)?;
-    Ok(if stopped_early.is_identical() { stopped_early } else { full_run })
+    let truncated_replay = replay_once(batch, failure_record, recorded_digests, true)?;
+    Ok(if truncated_replay.is_identical() { truncated_replay } else { full_replay })
 }
 
 fn replay_once(
     batch: &Batch<'_>,
-    recorded: &RecordedFailure,
-    ladder: Option<&DigestLadder>,
-    stop_early: bool,
+    failure_record: &RecordedFailure,
+    recorded_digests: Option<&DigestLadder>,
+    stop_on_invariant: bool,
 ) -> Result<Replay, Unsupported> {
-    let settings = Settings { ladder: true, stop_early, ..Settings::default() };
+    let settings = Settings { ladder: true, stop_early: stop_on_invariant, ..Settings::default() };
     let (verdict, explanation) = run_and_explain(batch, batch.seeds.first(), &settings)?;
-    let same_digest = verdict.digest == recorded.digest;
+    let is_same_digest = verdict.digest == failure_record.digest;
     // Steps are counted from 1. A violation before the first step is recorded as step 1.
-    let step_of = |finding: &Finding| u64::from(finding.at.step.max(1));
-    // Only the first violation of an invariant is kept, and a newer check may find one sooner in the same run.
-    let is_repeated = verdict
+    let violation_step = |finding: &Finding| u64::from(finding.at.step.max(1));
+    // The checker keeps only the first violation of each invariant. A newer checker may detect an
+    // earlier violation in an otherwise identical run, which still counts as the same failure.
+    let is_violated_repeatedly = verdict
         .early
         .iter()
-        .any(|violation| violation.finding.property == recorded.property && violation.count > 1);
-    let same_finding = matching_finding(&verdict, recorded).is_some_and(|finding| {
-        step_of(&finding) == recorded.step || same_digest && is_repeated && step_of(&finding) < recorded.step
+        .any(|violation| violation.finding.property == failure_record.property && violation.count > 1);
+    let is_same_violation = matching_finding(&verdict, failure_record).is_some_and(|finding| {
+        violation_step(&finding) == failure_record.step
+            || is_same_digest && is_violated_repeatedly && violation_step(&finding) < failure_record.step
     });
-    let divergence = ladder.and_then(|ladder| ladder.find_divergence(&verdict.ladder, same_digest));
+    let divergence = recorded_digests
+        .and_then(|recorded_digests| recorded_digests.find_divergence(&verdict.ladder, is_same_digest));
     Ok(Replay {
         verdict,
-        same_finding,
-        same_digest,
-        ended_early: stop_early,
+        same_finding: is_same_violation,
+        same_digest: is_same_digest,
+        ended_early: stop_on_invariant,
         parting: divergence,
         story: explanation,
     })

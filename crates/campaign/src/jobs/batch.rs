@@ -17,20 +17,23 @@ pub type RunnerFactory = fn() -> Box<dyn Runner>;
 pub struct Overrides {
     /// The system to use instead of the one in the scenario.
     pub system: Option<String>,
-    /// The bug to plant instead of the one in the scenario.
+    /// The bug to inject into the system, instead of the bug that the scenario names.
     pub bug: Option<String>,
 }
 
 impl Overrides {
     /// Applies the overrides to a plan.
     ///
-    /// Overriding the system keeps the scenario's features and planted bug, because they are what the
-    /// scenario tests. A system that does not support them rejects the plan.
+    /// Overriding the system keeps the scenario's features and injected bug, because those are what the
+    /// scenario tests. If the new system does not support them, it rejects the plan.
     pub fn apply(&self, plan: &mut Plan) {
-        // Naming the scenario's own system must not drop the options that the scenario sets for it.
-        if let Some(name) = self.system.as_ref().filter(|name| **name != plan.system.name) {
-            plan.system = plan.system.for_system(name);
-            plan.drawn.retain(|(path, _)| !path.starts_with("system"));
+        // If the override names the system that the scenario already uses, keep the scenario's
+        // options for that system.
+        if let Some(system_name) =
+            self.system.as_ref().filter(|system_name| **system_name != plan.system.name)
+        {
+            plan.system = plan.system.for_system(system_name);
+            plan.drawn.retain(|(setting_path, _)| !setting_path.starts_with("system"));
         }
         if self.bug.is_some() {
             plan.system.bug.clone_from(&self.bug);
@@ -38,7 +41,7 @@ impl Overrides {
     }
 }
 
-/// One scenario and its seeds.
+/// A scenario together with the seeds to run, the user's overrides and the system under test.
 #[derive(Clone, Copy, Debug)]
 pub struct Batch<'a> {
     /// The scenario.
@@ -56,7 +59,7 @@ pub struct Batch<'a> {
 pub type Leg<'a> = Batch<'a>;
 
 impl Batch<'_> {
-    /// The plan for a seed.
+    /// Returns the scenario's plan for a seed, with the user's overrides applied.
     #[must_use]
     pub fn plan(&self, seed: u64) -> Plan {
         let mut plan = self.scenario.plan(seed);
@@ -64,35 +67,38 @@ impl Batch<'_> {
         plan
     }
 
-    /// Returns the reason why the system cannot run the scenario with every seed, if there is one.
+    /// Returns why the system cannot run the scenario, if it rejects any system configuration that the
+    /// scenario's seeds can select.
     #[must_use]
     pub fn unsupported_reason(&self) -> Option<Unsupported> {
         let base_plan = self.scenario.plan(self.seeds.first());
-        if let Some(name) = self.overrides.system.as_ref().filter(|name| **name != base_plan.system.name)
-            && let Some(reason) = system_dependency(&base_plan, name)
+        if let Some(system_name) =
+            self.overrides.system.as_ref().filter(|system_name| **system_name != base_plan.system.name)
+            && let Some(reason) = system_dependency_reason(&base_plan, system_name)
         {
             return Some(Unsupported(reason));
         }
         let mut runner = (self.runner)();
-        let mut configs = self.scenario.system_configs();
-        if self.overrides.system.as_ref().is_some_and(|name| *name != base_plan.system.name) {
-            configs.truncate(1);
+        let mut system_configs = self.scenario.system_configs();
+        if self.overrides.system.as_ref().is_some_and(|system_name| *system_name != base_plan.system.name) {
+            system_configs.truncate(1);
         }
-        configs.into_iter().find_map(|system| {
-            let mut plan = Plan { system, ..base_plan.clone() };
+        system_configs.into_iter().find_map(|system_config| {
+            let mut plan = Plan { system: system_config, ..base_plan.clone() };
             self.overrides.apply(&mut plan);
             runner.refusal(&plan)
         })
     }
 }
 
-/// Returns why a plan depends on the system that it names and cannot run on another, if it does.
-fn system_dependency(plan: &Plan, other_system: &str) -> Option<String> {
-    let name = &plan.system.name;
+/// Returns why the plan cannot run on `other_system`, if the plan depends on its original system's
+/// message order or snapshot options.
+fn system_dependency_reason(plan: &Plan, other_system: &str) -> Option<String> {
+    let system_name = &plan.system.name;
     if plan.selects_nth_message() {
-        Some(match name.as_str() {
+        Some(match system_name.as_str() {
             "whitewater" => "this scenario depends on the built-in Raft's message order".to_owned(),
-            _ => format!("this scenario depends on the message order of the system `{name}`"),
+            _ => format!("this scenario depends on the message order of the system `{system_name}`"),
         })
     } else if plan.expects_snapshots() {
         Some(format!(

@@ -1,99 +1,110 @@
-//! Interleaves several runs on one thread, so that less time is spent waiting for the system.
+//! Interleaves several runs on one thread, so that less time is spent waiting for the external
+//! process of the system under test.
 //!
-//! A failure of the system's process aborts all of them. The caller then repeats each run alone, to
-//! find the one that causes the failure.
+//! If that process fails, all runs in progress are aborted. The caller then repeats each aborted run
+//! on its own, to find the run that causes the failure.
 
 use std::cell::Cell;
 use std::rc::Rc;
-use whitewater_sim::interleave::{Failure, Interleaver, Session};
+use whitewater_sim::interleave::{Interleaver, Session, SessionFailure};
 use whitewater_sim::run::Runner;
 
-/// The runs in progress. Each has a key `K`, and yields a `T`.
-pub(crate) struct Interleaved<K, T> {
-    /// `None` if the system cannot interleave runs, or has failed to.
+/// The runs in progress on one thread. Each run is identified by a key of type `K` and produces a
+/// result of type `T`.
+pub(crate) struct InterleavedRuns<K, T> {
+    /// The session that interleaves the runs. `None` if the system does not support interleaving, or if
+    /// the session has failed.
     session: Option<Box<dyn Session>>,
-    slots: Vec<Slot<K, T>>,
+    run_slots: Vec<RunSlot<K, T>>,
 }
 
 /// The runs that were in progress when the system's process failed.
 pub(crate) struct AbortedRuns<K, T> {
-    pub(crate) keys: Vec<K>,
-    /// Their results, starting with the run that hit the failure. Empty after a timeout, because the
-    /// process may only have been slow.
+    pub(crate) run_keys: Vec<K>,
+    /// The results of the aborted runs, starting with the run that hit the failure. Empty after a
+    /// timeout, because the process may only have been slow.
     pub(crate) results: Vec<T>,
 }
 
-struct Slot<K, T> {
-    /// `None` if the slot is free.
-    key: Option<K>,
-    cell: Rc<TaskCell<T>>,
+struct RunSlot<K, T> {
+    /// Identifies the run that occupies this slot. `None` if the slot is free.
+    run_key: Option<K>,
+    shared_state: Rc<SharedRunState<T>>,
 }
 
-/// Shared with a task, which stores its result here and returns its runner for reuse.
-struct TaskCell<T> {
+/// State shared with the task that executes a run. When the run ends, the task stores its result
+/// here and hands back its runner for reuse.
+struct SharedRunState<T> {
     runner: Cell<Option<Box<dyn Runner>>>,
     result: Cell<Option<T>>,
 }
 
-impl<K, T: 'static> Interleaved<K, T> {
-    /// Allows up to `limit` concurrent runs. Interleaving is disabled if fewer than two are possible.
-    pub(crate) fn new(interleaver: Option<&dyn Interleaver>, limit: usize) -> Self {
-        let limit = interleaver.map_or(0, |interleaver| interleaver.limit().min(limit));
-        let new_slot = |_| Slot {
-            key: None,
-            cell: Rc::new(TaskCell { runner: Cell::new(None), result: Cell::new(None) }),
+impl<K, T: 'static> InterleavedRuns<K, T> {
+    /// Allows up to `max_runs` concurrent runs. Interleaving is disabled if fewer than two are possible.
+    pub(crate) fn new(interleaver: Option<&dyn Interleaver>, max_runs: usize) -> Self {
+        let max_runs = interleaver.map_or(0, |interleaver| interleaver.limit().min(max_runs));
+        let new_slot = |_| RunSlot {
+            run_key: None,
+            shared_state: Rc::new(SharedRunState { runner: Cell::new(None), result: Cell::new(None) }),
         };
         Self {
-            session: interleaver.filter(|_| limit > 1).map(Interleaver::open),
-            slots: (0..limit).map(new_slot).collect(),
+            session: interleaver.filter(|_| max_runs > 1).map(Interleaver::open),
+            run_slots: (0..max_runs).map(new_slot).collect(),
         }
     }
 
     /// Returns true if another run can be started.
-    pub(crate) fn has_free_slot(&self) -> bool {
-        self.session.is_some() && self.slots.iter().any(|slot| slot.key.is_none())
+    pub(crate) fn can_start_run(&self) -> bool {
+        self.session.is_some() && self.run_slots.iter().any(|run_slot| run_slot.run_key.is_none())
     }
 
-    /// The key of any run in progress.
-    pub(crate) fn any_running(&self) -> Option<&K> {
-        self.slots.iter().find_map(|slot| slot.key.as_ref())
+    /// Returns the key of an arbitrary run in progress, or `None` if no run is in progress.
+    pub(crate) fn any_running_key(&self) -> Option<&K> {
+        self.run_slots.iter().find_map(|run_slot| run_slot.run_key.as_ref())
     }
 
-    /// Starts a run. There must be a free slot.
+    /// Starts a run. The caller must first check [`Self::can_start_run`].
     pub(crate) fn start(
         &mut self,
-        key: K,
+        run_key: K,
         new_runner: impl FnOnce() -> Box<dyn Runner>,
-        run: impl FnOnce(&mut dyn Runner) -> T + 'static,
+        execute_run: impl FnOnce(&mut dyn Runner) -> T + 'static,
     ) {
-        let free_slot = self.slots.iter_mut().enumerate().find(|(_, slot)| slot.key.is_none());
-        let ((index, slot), session) =
+        let free_slot =
+            self.run_slots.iter_mut().enumerate().find(|(_, run_slot)| run_slot.run_key.is_none());
+        let ((slot_index, run_slot), session) =
             free_slot.zip(self.session.as_mut()).expect("the caller has checked for room");
-        slot.key = Some(key);
-        let (cell, mut runner) = (Rc::clone(&slot.cell), slot.cell.runner.take().unwrap_or_else(new_runner));
+        run_slot.run_key = Some(run_key);
+        let (shared_state, mut runner) = (
+            Rc::clone(&run_slot.shared_state),
+            run_slot.shared_state.runner.take().unwrap_or_else(new_runner),
+        );
         let task = move || {
-            cell.result.set(Some(run(runner.as_mut())));
-            cell.runner.set(Some(runner));
+            shared_state.result.set(Some(execute_run(runner.as_mut())));
+            shared_state.runner.set(Some(runner));
         };
-        session.start(index, Box::new(task));
+        session.start(slot_index, Box::new(task));
     }
 
     /// Drives the runs until one ends, and returns its key and result. Returns `None` if none is in
     /// progress. After an error, no further run can be started.
-    pub(crate) fn wait(&mut self) -> Option<Result<(K, T), AbortedRuns<K, T>>> {
-        self.any_running()?;
+    pub(crate) fn wait_for_next_result(&mut self) -> Option<Result<(K, T), AbortedRuns<K, T>>> {
+        self.any_running_key()?;
         let results = match self.session.as_mut()?.wait() {
-            Ok(index) => {
-                let slot = &mut self.slots[index];
-                return slot.key.take().zip(slot.cell.result.take()).map(Ok);
+            Ok(slot_index) => {
+                let run_slot = &mut self.run_slots[slot_index];
+                return run_slot.run_key.take().zip(run_slot.shared_state.result.take()).map(Ok);
             }
-            Err(Failure::Broke(failed_slot)) => {
-                self.slots.swap(0, failed_slot);
-                self.slots.iter().filter_map(|slot| slot.cell.result.take()).collect()
+            Err(SessionFailure::Broke(failed_slot_index)) => {
+                self.run_slots.swap(0, failed_slot_index);
+                self.run_slots.iter().filter_map(|run_slot| run_slot.shared_state.result.take()).collect()
             }
-            Err(Failure::TimedOut | _) => Vec::new(),
+            Err(SessionFailure::TimedOut | _) => Vec::new(),
         };
         self.session = None;
-        Some(Err(AbortedRuns { keys: self.slots.drain(..).filter_map(|slot| slot.key).collect(), results }))
+        Some(Err(AbortedRuns {
+            run_keys: self.run_slots.drain(..).filter_map(|run_slot| run_slot.run_key).collect(),
+            results,
+        }))
     }
 }

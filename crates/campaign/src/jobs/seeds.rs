@@ -9,16 +9,17 @@ use std::sync::{Mutex, PoisonError};
 #[doc(hidden)]
 pub use crate::compat::seeds::*;
 
-/// The seed before a gap and the seed after it.
-type Gap = (u64, u64);
+/// A gap in a set of seeds, given as the last seed before the gap and the first seed after the gap.
+type SeedGap = (u64, u64);
 
 /// An inclusive range of seeds. It is never empty. If it was parsed from a list such as `1,5,9`, it has gaps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SeedRange {
     first: u64,
     last: u64,
-    /// In ascending order. Each omits at least one seed, so equal sets compare equal.
-    gaps: &'static [Gap],
+    /// The gaps between `first` and `last`, in ascending order. Every gap omits at least one seed, so
+    /// each set of seeds has exactly one representation.
+    gaps: &'static [SeedGap],
 }
 
 impl SeedRange {
@@ -46,32 +47,34 @@ impl SeedRange {
         self.last
     }
 
-    /// The number of seeds. It can be 2^64, which does not fit into a `u64`.
+    /// The number of seeds. The result is a `u128` because the full range has 2^64 seeds.
     #[must_use]
     pub fn count(self) -> u128 {
-        self.parts().map(|part| u128::from(part.last - part.first) + 1).sum()
+        self.parts().map(|subrange| u128::from(subrange.last - subrange.first) + 1).sum()
     }
 
-    /// The contiguous ranges, in ascending order.
+    /// Splits the seeds at the gaps into contiguous ranges, in ascending order.
     pub fn parts(self) -> impl Iterator<Item = Self> {
-        let firsts = once(self.first).chain(self.gaps.iter().map(|gap| gap.1));
-        let lasts = self.gaps.iter().map(|gap| gap.0).chain(once(self.last));
-        firsts.zip(lasts).map(|(first, last)| Self { first, last, gaps: &[] })
+        let subrange_starts = once(self.first).chain(self.gaps.iter().map(|gap| gap.1));
+        let subrange_ends = self.gaps.iter().map(|gap| gap.0).chain(once(self.last));
+        subrange_starts.zip(subrange_ends).map(|(first, last)| Self { first, last, gaps: &[] })
     }
 
-    /// The seeds that are at most `max`, if there are any.
+    /// The seeds that are at most `max_seed`, if there are any.
     #[must_use]
-    pub fn up_to(self, max: u64) -> Option<Self> {
-        let (gap_count, part) = self.parts().take_while(|part| part.first <= max).enumerate().last()?;
-        Some(Self { first: self.first, last: part.last.min(max), gaps: &self.gaps[..gap_count] })
+    pub fn up_to(self, max_seed: u64) -> Option<Self> {
+        let (gap_count, subrange) =
+            self.parts().take_while(|subrange| subrange.first <= max_seed).enumerate().last()?;
+        Some(Self { first: self.first, last: subrange.last.min(max_seed), gaps: &self.gaps[..gap_count] })
     }
 
     /// The seeds as a list such as `1,5..9`. `None` if there are no gaps.
     #[must_use]
     pub fn to_list(self) -> Option<String> {
-        let format_part =
-            |part: Self| if part.first == part.last { part.first.to_string() } else { part.to_argument() };
-        (!self.gaps.is_empty()).then(|| self.parts().map(format_part).collect::<Vec<_>>().join(","))
+        let format_subrange = |subrange: Self| {
+            if subrange.first == subrange.last { subrange.first.to_string() } else { subrange.to_argument() }
+        };
+        (!self.gaps.is_empty()).then(|| self.parts().map(format_subrange).collect::<Vec<_>>().join(","))
     }
 
     /// The value of `--seeds` that selects exactly these seeds.
@@ -81,26 +84,27 @@ impl SeedRange {
     }
 
     /// The union of one or more contiguous ranges.
-    fn union(mut parts: Vec<Self>) -> Self {
-        parts.sort_by_key(|part| part.first);
-        let (first, mut last, mut gaps) = (parts[0].first, parts[0].last, Vec::new());
-        for part in parts {
-            if part.first > last.saturating_add(1) {
-                gaps.push((last, part.first));
+    fn union(mut subranges: Vec<Self>) -> Self {
+        subranges.sort_by_key(|subrange| subrange.first);
+        let (first, mut last, mut gaps) = (subranges[0].first, subranges[0].last, Vec::new());
+        for subrange in subranges {
+            if subrange.first > last.saturating_add(1) {
+                gaps.push((last, subrange.first));
             }
-            last = last.max(part.last);
+            last = last.max(subrange.last);
         }
-        Self { first, last, gaps: intern(gaps) }
+        Self { first, last, gaps: intern_gaps(gaps) }
     }
 }
 
-/// [`SeedRange`] is `Copy`, so it cannot own its gaps. Each distinct list is allocated once and never freed.
-fn intern(gaps: Vec<Gap>) -> &'static [Gap] {
-    static INTERNED: Mutex<BTreeSet<&[Gap]>> = Mutex::new(BTreeSet::new());
-    let mut lists = INTERNED.lock().unwrap_or_else(PoisonError::into_inner);
-    let list = lists.get(gaps.as_slice()).copied().unwrap_or_else(|| gaps.leak());
-    lists.insert(list);
-    list
+/// Returns a `'static` copy of the gap list, because [`SeedRange`] is `Copy` and cannot own a `Vec`.
+/// Each distinct list is allocated once and never freed.
+fn intern_gaps(gaps: Vec<SeedGap>) -> &'static [SeedGap] {
+    static INTERNED_GAP_LISTS: Mutex<BTreeSet<&[SeedGap]>> = Mutex::new(BTreeSet::new());
+    let mut interned_lists = INTERNED_GAP_LISTS.lock().unwrap_or_else(PoisonError::into_inner);
+    let interned_gaps = interned_lists.get(gaps.as_slice()).copied().unwrap_or_else(|| gaps.leak());
+    interned_lists.insert(interned_gaps);
+    interned_gaps
 }
 
 impl fmt::Display for SeedRange {
@@ -134,12 +138,15 @@ impl FromStr for SeedRange {
             let message = "the number of seeds must be at least 1; for seed 0, write 0..0";
             return Self::new(1, count).ok_or_else(|| ParseSeedError(message.to_owned()));
         }
-        text.split(',').map(|item| parse_item(item.trim())).collect::<Result<_, _>>().map(Self::union)
+        text.split(',')
+            .map(|item| parse_seed_or_range(item.trim()))
+            .collect::<Result<_, _>>()
+            .map(Self::union)
     }
 }
 
-/// Parses one seed or one range of a list.
-fn parse_item(item: &str) -> Result<SeedRange, ParseSeedError> {
+/// Parses one item of a comma-separated seed list: a single seed or a range.
+fn parse_seed_or_range(item: &str) -> Result<SeedRange, ParseSeedError> {
     let (first, last) = item.split_once("..").or_else(|| item.split_once('-')).unwrap_or((item, item));
     if first.is_empty() || last.is_empty() {
         return Err(ParseSeedError(
@@ -154,10 +161,10 @@ fn parse_item(item: &str) -> Result<SeedRange, ParseSeedError> {
 ///
 /// # Errors
 ///
-/// Returns an error if the text is anything else, or the number is above 2^64-1.
+/// Returns an error if the text is not a decimal or hexadecimal number, or the number is above 2^64-1.
 pub fn parse_seed(text: &str) -> Result<u64, ParseSeedError> {
     let (digits, radix) = match text.strip_prefix("0x") {
-        Some(hex) => (hex, 16),
+        Some(hex_digits) => (hex_digits, 16),
         None => (text, 10),
     };
     let is_all_digits = digits.chars().all(|digit| digit.is_digit(radix));
@@ -174,7 +181,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn seed_range_is_inclusive_and_bare_count_starts_at_1() {
+    fn seed_ranges_and_seed_counts_parse_to_inclusive_bounds() {
         let parse =
             |text: &str| text.parse::<SeedRange>().map(|range| (range.first(), range.last(), range.count()));
         assert_eq!(parse("3..5"), Ok((3, 5, 3)));
@@ -220,8 +227,8 @@ mod tests {
     }
 
     #[test]
-    fn seed_lists_are_sorted_merged_and_round_trip() {
-        for (text, argument, count) in [
+    fn seed_list_parses_to_sorted_and_merged_ranges() {
+        for (text, expected_argument, count) in [
             ("1-10", "1..10", 10),
             ("9, 1,5", "1,5,9", 3),
             ("7,7", "7..7", 1),
@@ -229,22 +236,22 @@ mod tests {
             ("0,0xffffffffffffffff,0xffffffffffffffff", "0,18446744073709551615", 2),
         ] {
             let seeds: SeedRange = text.parse().unwrap();
-            assert_eq!((seeds.to_argument().as_str(), seeds.count()), (argument, count));
-            assert_eq!(argument.parse(), Ok(seeds));
+            assert_eq!((seeds.to_argument().as_str(), seeds.count()), (expected_argument, count));
+            assert_eq!(expected_argument.parse(), Ok(seeds));
         }
     }
 
     #[test]
-    fn up_to_preserves_gaps_in_seed_list() {
+    fn truncating_a_seed_list_preserves_its_gaps() {
         let seeds: SeedRange = "2,5-7,9".parse().unwrap();
         assert_eq!(seeds.up_to(1), None);
-        for (max, prefix) in [(4, "2..2"), (5, "2,5"), (8, "2,5-7"), (99, "2,5-7,9")] {
-            assert_eq!(seeds.up_to(max), Some(prefix.parse().unwrap()));
+        for (max_seed, expected_seeds) in [(4, "2..2"), (5, "2,5"), (8, "2,5-7"), (99, "2,5-7,9")] {
+            assert_eq!(seeds.up_to(max_seed), Some(expected_seeds.parse().unwrap()));
         }
     }
 
     #[test]
-    fn display_formats_single_seed_and_range() {
+    fn seed_range_is_displayed_in_singular_or_plural_form() {
         assert_eq!(SeedRange::single(42).to_string(), "seed 42");
         assert_eq!("2".parse::<SeedRange>().unwrap().to_string(), "seeds 1..2");
     }

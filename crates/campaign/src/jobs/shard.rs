@@ -16,20 +16,20 @@ pub struct Shard {
     /// The number of this shard, counted from 1.
     number: u64,
     /// The number of shards.
-    total: u64,
+    shard_count: u64,
 }
 
 impl Shard {
     /// The only shard of a campaign that is not divided.
-    pub const WHOLE: Self = Self { number: 1, total: 1 };
+    pub const WHOLE: Self = Self { number: 1, shard_count: 1 };
 
     /// The maximum number of shards that the CLI runs and merges.
     pub const MAX_COUNT: u64 = 1_000_000;
 
     /// Creates a shard. Returns `None` unless `number` is between 1 and the total number of shards.
     #[must_use]
-    pub fn new(number: u64, total: u64) -> Option<Self> {
-        (1..=total).contains(&number).then_some(Self { number, total })
+    pub fn new(number: u64, shard_count: u64) -> Option<Self> {
+        (1..=shard_count).contains(&number).then_some(Self { number, shard_count })
     }
 
     /// The number of this shard, counted from 1.
@@ -41,17 +41,24 @@ impl Shard {
     /// The number of shards.
     #[must_use]
     pub fn total(self) -> u64 {
-        self.total
+        self.shard_count
     }
 
-    /// This shard's seed at a zero-based position within a range. `None` if it has fewer seeds.
+    /// Returns the seed at a zero-based position among the seeds of a range that belong to this shard.
+    /// Returns `None` if the shard has too few seeds in the range.
     #[must_use]
     pub fn seed(self, seeds: SeedRange, position: u64) -> Option<u64> {
         let mut position = u128::from(position);
-        for part in seeds.parts() {
-            match position.checked_sub(self.count(part)) {
-                Some(rest) => position = rest,
-                None => return Some(part.first() + self.first_offset(part) + position as u64 * self.total),
+        for subrange in seeds.parts() {
+            match position.checked_sub(self.count(subrange)) {
+                Some(remaining_position) => position = remaining_position,
+                None => {
+                    return Some(
+                        subrange.first()
+                            + self.first_seed_offset(subrange)
+                            + position as u64 * self.shard_count,
+                    );
+                }
             }
         }
         None
@@ -60,24 +67,29 @@ impl Shard {
     /// The number of seeds in a range that belong to this shard.
     #[must_use]
     pub fn count(self, seeds: SeedRange) -> u128 {
-        let count_from_first = |part: SeedRange| part.count().saturating_sub(self.first_offset(part).into());
-        seeds.parts().map(|part| count_from_first(part).div_ceil(self.total.into())).sum()
+        let seeds_from_first_offset =
+            |subrange: SeedRange| subrange.count().saturating_sub(self.first_seed_offset(subrange).into());
+        seeds
+            .parts()
+            .map(|subrange| seeds_from_first_offset(subrange).div_ceil(self.shard_count.into()))
+            .sum()
     }
 
     /// The distance from the first seed of a range to the first seed of this shard.
-    fn first_offset(self, seeds: SeedRange) -> u64 {
-        let (shard_residue, first_residue) = (self.number % self.total, seeds.first() % self.total);
-        if shard_residue >= first_residue {
-            shard_residue - first_residue
+    fn first_seed_offset(self, seeds: SeedRange) -> u64 {
+        let (shard_remainder, first_seed_remainder) =
+            (self.number % self.shard_count, seeds.first() % self.shard_count);
+        if shard_remainder >= first_seed_remainder {
+            shard_remainder - first_seed_remainder
         } else {
-            self.total - (first_residue - shard_residue)
+            self.shard_count - (first_seed_remainder - shard_remainder)
         }
     }
 }
 
 impl fmt::Display for Shard {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", self.number, self.total)
+        write!(f, "{}/{}", self.number, self.shard_count)
     }
 }
 
@@ -98,10 +110,11 @@ impl FromStr for Shard {
 
     /// Parses `m/n`, with m from 1 to n.
     fn from_str(text: &str) -> Result<Self, ParseShardError> {
-        let is_all_digits = |part: &str| part.bytes().all(|byte| byte.is_ascii_digit());
-        let numbers =
+        let is_all_digits = |digits: &str| digits.bytes().all(|byte| byte.is_ascii_digit());
+        let number_and_total =
             text.split_once('/').filter(|(number, total)| is_all_digits(number) && is_all_digits(total));
-        let shard = numbers.and_then(|(number, total)| Self::new(number.parse().ok()?, total.parse().ok()?));
+        let shard =
+            number_and_total.and_then(|(number, total)| Self::new(number.parse().ok()?, total.parse().ok()?));
         shard.ok_or_else(|| ParseShardError(text.to_owned()))
     }
 }
@@ -110,7 +123,7 @@ impl FromStr for Shard {
 mod tests {
     use super::*;
 
-    fn seeds_of(shard: &str, seeds: &str) -> Vec<u64> {
+    fn seeds_in_shard(shard: &str, seeds: &str) -> Vec<u64> {
         let (shard, seeds): (Shard, SeedRange) = (shard.parse().unwrap(), seeds.parse().unwrap());
         let shard_seeds: Vec<u64> = (0..).map_while(|position| shard.seed(seeds, position)).collect();
         assert_eq!(shard_seeds.len() as u128, shard.count(seeds), "{shard} of {seeds}");
@@ -119,16 +132,21 @@ mod tests {
 
     #[test]
     fn shards_partition_the_seed_range() {
-        assert_eq!(seeds_of("1/3", "1..7"), [1, 4, 7]);
-        assert_eq!(seeds_of("3/3", "1..7"), [3, 6]);
-        assert_eq!(seeds_of("1/1", "4..6"), [4, 5, 6]);
-        assert_eq!(seeds_of("1/2", "1,4,6-9,15"), [1, 7, 9, 15]);
+        assert_eq!(seeds_in_shard("1/3", "1..7"), [1, 4, 7]);
+        assert_eq!(seeds_in_shard("3/3", "1..7"), [3, 6]);
+        assert_eq!(seeds_in_shard("1/1", "4..6"), [4, 5, 6]);
+        assert_eq!(seeds_in_shard("1/2", "1,4,6-9,15"), [1, 7, 9, 15]);
         for seeds in ["0,3,7-19,40", "0..20", "5..5", "7..30", "18446744073709551600..18446744073709551615"] {
-            for total in 1..8 {
-                let mut all: Vec<u64> =
-                    (1..=total).flat_map(|number| seeds_of(&format!("{number}/{total}"), seeds)).collect();
-                all.sort_unstable();
-                assert_eq!(all, seeds_of("1/1", seeds), "{total} shards of {seeds}");
+            for shard_count in 1..8 {
+                let mut seeds_of_all_shards: Vec<u64> = (1..=shard_count)
+                    .flat_map(|number| seeds_in_shard(&format!("{number}/{shard_count}"), seeds))
+                    .collect();
+                seeds_of_all_shards.sort_unstable();
+                assert_eq!(
+                    seeds_of_all_shards,
+                    seeds_in_shard("1/1", seeds),
+                    "{shard_count} shards of {seeds}"
+                );
             }
         }
     }

@@ -1,7 +1,7 @@
-//! Determines whether a system supports the options and the planted bug that a scenario selects.
+//! Determines whether a system supports the options and the injected bug that a scenario selects.
 //!
-//! A system rejects a configuration as a whole, with its own message. The parts reported as
-//! unsupported are the smallest set whose removal makes the system accept it.
+//! A system accepts or rejects a configuration as a whole. To name the unsupported parts, this module
+//! finds the smallest set of options whose removal makes the system accept the configuration.
 
 use crate::jobs::batch::RunnerFactory;
 use whitewater_scenario::plan::{Plan, SystemConfig};
@@ -13,68 +13,89 @@ use whitewater_sim::run::Runner;
 #[doc(hidden)]
 pub use crate::compat::support::*;
 
-/// The maximum number of parts considered, because every subset is tried.
-const MAX_PARTS: usize = 10;
+/// The maximum number of configuration parts (options or the injected bug) to examine. The limit is
+/// low because every subset of the parts is tried.
+const MAX_CONFIG_PARTS: usize = 10;
 
 /// Returns each part of the scenario's system configuration that this system rejects for at least
 /// one seed, with the reason.
 #[must_use]
 pub fn unsupported_parts(scenario: &Scenario, make_runner: RunnerFactory) -> Vec<(ConfigPart, String)> {
-    let mut probe = SupportProbe { runner: make_runner(), plan: scenario.plan(0) };
-    let mut unsupported: Vec<(ConfigPart, String)> = Vec::new();
+    let mut support_checker = SupportChecker { runner: make_runner(), plan: scenario.plan(0) };
+    let mut rejected_parts: Vec<(ConfigPart, String)> = Vec::new();
     let configs = scenario.system_configs();
     for config in &configs {
         // Each later configuration differs from the first in a single option. If the first was
         // accepted, a rejection is due to that option.
-        let changed = config.options.iter().find(|(name, value)| configs[0].options[*name] != **value);
-        let changed = changed.map(|(name, _)| ConfigPart::Option(name.clone()));
-        if changed.as_ref().is_some_and(|changed| unsupported.iter().any(|(part, _)| part == changed)) {
+        let changed_option = config.options.iter().find(|(name, value)| configs[0].options[*name] != **value);
+        let changed_option = changed_option.map(|(name, _)| ConfigPart::Option(name.clone()));
+        if changed_option.as_ref().is_some_and(|changed_option| {
+            rejected_parts.iter().any(|(config_part, _)| config_part == changed_option)
+        }) {
             continue;
         }
-        let config = without_parts(config, unsupported.iter().map(|(part, _)| part));
-        let Some(reason) = probe.rejection_reason(&config) else { continue };
-        let Some(parts) =
-            changed.map(|changed| vec![changed]).or_else(|| probe.minimal_unsupported_set(&config))
+        let config = config_without_parts(config, rejected_parts.iter().map(|(config_part, _)| config_part));
+        let Some(reason) = support_checker.rejection_reason(&config) else { continue };
+        let Some(config_parts) = changed_option
+            .map(|changed_option| vec![changed_option])
+            .or_else(|| support_checker.minimal_unsupported_set(&config))
         else {
-            unsupported.push((ConfigPart::System, reason));
-            return unsupported;
+            rejected_parts.push((ConfigPart::System, reason));
+            return rejected_parts;
         };
-        for part in &parts {
-            let with_only_part = without_parts(&config, parts.iter().filter(|other| *other != part));
-            unsupported.extend(probe.rejection_reason(&with_only_part).map(|reason| (part.clone(), reason)));
+        for config_part in &config_parts {
+            let config_with_only_this_part = config_without_parts(
+                &config,
+                config_parts.iter().filter(|other_part| *other_part != config_part),
+            );
+            rejected_parts.extend(
+                support_checker
+                    .rejection_reason(&config_with_only_this_part)
+                    .map(|reason| (config_part.clone(), reason)),
+            );
         }
     }
-    unsupported
+    rejected_parts
 }
 
-struct SupportProbe {
+struct SupportChecker {
     runner: Box<dyn Runner>,
     plan: Plan,
 }
 
-impl SupportProbe {
+impl SupportChecker {
     fn rejection_reason(&mut self, config: &SystemConfig) -> Option<String> {
         let plan = Plan { system: config.clone(), ..self.plan.clone() };
         self.runner.refusal(&plan).map(|Unsupported(reason)| reason)
     }
 
-    /// Returns the smallest set of parts whose removal makes the system accept the configuration. It
-    /// never includes options that the system requires.
+    /// Returns the smallest set of configuration parts whose removal makes the system accept the
+    /// configuration. The set never includes options that the system requires.
     fn minimal_unsupported_set(&mut self, config: &SystemConfig) -> Option<Vec<ConfigPart>> {
-        let parts: Vec<ConfigPart> = ConfigPart::all_of(config).take(MAX_PARTS).collect();
-        let mut masks: Vec<u32> = (1..1 << parts.len()).collect();
-        masks.sort_by_key(|mask| mask.count_ones());
-        let parts_in = |mask: u32| parts.iter().enumerate().filter(move |(n, _)| mask & 1 << n != 0);
-        let mask = masks.into_iter().find(|mask| {
-            let reduced = without_parts(config, parts_in(*mask).map(|(_, part)| part));
-            self.rejection_reason(&reduced).is_none()
+        let config_parts: Vec<ConfigPart> = ConfigPart::all_of(config).take(MAX_CONFIG_PARTS).collect();
+        let mut subset_masks: Vec<u32> = (1..1 << config_parts.len()).collect();
+        subset_masks.sort_by_key(|subset_mask| subset_mask.count_ones());
+        let parts_in_subset = |subset_mask: u32| {
+            config_parts.iter().enumerate().filter(move |(n, _)| subset_mask & 1 << n != 0)
+        };
+        let subset_mask = subset_masks.into_iter().find(|subset_mask| {
+            let reduced_config = config_without_parts(
+                config,
+                parts_in_subset(*subset_mask).map(|(_, config_part)| config_part),
+            );
+            self.rejection_reason(&reduced_config).is_none()
         });
-        mask.map(|mask| parts_in(mask).map(|(_, part)| part.clone()).collect())
+        subset_mask.map(|subset_mask| {
+            parts_in_subset(subset_mask).map(|(_, config_part)| config_part.clone()).collect()
+        })
     }
 }
 
-fn without_parts<'a>(config: &SystemConfig, parts: impl Iterator<Item = &'a ConfigPart>) -> SystemConfig {
-    let mut reduced = config.clone();
-    parts.for_each(|part| part.remove_from(&mut reduced));
-    reduced
+fn config_without_parts<'a>(
+    config: &SystemConfig,
+    config_parts: impl Iterator<Item = &'a ConfigPart>,
+) -> SystemConfig {
+    let mut reduced_config = config.clone();
+    config_parts.for_each(|config_part| config_part.remove_from(&mut reduced_config));
+    reduced_config
 }

@@ -1,8 +1,9 @@
-//! Validates explanations against the steps at which a planted bug changed the system's behaviour.
+//! Validates failure explanations against the steps at which an injected bug changed the system's
+//! behaviour.
 //!
-//! Two things are measured. First, a line may blame a step for breaking a rule only if the bug
-//! changed that step; otherwise it is a false accusation. Second, the explanation should name a
-//! deciding step, one that caused the failure. To find those, the run is repeated with the bug
+//! Two things are measured. First, an explanation may blame a step for breaking a Raft rule only if
+//! the bug changed that step; any other blame is a false accusation. Second, the explanation should
+//! blame a step that caused the failure. To find such steps, the run is repeated with the bug
 //! disabled for selected steps.
 
 use crate::jobs::batch::Batch;
@@ -11,25 +12,25 @@ use crate::recording::record;
 use crate::why::{Explanation, Line, explain};
 use std::sync::atomic::AtomicBool;
 use whitewater_check::finding::Finding;
-use whitewater_check::property::{Class, Property};
+use whitewater_check::property::{Property, PropertyClass};
 use whitewater_check::types::At;
 use whitewater_scenario::plan::Plan;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Runner, Settings};
-use whitewater_sim::trace::Keep;
+use whitewater_sim::trace::TraceRetention;
 use whitewater_sim::verdict::{ExpectationResult, Outcome, RecoveryOutcome, Verdict};
 
 #[doc(hidden)]
 pub use crate::compat::blame_check::*;
 
-/// The result of checking one explanation.
+/// The result of checking whether one failure explanation blames the right steps.
 #[derive(Clone, Debug)]
 pub struct BlameCheck {
     /// The verdict on the run.
     pub verdict: Verdict,
     /// The explanation of the run.
     pub story: Explanation,
-    /// The lines that wrongly say that a step broke a rule.
+    /// The lines of the explanation that blame a step which the injected bug did not affect.
     pub false_accusations: Vec<Line>,
     /// Whether the explanation blames a step that caused the failure.
     pub names_it: bool,
@@ -40,17 +41,19 @@ pub struct BlameCheck {
 pub struct BlameCheckTotals {
     /// The number of explanations checked.
     pub told: u64,
-    /// How many of them blame a step that caused the failure. A correct system has no such step.
+    /// The number of explanations that blame a step which caused the failure. Always 0 for a system
+    /// without an injected bug.
     pub named: u64,
-    /// The number of lines that wrongly say that a step broke a rule.
+    /// The number of explanation lines that blame a step which the injected bug did not affect.
     pub false_accusations: u64,
 }
 
-/// The search ends after this many consecutive seeds without a violation.
+/// The search for failing runs to explain ends after this many consecutive seeds without a failure.
 const MAX_SEEDS_WITHOUT_FAILURE: u64 = 100;
 
 /// Checks the explanations of a batch's first failing runs, starting at seed 1. Setting `abort`
-/// ends the search early. For a correct system, every run is explained as if it had stalled.
+/// ends the search early. If no bug is injected, every run is explained as if it had stalled, to
+/// check that the explanation blames no step.
 ///
 /// # Errors
 ///
@@ -58,10 +61,10 @@ const MAX_SEEDS_WITHOUT_FAILURE: u64 = 100;
 pub fn check_explanations(
     batch: &Batch<'_>,
     fix_options: BugFixOptions,
-    (count, threads): (u64, usize),
+    (max_explanations, threads): (u64, usize),
     abort: &AtomicBool,
 ) -> Result<BlameCheckTotals, Unsupported> {
-    let worker = || {
+    let make_worker = || {
         let mut runner = (batch.runner)();
         move |seed| {
             let plan = batch.plan(seed);
@@ -71,42 +74,49 @@ pub fn check_explanations(
             }
         }
     };
-    let fold =
-        |(totals, last_failing, error): &mut (BlameCheckTotals, u64, Option<Unsupported>), seed, result| {
+    let add_to_totals =
+        |(totals, last_failing_seed, error): &mut (BlameCheckTotals, u64, Option<Unsupported>),
+         seed,
+         result| {
             match result {
-                Ok(Some(BlameCheck { names_it: names_deciding_step, false_accusations, .. })) => {
+                Ok(Some(BlameCheck {
+                    names_it: blames_root_cause, false_accusations: false_blames, ..
+                })) => {
                     totals.told += 1;
-                    totals.named += u64::from(names_deciding_step);
-                    totals.false_accusations += false_accusations.len() as u64;
-                    *last_failing = seed;
+                    totals.named += u64::from(blames_root_cause);
+                    totals.false_accusations += false_blames.len() as u64;
+                    *last_failing_seed = seed;
                 }
                 Ok(None) => {}
                 Err(unsupported) => *error = Some(unsupported),
             }
-            error.is_some() || totals.told == count || seed >= *last_failing + MAX_SEEDS_WITHOUT_FAILURE
+            error.is_some()
+                || totals.told == max_explanations
+                || seed >= *last_failing_seed + MAX_SEEDS_WITHOUT_FAILURE
         };
-    let seeds = (count > 0).then_some(1..u64::MAX).into_iter();
-    let (totals, _, error) = run_campaigns(seeds, threads, abort, worker, fold).pop().unwrap_or_default();
+    let seeds = (max_explanations > 0).then_some(1..u64::MAX).into_iter();
+    let (totals, _, error) =
+        run_campaigns(seeds, threads, abort, make_worker, add_to_totals).pop().unwrap_or_default();
     error.map_or(Ok(totals), Err)
 }
 
-/// Runs a correct system and explains the run as if it had stalled. Any blamed step is then a false
-/// accusation.
+/// Runs a system without an injected bug and explains the run as if it had stalled. Any step that
+/// the explanation blames for breaking a Raft rule is then blamed wrongly.
 fn check_correct_system(runner: &mut dyn Runner, plan: Plan) -> Result<BlameCheck, Unsupported> {
     let settings = Settings { history: true, ..Settings::default() };
     let (mut verdict, recording) = record(runner, plan, &settings)?;
-    let facts = Vec::new();
-    let stalled = Finding { property: Property::Progress, at: At::default(), facts };
-    let unmet =
+    let no_details = Vec::new();
+    let stall_finding = Finding { property: Property::Progress, at: At::default(), facts: no_details };
+    let unmet_expectation =
         ExpectationResult { what: String::new(), measured: String::new(), held: false, over_seeds: false };
-    verdict.expected.push(unmet);
-    (verdict.stalled, verdict.settling) = (Some(stalled), RecoveryOutcome::Stalled);
+    verdict.expected.push(unmet_expectation);
+    (verdict.stalled, verdict.settling) = (Some(stall_finding), RecoveryOutcome::Stalled);
     let explanation = explain(&recording, &verdict);
-    let false_accusations = explanation.lines.iter().filter(|line| line.broken).cloned().collect();
-    Ok(BlameCheck { verdict, story: explanation, false_accusations, names_it: false })
+    let false_blames = explanation.lines.iter().filter(|line| line.broken).cloned().collect();
+    Ok(BlameCheck { verdict, story: explanation, false_accusations: false_blames, names_it: false })
 }
 
-/// The names of the system options that disable a planted bug for selected steps.
+/// The names of the system options that disable an injected bug for selected simulation steps.
 #[derive(Clone, Copy, Debug)]
 pub struct BugFixOptions {
     /// The option that disables the bug for all steps after a given step.
@@ -125,9 +135,9 @@ pub fn check_blame(
     plan: &Plan,
     fix_options: BugFixOptions,
 ) -> Result<Option<BlameCheck>, Unsupported> {
-    // Most runs pass, and recording a run takes many times as long.
-    let untraced = Settings { keep: Keep::Nothing, ..Settings::default() };
-    if runner.run(plan.clone(), &untraced)?.failures().next().is_none() {
+    // Run without recording first: most runs pass, and a recorded run is many times slower.
+    let untraced_settings = Settings { keep: TraceRetention::Nothing, ..Settings::default() };
+    if runner.run(plan.clone(), &untraced_settings)?.failures().next().is_none() {
         return Ok(None);
     }
     let settings = Settings { history: true, ..Settings::default() };
@@ -137,82 +147,101 @@ pub fn check_blame(
         return Ok(None);
     }
     let explanation = explain(&recording, &verdict);
-    let mut bug_steps: Vec<(u32, At)> = recording.bug_steps().iter().map(|at| (at.step, *at)).collect();
+    let mut bug_steps: Vec<(u32, At)> =
+        recording.bug_steps().iter().map(|location| (location.step, *location)).collect();
     bug_steps.sort_by_key(|(step, _)| *step);
-    let is_bug_step =
-        |line: &&Line| bug_steps.iter().any(|(_, at)| (at.step, at.node) == (line.at.step, line.at.node));
-    let (blamed, false_accusations): (Vec<&Line>, Vec<&Line>) =
+    let is_bug_step = |line: &&Line| {
+        bug_steps.iter().any(|(_, location)| (location.step, location.node) == (line.at.step, line.at.node))
+    };
+    let (blamed_lines, false_blames): (Vec<&Line>, Vec<&Line>) =
         explanation.lines.iter().filter(|line| line.broken).partition(is_bug_step);
-    let blamed: Vec<u32> = blamed.iter().map(|line| line.at.step).collect();
-    let false_accusations = false_accusations.into_iter().cloned().collect();
-    let names_deciding_step = verdict.failures().next().is_some_and(|finding| {
-        let steps: Vec<u32> = bug_steps.iter().map(|(step, _)| *step).collect();
-        let stop_on = Some(finding.property).filter(|property| property.class() == Class::Early);
-        let settings = Settings { until: stop_on, ..untraced };
-        let mut reproduces = |limits| {
-            let run = runner.run(with_bug_fixed(plan, fix_options, limits), &settings);
-            run.is_ok_and(|run| run.failures().any(|other| is_same_failure(other, finding)))
+    let blamed_steps: Vec<u32> = blamed_lines.iter().map(|line| line.at.step).collect();
+    let false_blames = false_blames.into_iter().cloned().collect();
+    let blames_root_cause = verdict.failures().next().is_some_and(|finding| {
+        let bug_step_numbers: Vec<u32> = bug_steps.iter().map(|(step, _)| *step).collect();
+        let stop_on_property =
+            Some(finding.property).filter(|property| property.class() == PropertyClass::Early);
+        let settings = Settings { until: stop_on_property, ..untraced_settings };
+        let mut reproduces_failure = |fix_steps| {
+            let rerun = runner.run(with_bug_fixed(plan, fix_options, fix_steps), &settings);
+            rerun.is_ok_and(|rerun| {
+                rerun.failures().any(|rerun_finding| is_same_failure(rerun_finding, finding))
+            })
         };
-        // For a stall, every step that prevents progress counts as a deciding step.
-        finding.property == Property::Progress && !blamed.is_empty()
-            || blames_deciding_step(&blamed, &steps, &mut reproduces)
+        // A stall has no single cause, so blaming any step that the bug affected counts as correct.
+        finding.property == Property::Progress && !blamed_steps.is_empty()
+            || blames_root_cause_step(&blamed_steps, &bug_step_numbers, &mut reproduces_failure)
     });
-    Ok(Some(BlameCheck { verdict, story: explanation, false_accusations, names_it: names_deciding_step }))
+    Ok(Some(BlameCheck {
+        verdict,
+        story: explanation,
+        false_accusations: false_blames,
+        names_it: blames_root_cause,
+    }))
 }
 
-/// The plan with the bug disabled after a given step, and optionally at one more step.
+/// Returns the plan with the injected bug disabled for all steps after `fix_after_step`, and also at
+/// `fix_at_step` if that is given.
 pub(crate) fn with_bug_fixed(
     plan: &Plan,
     fix_options: BugFixOptions,
-    (after_step, at_step): (u32, Option<u32>),
+    (fix_after_step, fix_at_step): (u32, Option<u32>),
 ) -> Plan {
     let mut plan = plan.clone();
-    plan.system.options.insert(fix_options.after.to_owned(), u64::from(after_step));
-    at_step.into_iter().for_each(|step| {
+    plan.system.options.insert(fix_options.after.to_owned(), u64::from(fix_after_step));
+    fix_at_step.into_iter().for_each(|step| {
         plan.system.options.insert(fix_options.at.to_owned(), u64::from(step));
     });
     plan
 }
 
-/// Returns true if two violations have the same property and facts, regardless of their time.
+/// Returns true if two violations have the same property and description, regardless of their time.
 fn is_same_failure(finding: &Finding, other: &Finding) -> bool {
-    let texts = |finding: &Finding| finding.facts.iter().map(|fact| fact.text.clone()).collect::<Vec<_>>();
-    finding.property == other.property && texts(finding) == texts(other)
+    let detail_texts =
+        |finding: &Finding| finding.facts.iter().map(|detail| detail.text.clone()).collect::<Vec<_>>();
+    finding.property == other.property && detail_texts(finding) == detail_texts(other)
 }
 
-/// Returns true if a blamed step caused the failure. Any one of these suffices:
-/// - it is the first step at which the buggy steps so far are enough to reproduce the failure;
-/// - disabling the bug for this step alone removes the failure;
-/// - it becomes that first step once the bug is disabled for the original one.
-fn blames_deciding_step(
-    blamed: &[u32],
+/// Returns true if one of the blamed steps caused the failure. A blamed step counts as the cause if:
+/// - it is the earliest step after which the bug can be disabled and the failure still occurs; or
+/// - disabling the bug for that step alone removes the failure; or
+/// - it becomes the earliest such step once the bug is also disabled for the original earliest one.
+fn blames_root_cause_step(
+    blamed_steps: &[u32],
     bug_steps: &[u32],
-    reproduces: &mut impl FnMut((u32, Option<u32>)) -> bool,
+    reproduces_failure: &mut impl FnMut((u32, Option<u32>)) -> bool,
 ) -> bool {
-    if blamed.is_empty() {
+    if blamed_steps.is_empty() {
         return false;
     }
-    let Some(first) = bisect_deciding_step(bug_steps, |step| reproduces((step, None))) else { return false };
-    if blamed.contains(&first) || blamed.iter().any(|step| !reproduces((u32::MAX, Some(*step)))) {
+    let Some(deciding_step) = bisect_root_cause_step(bug_steps, |step| reproduces_failure((step, None)))
+    else {
+        return false;
+    };
+    if blamed_steps.contains(&deciding_step)
+        || blamed_steps.iter().any(|step| !reproduces_failure((u32::MAX, Some(*step))))
+    {
         return true;
     }
-    let second = bisect_deciding_step(bug_steps, |step| reproduces((step, Some(first))));
-    second.is_some_and(|second| blamed.contains(&second))
+    let next_deciding_step =
+        bisect_root_cause_step(bug_steps, |step| reproduces_failure((step, Some(deciding_step))));
+    next_deciding_step.is_some_and(|next_deciding_step| blamed_steps.contains(&next_deciding_step))
 }
 
-/// Bisects for a step such that the buggy steps up to it reproduce the failure and those before it
-/// do not. Returns `None` if the failure occurs without any buggy step, or not with all of them.
-fn bisect_deciding_step(bug_steps: &[u32], mut reproduces: impl FnMut(u32) -> bool) -> Option<u32> {
-    let (mut passing, mut failing) = (0, bug_steps.len());
-    if failing == 0 || reproduces(0) || !reproduces(u32::MAX) {
+/// Bisects the steps that the bug affected, to find the step that makes the failure occur: the run
+/// fails if the bug is enabled through that step, but not if it is disabled one affected step sooner.
+/// Returns `None` if the run fails with the bug fully disabled, or passes with it fully enabled.
+fn bisect_root_cause_step(bug_steps: &[u32], mut reproduces_failure: impl FnMut(u32) -> bool) -> Option<u32> {
+    let (mut passing_count, mut failing_count) = (0, bug_steps.len());
+    if failing_count == 0 || reproduces_failure(0) || !reproduces_failure(u32::MAX) {
         return None;
     }
-    while failing - passing > 1 {
-        let middle = passing.midpoint(failing);
-        match reproduces(bug_steps[middle - 1]) {
-            true => failing = middle,
-            false => passing = middle,
+    while failing_count - passing_count > 1 {
+        let middle_count = passing_count.midpoint(failing_count);
+        match reproduces_failure(bug_steps[middle_count - 1]) {
+            true => failing_count = middle_count,
+            false => passing_count = middle_count,
         }
     }
-    Some(bug_steps[failing - 1])
+    Some(bug_steps[failing_count - 1])
 }

@@ -1,4 +1,4 @@
-//! Measures how well planted bugs are found, shrunk and explained.
+//! Measures how well deliberately injected bugs are found, shrunk and explained.
 
 pub mod blame_check;
 pub(crate) mod scan;

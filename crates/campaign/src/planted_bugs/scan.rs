@@ -1,7 +1,8 @@
-//! Runs the campaigns of the zoo in parallel, with the results that one thread would get.
+//! Runs many bug-detection campaigns in parallel, with the same results as a single thread would get.
 //!
-//! Each thread starts with a campaign of its own. When none is left to start, it helps with an unfinished
-//! one. Results are folded in seed order, and those past the end of their campaign are discarded.
+//! Each thread starts its own campaign. When all campaigns have started, an idle thread helps with an
+//! unfinished one. A campaign's results are accumulated in seed order, and the results of seeds after
+//! the one that ended the campaign are discarded.
 
 use crate::runner::worker::locked;
 use std::collections::BTreeMap;
@@ -11,90 +12,99 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
-/// A campaign that has started.
-struct Campaign<S, T> {
+/// The progress of one bug-detection campaign: its remaining seeds and its accumulated results.
+struct StartedCampaign<S, T> {
     /// The seeds that no thread has taken.
-    remaining: Range<u64>,
-    /// The seed whose result is folded next. `None` if the campaign has ended early.
-    next_to_fold: Option<u64>,
-    /// Results buffered until all lower seeds have been folded.
-    pending: BTreeMap<u64, T>,
-    state: S,
+    remaining_seeds: Range<u64>,
+    /// The seed whose result must be accumulated next. `None` if the campaign has ended early.
+    next_seed_to_fold: Option<u64>,
+    /// Results by seed, buffered until the results of all lower seeds have been accumulated.
+    buffered_results: BTreeMap<u64, T>,
+    accumulator: S,
 }
 
-impl<S, T> Campaign<S, T> {
-    fn add(&mut self, seed: u64, result: T, fold: impl Fn(&mut S, u64, T) -> bool) {
-        self.pending.insert(seed, result);
-        while let Some((seed, result)) = self.next_to_fold.and_then(|next| self.pending.remove_entry(&next)) {
-            self.next_to_fold = (!fold(&mut self.state, seed, result)).then_some(seed + 1);
+impl<S, T> StartedCampaign<S, T> {
+    fn add_result(&mut self, seed: u64, result: T, fold_result: impl Fn(&mut S, u64, T) -> bool) {
+        self.buffered_results.insert(seed, result);
+        while let Some((seed, result)) =
+            self.next_seed_to_fold.and_then(|next_seed| self.buffered_results.remove_entry(&next_seed))
+        {
+            self.next_seed_to_fold = (!fold_result(&mut self.accumulator, seed, result)).then_some(seed + 1);
         }
-        if self.next_to_fold.is_none() {
-            self.remaining = 0..0;
-            self.pending.clear();
+        if self.next_seed_to_fold.is_none() {
+            self.remaining_seeds = 0..0;
+            self.buffered_results.clear();
         }
     }
 }
 
-struct Schedule<I, S, T> {
-    unstarted: I,
-    started: Vec<Campaign<S, T>>,
+struct CampaignScheduler<I, S, T> {
+    unstarted_campaigns: I,
+    started_campaigns: Vec<StartedCampaign<S, T>>,
 }
 
-impl<I: Iterator<Item = Range<u64>>, S: Default, T> Schedule<I, S, T> {
-    /// The next campaign and seed for a thread that last worked on the campaign `previous`.
-    fn take(&mut self, previous: Option<usize>) -> Option<(usize, u64)> {
-        let mut campaign = previous.or_else(|| self.choose_campaign())?;
+impl<I: Iterator<Item = Range<u64>>, S: Default, T> CampaignScheduler<I, S, T> {
+    /// Returns the campaign index and seed that a thread should run next. The thread stays with its
+    /// previous campaign while that campaign has seeds left.
+    fn take_next_seed(&mut self, previous_campaign: Option<usize>) -> Option<(usize, u64)> {
+        let mut campaign_index = previous_campaign.or_else(|| self.choose_campaign())?;
         loop {
-            match self.started[campaign].remaining.next() {
-                Some(seed) => return Some((campaign, seed)),
-                None => campaign = self.choose_campaign()?,
+            match self.started_campaigns[campaign_index].remaining_seeds.next() {
+                Some(seed) => return Some((campaign_index, seed)),
+                None => campaign_index = self.choose_campaign()?,
             }
         }
     }
 
-    /// Picks a campaign for an idle thread. Prefers an unstarted one, because helping with a started
-    /// one may run seeds past its end.
+    /// Picks a campaign for an idle thread. Prefers an unstarted campaign, because a running campaign may
+    /// end at any seed, which wastes the work done on its later seeds.
     fn choose_campaign(&mut self) -> Option<usize> {
-        let Some(remaining) = self.unstarted.next() else {
-            return self.started.iter().rposition(|campaign| !campaign.remaining.is_empty());
+        let Some(remaining_seeds) = self.unstarted_campaigns.next() else {
+            return self.started_campaigns.iter().rposition(|campaign| !campaign.remaining_seeds.is_empty());
         };
-        let next = Some(remaining.start);
-        self.started.push(Campaign {
-            remaining,
-            next_to_fold: next,
-            pending: BTreeMap::new(),
-            state: S::default(),
+        let next_seed = Some(remaining_seeds.start);
+        self.started_campaigns.push(StartedCampaign {
+            remaining_seeds,
+            next_seed_to_fold: next_seed,
+            buffered_results: BTreeMap::new(),
+            accumulator: S::default(),
         });
-        Some(self.started.len() - 1)
+        Some(self.started_campaigns.len() - 1)
     }
 }
 
-/// Runs the seeds of each campaign until `fold` returns true or `abort` is set. `make_worker` creates
-/// each thread's run function. Returns the states of the started campaigns, in order.
+/// Runs the seeds of each campaign until `fold_result` returns true or `abort` is set. `make_worker` creates
+/// the function with which a thread runs one seed. Returns the accumulated state of each started
+/// campaign, in campaign order.
 pub(crate) fn run_campaigns<S: Default + Send, T: Send, W: FnMut(u64) -> T>(
-    campaigns: impl Iterator<Item = Range<u64>> + Send,
-    threads: usize,
+    seed_ranges: impl Iterator<Item = Range<u64>> + Send,
+    thread_count: usize,
     abort: &AtomicBool,
     make_worker: impl Fn() -> W + Sync,
-    fold: impl Fn(&mut S, u64, T) -> bool + Sync,
+    fold_result: impl Fn(&mut S, u64, T) -> bool + Sync,
 ) -> Vec<S> {
-    let schedule = Mutex::new(Schedule { unstarted: campaigns.fuse(), started: Vec::new() });
-    let work = || {
-        let (mut run, mut previous) = (make_worker(), None);
+    let scheduler = Mutex::new(CampaignScheduler {
+        unstarted_campaigns: seed_ranges.fuse(),
+        started_campaigns: Vec::new(),
+    });
+    let worker_loop = || {
+        let (mut run_seed, mut previous_campaign) = (make_worker(), None);
         while !abort.load(Ordering::Relaxed) {
-            let Some((campaign, seed)) = locked(&schedule).take(previous) else { break };
-            let result = run(seed);
-            locked(&schedule).started[campaign].add(seed, result, &fold);
-            previous = Some(campaign);
+            let Some((campaign_index, seed)) = locked(&scheduler).take_next_seed(previous_campaign) else {
+                break;
+            };
+            let result = run_seed(seed);
+            locked(&scheduler).started_campaigns[campaign_index].add_result(seed, result, &fold_result);
+            previous_campaign = Some(campaign_index);
         }
     };
     thread::scope(|scope| {
-        let threads: Vec<_> = (0..threads.max(1)).map(|_| scope.spawn(work)).collect();
-        for thread in threads {
+        let handles: Vec<_> = (0..thread_count.max(1)).map(|_| scope.spawn(worker_loop)).collect();
+        for thread in handles {
             thread.join().unwrap_or_else(|panic| resume_unwind(panic));
         }
     });
-    locked(&schedule).started.drain(..).map(|campaign| campaign.state).collect()
+    locked(&scheduler).started_campaigns.drain(..).map(|campaign| campaign.accumulator).collect()
 }
 
 #[cfg(test)]
@@ -107,24 +117,30 @@ mod tests {
     }
 
     #[test]
-    fn idle_threads_share_campaign_and_results_fold_in_seed_order() {
-        let mut schedule = Schedule { unstarted: std::iter::once(1..99), started: Vec::new() };
+    fn out_of_order_results_are_accumulated_in_seed_order() {
+        let mut scheduler =
+            CampaignScheduler { unstarted_campaigns: std::iter::once(1..99), started_campaigns: Vec::new() };
         for seed in 1..=5 {
-            assert_eq!(schedule.take(None), Some((0, seed)));
+            assert_eq!(scheduler.take_next_seed(None), Some((0, seed)));
         }
         for seed in [5, 3, 1, 2, 4] {
-            schedule.started[0].add(seed, seed, collect_until_multiple_of_three);
+            scheduler.started_campaigns[0].add_result(seed, seed, collect_until_multiple_of_three);
         }
-        assert_eq!(schedule.started[0].state, [1, 2, 3]);
-        assert_eq!(schedule.take(Some(0)), None);
+        assert_eq!(scheduler.started_campaigns[0].accumulator, [1, 2, 3]);
+        assert_eq!(scheduler.take_next_seed(Some(0)), None);
     }
 
     #[test]
     fn results_do_not_depend_on_the_number_of_threads() {
-        for threads in [0, 1, 2, 7] {
-            let (campaigns, abort) = ([1..99, 4..4, 4..6, 9..99].into_iter(), AtomicBool::new(false));
-            let results =
-                run_campaigns(campaigns, threads, &abort, || |seed| seed, collect_until_multiple_of_three);
+        for thread_count in [0, 1, 2, 7] {
+            let (seed_ranges, abort) = ([1..99, 4..4, 4..6, 9..99].into_iter(), AtomicBool::new(false));
+            let results = run_campaigns(
+                seed_ranges,
+                thread_count,
+                &abort,
+                || |seed| seed,
+                collect_until_multiple_of_three,
+            );
             assert_eq!(results, [vec![1, 2, 3], vec![], vec![4, 5], vec![9]]);
         }
     }

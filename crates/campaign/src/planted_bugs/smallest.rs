@@ -1,8 +1,9 @@
-//! Finds the smallest run that exposes a planted bug, by shrinking the lowest failing seed.
+//! Finds the smallest run that exposes an injected bug, by shrinking the run of the lowest failing
+//! seed.
 //!
-//! A safety violation is stronger evidence than a protocol invariant violation, so it is preferred
-//! even if it was found later. A bug that only slows the cluster down does not show in a single
-//! run, so it has no smallest run.
+//! A safety violation demonstrates a bug better than a protocol invariant violation, so a seed with a
+//! safety violation is preferred even if it is higher. A bug that only slows the cluster down does
+//! not show in a single run, so such a bug has no smallest run.
 
 use crate::jobs::batch::Batch;
 use crate::planted_bugs::zoo::{DetectionResults, DetectionSelector};
@@ -14,7 +15,7 @@ use whitewater_sim::run::Settings;
 #[doc(hidden)]
 pub use crate::compat::smallest::*;
 
-/// The smallest run of a bug, compared with the original run.
+/// The size of the smallest run found that exposes a bug, and of the run that it was shrunk from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SmallestRun {
     /// The seed of the original run.
@@ -34,41 +35,47 @@ pub struct SmallestRun {
 pub fn shrink_first_failure(
     batch: &Batch<'_>,
     results: &DetectionResults,
-    seeds: u64,
+    seeds_per_campaign: u64,
     options: &ShrinkOptions,
     abort: &AtomicBool,
 ) -> Option<SmallestRun> {
     let not_aborted = || !abort.load(Ordering::Relaxed);
-    let (seed, property) = lowest_failing_seed(results, seeds).filter(|_| not_aborted())?;
-    let seed = if property == Property::Progress { first_to_stall(batch, seed, seeds)? } else { seed };
-    let case = FailingCase { plan: batch.plan(seed), property, runner: batch.runner };
-    let shrunk = shrink(&case, options, abort, &mut |_| ())?;
-    not_aborted().then_some(SmallestRun { seed, property, from: shrunk.from, to: shrunk.to })
+    let (seed, property) = lowest_failing_seed(results, seeds_per_campaign).filter(|_| not_aborted())?;
+    let seed = if property == Property::Progress {
+        first_stalling_seed(batch, seed, seeds_per_campaign)?
+    } else {
+        seed
+    };
+    let failing_case = FailingCase { plan: batch.plan(seed), property, runner: batch.runner };
+    let shrink_result = shrink(&failing_case, options, abort, &mut |_| ())?;
+    not_aborted().then_some(SmallestRun { seed, property, from: shrink_result.from, to: shrink_result.to })
 }
 
 /// The lowest seed with a safety violation, or else with a protocol invariant violation, and the
 /// violated property.
-fn lowest_failing_seed(results: &DetectionResults, seeds: u64) -> Option<(u64, Property)> {
-    let selectors: [DetectionSelector; 2] =
+fn lowest_failing_seed(results: &DetectionResults, seeds_per_campaign: u64) -> Option<(u64, Property)> {
+    let detection_selectors: [DetectionSelector; 2] =
         [|result| result.outcome.as_ref(), |result| result.early.as_ref()];
     let first_failure = |selector: DetectionSelector| {
         let mut campaigns = (0..).zip(&results.campaigns);
-        campaigns.find_map(|(campaign, result)| {
+        campaigns.find_map(|(campaign_index, result)| {
             let detection = selector(result)?;
-            // An unmet expectation of a whole campaign is not a property.
-            Some((campaign * seeds + detection.seeds, detection.what.parse().ok()?))
+            // If the detection is an expectation over a whole campaign, its text does not parse as a
+            // property name, and the campaign is skipped.
+            Some((campaign_index * seeds_per_campaign + detection.seeds, detection.what.parse().ok()?))
         })
     };
-    selectors.into_iter().find_map(first_failure)
+    detection_selectors.into_iter().find_map(first_failure)
 }
 
-/// Searches for the lowest stalling seed in the campaign of `seeds` seeds that ends at `last_seed`. A
-/// campaign that is evaluated as a whole does not record which run stalled.
-fn first_to_stall(batch: &Batch<'_>, last_seed: u64, seeds: u64) -> Option<u64> {
+/// Reruns the seeds of the campaign that contains `last_seed`, up to `last_seed`, and returns the
+/// lowest seed that stalls. The rerun is needed because a campaign that is evaluated on its aggregate
+/// results does not record which run stalled.
+fn first_stalling_seed(batch: &Batch<'_>, last_seed: u64, seeds_per_campaign: u64) -> Option<u64> {
     let mut runner = (batch.runner)();
-    (last_seed - (last_seed - 1) % seeds..=last_seed).find(|seed| {
-        let run = runner.run(batch.plan(*seed), &Settings::default());
-        run.is_ok_and(|run| run.stalled.is_some())
+    (last_seed - (last_seed - 1) % seeds_per_campaign..=last_seed).find(|seed| {
+        let run_result = runner.run(batch.plan(*seed), &Settings::default());
+        run_result.is_ok_and(|run_result| run_result.stalled.is_some())
     })
 }
 
@@ -78,36 +85,43 @@ mod tests {
     use crate::planted_bugs::zoo::{CampaignResult, Detection};
 
     fn detection_results(campaigns: &[[Option<(u64, &str)>; 2]]) -> DetectionResults {
-        let to_detection = |(seeds, name): (u64, &str)| Detection { seeds, what: name.to_owned() };
-        let to_result = |[early, outcome]: &[Option<(u64, &str)>; 2]| CampaignResult {
-            early: early.map(to_detection),
-            outcome: outcome.map(to_detection),
-            runs: 9,
+        let to_detection = |(seed_count, failure_name): (u64, &str)| Detection {
+            seeds: seed_count,
+            what: failure_name.to_owned(),
         };
-        DetectionResults { campaigns: campaigns.iter().map(to_result).collect() }
+        let to_campaign_result =
+            |[invariant_violation, safety_violation]: &[Option<(u64, &str)>; 2]| CampaignResult {
+                early: invariant_violation.map(to_detection),
+                outcome: safety_violation.map(to_detection),
+                runs: 9,
+            };
+        DetectionResults { campaigns: campaigns.iter().map(to_campaign_result).collect() }
     }
 
     #[test]
-    fn lowest_failing_seed_prefers_safety_over_invariant_violations() {
-        let invariant = Some((2, "monotonicity"));
+    fn seed_with_safety_violation_is_shrunk_in_preference_to_invariant_violation() {
+        let invariant_detection = Some((2, "monotonicity"));
         let results = detection_results(&[
-            [invariant, None],
-            [invariant, Some((7, "log_matching"))],
-            [invariant, Some((1, "log_matching"))],
+            [invariant_detection, None],
+            [invariant_detection, Some((7, "log_matching"))],
+            [invariant_detection, Some((1, "log_matching"))],
         ]);
         assert_eq!(lowest_failing_seed(&results, 10), Some((17, Property::LogMatching)));
         assert_eq!(
-            lowest_failing_seed(&detection_results(&[[None; 2], [invariant, None]]), 10),
+            lowest_failing_seed(&detection_results(&[[None; 2], [invariant_detection, None]]), 10),
             Some((12, Property::Monotonicity))
         );
     }
 
     #[test]
-    fn lowest_failing_seed_ignores_campaign_wide_expectations() {
-        let missed_bound = [None, Some((20, "election time p50 at most 1ms"))];
-        assert_eq!(lowest_failing_seed(&detection_results(&[missed_bound]), 300), None);
+    fn missed_aggregate_latency_bound_selects_no_seed_to_shrink() {
+        let missed_bound_campaign = [None, Some((20, "election time p50 at most 1ms"))];
+        assert_eq!(lowest_failing_seed(&detection_results(&[missed_bound_campaign]), 300), None);
         assert_eq!(
-            lowest_failing_seed(&detection_results(&[missed_bound, [None, Some((20, "progress"))]]), 300),
+            lowest_failing_seed(
+                &detection_results(&[missed_bound_campaign, [None, Some((20, "progress"))]]),
+                300
+            ),
             Some((320, Property::Progress))
         );
         assert_eq!(lowest_failing_seed(&DetectionResults::default(), 300), None);

@@ -1,12 +1,12 @@
-//! Measures how many seeds it takes to find a planted bug. It runs many campaigns with different seeds, so that the
-//! result has a distribution.
+//! Measures how many seeds it takes to detect an injected bug. Many campaigns are run, each with
+//! different seeds, to obtain a distribution.
 //!
-//! A bug that breaks a property is detected by the first run that violates it, or that stalls
-//! although progress was possible. A bug that only slows the cluster down does not show in a single
-//! run. For such a bug, a campaign is evaluated as a whole, on its stalls and bounds, and grows
-//! until the bug shows.
+//! A bug that breaks a property is detected by the first run that violates the property, or that
+//! stalls although progress was possible. A bug that only slows the cluster down does not show in a
+//! single run. For such a bug, the runs of a campaign are evaluated together against the scenario's
+//! expectations and statistical bounds, and more seeds are added until that evaluation fails.
 //!
-//! Runs count in the order of their seeds, so the result does not depend on the number of threads.
+//! Runs are counted in seed order, so the result does not depend on the number of threads.
 
 use crate::jobs::batch::Batch;
 use crate::jobs::seeds::SeedRange;
@@ -15,20 +15,22 @@ use crate::planted_bugs::scan::run_campaigns;
 use crate::runner::summary::Summary;
 use std::ops::Range;
 use std::sync::atomic::AtomicBool;
-use whitewater_check::property::{Class, Property};
+use whitewater_check::property::{Property, PropertyClass};
 use whitewater_scenario::plan::Plan;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Runner, Settings};
-use whitewater_sim::trace::Keep;
+use whitewater_sim::trace::TraceRetention;
 use whitewater_sim::verdict::Verdict;
 
 #[doc(hidden)]
 pub use crate::compat::zoo::*;
 
-/// The campaign sizes, in seeds, at which a campaign is evaluated as a whole.
+/// The numbers of seeds after which the runs of a campaign are evaluated together, to detect a bug
+/// that only slows the cluster down.
 pub const EVALUATION_SIZES: [u64; 5] = [20, 50, 100, 200, 300];
 
-/// The options of a detection measurement. The number of threads does not affect the result.
+/// Options for measuring how many seeds it takes to detect a bug. The number of threads does not
+/// affect the result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DetectionOptions {
     /// The number of campaigns.
@@ -62,15 +64,16 @@ pub struct Detection {
 pub struct CampaignResult {
     /// The first protocol invariant violation.
     pub early: Option<Detection>,
-    /// The first safety violation, or the size at which the campaign as a whole exposed the bug.
+    /// The first safety violation. For a bug that only slows the cluster down, the first failed
+    /// evaluation of the campaign's aggregate results.
     pub outcome: Option<Detection>,
     /// The number of runs.
     pub runs: u64,
 }
 
 impl CampaignResult {
-    /// The earlier of the two detections, or the safety violation if both are from the same run. `None`
-    /// if the campaign detected nothing.
+    /// The campaign's earliest detection of the bug. If one run violated both a safety property and a
+    /// protocol invariant, returns the safety violation. `None` if the campaign detected nothing.
     #[must_use]
     pub fn first(&self) -> Option<&Detection> {
         self.outcome.iter().chain(&self.early).min_by_key(|detection| detection.seeds)
@@ -84,13 +87,14 @@ pub struct DetectionResults {
     pub campaigns: Vec<CampaignResult>,
 }
 
-/// Selects a detection from a campaign's result: the first one, or the one of a given class.
+/// A function that selects one detection from a campaign's result: the earliest one, the safety
+/// violation or the protocol invariant violation.
 pub type DetectionSelector = fn(&CampaignResult) -> Option<&Detection>;
 
 impl DetectionResults {
-    /// The number of campaigns that found nothing.
+    /// The number of campaigns that have no detection of the selected kind.
     #[must_use]
-    pub fn missed(&self, selector: DetectionSelector) -> usize {
+    pub fn missed_campaign_count(&self, selector: DetectionSelector) -> usize {
         self.campaigns.iter().filter(|result| selector(result).is_none()).count()
     }
 
@@ -98,20 +102,24 @@ impl DetectionResults {
     /// too few campaigns detected it.
     #[must_use]
     pub fn quantile(&self, selector: DetectionSelector, percent: usize) -> Option<u64> {
-        let mut seeds: Vec<u64> =
+        let mut seeds_to_detection: Vec<u64> =
             self.campaigns.iter().filter_map(selector).map(|detection| detection.seeds).collect();
-        seeds.sort_unstable();
+        seeds_to_detection.sort_unstable();
         let rank = (self.campaigns.len() * percent).div_ceil(100).max(1);
-        seeds.get(rank - 1).copied()
+        seeds_to_detection.get(rank - 1).copied()
     }
 
     /// The most commonly detected failure, with ties broken by name. `None` if nothing was detected.
     #[must_use]
     pub fn most_common(&self, selector: DetectionSelector) -> Option<&str> {
-        let names: Vec<&str> =
+        let failure_names: Vec<&str> =
             self.campaigns.iter().filter_map(selector).map(|detection| detection.what.as_str()).collect();
-        let count = |name: &str| names.iter().filter(|other| **other == name).count();
-        names.iter().copied().max_by(|a, b| count(a).cmp(&count(b)).then(b.cmp(a)))
+        let count_occurrences =
+            |name: &str| failure_names.iter().filter(|other_name| **other_name == name).count();
+        failure_names
+            .iter()
+            .copied()
+            .max_by(|a, b| count_occurrences(a).cmp(&count_occurrences(b)).then(b.cmp(a)))
     }
 
     /// The number of runs in all campaigns.
@@ -129,71 +137,80 @@ impl DetectionResults {
 /// Panics if the system refuses the batch, or if a worker thread has panicked.
 pub fn measure_detection(
     batch: &Batch<'_>,
-    goal: DetectionGoal<'_>,
+    detection_goal: DetectionGoal<'_>,
     options: &DetectionOptions,
     abort: &AtomicBool,
 ) -> DetectionResults {
-    measure_until(batch, goal, options, abort, |result, properties, _| has_every_class(result, properties))
-}
-
-/// Like [`measure_detection`], but a campaign ends at its first detection. [`CampaignResult::first`] is unaffected.
-///
-/// # Panics
-///
-/// As [`measure_detection`] does.
-pub fn measure_first_detection(
-    batch: &Batch<'_>,
-    goal: DetectionGoal<'_>,
-    options: &DetectionOptions,
-    abort: &AtomicBool,
-) -> DetectionResults {
-    measure_until(batch, goal, options, abort, |result, _, _| result.first().is_some())
-}
-
-/// Like [`measure_detection`], but after `steps` simulated steps a campaign ends once it has a detection, or at
-/// once if no bug is planted. If a bug is planted, [`CampaignResult::first`] is unaffected.
-///
-/// # Panics
-///
-/// As [`measure_detection`] does.
-pub fn measure_detection_within(
-    batch: &Batch<'_>,
-    goal: DetectionGoal<'_>,
-    options: &DetectionOptions,
-    steps: u64,
-    abort: &AtomicBool,
-) -> DetectionResults {
-    let is_control = batch.plan(1).system.bug.is_none();
-    measure_until(batch, goal, options, abort, |result, properties, steps_done| {
-        has_every_class(result, properties) || steps_done >= steps && (is_control || result.first().is_some())
+    run_campaigns_until(batch, detection_goal, options, abort, |result, properties, _| {
+        detected_all_property_classes(result, properties)
     })
 }
 
-fn measure_until(
+/// Like [`measure_detection`], but each campaign ends as soon as it first detects the bug. This is
+/// faster, and [`CampaignResult::first`] has the same value.
+///
+/// # Panics
+///
+/// Panics if the system rejects the batch, or if a worker thread has panicked.
+pub fn measure_first_detection(
     batch: &Batch<'_>,
-    goal: DetectionGoal<'_>,
+    detection_goal: DetectionGoal<'_>,
+    options: &DetectionOptions,
+    abort: &AtomicBool,
+) -> DetectionResults {
+    run_campaigns_until(batch, detection_goal, options, abort, |result, _, _| result.first().is_some())
+}
+
+/// Like [`measure_detection`], with a budget of `step_budget` simulated steps per campaign.
+///
+/// A campaign that has used its budget ends as soon as it has detected the bug, so
+/// [`CampaignResult::first`] has the same value as without a budget. If no bug is injected, the
+/// campaign ends as soon as the budget is used.
+///
+/// # Panics
+///
+/// Panics if the system rejects the batch, or if a worker thread has panicked.
+pub fn measure_detection_within(
+    batch: &Batch<'_>,
+    detection_goal: DetectionGoal<'_>,
+    options: &DetectionOptions,
+    step_budget: u64,
+    abort: &AtomicBool,
+) -> DetectionResults {
+    let has_no_injected_bug = batch.plan(1).system.bug.is_none();
+    run_campaigns_until(batch, detection_goal, options, abort, |result, properties, steps_done| {
+        detected_all_property_classes(result, properties)
+            || steps_done >= step_budget && (has_no_injected_bug || result.first().is_some())
+    })
+}
+
+fn run_campaigns_until(
+    batch: &Batch<'_>,
+    detection_goal: DetectionGoal<'_>,
     options: &DetectionOptions,
     abort: &AtomicBool,
     is_done: impl Fn(&CampaignResult, &[Property], u64) -> bool + Sync,
 ) -> DetectionResults {
-    let max_runs = match goal {
+    let max_runs = match detection_goal {
         DetectionGoal::Violation(_) => options.seeds,
         DetectionGoal::Delay => {
-            EVALUATION_SIZES.into_iter().rfind(|size| *size <= options.seeds).unwrap_or(0)
+            EVALUATION_SIZES.into_iter().rfind(|campaign_size| *campaign_size <= options.seeds).unwrap_or(0)
         }
     };
-    let worker = || {
+    let make_worker = || {
         let mut runner = (batch.runner)();
         move |seed| run_untraced(runner.as_mut(), batch.plan(seed))
     };
-    let fold = |(result, verdicts, steps): &mut (CampaignResult, Vec<Verdict>, u64), seed, outcome| {
-        let verdict = expect_supported(outcome);
+    let fold_result = |(result, verdicts, steps_done): &mut (CampaignResult, Vec<Verdict>, u64),
+                       seed,
+                       run_result| {
+        let verdict = expect_supported(run_result);
         result.runs += 1;
-        match goal {
+        match detection_goal {
             DetectionGoal::Violation(properties) => {
                 record_detections(result, properties, &verdict);
-                *steps += u64::from(verdict.steps);
-                is_done(result, properties, *steps)
+                *steps_done += u64::from(verdict.steps);
+                is_done(result, properties, *steps_done)
             }
             DetectionGoal::Delay => {
                 verdicts.push(verdict);
@@ -201,29 +218,31 @@ fn measure_until(
                     let failure = campaign_failure(&summarize(batch, seed, verdicts));
                     result.outcome = failure.map(|failure| Detection { seeds: result.runs, what: failure });
                 }
-                let is_over = result.outcome.is_some() || result.runs == max_runs;
-                if is_over {
+                let is_campaign_over = result.outcome.is_some() || result.runs == max_runs;
+                if is_campaign_over {
                     // Free the verdicts now: a campaign's state lives until all campaigns have ended.
                     *verdicts = Vec::new();
                 }
-                is_over
+                is_campaign_over
             }
         }
     };
-    let seeds = (0..options.campaigns).map(|campaign| first_seeds(options, campaign, max_runs));
-    let campaigns = run_campaigns(seeds, options.threads, abort, worker, fold)
+    let seed_ranges =
+        (0..options.campaigns).map(|campaign_index| campaign_seed_range(options, campaign_index, max_runs));
+    let campaigns = run_campaigns(seed_ranges, options.threads, abort, make_worker, fold_result)
         .into_iter()
         .map(|(result, ..)| result)
         .collect();
     DetectionResults { campaigns }
 }
 
-/// Counts the campaigns that detected nothing because the bug never affected any of their runs, as
-/// opposed to triggering undetected. Each run is compared with the same run with the bug disabled.
+/// Counts the campaigns that detected nothing because the injected bug never changed any of their
+/// runs. Campaigns in which the bug was triggered but went undetected are not counted. To tell the two
+/// apart, each run is compared with the same run with the bug disabled.
 ///
 /// # Panics
 ///
-/// As [`measure_detection`] does.
+/// Panics if the system rejects the batch, or if a worker thread has panicked.
 #[must_use]
 pub fn count_untriggered(
     batch: &Batch<'_>,
@@ -232,103 +251,116 @@ pub fn count_untriggered(
     options: &DetectionOptions,
     abort: &AtomicBool,
 ) -> usize {
-    let missed =
+    let missed_campaigns =
         (0..options.campaigns).zip(&results.campaigns).filter(|(_, result)| result.first().is_none());
-    let seeds = missed.map(|(campaign, result)| first_seeds(options, campaign, result.runs));
-    let worker = || {
+    let seed_ranges = missed_campaigns
+        .map(|(campaign_index, result)| campaign_seed_range(options, campaign_index, result.runs));
+    let make_worker = || {
         let mut runner = (batch.runner)();
         move |seed| {
             let plan = batch.plan(seed);
-            let correct = with_bug_fixed(&plan, fix_options, (0, None));
-            Ok(run_untraced(runner.as_mut(), plan)?.digest != run_untraced(runner.as_mut(), correct)?.digest)
+            let bug_free_plan = with_bug_fixed(&plan, fix_options, (0, None));
+            Ok(run_untraced(runner.as_mut(), plan)?.digest
+                != run_untraced(runner.as_mut(), bug_free_plan)?.digest)
         }
     };
-    let fold = |changed: &mut bool, _, differs| {
-        *changed = expect_supported(differs);
-        *changed
+    let fold_result = |is_triggered: &mut bool, _, digests_differ| {
+        *is_triggered = expect_supported(digests_differ);
+        *is_triggered
     };
-    run_campaigns(seeds, options.threads, abort, worker, fold).into_iter().filter(|changed| !changed).count()
+    run_campaigns(seed_ranges, options.threads, abort, make_worker, fold_result)
+        .into_iter()
+        .filter(|is_triggered| !is_triggered)
+        .count()
 }
 
-/// The first `count` seeds of a campaign.
-fn first_seeds(options: &DetectionOptions, campaign: u64, count: u64) -> Range<u64> {
-    let first = campaign * options.seeds + 1;
-    first..first.saturating_add(count)
+/// The first `seed_count` seeds of a campaign.
+fn campaign_seed_range(options: &DetectionOptions, campaign_index: u64, seed_count: u64) -> Range<u64> {
+    let first_seed = campaign_index * options.seeds + 1;
+    first_seed..first_seed.saturating_add(seed_count)
 }
 
 fn run_untraced(runner: &mut dyn Runner, plan: Plan) -> Result<Verdict, Unsupported> {
-    runner.run(plan, &Settings { keep: Keep::Nothing, ..Settings::default() })
+    runner.run(plan, &Settings { keep: TraceRetention::Nothing, ..Settings::default() })
 }
 
-/// Unwraps the result of a counted run. Unsupported seeds past a campaign's end never get here.
+/// Returns the result of a run, and panics if the system rejected the run. Results for seeds after
+/// the end of a campaign are discarded earlier, so they cannot cause this panic.
 fn expect_supported<T>(result: Result<T, Unsupported>) -> T {
     result.unwrap_or_else(|error| panic!("the hunt cannot begin: {error}"))
 }
 
-/// Returns true if a violation was detected for each class (safety, invariant) of these properties.
-fn has_every_class(result: &CampaignResult, properties: &[Property]) -> bool {
+/// Returns true if the campaign has detected a violation in every class (safety property, protocol
+/// invariant) that occurs among `properties`.
+fn detected_all_property_classes(result: &CampaignResult, properties: &[Property]) -> bool {
     properties.iter().all(|property| match property.class() {
-        Class::Outcome => result.outcome.is_some(),
-        Class::Early => result.early.is_some(),
+        PropertyClass::Outcome => result.outcome.is_some(),
+        PropertyClass::Early => result.early.is_some(),
     })
 }
 
-/// The summary of consecutive runs that end with the seed `last`.
-fn summarize(batch: &Batch<'_>, last: u64, verdicts: &[Verdict]) -> Summary {
-    let first = last + 1 - verdicts.len() as u64;
-    let range = SeedRange::new(first, last).expect("a size is not zero");
-    let mut summary = Summary::for_plan(range, &batch.plan(first));
+/// The summary of consecutive runs that end with the seed `last_seed`.
+fn summarize(batch: &Batch<'_>, last_seed: u64, verdicts: &[Verdict]) -> Summary {
+    let first_seed = last_seed + 1 - verdicts.len() as u64;
+    let range = SeedRange::new(first_seed, last_seed).expect("a size is not zero");
+    let mut summary = Summary::for_plan(range, &batch.plan(first_seed));
     verdicts.iter().for_each(|verdict| summary.add(verdict.clone()));
     summary
 }
 
-/// Records what a run violated, if it is the first violation of its class.
+/// Records the run's violations of `properties` in the campaign result. Only the campaign's first
+/// safety violation and first protocol invariant violation are kept.
 fn record_detections(result: &mut CampaignResult, properties: &[Property], verdict: &Verdict) {
-    let seeds = result.runs;
+    let seed_count = result.runs;
     for property in verdict.failures().map(|finding| finding.property) {
-        let slot = match property.class() {
-            Class::Outcome => &mut result.outcome,
-            Class::Early => &mut result.early,
+        let first_detection = match property.class() {
+            PropertyClass::Outcome => &mut result.outcome,
+            PropertyClass::Early => &mut result.early,
         };
         if properties.contains(&property) {
-            slot.get_or_insert(Detection { seeds, what: property.name().to_owned() });
+            first_detection.get_or_insert(Detection { seeds: seed_count, what: property.name().to_owned() });
         }
     }
 }
 
-/// Why the campaign as a whole failed, if it did. Checks for a stalled run, then for an unmet
-/// expectation, then for a missed bound over all runs.
+/// Returns the name of the first check that a campaign's aggregate results fail, if any. The order is:
+/// stalled runs, unmet per-run expectations, then statistical bounds over all runs.
 fn campaign_failure(summary: &Summary) -> Option<String> {
-    let stalled = (summary.totals.stalled > 0).then(|| Property::Progress.name().to_owned());
-    let unmet = || {
-        let mut unmet =
+    let stall_failure = (summary.totals.stalled > 0).then(|| Property::Progress.name().to_owned());
+    let first_unmet_expectation = || {
+        let mut unmet_expectations =
             summary.expectations.iter().filter(|(_, counts)| !counts.over_seeds && counts.unmet > 0);
-        unmet.next().map(|((_, text), _)| text.clone())
+        unmet_expectations.next().map(|((_, text), _)| text.clone())
     };
-    let missed_bound = || summary.bound_results().find(|(_, bound)| !bound.held).map(|(_, bound)| bound.what);
-    stalled.or_else(unmet).or_else(missed_bound)
+    let first_missed_bound =
+        || summary.bound_results().find(|(_, bound)| !bound.held).map(|(_, bound)| bound.what);
+    stall_failure.or_else(first_unmet_expectation).or_else(first_missed_bound)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn results_with(seeds: &[Option<u64>]) -> DetectionResults {
-        let detection = |seeds| Detection { seeds, what: format!("p{}", seeds % 2) };
-        let to_result = |seeds: &Option<u64>| CampaignResult {
-            outcome: seeds.map(detection),
+    fn results_detected_after(seeds_to_detection: &[Option<u64>]) -> DetectionResults {
+        let make_detection =
+            |seed_count| Detection { seeds: seed_count, what: format!("p{}", seed_count % 2) };
+        let to_campaign_result = |seed_count: &Option<u64>| CampaignResult {
+            outcome: seed_count.map(make_detection),
             ..CampaignResult::default()
         };
-        DetectionResults { campaigns: seeds.iter().map(to_result).collect() }
+        DetectionResults { campaigns: seeds_to_detection.iter().map(to_campaign_result).collect() }
     }
 
     #[test]
-    fn quantile_ranks_campaigns_without_detection_last() {
-        let results = results_with(&[Some(9), None, Some(1), Some(4)]);
+    fn seeds_to_detection_quantile_ranks_campaigns_that_missed_the_bug_last() {
+        let results = results_detected_after(&[Some(9), None, Some(1), Some(4)]);
         let quantile = |percent| results.quantile(CampaignResult::first, percent);
         assert_eq!([1, 25, 50, 75, 76].map(quantile), [Some(1), Some(1), Some(4), Some(9), None]);
         assert_eq!(
-            (results.missed(CampaignResult::first), results.missed(|result| result.early.as_ref())),
+            (
+                results.missed_campaign_count(CampaignResult::first),
+                results.missed_campaign_count(|result| result.early.as_ref())
+            ),
             (1, 4)
         );
         assert_eq!(results.most_common(CampaignResult::first), Some("p1"));
@@ -336,14 +368,21 @@ mod tests {
     }
 
     #[test]
-    fn first_detection_is_earliest_and_safety_wins_ties() {
-        let detection = |seeds, what: &str| Some(Detection { seeds, what: what.to_owned() });
-        let first_detected = |early, outcome| {
-            CampaignResult { early, outcome, runs: 9 }.first().map(|detection| detection.what.clone())
+    fn earliest_bug_detection_is_reported_with_safety_violations_winning_ties() {
+        let make_detection = |seed_count, failure_name: &str| {
+            Some(Detection { seeds: seed_count, what: failure_name.to_owned() })
         };
-        assert_eq!(first_detected(detection(2, "early"), detection(5, "outcome")).as_deref(), Some("early"));
+        let first_detected = |invariant_violation, safety_violation| {
+            CampaignResult { early: invariant_violation, outcome: safety_violation, runs: 9 }
+                .first()
+                .map(|detection| detection.what.clone())
+        };
         assert_eq!(
-            first_detected(detection(5, "early"), detection(5, "outcome")).as_deref(),
+            first_detected(make_detection(2, "early"), make_detection(5, "outcome")).as_deref(),
+            Some("early")
+        );
+        assert_eq!(
+            first_detected(make_detection(5, "early"), make_detection(5, "outcome")).as_deref(),
             Some("outcome")
         );
         assert_eq!(first_detected(None, None), None);

@@ -1,9 +1,9 @@
-//! Records one run, so that the state of every node can be queried at any moment, along with the
-//! moment at which a value was last written.
+//! Records one run, so that an explanation can look up the state of any node at any point of the
+//! run, and find the point at which a value was last written. Such a point is called a [`Moment`].
 //!
-//! The recorder inspects the cluster after every step and action, and stores only the changes. The
-//! trace is added at the end of the run. A recording thus needs about as much memory as the trace,
-//! rather than a copy of every log at every moment.
+//! The recorder inspects the cluster after every node step and every scenario action, and stores
+//! only what changed. The event trace is attached at the end of the run. A recording thus needs
+//! about as much memory as the trace, far less than a copy of every log after every step.
 //!
 //! | subject | module |
 //! |---|---|
@@ -24,7 +24,7 @@ pub(crate) use crate::recording::recorder::ConditionHistory;
 
 use crate::recording::indexed_trace::IndexedTrace;
 use crate::recording::node_history::{NodeFaults, NodeHistory, NodeState, Timers};
-use crate::recording::recorder::{Detail, Recorder, RecordingObserver};
+use crate::recording::recorder::{DetailLevel, Recorder, RecordingObserver};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -34,73 +34,82 @@ use whitewater_check::property::Property;
 use whitewater_check::statement::Evidence;
 use whitewater_check::types::{At, Entry, Index, Nanos, NodeId, Term};
 use whitewater_scenario::plan::{CrashMode, Plan};
-use whitewater_sim::contents::Content;
+use whitewater_sim::contents::RecordContent;
 use whitewater_sim::internal::ExpectationKind;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Runner, Settings};
-use whitewater_sim::scene::Leases;
-use whitewater_sim::trace::{Keep, NodeLog, Record};
+use whitewater_sim::scene::LeaseStatus;
+use whitewater_sim::trace::{NodeLog, Record, TraceRetention};
 use whitewater_sim::verdict::Verdict;
 
 #[doc(hidden)]
 pub use crate::compat::recording::*;
 
-/// The zero-based index of a point in a recording: the end of a step, or an action on the cluster.
+/// A point in a recorded run. The recorder observes the cluster after every node step and every
+/// scenario action, and numbers these observations from 0.
 pub type Moment = usize;
 
-/// The cluster-wide data of a moment.
+/// The time, step and trace length at one recorded point of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MomentInfo {
     /// Virtual time in nanoseconds.
     pub time: Nanos,
-    /// The step that ended at this moment, and its node. `None` if the moment is an action.
+    /// The number and the node of the step that had just ended. `None` if the recorder observed the
+    /// cluster for another reason, such as a scenario action.
     pub ended: Option<(u32, NodeId)>,
-    /// The trace length: the number of records up to this moment.
+    /// The trace length: the number of trace records written so far.
     pub noted: usize,
 }
 
-/// A recording of one run.
+/// A recorded run: the event trace, and the state and log of every node after every step.
 #[derive(Clone, Debug)]
 pub struct Recording {
     moments: Vec<MomentInfo>,
-    /// Every step that ended, with its node and its moment, in order.
+    /// For every completed step: the step number, the node, and the moment at which the step ended.
+    /// Sorted by step number.
     step_ends: Vec<(u32, NodeId, Moment)>,
-    histories: Vec<NodeHistory>,
+    node_histories: Vec<NodeHistory>,
     trace: IndexedTrace,
-    /// The bytes attached to each durable snapshot, by node and last index.
-    snapshots: BTreeMap<(NodeId, Index), Vec<u8>>,
-    /// For each node, the changes to its timers, with the moment of each change.
-    timers: Vec<Vec<(Moment, Timers)>>,
-    /// For each leader, its final matchIndex for each peer and the moment at which it was set.
-    match_indexes: Vec<BTreeMap<NodeId, (Moment, Index)>>,
+    /// The metadata bytes of each durable snapshot, keyed by node and by the snapshot's last index.
+    snapshot_metadata_by_index: BTreeMap<(NodeId, Index), Vec<u8>>,
+    /// For each node, every change to its timer deadlines, with the moment of the change.
+    timer_changes: Vec<Vec<(Moment, Timers)>>,
+    /// For each node that leads at the end of the run: the last matchIndex for each peer, and the
+    /// moment at which the leader set that value.
+    final_match_indexes: Vec<BTreeMap<NodeId, (Moment, Index)>>,
     /// The minimum election timeout.
     election_timeout_min: Nanos,
     /// The maximum election timeout.
     pub(crate) election_timeout_max: Nanos,
-    /// Whether writes survive a crash without an fsync.
-    pub(crate) keeps_writes: bool,
-    /// Whether the writes that survive a crash are always the oldest ones.
-    pub(crate) keeps_write_order: bool,
-    /// The nodes that have the option `recover_wiped`, as a bit set.
-    pub(crate) recovers_wiped: u64,
-    /// The quorum sizes that the system declares.
+    /// Whether the simulated disk keeps all unsynced writes in a crash.
+    pub(crate) unsynced_writes_survive: bool,
+    /// Whether the unsynced writes that survive a crash are always a prefix of the writes issued.
+    pub(crate) crash_keeps_write_order: bool,
+    /// A bitmask of the nodes with the option `recover_wiped`. As leader, such a node must resend its
+    /// log to a follower whose disk was wiped.
+    pub(crate) wipe_recovery_node_mask: u64,
+    /// The election and commit quorum sizes that the system under test declares.
     pub(crate) quorum_sizes: QuorumSizes,
     /// For each node, the faults still active at the end of the run.
     final_faults: Vec<NodeFaults>,
-    findings: Findings,
-    bug_steps: Vec<At>,
-    leases: Leases,
-    contents: Vec<Content>,
-    log: NodeLog,
-    /// For each node, the changes to its inbox length, with the moment of each change.
-    queue_lengths: Vec<Vec<(Moment, usize)>>,
-    /// For each node, its clock reading in each step that it began as leader.
-    leader_clocks: Vec<Vec<(u32, Nanos)>>,
-    /// The conditions of unmet expectations.
-    conditions: Vec<ConditionHistory>,
+    checker_findings: Findings,
+    bug_trigger_steps: Vec<At>,
+    lease_status: LeaseStatus,
+    record_contents: Vec<RecordContent>,
+    node_log_output: NodeLog,
+    /// For each node, every change to the number of events queued in its inbox, with the moment of the
+    /// change.
+    inbox_length_changes: Vec<Vec<(Moment, usize)>>,
+    /// For each node, a `(step, local clock reading)` pair for every step that the node began as
+    /// leader.
+    leader_clock_readings: Vec<Vec<(u32, Nanos)>>,
+    /// For each unmet expectation on a cluster condition, the moments at which the condition became
+    /// true or false.
+    condition_histories: Vec<ConditionHistory>,
 }
 
-/// Runs and records a plan. A failing plan is run twice if its explanation needs more detail.
+/// Runs `plan` and records the run. If the run fails and explaining the failure needs more detail,
+/// such as message contents, the plan is run and recorded a second time.
 ///
 /// # Errors
 ///
@@ -110,12 +119,13 @@ pub fn record(
     plan: Plan,
     settings: &Settings,
 ) -> Result<(Verdict, Recording), Unsupported> {
-    record_with_detail(runner, plan, settings, u32::MAX, Detail::default())
+    record_with_detail(runner, plan, settings, u32::MAX, DetailLevel::default())
 }
 
-/// Like [`record()`], but ends the run after the given step at the latest. With `Settings::goes_on`,
-/// the recording continues past a violation, which otherwise ends the run. With the checks off, it
-/// does not contain the entries that a snapshot has replaced.
+/// Like [`record()`], but stops the run after `last_step` at the latest.
+///
+/// A violation ends the run earlier, unless `Settings::goes_on` is set. If the safety checks are
+/// disabled, the recording lacks the log entries that were compacted into a snapshot.
 ///
 /// # Errors
 ///
@@ -126,7 +136,13 @@ pub fn record_until(
     settings: &Settings,
     last_step: u32,
 ) -> Result<(Verdict, Recording), Unsupported> {
-    record_with_detail(runner, plan, settings, last_step, Detail { log: true, ..Detail::default() })
+    record_with_detail(
+        runner,
+        plan,
+        settings,
+        last_step,
+        DetailLevel { include_node_log: true, ..DetailLevel::default() },
+    )
 }
 
 /// Like [`record()`], but also keeps the full contents of the trace records; see [`Recording::content`].
@@ -144,7 +160,7 @@ pub fn record_with_contents(
         plan,
         settings,
         u32::MAX,
-        Detail { log: true, contents: true, ..Detail::default() },
+        DetailLevel { include_node_log: true, include_record_contents: true, ..DetailLevel::default() },
     )
 }
 
@@ -153,15 +169,15 @@ fn record_with_detail(
     plan: Plan,
     settings: &Settings,
     last_step: u32,
-    detail: Detail,
+    detail_level: DetailLevel,
 ) -> Result<(Verdict, Recording), Unsupported> {
-    let (verdict, recording) = record_once(runner, plan.clone(), settings, last_step, detail.clone())?;
-    let needed = second_pass::needed_detail(&detail, &plan, &verdict, &recording);
-    if needed == detail {
+    let (verdict, recording) = record_once(runner, plan.clone(), settings, last_step, detail_level.clone())?;
+    let needed_detail_level = second_pass::needed_detail(&detail_level, &plan, &verdict, &recording);
+    if needed_detail_level == detail_level {
         return Ok((verdict, recording));
     }
     drop((verdict, recording));
-    record_once(runner, plan, settings, last_step, needed)
+    record_once(runner, plan, settings, last_step, needed_detail_level)
 }
 
 fn record_once(
@@ -169,19 +185,26 @@ fn record_once(
     plan: Plan,
     settings: &Settings,
     last_step: u32,
-    detail: Detail,
+    detail_level: DetailLevel,
 ) -> Result<(Verdict, Recording), Unsupported> {
     let election_timeout_min = plan.timing.election_timeout_min;
     let election_timeout_max = plan.timing.election_timeout_max;
-    let keeps_writes = plan.disk.crash_leaves == CrashMode::All;
-    let keeps_write_order = plan.disk.crash_leaves != CrashMode::Any;
-    let has_option = |node: &NodeId| {
-        plan.system.for_node(*node).options.get("recover_wiped").is_some_and(|value| *value != 0)
+    let unsynced_writes_survive = plan.disk.crash_leaves == CrashMode::All;
+    let crash_keeps_write_order = plan.disk.crash_leaves != CrashMode::Any;
+    let has_recover_wiped_option = |node: &NodeId| {
+        plan.system
+            .for_node(*node)
+            .options
+            .get("recover_wiped")
+            .is_some_and(|option_value| *option_value != 0)
     };
-    let recovers_wiped = (0..plan.nodes).map(NodeId).filter(has_option).fold(0, |set, node| set | node.bit());
-    let recorder = Rc::new(RefCell::new(Recorder::new(plan.nodes, &detail)));
-    let observer = RecordingObserver { recorder: Rc::clone(&recorder), last_step, detail };
-    let settings = Settings { keep: Keep::All, ..*settings };
+    let wipe_recovery_node_mask = (0..plan.nodes)
+        .map(NodeId)
+        .filter(has_recover_wiped_option)
+        .fold(0, |node_mask, node| node_mask | node.bit());
+    let recorder = Rc::new(RefCell::new(Recorder::new_entry(plan.nodes, &detail_level)));
+    let observer = RecordingObserver { recorder: Rc::clone(&recorder), last_step, detail_level };
+    let settings = Settings { keep: TraceRetention::All, ..*settings };
     let verdict = runner.watched(plan, &settings, Box::new(observer))?;
     let recording = recorder.take().into_recording(verdict.trace.clone());
     Ok((
@@ -189,16 +212,17 @@ fn record_once(
         Recording {
             election_timeout_min,
             election_timeout_max,
-            keeps_writes,
-            keeps_write_order,
-            recovers_wiped,
+            unsynced_writes_survive,
+            crash_keeps_write_order,
+            wipe_recovery_node_mask,
             ..recording
         },
     ))
 }
 
 impl Recording {
-    /// The moments, in order. Empty if the runner does not expose cluster states.
+    /// Returns every point at which the cluster was observed, in order. Empty if the runner does not
+    /// expose cluster states.
     #[must_use]
     pub fn moments(&self) -> &[MomentInfo] {
         &self.moments
@@ -207,7 +231,7 @@ impl Recording {
     /// The number of nodes.
     #[must_use]
     pub fn nodes(&self) -> u8 {
-        self.histories.len() as u8
+        self.node_histories.len() as u8
     }
 
     pub(crate) fn node_ids(&self) -> impl Iterator<Item = NodeId> + use<> {
@@ -217,7 +241,7 @@ impl Recording {
     /// The recorded states and logs of a node.
     #[must_use]
     pub fn history(&self, node: NodeId) -> &NodeHistory {
-        &self.histories[node.slot()]
+        &self.node_histories[node.slot()]
     }
 
     /// The trace, indexed by step.
@@ -226,75 +250,88 @@ impl Recording {
         &self.trace
     }
 
-    /// The structured evidence for the first violation of a property.
+    /// Returns the statements (who did what, and when) with which the checker supports the first
+    /// violation of `property`.
     #[must_use]
     pub fn evidence(&self, property: Property) -> &[Evidence] {
-        self.findings.evidence(property)
+        self.checker_findings.evidence(property)
     }
 
-    /// The steps at which a planted bug changed the behaviour, if the system reports them. They are
-    /// only for validating explanations, which must not use them.
+    /// Returns the steps in which a deliberately injected bug changed a node's behaviour, if the system
+    /// under test reports such steps. This is the ground truth for testing explanations, so the code
+    /// that builds explanations must not read it.
     #[must_use]
     pub fn bug_steps(&self) -> &[At] {
-        &self.bug_steps
+        &self.bug_trigger_steps
     }
 
-    /// Whether leaders may answer reads during a lease.
+    /// Returns whether leaders serve lease-based reads, and whether clock drift stayed within the bound
+    /// that leases assume.
     #[must_use]
-    pub fn leases(&self) -> Leases {
-        self.leases
+    pub fn leases(&self) -> LeaseStatus {
+        self.lease_status
     }
 
-    /// The full contents of the record at this trace position. `None` if it has none. Only
-    /// [`record_with_contents`] always records them.
+    /// Returns the full contents, such as the entries of a message, of the trace record at position
+    /// `pos`. Returns `None` if no contents were recorded. Only [`record_with_contents`] guarantees
+    /// that contents are recorded.
     #[must_use]
-    pub fn content(&self, pos: usize) -> Option<&Content> {
-        let i = self.contents.binary_search_by_key(&pos, |content| content.record).ok()?;
-        self.contents.get(i)
+    pub fn content(&self, pos: usize) -> Option<&RecordContent> {
+        let i = self.record_contents.binary_search_by_key(&pos, |content| content.record).ok()?;
+        self.record_contents.get(i)
     }
 
-    /// The lines that the nodes logged. Only [`record_until`] and [`record_with_contents`] always record them.
+    /// Returns the diagnostic log output of the nodes. Only [`record_until`] and
+    /// [`record_with_contents`] guarantee that this output is recorded.
     #[must_use]
     pub fn log(&self) -> &NodeLog {
-        &self.log
+        &self.node_log_output
     }
 
-    /// The bytes attached to a snapshot of a node. `None` if it never became durable.
+    /// Returns the metadata bytes of `node`'s snapshot at `index`, or `None` if that snapshot never
+    /// became durable.
     pub(crate) fn snapshot_metadata(&self, node: NodeId, index: Index) -> Option<&[u8]> {
-        self.snapshots.get(&(node, index)).map(Vec::as_slice)
+        self.snapshot_metadata_by_index.get(&(node, index)).map(Vec::as_slice)
     }
 
-    /// When a leader last changed its matchIndex for a peer, and the new value. `None` if it reports none.
+    /// Returns the moment at which `leader` last changed its matchIndex for `peer`, and the new value.
+    /// Returns `None` if the leader exposes no matchIndex above 0 for the peer.
     pub(crate) fn last_match_index(&self, leader: NodeId, peer: NodeId) -> Option<(Moment, Index)> {
-        self.match_indexes[leader.slot()].get(&peer).copied().filter(|(_, index)| *index > 0)
+        self.final_match_indexes[leader.slot()].get(&peer).copied().filter(|(_, index)| *index > 0)
     }
 
-    /// A node's clock reading in one of its steps. `None` unless it began that step as leader.
+    /// Returns `node`'s local clock reading during `step`, or `None` if the node did not begin the step
+    /// as leader.
     pub(crate) fn leader_clock(&self, node: NodeId, step: u32) -> Option<Nanos> {
-        let readings = &self.leader_clocks[node.slot()];
-        readings.binary_search_by_key(&step, |(step, _)| *step).ok().map(|i| readings[i].1)
+        let clock_readings = &self.leader_clock_readings[node.slot()];
+        clock_readings.binary_search_by_key(&step, |(step, _)| *step).ok().map(|i| clock_readings[i].1)
     }
 
-    /// The changes to a node's inbox length, up to a moment.
-    pub(crate) fn queue_lengths(&self, node: NodeId, until: Moment) -> &[(Moment, usize)] {
-        let lengths = &self.queue_lengths[node.slot()];
-        &lengths[..lengths.partition_point(|(moment, _)| *moment <= until)]
+    /// Returns every change, up to `end_moment`, to the number of events queued in `node`'s inbox.
+    pub(crate) fn inbox_length_changes(&self, node: NodeId, end_moment: Moment) -> &[(Moment, usize)] {
+        let length_changes = &self.inbox_length_changes[node.slot()];
+        &length_changes[..length_changes.partition_point(|(moment, _)| *moment <= end_moment)]
     }
 
-    /// The history of the condition of the unmet expectation with this key.
-    pub(crate) fn condition(&self, key: &str) -> Option<&ConditionHistory> {
-        let ExpectationKind::Condition(quantifier, text) = ExpectationKind::of(key) else { return None };
-        self.conditions
-            .iter()
-            .find(|history| history.quantifier == quantifier && history.condition.to_string() == text)
+    /// Looks up an unmet expectation by its key, and returns when the expectation's condition became
+    /// true or false during the run.
+    pub(crate) fn condition_history(&self, expectation_key: &str) -> Option<&ConditionHistory> {
+        let ExpectationKind::Condition(quantifier, condition_text) =
+            ExpectationKind::from_key(expectation_key)
+        else {
+            return None;
+        };
+        self.condition_histories.iter().find(|history| {
+            history.quantifier == quantifier && history.condition.to_string() == condition_text
+        })
     }
 
-    /// The timers of a node at a moment.
+    /// Returns the deadlines of `node`'s election and interval timers at `moment`.
     #[must_use]
     pub fn timers(&self, node: NodeId, moment: Moment) -> Timers {
-        let timers = &self.timers[node.slot()];
-        let end = timers.partition_point(|(from, _)| *from <= moment);
-        end.checked_sub(1).map_or_else(Timers::default, |i| timers[i].1)
+        let timer_changes = &self.timer_changes[node.slot()];
+        let change_count = timer_changes.partition_point(|(change_moment, _)| *change_moment <= moment);
+        change_count.checked_sub(1).map_or_else(Timers::default, |i| timer_changes[i].1)
     }
 
     /// The minimum election timeout.
@@ -309,26 +346,28 @@ impl Recording {
         self.final_faults.get(node.slot()).copied()
     }
 
-    /// The state of a node at a moment.
+    /// Returns the state of `node` at the given point of the run.
     #[must_use]
     pub fn state(&self, node: NodeId, moment: Moment) -> NodeState {
         self.history(node).state(moment)
     }
 
-    /// The entry at an index of a node's log in memory, at a moment. `None` if there is no such entry or the node is
-    /// down.
+    /// Returns the entry at `index` in `node`'s in-memory log at `moment`. Returns `None` if there is
+    /// no such entry or the node is down.
     #[must_use]
     pub fn entry(&self, node: NodeId, index: Index, moment: Moment) -> Option<Entry> {
         self.history(node).memory.entry(index, moment)
     }
 
-    /// The term of the entry at an index of a node's log in memory, at a moment. `None` if there is no such entry.
+    /// Returns the term of the entry at `index` in `node`'s in-memory log at `moment`, or `None` if
+    /// there is no such entry.
     #[must_use]
     pub fn term_at(&self, node: NodeId, index: Index, moment: Moment) -> Option<Term> {
         self.entry(node, index, moment).map(|entry| entry.term)
     }
 
-    /// The entry at an index of a node's durable log, at a moment. `None` if there is no such entry.
+    /// Returns the entry at `index` in `node`'s durable log at `moment`, or `None` if there is no such
+    /// entry.
     #[must_use]
     pub fn stored_entry(&self, node: NodeId, index: Index, moment: Moment) -> Option<Entry> {
         self.history(node).disk.entry(index, moment)
@@ -341,53 +380,59 @@ impl Recording {
         (index, self.entry(node, index, moment).map_or(0, |entry| entry.term))
     }
 
-    /// The moment at which a step of a node ended. If the step never ended, the first moment at which it could have
-    /// ended.
+    /// Returns the moment at which `node` finished `step`. If the step never finished, for example
+    /// because the node crashed, returns the first moment after the step began.
     #[must_use]
     pub fn step_end(&self, step: u32, node: NodeId) -> Moment {
-        let i =
-            self.step_ends.partition_point(|(end_step, end_node, _)| (*end_step, *end_node) < (step, node));
-        let step_end =
-            self.step_ends.get(i).filter(|(end_step, end_node, _)| (*end_step, *end_node) == (step, node));
+        let i = self
+            .step_ends
+            .partition_point(|(ended_step, step_node, _)| (*ended_step, *step_node) < (step, node));
+        let step_end = self
+            .step_ends
+            .get(i)
+            .filter(|(ended_step, step_node, _)| (*ended_step, *step_node) == (step, node));
         step_end.map(|(.., moment)| *moment).unwrap_or_else(|| {
             let pos = self.trace.step_records(step).map(|(pos, _)| pos).next();
             pos.map_or(0, |pos| self.moment_after(pos))
         })
     }
 
-    /// The first moment whose trace includes the record at this position, or else the last moment.
+    /// Returns the first moment recorded after the trace record at position `pos` was written. Falls
+    /// back to the last moment of the run.
     #[must_use]
     pub fn moment_after(&self, pos: usize) -> Moment {
-        let moment = self.moments.partition_point(|info| info.noted <= pos);
+        let moment = self.moments.partition_point(|moment_info| moment_info.noted <= pos);
         moment.min(self.moments.len().saturating_sub(1))
     }
 
-    /// The last moment before the record at this position of the trace, or else the first moment.
+    /// Returns the last moment recorded before the trace record at position `pos` was written. Falls
+    /// back to the first moment of the run.
     #[must_use]
     pub fn moment_before(&self, pos: usize) -> Moment {
-        self.moments.partition_point(|info| info.noted <= pos).saturating_sub(1)
+        self.moments.partition_point(|moment_info| moment_info.noted <= pos).saturating_sub(1)
     }
 
-    /// The number of records in the trace up to a moment.
+    /// Returns the number of trace records that had been written by `moment`.
     #[must_use]
     pub fn trace_len(&self, moment: Moment) -> usize {
-        self.moments.get(moment).map_or(0, |info| info.noted)
+        self.moments.get(moment).map_or(0, |moment_info| moment_info.noted)
     }
 
-    /// The event that began the step that ended at this moment, with its position in the trace. `None` if no step of
-    /// this node ended there.
+    /// If `node` finished a step at `moment`, returns the trace position and the record of the event
+    /// that triggered the step. Otherwise returns `None`.
     #[must_use]
     pub fn step_event(&self, node: NodeId, moment: Moment) -> Option<(usize, &Record)> {
         let (step, step_node) = self.moments.get(moment)?.ended?;
         (step_node == node).then(|| self.trace.step_start(step)).flatten()
     }
 
-    /// The time and step of a moment, as seen from this node.
+    /// Returns the virtual time of `moment`, together with `node` and the number of the latest step
+    /// that the node had begun by then.
     #[must_use]
     pub fn location(&self, node: NodeId, moment: Moment) -> At {
-        let Some(info) = self.moments.get(moment) else { return At { node, ..At::default() } };
-        let own_step = info.ended.filter(|(_, step_node)| *step_node == node).map(|(step, _)| step);
-        let last_step = || self.trace.last_step(node, info.noted);
-        At { time: info.time, step: own_step.unwrap_or_else(last_step), node }
+        let Some(moment_info) = self.moments.get(moment) else { return At { node, ..At::default() } };
+        let ended_step = moment_info.ended.filter(|(_, step_node)| *step_node == node).map(|(step, _)| step);
+        let latest_started_step = || self.trace.last_step(node, moment_info.noted);
+        At { time: moment_info.time, step: ended_step.unwrap_or_else(latest_started_step), node }
     }
 }

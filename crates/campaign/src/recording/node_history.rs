@@ -1,7 +1,7 @@
-//! The states and logs of one node over time, stored as changes.
+//! The Raft state and the logs of one node over the course of a run, stored as deltas.
 //!
-//! Each change to a log replaces a suffix of it. The entry at an index comes from the latest change that begins at or
-//! below that index.
+//! Each log change replaces a suffix of the log. The entry at an index therefore comes from the
+//! latest change that starts at or below that index.
 
 use crate::recording::Moment;
 use whitewater_check::membership::Membership;
@@ -15,7 +15,8 @@ pub use crate::compat::recording_node_history::*;
 /// The recorded history of one node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NodeHistory {
-    /// The states of the node, in order, each with the first moment at which it is valid.
+    /// The node's state changes, in order: each new state, with the moment from which the state
+    /// applies.
     pub frames: Vec<(Moment, NodeState)>,
     /// The log in memory. Empty while the node is down.
     pub memory: LogHistory,
@@ -23,7 +24,7 @@ pub struct NodeHistory {
     pub disk: LogHistory,
 }
 
-/// The state of a node at a moment.
+/// The volatile and durable state of a node at one point of a run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct NodeState {
     /// Whether the process is alive.
@@ -40,7 +41,8 @@ pub struct NodeState {
     pub last_applied: Index,
     /// The index of the last entry in memory.
     pub last_index: Index,
-    /// The last index that a snapshot covers. While the node is down, this refers to the snapshot on disk.
+    /// The snapshot index: the last log index that the node's snapshot covers. While the node is down,
+    /// this is the index of the snapshot on disk.
     pub covered: Index,
     /// The durable currentTerm.
     pub stored_term: Term,
@@ -50,19 +52,19 @@ pub struct NodeState {
     pub members: Membership,
 }
 
-/// The times at which the timers of a node expire, if they are set.
+/// The deadlines of a node's timers. A timer that is not running has `None`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Timers {
     /// The election timer.
     pub election: Option<Nanos>,
-    /// The interval timer.
+    /// The deadline of the periodic timer, which a leader typically uses for heartbeats.
     pub interval: Option<Nanos>,
 }
 
 /// The faults that still affect a node at the end of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NodeFaults {
-    /// The nodes whose messages do not reach it, as a bit set.
+    /// A bitmask of the peers whose messages cannot reach this node.
     pub unheard: u64,
     /// Whether the process is paused.
     pub paused: bool,
@@ -70,83 +72,97 @@ pub struct NodeFaults {
     pub disk: DiskState,
 }
 
-/// A log over time.
+/// Every version of one Raft log during a run, stored as a list of suffix replacements.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LogHistory {
-    /// The changes, in order.
+    /// The suffix replacements, in chronological order.
     pub changes: Vec<LogChange>,
 }
 
-/// A new suffix of a log, which replaced the old one.
+/// One modification of a log: all entries from index `from` on are replaced by `entries`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogChange {
-    /// The first moment with the new suffix.
+    /// The first moment of the recording at which the log had the new entries.
     pub moment: Moment,
-    /// The first index that differs from the log before.
+    /// The first log index at which the new log differs from the previous log.
     pub from: Index,
-    /// The entries from that index on.
+    /// The new entries, starting at index `valid_from`. Empty if the log was only truncated.
     pub entries: Vec<Entry>,
 }
 
 impl NodeHistory {
-    /// The state of the node at a moment.
+    /// Returns the state of the node at the given point of the run.
     #[must_use]
     pub fn state(&self, moment: Moment) -> NodeState {
-        let end = self.frames.partition_point(|(from, _)| *from <= moment);
-        end.checked_sub(1).map_or_else(NodeState::default, |i| self.frames[i].1)
+        let state_count = self.frames.partition_point(|(valid_from, _)| *valid_from <= moment);
+        state_count.checked_sub(1).map_or_else(NodeState::default, |i| self.frames[i].1)
     }
 
-    /// The first moment at or after `since` at which the node's state satisfies the predicate, if any.
-    pub fn first_where(&self, since: Moment, predicate: impl Fn(&NodeState) -> bool) -> Option<Moment> {
-        let i = self.frames.partition_point(|(from, _)| *from <= since).saturating_sub(1);
-        let frame = self.frames.get(i..)?.iter().find(|(_, state)| predicate(state));
-        frame.map(|(from, _)| (*from).max(since))
+    /// Returns the first point of the run, at or after `start_moment`, at which the node's state satisfies
+    /// `predicate`.
+    pub fn first_moment_where(
+        &self,
+        start_moment: Moment,
+        predicate: impl Fn(&NodeState) -> bool,
+    ) -> Option<Moment> {
+        let i = self.frames.partition_point(|(valid_from, _)| *valid_from <= start_moment).saturating_sub(1);
+        let matching_state = self.frames.get(i..)?.iter().find(|(_, state)| predicate(state));
+        matching_state.map(|(valid_from, _)| (*valid_from).max(start_moment))
     }
 
-    /// The start of the uninterrupted period up to `moment` in which the state satisfied the predicate.
-    /// `None` if the state at `moment` does not satisfy it.
-    pub fn true_since(&self, moment: Moment, predicate: impl Fn(&NodeState) -> bool) -> Option<Moment> {
-        let end = self.frames.partition_point(|(from, _)| *from <= moment);
-        let matching = self.frames[..end].iter().rev().take_while(|(_, state)| predicate(state));
-        matching.last().map(|(from, _)| *from)
+    /// Returns the earliest moment since which the node's state has satisfied `predicate` without
+    /// interruption, up to `moment`. Returns `None` if the state at `moment` does not satisfy the
+    /// predicate.
+    pub fn state_matches_since(
+        &self,
+        moment: Moment,
+        predicate: impl Fn(&NodeState) -> bool,
+    ) -> Option<Moment> {
+        let state_count = self.frames.partition_point(|(valid_from, _)| *valid_from <= moment);
+        let matching_states =
+            self.frames[..state_count].iter().rev().take_while(|(_, state)| predicate(state));
+        matching_states.last().map(|(valid_from, _)| *valid_from)
     }
 }
 
 impl LogHistory {
-    /// The entry at an index, at a moment. `None` if there is no such entry.
+    /// Returns the entry that the log held at `index` at the given point of the run, if any.
     #[must_use]
     pub fn entry(&self, index: Index, moment: Moment) -> Option<Entry> {
-        let change = self.last_change(index, moment)?;
-        change.entries.get(usize::try_from(index - change.from).ok()?).copied()
+        let log_change = self.last_change(index, moment)?;
+        log_change.entries.get(usize::try_from(index - log_change.from).ok()?).copied()
     }
 
-    /// The whole log at a moment, from index 1.
+    /// Reconstructs the whole log, from index 1, as of the given point of the run.
     #[must_use]
     pub fn entries_at(&self, moment: Moment) -> Vec<Entry> {
-        let end = self.changes.partition_point(|change| change.moment <= moment);
+        let change_count = self.changes.partition_point(|log_change| log_change.moment <= moment);
         let mut entries = Vec::new();
-        for change in &self.changes[..end] {
-            entries.truncate(change.from as usize - 1);
-            entries.extend_from_slice(&change.entries);
+        for log_change in &self.changes[..change_count] {
+            entries.truncate(log_change.from as usize - 1);
+            entries.extend_from_slice(&log_change.entries);
         }
         entries
     }
 
-    /// The last change, up to a moment, that wrote or removed the entry at an index. `None` if there is none.
+    /// Returns the most recent log change, at or before `moment`, that wrote or removed the entry at
+    /// `index`.
     #[must_use]
     pub fn last_change(&self, index: Index, moment: Moment) -> Option<&LogChange> {
-        let end = self.changes.partition_point(|change| change.moment <= moment);
-        self.changes[..end].iter().rev().find(|change| change.from <= index)
+        let change_count = self.changes.partition_point(|log_change| log_change.moment <= moment);
+        self.changes[..change_count].iter().rev().find(|log_change| log_change.from <= index)
     }
 
-    /// The first moment after `after` at which the log no longer holds `entry` at an index. `None` if the log keeps it.
+    /// Returns the first moment later than `after` at which `entry` was overwritten or truncated at
+    /// `index`. Returns `None` if the entry stays in the log.
     #[must_use]
-    pub fn lost_at(&self, index: Index, entry: Entry, after: Moment) -> Option<Moment> {
-        let start = self.changes.partition_point(|change| change.moment <= after);
-        let overwrites = |change: &&LogChange| {
-            change.from <= index && change.entries.get((index - change.from) as usize) != Some(&entry)
+    pub fn lost_at(&self, index: Index, entry: Entry, start_moment: Moment) -> Option<Moment> {
+        let first_later_change = self.changes.partition_point(|log_change| log_change.moment <= start_moment);
+        let removes_entry = |log_change: &&LogChange| {
+            log_change.from <= index
+                && log_change.entries.get((index - log_change.from) as usize) != Some(&entry)
         };
-        self.changes[start..].iter().find(overwrites).map(|change| change.moment)
+        self.changes[first_later_change..].iter().find(removes_entry).map(|log_change| log_change.moment)
     }
 }
 
@@ -154,53 +170,59 @@ impl LogHistory {
 mod tests {
     use super::*;
 
-    fn entry(term: Term) -> Entry {
+    fn noop_entry(term: Term) -> Entry {
         Entry { term, command: None }
     }
 
-    fn sample_log() -> LogHistory {
-        let change = |moment, from, terms: &[Term]| LogChange {
+    fn log_with_overwritten_suffix() -> LogHistory {
+        let new_log_change = |moment, from_index, terms: &[Term]| LogChange {
             moment,
-            from,
-            entries: terms.iter().map(|term| entry(*term)).collect(),
+            from: from_index,
+            entries: terms.iter().map(|term| noop_entry(*term)).collect(),
         };
-        LogHistory { changes: vec![change(1, 1, &[1, 1]), change(4, 3, &[2]), change(6, 2, &[3])] }
+        LogHistory {
+            changes: vec![
+                new_log_change(1, 1, &[1, 1]),
+                new_log_change(4, 3, &[2]),
+                new_log_change(6, 2, &[3]),
+            ],
+        }
     }
 
     #[test]
-    fn log_history_returns_latest_write_at_each_moment() {
-        let log = sample_log();
-        let terms =
+    fn log_history_returns_entries_as_of_any_point_in_the_run() {
+        let log = log_with_overwritten_suffix();
+        let terms_at =
             |moment| [1, 2, 3].map(|index| log.entry(index, moment).map_or(0, |entry: Entry| entry.term));
-        assert_eq!(terms(0), [0, 0, 0]);
-        assert_eq!(terms(3), [1, 1, 0]);
-        assert_eq!(terms(4), [1, 1, 2]);
-        assert_eq!(terms(9), [1, 3, 0], "the third entry went with the second");
+        assert_eq!(terms_at(0), [0, 0, 0]);
+        assert_eq!(terms_at(3), [1, 1, 0]);
+        assert_eq!(terms_at(4), [1, 1, 2]);
+        assert_eq!(terms_at(9), [1, 3, 0], "the third entry went with the second");
         assert_eq!(log.entries_at(5).iter().map(|entry| entry.term).collect::<Vec<_>>(), [1, 1, 2]);
         assert_eq!(log.entries_at(6).iter().map(|entry| entry.term).collect::<Vec<_>>(), [1, 3]);
-        assert_eq!(log.last_change(3, 5).map(|change| change.moment), Some(4));
+        assert_eq!(log.last_change(3, 5).map(|log_change| log_change.moment), Some(4));
     }
 
     #[test]
-    fn lost_at_finds_when_entry_was_overwritten_or_truncated() {
-        let log = sample_log();
-        assert_eq!(log.lost_at(2, entry(1), 1), Some(6));
-        assert_eq!(log.lost_at(3, entry(2), 4), Some(6));
-        assert_eq!(log.lost_at(1, entry(1), 1), None);
+    fn log_history_finds_when_an_entry_was_overwritten_or_truncated() {
+        let log = log_with_overwritten_suffix();
+        assert_eq!(log.lost_at(2, noop_entry(1), 1), Some(6));
+        assert_eq!(log.lost_at(3, noop_entry(2), 4), Some(6));
+        assert_eq!(log.lost_at(1, noop_entry(1), 1), None);
     }
 
     #[test]
-    fn node_state_is_valid_until_the_next_change() {
+    fn recorded_node_state_stays_valid_until_the_next_state_change() {
         let state_in_term = |term| NodeState { up: true, term, ..NodeState::default() };
         let history = NodeHistory {
             frames: vec![(2, state_in_term(1)), (5, state_in_term(2)), (7, state_in_term(2))],
             ..NodeHistory::default()
         };
         assert_eq!([0, 2, 4, 5, 9].map(|moment| history.state(moment).term), [0, 1, 1, 2, 2]);
-        assert_eq!(history.first_where(0, |state| state.term == 2), Some(5));
-        assert_eq!(history.first_where(6, |state| state.term == 2), Some(6));
-        assert_eq!(history.first_where(0, |state| state.term == 3), None);
-        assert_eq!(history.true_since(8, |state| state.term == 2), Some(5));
-        assert_eq!(history.true_since(8, |state| state.term == 1), None);
+        assert_eq!(history.first_moment_where(0, |state| state.term == 2), Some(5));
+        assert_eq!(history.first_moment_where(6, |state| state.term == 2), Some(6));
+        assert_eq!(history.first_moment_where(0, |state| state.term == 3), None);
+        assert_eq!(history.state_matches_since(8, |state| state.term == 2), Some(5));
+        assert_eq!(history.state_matches_since(8, |state| state.term == 1), None);
     }
 }

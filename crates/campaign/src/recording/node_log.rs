@@ -1,4 +1,4 @@
-//! Records the lines that nodes log.
+//! Collects the diagnostic log output of the nodes (not their Raft logs) during a run.
 
 use std::cell::Cell;
 use std::ops::ControlFlow;
@@ -7,29 +7,30 @@ use whitewater_scenario::plan::Plan;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Runner, Settings};
 use whitewater_sim::scene::{ClusterState, RunObserver};
-use whitewater_sim::trace::{Keep, NodeLog};
+use whitewater_sim::trace::{NodeLog, TraceRetention};
 use whitewater_sim::verdict::Verdict;
 
-/// An observer that calls a closure on each cluster state and stores the nodes' log lines at the
-/// end.
-pub(crate) struct LogReader<F> {
-    pub(crate) on_state: F,
-    /// Where to store the log. `None` if it is not needed.
-    pub(crate) log: Option<Rc<Cell<NodeLog>>>,
+/// A run observer that calls a closure on each cluster state, and saves the nodes' diagnostic log
+/// output when the run ends.
+pub(crate) struct NodeLogCollector<F> {
+    pub(crate) on_cluster_state: F,
+    /// Receives the nodes' diagnostic log output when the run ends. `None` if the caller does not need
+    /// the output.
+    pub(crate) log_output: Option<Rc<Cell<NodeLog>>>,
 }
 
-impl<F: FnMut(&dyn ClusterState) -> ControlFlow<()>> RunObserver for LogReader<F> {
+impl<F: FnMut(&dyn ClusterState) -> ControlFlow<()>> RunObserver for NodeLogCollector<F> {
     fn sees(&mut self, cluster: &dyn ClusterState) -> ControlFlow<()> {
-        (self.on_state)(cluster)
+        (self.on_cluster_state)(cluster)
     }
 
     fn wants_log(&self) -> bool {
-        self.log.is_some()
+        self.log_output.is_some()
     }
 
     fn ends(&mut self, cluster: &dyn ClusterState) {
-        if let (Some(output), Some(log)) = (&self.log, cluster.log()) {
-            output.set(log.clone());
+        if let (Some(output_cell), Some(log)) = (&self.log_output, cluster.log()) {
+            output_cell.set(log.clone());
         }
     }
 }
@@ -44,9 +45,15 @@ pub fn run_with_log(
     plan: Plan,
     settings: &Settings,
 ) -> Result<(Verdict, NodeLog), Unsupported> {
-    let log = Rc::default();
-    let reader =
-        LogReader { on_state: |_: &dyn ClusterState| ControlFlow::Continue(()), log: Some(Rc::clone(&log)) };
-    let verdict = runner.watched(plan, &Settings { keep: Keep::All, ..*settings }, Box::new(reader))?;
-    Ok((verdict, log.take()))
+    let log_output = Rc::default();
+    let log_collector = NodeLogCollector {
+        on_cluster_state: |_: &dyn ClusterState| ControlFlow::Continue(()),
+        log_output: Some(Rc::clone(&log_output)),
+    };
+    let verdict = runner.watched(
+        plan,
+        &Settings { keep: TraceRetention::All, ..*settings },
+        Box::new(log_collector),
+    )?;
+    Ok((verdict, log_output.take()))
 }

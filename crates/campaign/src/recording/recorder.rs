@@ -1,10 +1,11 @@
 //! The observer that records a run.
 //!
-//! It compares each node with its previous state and stores the difference. It reads only the part
-//! of a log that the node reports as changed. It reads a disk only if its log length, last entry,
-//! snapshot or number of unsynced writes has changed, or if the node has just changed its log or
-//! gone down, which may leave all of those unchanged. Entries that a snapshot replaces stay in the
-//! recording.
+//! After every step, the recorder compares each node with the node's previous state and stores only
+//! what changed. Of an in-memory log, it reads only the part that the node reports as changed. It
+//! rereads a disk if the log length, last entry, snapshot or number of unsynced writes has changed.
+//! It also rereads the disk when the node has just changed its log or gone down, because the disk
+//! may then differ although those four values are the same. Entries that are compacted into a
+//! snapshot stay in the recording.
 
 use crate::recording::indexed_trace::IndexedTrace;
 use crate::recording::node_history::{LogChange, LogHistory, NodeFaults, NodeHistory, NodeState, Timers};
@@ -19,8 +20,8 @@ use whitewater_check::observe::{Observation, Role};
 use whitewater_check::types::{At, Entry, Index, Nanos, NodeId};
 use whitewater_scenario::plan::Quantifier;
 use whitewater_scenario::predicate::Condition;
-use whitewater_sim::contents::Content;
-use whitewater_sim::scene::{ClusterState, DiskContents, Leases, RunObserver};
+use whitewater_sim::contents::RecordContent;
+use whitewater_sim::scene::{ClusterState, DiskContents, LeaseStatus, RunObserver};
 use whitewater_sim::trace::{NodeLog, Record};
 
 /// Feeds cluster states to the recorder, and stops the run after a given step.
@@ -28,26 +29,27 @@ use whitewater_sim::trace::{NodeLog, Record};
 pub(super) struct RecordingObserver {
     pub(super) recorder: Rc<RefCell<Recorder>>,
     pub(super) last_step: u32,
-    pub(super) detail: Detail,
+    pub(super) detail_level: DetailLevel,
 }
 
-/// What is recorded besides the trace and the states of the nodes.
+/// Selects the optional, costly data to record in addition to the trace and the node states.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Detail {
-    /// The lines that the nodes log.
-    pub(super) log: bool,
-    /// The contents of the trace's records.
-    pub(super) contents: bool,
-    /// The expectations whose conditions are evaluated at every moment.
-    pub(super) conditions: Vec<(Quantifier, Condition)>,
+pub(super) struct DetailLevel {
+    /// Whether to record the nodes' diagnostic log output.
+    pub(super) include_node_log: bool,
+    /// Whether to record the full contents of trace records, such as the entries in a message.
+    pub(super) include_record_contents: bool,
+    /// The conditions of scenario expectations to evaluate after every step and action.
+    pub(super) tracked_conditions: Vec<(Quantifier, Condition)>,
 }
 
-/// The condition of an expectation, and the moments at which its value changed. It is false before the first.
+/// Tracks when the condition of a scenario expectation became true or false during a run. The
+/// condition counts as false until the first recorded change.
 #[derive(Clone, Debug)]
 pub(crate) struct ConditionHistory {
     pub(crate) quantifier: Quantifier,
     pub(crate) condition: Condition,
-    pub(crate) changes: Vec<(Moment, bool)>,
+    pub(crate) value_changes: Vec<(Moment, bool)>,
 }
 
 impl RunObserver for RecordingObserver {
@@ -57,21 +59,21 @@ impl RunObserver for RecordingObserver {
     }
 
     fn wants_contents(&self) -> bool {
-        self.detail.contents
+        self.detail_level.include_record_contents
     }
 
     fn wants_log(&self) -> bool {
-        self.detail.log
+        self.detail_level.include_node_log
     }
 
     fn ends(&mut self, cluster: &dyn ClusterState) {
         let mut recorder = self.recorder.borrow_mut();
-        recorder.findings = cluster.findings().cloned().unwrap_or_default();
-        recorder.bug_steps = cluster.mistakes().to_vec();
+        recorder.checker_findings = cluster.findings().cloned().unwrap_or_default();
+        recorder.bug_trigger_steps = cluster.mistakes().to_vec();
         recorder.quorum_sizes = cluster.quorum_sizes();
-        recorder.leases = cluster.leases();
-        recorder.contents = cluster.contents().to_vec();
-        recorder.log = cluster.log().cloned().unwrap_or_default();
+        recorder.lease_status = cluster.leases();
+        recorder.record_contents = cluster.contents().to_vec();
+        recorder.node_log_output = cluster.log().cloned().unwrap_or_default();
         recorder.final_faults = node_ids(cluster).map(|node| node_faults(cluster, node)).collect();
     }
 }
@@ -81,9 +83,9 @@ fn node_ids(cluster: &dyn ClusterState) -> impl Iterator<Item = NodeId> + use<> 
 }
 
 fn node_faults(cluster: &dyn ClusterState, node: NodeId) -> NodeFaults {
-    let blocked = node_ids(cluster).filter(|other| *other != node && !cluster.reaches(*other, node));
+    let unreachable_senders = node_ids(cluster).filter(|peer| *peer != node && !cluster.reaches(*peer, node));
     NodeFaults {
-        unheard: blocked.fold(0, |set, other| set | other.bit()),
+        unheard: unreachable_senders.fold(0, |node_mask, peer| node_mask | peer.bit()),
         paused: cluster.server(node).paused,
         disk: cluster.stored(node).state,
     }
@@ -93,158 +95,163 @@ fn node_faults(cluster: &dyn ClusterState, node: NodeId) -> NodeFaults {
 #[derive(Debug, Default)]
 pub(super) struct Recorder {
     moments: Vec<MomentInfo>,
-    nodes: Vec<NodeRecorder>,
-    snapshots: BTreeMap<(NodeId, Index), Vec<u8>>,
+    node_recorders: Vec<NodeRecorder>,
+    snapshot_metadata_by_index: BTreeMap<(NodeId, Index), Vec<u8>>,
     final_faults: Vec<NodeFaults>,
-    findings: Findings,
-    bug_steps: Vec<At>,
-    leases: Leases,
+    checker_findings: Findings,
+    bug_trigger_steps: Vec<At>,
+    lease_status: LeaseStatus,
     quorum_sizes: QuorumSizes,
-    contents: Vec<Content>,
-    log: NodeLog,
-    conditions: Vec<ConditionHistory>,
+    record_contents: Vec<RecordContent>,
+    node_log_output: NodeLog,
+    condition_histories: Vec<ConditionHistory>,
 }
 
-/// Records one node: its history so far, and its last observed state for computing differences.
+/// Records one node. Holds the node's history so far, and the last observed state, against which
+/// the next observation is compared.
 #[derive(Debug, Default)]
 struct NodeRecorder {
     history: NodeHistory,
-    timers: Vec<(Moment, Timers)>,
-    queue_lengths: Vec<(Moment, usize)>,
-    leader_clock: Vec<(u32, Nanos)>,
+    timer_changes: Vec<(Moment, Timers)>,
+    inbox_length_changes: Vec<(Moment, usize)>,
+    leader_clock_readings: Vec<(u32, Nanos)>,
     match_indexes: BTreeMap<NodeId, (Moment, Index)>,
-    state: NodeState,
-    step: u32,
-    /// Whether the last observed step had ended.
+    last_state: NodeState,
+    last_seen_step: u32,
+    /// Whether the node had finished its current step when it was last observed.
     step_ended: bool,
     memory_log: Vec<Entry>,
     disk_log: Vec<Entry>,
     disk_snapshot_index: Index,
-    unsynced: usize,
+    unsynced_write_count: usize,
 }
 
 impl Recorder {
-    pub(super) fn new(nodes: u8, detail: &Detail) -> Self {
-        let nodes = (0..nodes).map(|_| NodeRecorder::default()).collect();
-        let new_history =
-            |(quantifier, condition)| ConditionHistory { quantifier, condition, changes: Vec::new() };
+    pub(super) fn new_entry(node_count: u8, detail_level: &DetailLevel) -> Self {
+        let node_recorders = (0..node_count).map(|_| NodeRecorder::default()).collect();
+        let empty_history =
+            |(quantifier, condition)| ConditionHistory { quantifier, condition, value_changes: Vec::new() };
         Self {
-            nodes,
-            conditions: detail.conditions.iter().cloned().map(new_history).collect(),
+            node_recorders,
+            condition_histories: detail_level.tracked_conditions.iter().cloned().map(empty_history).collect(),
             ..Self::default()
         }
     }
 
-    /// Records the cluster state as a new moment.
+    /// Observes the cluster once, and appends whatever changed since the previous observation.
     pub(super) fn record_moment(&mut self, cluster: &dyn ClusterState) {
         let moment = self.moments.len();
         let mut ended_step = None;
-        for (node, node_recorder) in (0..).map(NodeId).zip(&mut self.nodes) {
+        for (node, node_recorder) in (0..).map(NodeId).zip(&mut self.node_recorders) {
             let old_snapshot_index = node_recorder.disk_snapshot_index;
             if let Some(step) = node_recorder.record_node(cluster, node, moment) {
                 ended_step = Some((step, node));
             }
             if node_recorder.disk_snapshot_index != old_snapshot_index {
-                self.snapshots.insert(
+                self.snapshot_metadata_by_index.insert(
                     (node, node_recorder.disk_snapshot_index),
                     cluster.snapshot_metadata(node).to_vec(),
                 );
             }
         }
-        for history in &mut self.conditions {
-            let is_true = cluster.satisfies(&history.condition);
-            if is_true != history.changes.last().is_some_and(|(_, was_true)| *was_true) {
-                history.changes.push((moment, is_true));
+        for history in &mut self.condition_histories {
+            let condition_holds = cluster.satisfies(&history.condition);
+            if condition_holds != history.value_changes.last().is_some_and(|(_, held_before)| *held_before) {
+                history.value_changes.push((moment, condition_holds));
             }
         }
         self.moments.push(MomentInfo { time: cluster.time(), ended: ended_step, noted: cluster.noted() });
     }
 
-    /// Completes the recording with the trace of its run.
+    /// Combines the recorded node states with the run's trace `records` into a finished recording.
     pub(super) fn into_recording(self, records: Vec<Record>) -> Recording {
-        let (moments, mut nodes) = (self.moments, self.nodes);
-        let queue_lengths = nodes.iter_mut().map(|node| std::mem::take(&mut node.queue_lengths)).collect();
-        let leader_clocks = nodes.iter_mut().map(|node| std::mem::take(&mut node.leader_clock)).collect();
-        let match_indexes = nodes.iter().map(|node| node.match_indexes.clone()).collect();
-        let (histories, timers) = nodes.into_iter().map(|node| (node.history, node.timers)).unzip();
+        let (moments, mut node_recorders) = (self.moments, self.node_recorders);
+        let inbox_length_changes =
+            node_recorders.iter_mut().map(|node| std::mem::take(&mut node.inbox_length_changes)).collect();
+        let leader_clock_readings =
+            node_recorders.iter_mut().map(|node| std::mem::take(&mut node.leader_clock_readings)).collect();
+        let match_indexes = node_recorders.iter().map(|node| node.match_indexes.clone()).collect();
+        let (node_histories, timer_changes) =
+            node_recorders.into_iter().map(|node| (node.history, node.timer_changes)).unzip();
         let trace = IndexedTrace::new(records);
-        let ends = (0..).zip(&moments).filter_map(|(moment, info)| {
-            let (step, node) = info.ended?;
+        let completed_steps = (0..).zip(&moments).filter_map(|(moment, moment_info)| {
+            let (step, node) = moment_info.ended?;
             Some((step, node, moment))
         });
-        let mut step_ends: Vec<_> = ends.collect();
+        let mut step_ends: Vec<_> = completed_steps.collect();
         step_ends.sort_unstable();
         Recording {
             moments,
             step_ends,
-            histories,
+            node_histories,
             trace,
-            timers,
-            snapshots: self.snapshots,
-            match_indexes,
+            timer_changes,
+            snapshot_metadata_by_index: self.snapshot_metadata_by_index,
+            final_match_indexes: match_indexes,
             election_timeout_min: 0,
             election_timeout_max: 0,
-            keeps_writes: false,
-            keeps_write_order: true,
-            recovers_wiped: 0,
+            unsynced_writes_survive: false,
+            crash_keeps_write_order: true,
+            wipe_recovery_node_mask: 0,
             final_faults: self.final_faults,
-            findings: self.findings,
-            bug_steps: self.bug_steps,
-            leases: self.leases,
+            checker_findings: self.checker_findings,
+            bug_trigger_steps: self.bug_trigger_steps,
+            lease_status: self.lease_status,
             quorum_sizes: self.quorum_sizes,
-            contents: self.contents,
-            log: self.log,
-            queue_lengths,
-            leader_clocks,
-            conditions: self.conditions,
+            record_contents: self.record_contents,
+            node_log_output: self.node_log_output,
+            inbox_length_changes,
+            leader_clock_readings,
+            condition_histories: self.condition_histories,
         }
     }
 }
 
 impl NodeRecorder {
-    /// Records one node. Returns the node's step that ended since the previous moment, if any.
+    /// Records the changes to one node's state and logs. Returns the number of the step that the node
+    /// has finished since the previous observation, if any.
     fn record_node(&mut self, cluster: &dyn ClusterState, node: NodeId, moment: Moment) -> Option<u32> {
-        let (process, stored) = (cluster.server(node), cluster.stored(node));
-        let restarted = process.life != self.state.life;
-        let went_down = self.state.up && (restarted || !process.up);
+        let (process, disk_contents) = (cluster.server(node), cluster.stored(node));
+        let has_restarted = process.life != self.last_state.life;
+        let went_down = self.last_state.up && (has_restarted || !process.up);
         let step_ended = !process.blocked && process.up;
-        let just_ended = step_ended && (process.step != self.step || !self.step_ended);
-        if process.step != self.step && self.state.role == Role::Leader {
-            self.leader_clock.push((process.step, process.clock));
+        let step_just_ended = step_ended && (process.step != self.last_seen_step || !self.step_ended);
+        if process.step != self.last_seen_step && self.last_state.role == Role::Leader {
+            self.leader_clock_readings.push((process.step, process.clock));
         }
-        (self.step, self.step_ended) = (process.step, step_ended);
+        (self.last_seen_step, self.step_ended) = (process.step, step_ended);
         let timers = Timers { election: process.election, interval: process.interval };
-        if self.timers.last().is_none_or(|(_, previous)| *previous != timers) {
-            self.timers.push((moment, timers));
+        if self.timer_changes.last().is_none_or(|(_, previous_timers)| *previous_timers != timers) {
+            self.timer_changes.push((moment, timers));
         }
-        if self.queue_lengths.last().map_or(0, |(_, length)| *length) != process.inbox {
-            self.queue_lengths.push((moment, process.inbox));
+        if self.inbox_length_changes.last().map_or(0, |(_, length)| *length) != process.inbox {
+            self.inbox_length_changes.push((moment, process.inbox));
         }
-        let observed = cluster.look(node);
-        let snapshot_index = match (process.up, just_ended) {
+        let observation = cluster.look(node);
+        let snapshot_index = match (process.up, step_just_ended) {
             (true, true) => cluster.covered(node),
-            (true, false) => self.state.covered,
-            (false, _) => stored.covered,
+            (true, false) => self.last_state.covered,
+            (false, _) => disk_contents.covered,
         };
         let state = NodeState {
             up: process.up,
             life: process.life,
-            role: observed.role,
-            term: observed.term,
-            commit_index: observed.commit_index,
-            last_applied: observed.last_applied,
-            last_index: observed.last_index,
+            role: observation.role,
+            term: observation.term,
+            commit_index: observation.commit_index,
+            last_applied: observation.last_applied,
+            last_index: observation.last_index,
             covered: snapshot_index,
-            stored_term: stored.hard_state.term,
-            stored_vote: stored.hard_state.vote,
+            stored_term: disk_contents.hard_state.term,
+            stored_vote: disk_contents.hard_state.vote,
             members: cluster.membership(node),
         };
-        if state != self.state {
+        if state != self.last_state {
             self.history.frames.push((moment, state));
         }
-        let before = std::mem::replace(&mut self.state, state);
-        if just_ended {
-            self.record_memory_log(cluster, node, &observed, &before, moment);
+        let previous_state = std::mem::replace(&mut self.last_state, state);
+        if step_just_ended {
+            self.record_memory_log(cluster, node, &observation, &previous_state, moment);
             self.record_match_indexes(cluster, node, moment);
         } else if !process.up && !self.memory_log.is_empty() {
             self.memory_log.clear();
@@ -253,21 +260,21 @@ impl NodeRecorder {
         self.record_disk_log(
             cluster,
             node,
-            went_down || just_ended && observed.changed_from.is_some(),
+            went_down || step_just_ended && observation.changed_from.is_some(),
             moment,
         );
-        just_ended.then_some(process.step)
+        step_just_ended.then_some(process.step)
     }
 
     fn record_match_indexes(&mut self, cluster: &dyn ClusterState, node: NodeId, moment: Moment) {
-        if self.state.role != Role::Leader {
+        if self.last_state.role != Role::Leader {
             return self.match_indexes.clear();
         }
         for peer in node_ids(cluster).filter(|peer| *peer != node) {
             let index = cluster.progress(node, peer).map_or(0, |progress| progress.match_index);
-            let last_match = self.match_indexes.entry(peer).or_default();
-            if last_match.1 != index {
-                *last_match = (moment, index);
+            let last_match_update = self.match_indexes.entry(peer).or_default();
+            if last_match_update.1 != index {
+                *last_match_update = (moment, index);
             }
         }
     }
@@ -276,28 +283,28 @@ impl NodeRecorder {
         &mut self,
         cluster: &dyn ClusterState,
         node: NodeId,
-        observed: &Observation,
-        before: &NodeState,
+        observation: &Observation,
+        previous_state: &NodeState,
         moment: Moment,
     ) {
-        let (old_len, new_len) = (self.memory_log.len() as u64, observed.last_index);
-        let changed_from = observed.changed_from.unwrap_or(u64::MAX).max(1);
-        let (restarted, snapshot_changed) =
-            (self.state.life != before.life, self.state.covered != before.covered);
-        if !restarted && !snapshot_changed && changed_from == u64::MAX && old_len == new_len {
+        let (old_len, new_len) = (self.memory_log.len() as u64, observation.last_index);
+        let changed_from = observation.changed_from.unwrap_or(u64::MAX).max(1);
+        let (has_restarted, snapshot_changed) =
+            (self.last_state.life != previous_state.life, self.last_state.covered != previous_state.covered);
+        if !has_restarted && !snapshot_changed && changed_from == u64::MAX && old_len == new_len {
             return;
         }
-        let from = if restarted { 1 } else { changed_from.min(old_len.min(new_len) + 1) };
-        let from = if snapshot_changed {
-            first_differing_index(&self.memory_log, from, |index| cluster.entry(node, index))
+        let from_index = if has_restarted { 1 } else { changed_from.min(old_len.min(new_len) + 1) };
+        let from_index = if snapshot_changed {
+            first_differing_index(&self.memory_log, from_index, |index| cluster.entry(node, index))
         } else {
-            from
+            from_index
         };
         let new_entries: Vec<Entry> =
-            (from..=new_len).map_while(|index| cluster.entry(node, index)).collect();
+            (from_index..=new_len).map_while(|index| cluster.entry(node, index)).collect();
         replace_suffix(
             &mut self.memory_log,
-            from as usize - 1,
+            from_index as usize - 1,
             &new_entries,
             moment,
             &mut self.history.memory,
@@ -311,49 +318,73 @@ impl NodeRecorder {
         force_read: bool,
         moment: Moment,
     ) {
-        let DiskContents { covered: snapshot_index, log, unsynced, .. } = cluster.stored(node);
+        let DiskContents { covered: snapshot_index, log, unsynced: unsynced_write_count, .. } =
+            cluster.stored(node);
         let same_length = snapshot_index.saturating_add(log.len() as Index) == self.disk_log.len() as Index;
-        let same_end = same_length && (log.is_empty() || log.last() == self.disk_log.last());
+        let same_log_end = same_length && (log.is_empty() || log.last() == self.disk_log.last());
         let snapshot_changed =
             std::mem::replace(&mut self.disk_snapshot_index, snapshot_index) != snapshot_index;
-        if same_end && !snapshot_changed && unsynced == self.unsynced && !force_read {
+        if same_log_end
+            && !snapshot_changed
+            && unsynced_write_count == self.unsynced_write_count
+            && !force_read
+        {
             return;
         }
-        self.unsynced = unsynced;
+        self.unsynced_write_count = unsynced_write_count;
         let entry_at = |index| cluster.stored_entry(node, index);
-        let from = snapshot_index.min(self.disk_log.len() as Index) + 1;
-        let from =
-            if snapshot_changed { first_differing_index(&self.disk_log, from, entry_at) } else { from };
+        let from_index = snapshot_index.min(self.disk_log.len() as Index) + 1;
+        let from_index = if snapshot_changed {
+            first_differing_index(&self.disk_log, from_index, entry_at)
+        } else {
+            from_index
+        };
         let new_entries: Vec<Entry> =
-            (from..=snapshot_index).map_while(entry_at).chain(log.iter().copied()).collect();
-        replace_suffix(&mut self.disk_log, from as usize - 1, &new_entries, moment, &mut self.history.disk);
+            (from_index..=snapshot_index).map_while(entry_at).chain(log.iter().copied()).collect();
+        replace_suffix(
+            &mut self.disk_log,
+            from_index as usize - 1,
+            &new_entries,
+            moment,
+            &mut self.history.disk,
+        );
     }
 }
 
-/// Scans backwards from index `from` while the entries of `log` differ from those that the lookup
-/// function returns. Returns the lowest differing index, or `from` if the entry before it is equal.
-fn first_differing_index(log: &[Entry], from: Index, entry_at: impl Fn(Index) -> Option<Entry>) -> Index {
-    let differs = |index: &Index| entry_at(*index) != log.get(*index as usize - 1).copied();
-    from - (1..from).rev().take_while(differs).count() as Index
+/// Compares `log` with the entries that `entry_at` returns, going backwards from index `from_index` - 1
+/// for as long as they differ. Returns the lowest differing index found, or `from_index` if the first
+/// entries compared are equal.
+fn first_differing_index(
+    log: &[Entry],
+    from_index: Index,
+    entry_at: impl Fn(Index) -> Option<Entry>,
+) -> Index {
+    let entry_differs = |index: &Index| entry_at(*index) != log.get(*index as usize - 1).copied();
+    from_index - (1..from_index).rev().take_while(entry_differs).count() as Index
 }
 
-/// Replaces the suffix of a log after its first `kept` entries, and records the change, if any.
+/// Replaces everything after the first `prefix_len` entries of `log` with `new_entries`. If the log
+/// changes as a result, appends the change to `history`.
 fn replace_suffix(
     log: &mut Vec<Entry>,
-    kept: usize,
+    prefix_len: usize,
     new_entries: &[Entry],
     moment: Moment,
     history: &mut LogHistory,
 ) {
-    let unchanged = log[kept..].iter().zip(new_entries).take_while(|(old, new)| old == new).count();
-    if unchanged == new_entries.len() && log.len() == kept + unchanged {
+    let unchanged_count = log[prefix_len..]
+        .iter()
+        .zip(new_entries)
+        .take_while(|(old_entry, new_entry)| old_entry == new_entry)
+        .count();
+    if unchanged_count == new_entries.len() && log.len() == prefix_len + unchanged_count {
         return;
     }
-    log.truncate(kept + unchanged);
-    log.extend_from_slice(&new_entries[unchanged..]);
+    log.truncate(prefix_len + unchanged_count);
+    log.extend_from_slice(&new_entries[unchanged_count..]);
     history.changes.push(LogChange {
         moment,
-        from: (kept + unchanged) as u64 + 1,
-        entries: new_entries[unchanged..].to_vec(),
+        from: (prefix_len + unchanged_count) as u64 + 1,
+        entries: new_entries[unchanged_count..].to_vec(),
     });
 }

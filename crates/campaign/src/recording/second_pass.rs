@@ -1,11 +1,12 @@
-//! Decides whether a failing run must be recorded again in more detail.
+//! Decides whether a failing run must be recorded a second time, in more detail.
 //!
-//! Message contents, log lines and the values of conditions are too costly to record in every run, and few
-//! explanations need them. Runs are deterministic, so a second recording shows the same run.
+//! Message contents, the nodes' diagnostic output and the values of expectation conditions are too
+//! costly to record in every run, and few explanations need that data. Runs are deterministic, so
+//! the second recording shows the same run.
 
 use crate::recording::Recording;
-use crate::recording::indexed_trace::receives;
-use crate::recording::recorder::Detail;
+use crate::recording::indexed_trace::is_receipt_of;
+use crate::recording::recorder::DetailLevel;
 use std::collections::BTreeSet;
 use whitewater_check::types::{Command, Entry, Index};
 use whitewater_scenario::plan::{Expect, Plan, Quantifier};
@@ -14,66 +15,75 @@ use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::internal::{ExpectationKind, HasExpectationKind};
 use whitewater_sim::verdict::Verdict;
 
-/// What the explanation of this run needs, in addition to `recorded`.
+/// Returns the level of detail needed to explain this run. The result includes any log output and
+/// record contents that `recorded_detail` already selects.
 pub(super) fn needed_detail(
-    recorded: &Detail,
+    recorded_detail: &DetailLevel,
     plan: &Plan,
     verdict: &Verdict,
     recording: &Recording,
-) -> Detail {
+) -> DetailLevel {
     let has_failure = verdict.failures().next().is_some();
-    Detail {
-        log: recorded.log || has_failure && may_have_lost_metadata(recording),
-        contents: recorded.contents || has_failure && has_altered_entry(recording),
-        conditions: if has_failure { Vec::new() } else { unmet_conditions(plan, verdict) },
+    DetailLevel {
+        include_node_log: recorded_detail.include_node_log
+            || has_failure && may_have_lost_metadata(recording),
+        include_record_contents: recorded_detail.include_record_contents
+            || has_failure && has_altered_entry(recording),
+        tracked_conditions: if has_failure { Vec::new() } else { unmet_conditions(plan, verdict) },
     }
 }
 
-/// The expectations on conditions that the run missed. A missed `sometimes` has no history to record.
+/// Returns the conditions of the expectations that the run failed. An unmet `sometimes` expectation
+/// is left out: its condition was never true, so there is no change to record.
 #[expect(clippy::wildcard_enum_match_arm, reason = "other expectations have no condition that was true")]
 fn unmet_conditions(plan: &Plan, verdict: &Verdict) -> Vec<(Quantifier, Condition)> {
-    let from_predicates = plan.expect.iter().filter_map(|expect| match expect {
+    let predicate_conditions = plan.expect.iter().filter_map(|expectation| match expectation {
         Expect::Finally(predicate) => Some((Quantifier::Finally, predicate.clone().into())),
         Expect::Never(predicate) => Some((Quantifier::Never, predicate.clone().into())),
         _ => None,
     });
     let is_unmet = |(quantifier, condition): &(Quantifier, Condition)| {
-        let text = condition.to_string();
-        let kind = ExpectationKind::Condition(*quantifier, &text);
-        *quantifier != Quantifier::Sometimes && verdict.unmet().any(|unmet| unmet.kind() == kind)
+        let condition_text = condition.to_string();
+        let kind = ExpectationKind::Condition(*quantifier, &condition_text);
+        *quantifier != Quantifier::Sometimes
+            && verdict.unmet().any(|unmet_expectation| unmet_expectation.kind() == kind)
     };
-    from_predicates.chain(plan.expected_conditions().cloned()).filter(is_unmet).collect()
+    predicate_conditions.chain(plan.expected_conditions().cloned()).filter(is_unmet).collect()
 }
 
-/// Returns true if a crash lost a write, and some write contained only metadata. Only the log lines
-/// name those values.
+/// Returns true if a crash lost an unsynced write, and some write in the run contained only
+/// metadata (no term and no entries). The names of such metadata values appear only in the nodes'
+/// diagnostic log output.
 fn may_have_lost_metadata(recording: &Recording) -> bool {
-    let events = || recording.trace().records().iter().map(|record| record.event());
-    events().any(|event| matches!(event, TraceEvent::Crashed { lost: 1.., .. }))
-        && events().any(|event| matches!(event, TraceEvent::Wrote { term: 0, from: None, .. }))
+    let trace_events = || recording.trace().records().iter().map(|record| record.event());
+    trace_events().any(|event| matches!(event, TraceEvent::Crashed { lost: 1.., .. }))
+        && trace_events().any(|event| matches!(event, TraceEvent::Wrote { term: 0, from: None, .. }))
 }
 
-/// Returns true if an AppendEntries delivered an entry that no node had created. Only the message
-/// contents can show whether the sender or the receiver altered it.
+/// Returns true if a follower stored an entry from an AppendEntries that no node had ever created,
+/// so the entry was corrupted during replication. Only the message contents can show whether the
+/// sender or the receiver corrupted the entry.
 fn has_altered_entry(recording: &Recording) -> bool {
-    let key = |(index, entry): (Index, &Entry)| (index, entry.term, entry.command.map(Command::word));
-    let (mut received, mut original) = (BTreeSet::new(), BTreeSet::new());
+    let entry_identity =
+        |(index, entry): (Index, &Entry)| (index, entry.term, entry.command.map(Command::word));
+    let (mut received_entries, mut created_entries) = (BTreeSet::new(), BTreeSet::new());
     for node in recording.node_ids() {
-        for change in &recording.history(node).memory.changes {
-            let event = recording.step_event(node, change.moment);
-            let is_received = event.is_some_and(|(_, event)| receives(event, "AppendEntries"));
-            // A restart or a snapshot only passes on entries that a log had before.
-            let is_copy = event.is_some_and(|(_, event)| {
-                receives(event, "InstallSnapshot")
+        for log_change in &recording.history(node).memory.changes {
+            let event = recording.step_event(node, log_change.moment);
+            let is_append_entries = event.is_some_and(|(_, event)| is_receipt_of(event, "AppendEntries"));
+            // A restart or an installed snapshot creates no entries: both only restore entries that already
+            // existed in some log.
+            let is_restart_or_snapshot = event.is_some_and(|(_, event)| {
+                is_receipt_of(event, "InstallSnapshot")
                     || event.time > 0 && matches!(event.event(), TraceEvent::Started { .. })
             });
-            let entries = (change.from..).zip(&change.entries).map(key);
-            if is_received {
-                received.extend(entries);
-            } else if !is_copy {
-                original.extend(entries);
+            let entries = (log_change.from..).zip(&log_change.entries).map(entry_identity);
+            if is_append_entries {
+                received_entries.extend(entries);
+            } else if !is_restart_or_snapshot {
+                created_entries.extend(entries);
             }
         }
     }
-    !received.is_subset(&original)
+    !received_entries.is_subset(&created_entries)
 }

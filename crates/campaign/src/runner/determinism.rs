@@ -1,7 +1,7 @@
-//! Checks determinism by running a plan twice and comparing the digests.
+//! Checks determinism by running a plan twice and comparing the trace digests.
 //!
-//! The second run uses a new runner. So a difference also shows if a runner keeps state from earlier runs, or if
-//! recording the trace changes the run: the second run never records one.
+//! The second run uses a new runner and does not record a trace. The check therefore also detects a
+//! runner that keeps state from earlier runs, and a run that changes when its trace is recorded.
 
 use whitewater_check::finding::Finding;
 use whitewater_check::property::Property;
@@ -9,16 +9,16 @@ use whitewater_scenario::plan::Plan;
 use whitewater_sim::internal::memory;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Runner, Settings};
-use whitewater_sim::trace::Keep;
+use whitewater_sim::trace::TraceRetention;
 use whitewater_sim::verdict::{StepDigest, Verdict};
 
-/// Two runs of one seed that differ.
+/// A determinism failure: two runs with the same seed produced different results.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Difference {
     /// The seed.
     pub seed: u64,
-    /// The first step whose digest differs, in order of completion. `None` if only the final digests
-    /// differ.
+    /// The first step, in the order in which steps completed, at which the digests of the two runs
+    /// differ. `None` if only the final digests differ.
     pub step: Option<u32>,
     /// The final digests of the two runs.
     pub digests: (u64, u64),
@@ -31,56 +31,61 @@ pub(crate) fn run_twice(
     runner: &mut dyn Runner,
     fresh_runner: &mut dyn Runner,
 ) -> Result<(Verdict, Option<Difference>), Unsupported> {
-    // Both runs record their intermediate digests, so that a difference can be traced to a step.
-    let first = runner.run(plan.clone(), &Settings { ladder: true, ..*settings })?;
-    let untraced = Settings { ladder: true, keep: Keep::Nothing, ..*settings };
-    let second = fresh_runner.run(plan, &untraced)?;
-    let difference = compare(&first, &second);
-    Ok((first, difference))
+    // Both runs record a digest per step, so that the step at which they diverge can be found.
+    let first_run = runner.run(plan.clone(), &Settings { ladder: true, ..*settings })?;
+    let untraced_settings = Settings { ladder: true, keep: TraceRetention::Nothing, ..*settings };
+    let second_run = fresh_runner.run(plan, &untraced_settings)?;
+    let difference = find_difference(&first_run, &second_run);
+    Ok((first_run, difference))
 }
 
-fn compare(first: &Verdict, second: &Verdict) -> Option<Difference> {
-    // Where memory runs out depends on the machine, not on the system.
-    if memory::ran_out_of_memory(first) || memory::ran_out_of_memory(second) {
+fn find_difference(first_run: &Verdict, second_run: &Verdict) -> Option<Difference> {
+    // The step at which a run exhausts memory depends on the host, so such runs are not comparable.
+    if memory::ran_out_of_memory(first_run) || memory::ran_out_of_memory(second_run) {
         return None;
     }
-    let digests = (first.digest, second.digest);
-    let same_violation = first.violation.clone().map(without_panic_details)
-        == second.violation.clone().map(without_panic_details);
-    let is_identical = digests.0 == digests.1 && first.ladder == second.ladder && same_violation;
-    let step = first_difference(&first.ladder, &second.ladder);
-    (!is_identical).then_some(Difference { seed: first.seed, step, digests })
+    let digests = (first_run.digest, second_run.digest);
+    let has_same_violation = first_run.violation.clone().map(without_panic_details)
+        == second_run.violation.clone().map(without_panic_details);
+    let is_identical = digests.0 == digests.1 && first_run.ladder == second_run.ladder && has_same_violation;
+    let step = first_differing_step(&first_run.ladder, &second_run.ladder);
+    (!is_identical).then_some(Difference { seed: first_run.seed, step, digests })
 }
 
-/// Removes the traceback and log lines of a panic. They vary with the moment at which a hung step is stopped.
+/// Keeps only the first line of each message in a panic finding. The traceback and log lines that
+/// follow vary with the moment at which a hung step is interrupted.
 fn without_panic_details(mut finding: Finding) -> Finding {
     if finding.property == Property::Panicked {
-        for fact in &mut finding.facts {
-            fact.text.truncate(fact.text.find('\n').unwrap_or(fact.text.len()));
+        for detail in &mut finding.facts {
+            detail.text.truncate(detail.text.find('\n').unwrap_or(detail.text.len()));
         }
     }
     finding
 }
 
 /// The first step at which two sequences of step digests differ.
-fn first_difference(first: &[StepDigest], second: &[StepDigest]) -> Option<u32> {
-    let common = first.iter().zip(second).take_while(|(a, b)| a == b).count();
+fn first_differing_step(first_digests: &[StepDigest], second_digests: &[StepDigest]) -> Option<u32> {
+    let common_prefix_len = first_digests.iter().zip(second_digests).take_while(|(a, b)| a == b).count();
     // If one sequence is a prefix of the other, the first extra step is the difference.
-    first.get(common).or(second.get(common)).map(|entry| entry.step)
+    first_digests
+        .get(common_prefix_len)
+        .or(second_digests.get(common_prefix_len))
+        .map(|step_digest| step_digest.step)
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{StepDigest, first_difference};
+    use super::{StepDigest, first_differing_step};
 
     fn step_digests(digests: &[u32]) -> Vec<StepDigest> {
         (10..).zip(digests).map(|(step, &digest)| StepDigest { step, digest }).collect()
     }
 
     #[test]
-    fn first_difference_returns_first_step_with_different_digest() {
-        let diverges_at =
-            |first: &[u32], second: &[u32]| first_difference(&step_digests(first), &step_digests(second));
+    fn determinism_check_reports_the_first_step_whose_digest_differs() {
+        let diverges_at = |first_digests: &[u32], second_digests: &[u32]| {
+            first_differing_step(&step_digests(first_digests), &step_digests(second_digests))
+        };
         assert_eq!(diverges_at(&[1, 2, 3], &[1, 2, 3]), None);
         assert_eq!(diverges_at(&[1, 2, 3], &[1, 9, 3]), Some(11));
         assert_eq!(diverges_at(&[1, 2], &[1, 2, 3]), Some(12));

@@ -1,17 +1,19 @@
-//! Passes a scenario's waivers and known failures to its runners, and counts the causes that they report.
+//! Passes a scenario's exemptions (waived properties and known failures) to its runners, and counts
+//! the failure causes that the runners report.
 
 use crate::jobs::batch::Batch;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use whitewater_check::exemptions::{Cause, Exemptions, Source, Waiver};
-use whitewater_check::internal::exercised::Exercised;
+use whitewater_check::exemptions::{Cause, ExemptionSource, Exemptions, Waiver};
+use whitewater_check::internal::exercised::ExercisedChecks;
 use whitewater_check::property::Property;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::Runner;
 use whitewater_sim::verdict::{Outcome, Verdict};
 
-/// The maximum number of new causes kept, because a panic message can differ in every run.
-const MAX_NEW_CAUSES: usize = 256;
+/// The maximum number of distinct failure causes kept that match no known failure. A limit is needed
+/// because a panic message, and so the cause, can differ in every run.
+const MAX_UNKNOWN_FAILURE_CAUSES: usize = 256;
 
 impl Batch<'_> {
     /// Creates a runner that applies the scenario's waivers and known failures.
@@ -22,39 +24,44 @@ impl Batch<'_> {
         runner
     }
 
-    /// The waivers that the system declares.
+    /// The properties that the system under test declares as waived, which means not checked.
     #[must_use]
     pub fn system_waivers(&self) -> Exemptions {
         let runner = (self.runner)();
-        let waiver = |&property: &Property| {
-            Waiver::new(property.name(), runner.waiver_reason(property).unwrap_or_default(), Source::System)
-                .ok()
+        let to_waiver = |&property: &Property| {
+            Waiver::new(
+                property.name(),
+                runner.waiver_reason(property).unwrap_or_default(),
+                ExemptionSource::System,
+            )
+            .ok()
         };
-        Exemptions::new(runner.waives().iter().filter_map(waiver), [])
+        Exemptions::new(runner.waives().iter().filter_map(to_waiver), [])
     }
 
-    /// The exemptions of the scenario and of the system.
+    /// The waived properties and known failures of the scenario, combined with the system's waivers.
     #[must_use]
     pub fn exemptions(&self) -> Exemptions {
         self.scenario.exemptions().union(&self.system_waivers())
     }
 }
 
-/// How often a cause occurred.
+/// The number of runs that failed with one cause, and an example of such a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Occurrences {
-    /// The number of runs. 0 if only a saved failure has the cause.
+pub struct CauseOccurrences {
+    /// The number of runs that failed with this cause. 0 if the cause was only seen when replaying a
+    /// saved failure.
     pub runs: u64,
-    /// The lowest seed, and the name of its scenario.
+    /// The lowest seed that failed with this cause, and the name of that seed's scenario.
     pub example: Option<(u64, String)>,
 }
 
-impl Occurrences {
-    /// Creates a count.
+impl CauseOccurrences {
+    /// Creates the value from a number of runs and an optional example (seed and scenario name).
     #[must_use]
-    pub fn new(runs: u64, example: Option<(u64, String)>) -> Self {
-        Self { runs, example }
+    pub fn new(runs: u64, example_run: Option<(u64, String)>) -> Self {
+        Self { runs, example: example_run }
     }
 
     fn merge(&mut self, other: &Self) {
@@ -69,64 +76,69 @@ impl Occurrences {
 #[non_exhaustive]
 pub struct CauseCounts {
     /// The causes that matched a known failure.
-    pub known: BTreeMap<Cause, Occurrences>,
-    /// The other causes, including those of saved failures. Only the 256 that sort first are kept.
-    pub new: BTreeMap<Cause, Occurrences>,
+    pub known: BTreeMap<Cause, CauseOccurrences>,
+    /// The failure causes that match no known failure, including causes from replayed saved failures.
+    /// Only the 256 that sort first are kept.
+    pub new: BTreeMap<Cause, CauseOccurrences>,
     /// The number of runs that had known failures and no others.
     pub known_runs: u64,
     /// The optional checks that were exercised in any run. `None` if unknown.
     #[doc(hidden)]
-    pub exercised: Option<Exercised>,
-    /// The runs that omitted a liveness stage or probe, by the reason.
+    pub exercised: Option<ExercisedChecks>,
+    /// The runs that skipped a liveness stage or probe, keyed by the reason for skipping it.
     #[doc(hidden)]
-    pub omitted_probes: BTreeMap<String, Occurrences>,
-    /// While recording known failures: maps a stall's cause to the listed symptoms that it replaces.
+    pub omitted_probes: BTreeMap<String, CauseOccurrences>,
+    /// Maps the cause of a stall to the known-failure entries in the legacy format that it supersedes.
+    /// Filled only while the list of known failures is being recorded.
     #[doc(hidden)]
     pub replaces: BTreeMap<Cause, BTreeSet<Cause>>,
 }
 
 impl CauseCounts {
-    /// Adds a cause that a saved failure has reproduced.
+    /// Registers a failure cause that was seen when replaying a saved failure. No run is counted.
     pub fn add_saved(&mut self, cause: Cause) {
         self.new.entry(cause).or_default();
     }
 
     /// Adds the counts of other runs.
     pub fn merge(&mut self, other: &Self) {
-        for (target, source) in [(&mut self.known, &other.known), (&mut self.new, &other.new)] {
-            source.iter().for_each(|(cause, count)| target.entry(cause.clone()).or_default().merge(count));
+        for (own_counts, other_counts) in [(&mut self.known, &other.known), (&mut self.new, &other.new)] {
+            other_counts.iter().for_each(|(cause, occurrences)| {
+                own_counts.entry(cause.clone()).or_default().merge(occurrences)
+            });
         }
         self.known_runs = self.known_runs.saturating_add(other.known_runs);
-        self.add_exercised(other.exercised);
-        for (reason, count) in &other.omitted_probes {
-            self.omitted_probes.entry(reason.clone()).or_default().merge(count);
+        self.add_exercised_checks(other.exercised);
+        for (reason, occurrences) in &other.omitted_probes {
+            self.omitted_probes.entry(reason.clone()).or_default().merge(occurrences);
         }
-        for (cause, replaced) in &other.replaces {
-            self.replaces.entry(cause.clone()).or_default().extend(replaced.iter().cloned());
+        for (cause, replaced_causes) in &other.replaces {
+            self.replaces.entry(cause.clone()).or_default().extend(replaced_causes.iter().cloned());
         }
-        self.truncate();
+        self.evict_excess_causes();
     }
 
-    fn add_exercised(&mut self, exercised: Option<Exercised>) {
-        exercised.into_iter().for_each(|other| self.exercised.get_or_insert_default().merge(other));
+    fn add_exercised_checks(&mut self, exercised_checks: Option<ExercisedChecks>) {
+        exercised_checks.into_iter().for_each(|checks| self.exercised.get_or_insert_default().merge(checks));
     }
 
-    /// Records which legacy stall causes the run's other stall causes replace. A stall cause names its
-    /// scenario only if a known-failures entry from an earlier release lists it that way.
-    fn record_replacements(&mut self, scenario: &Scenario, causes: &[Cause]) {
+    /// Records that the run's stall causes in the current format supersede its stall causes in the legacy
+    /// format. A legacy cause ends with the scenario name, and occurs only if the known-failures list has
+    /// such an entry from an earlier release.
+    fn record_superseded_stall_causes(&mut self, scenario: &Scenario, causes: &[Cause]) {
         // Unmet expectations are filed under `progress` too, but are not stalls.
         let is_stall =
             |cause: &&Cause| cause.property() == Property::Progress && !cause.text().starts_with("unmet `");
-        let suffix = format!(" in {}", scenario.name());
-        let (legacy, current): (Vec<_>, Vec<_>) =
-            causes.iter().filter(is_stall).partition(|cause| cause.text().ends_with(&suffix));
-        for cause in current.into_iter().filter(|_| !legacy.is_empty()) {
-            self.replaces.entry(cause.clone()).or_default().extend(legacy.iter().copied().cloned());
+        let scenario_suffix = format!(" in {}", scenario.name());
+        let (legacy_causes, current_causes): (Vec<_>, Vec<_>) =
+            causes.iter().filter(is_stall).partition(|cause| cause.text().ends_with(&scenario_suffix));
+        for cause in current_causes.into_iter().filter(|_| !legacy_causes.is_empty()) {
+            self.replaces.entry(cause.clone()).or_default().extend(legacy_causes.iter().copied().cloned());
         }
     }
 
-    fn truncate(&mut self) {
-        while self.new.len() > MAX_NEW_CAUSES {
+    fn evict_excess_causes(&mut self) {
+        while self.new.len() > MAX_UNKNOWN_FAILURE_CAUSES {
             // Evict by sort order, not by age, so that the same causes remain in any order of runs.
             self.new.pop_last();
         }
@@ -144,34 +156,34 @@ impl CauseLog {
         self.lock().clone()
     }
 
-    /// Adds the causes of a run, and the reason for a liveness probe that it omitted.
+    /// Counts the failure causes of a run. If the run skipped a liveness probe, also counts the reason.
     pub(crate) fn add(&self, scenario: &Scenario, verdict: &Verdict, causes: Vec<Cause>) {
-        let omitted = verdict.omitted_probe();
+        let skipped_probe_reason = verdict.omitted_probe();
         // Most runs have nothing to record, and need not take the lock that all threads share.
-        if causes.is_empty() && omitted.is_none() {
+        if causes.is_empty() && skipped_probe_reason.is_none() {
             return;
         }
-        let occurrence = Occurrences::new(1, Some((verdict.seed, scenario.name().to_owned())));
+        let occurrence = CauseOccurrences::new(1, Some((verdict.seed, scenario.name().to_owned())));
         let mut counts = self.lock();
-        if let Some(reason) = omitted {
+        if let Some(reason) = skipped_probe_reason {
             counts.omitted_probes.entry(reason.to_owned()).or_default().merge(&occurrence);
         }
-        if scenario.exemptions().accepts_all() {
-            counts.record_replacements(scenario, &causes);
+        if scenario.exemptions().accepts_all_causes() {
+            counts.record_superseded_stall_causes(scenario, &causes);
         }
-        // A run that has causes and still passes had only known failures.
+        // If a run has failure causes but still passes, all of those causes are known failures.
         counts.known_runs += u64::from(!causes.is_empty() && verdict.outcome() == Outcome::Held);
         for cause in causes {
-            let by_cause =
+            let counts_by_cause =
                 if scenario.exemptions().is_known(&cause) { &mut counts.known } else { &mut counts.new };
-            by_cause.entry(cause).or_default().merge(&occurrence);
+            counts_by_cause.entry(cause).or_default().merge(&occurrence);
         }
-        counts.truncate();
+        counts.evict_excess_causes();
     }
 
     /// Adds the optional checks that a run exercised.
-    pub(crate) fn add_exercised(&self, exercised: Option<Exercised>) {
-        self.lock().add_exercised(exercised);
+    pub(crate) fn add_exercised_checks(&self, exercised_checks: Option<ExercisedChecks>) {
+        self.lock().add_exercised_checks(exercised_checks);
     }
 
     fn lock(&self) -> MutexGuard<'_, CauseCounts> {

@@ -1,10 +1,10 @@
-//! A finished run of `run` or `fuzz`, and how it is added to a summary.
+//! The result of one run of the `run` or `fuzz` command, and how to add it to a scenario's summary.
 
 use crate::runner::determinism::Difference;
 use crate::runner::exemptions::CauseLog;
 use crate::runner::summary::Summary;
 use whitewater_check::exemptions::Cause;
-use whitewater_check::internal::exercised::Exercised;
+use whitewater_check::internal::exercised::ExercisedChecks;
 use whitewater_check::property::Property;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::admin_requests::AdminCounts;
@@ -13,51 +13,56 @@ use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::Runner;
 use whitewater_sim::verdict::{Outcome, Verdict};
 
-/// A run that has finished but is not recorded yet.
+/// The result of a run that has finished but has not yet been added to a summary.
 pub(crate) struct FinishedRun {
-    /// The index of its job or batch.
-    pub(crate) job: usize,
+    /// The position of the run's scenario in the campaign's list of jobs or batches.
+    pub(crate) job_index: usize,
     pub(crate) seed: u64,
     pub(crate) result: Result<(Verdict, Option<Difference>), Unsupported>,
-    admin_counts: AdminCounts,
-    causes: Vec<Cause>,
+    admin_request_counts: AdminCounts,
+    failure_causes: Vec<Cause>,
     /// The optional checks that the run exercised.
-    pub(crate) exercised: Option<Exercised>,
+    pub(crate) exercised_checks: Option<ExercisedChecks>,
 }
 
 impl FinishedRun {
-    /// The run that `runner` has just finished.
+    /// Combines the result of a run with the statistics and failure causes that `runner` collected.
     pub(crate) fn new(
-        job: usize,
+        job_index: usize,
         seed: u64,
         result: Result<(Verdict, Option<Difference>), Unsupported>,
         runner: &dyn Runner,
     ) -> Self {
         Self {
-            job,
+            job_index,
             seed,
             result,
-            admin_counts: runner.orders(),
-            causes: runner.causes(),
-            exercised: runner.exercised(),
+            admin_request_counts: runner.orders(),
+            failure_causes: runner.causes(),
+            exercised_checks: runner.exercised(),
         }
     }
 
     /// A run that the system refused.
-    pub(crate) fn refused(job: usize, seed: u64, reason: Unsupported) -> Self {
+    pub(crate) fn rejected(job_index: usize, seed: u64, reason: Unsupported) -> Self {
         Self {
-            job,
+            job_index,
             seed,
             result: Err(reason),
-            admin_counts: AdminCounts::default(),
-            causes: Vec::new(),
-            exercised: None,
+            admin_request_counts: AdminCounts::default(),
+            failure_causes: Vec::new(),
+            exercised_checks: None,
         }
     }
 
-    /// Adds the run to the summary of its scenario, and its causes to `log`. Returns true if it failed or was
-    /// nondeterministic. A refused run has not failed.
-    pub(crate) fn add_to(self, summary: &mut Summary, scenario: &Scenario, log: &CauseLog) -> bool {
+    /// Adds the run to the summary of its scenario, and its failure causes to `cause_log`. Returns true if the
+    /// run failed or was nondeterministic. A run that the system rejected does not count as failed.
+    pub(crate) fn add_to_summary(
+        self,
+        summary: &mut Summary,
+        scenario: &Scenario,
+        cause_log: &CauseLog,
+    ) -> bool {
         let (verdict, difference) = match self.result {
             Ok(result) => result,
             Err(Unsupported(reason)) => {
@@ -65,23 +70,23 @@ impl FinishedRun {
                 return false;
             }
         };
-        let failed = verdict.outcome() != Outcome::Held || difference.is_some();
-        log.add(scenario, &verdict, self.causes);
+        let has_failed = verdict.outcome() != Outcome::Held || difference.is_some();
+        cause_log.add(scenario, &verdict, self.failure_causes);
         summary.add(verdict);
-        summary.orders.merge(&self.admin_counts);
+        summary.orders.merge(&self.admin_request_counts);
         difference.into_iter().for_each(|difference| summary.add_difference(difference));
-        failed
+        has_failed
     }
 
-    /// The run's digest. `None` if the system rejected the run, or if it ran out of memory and so
-    /// cannot be compared.
+    /// The run's final trace digest. `None` if the system rejected the run, or if the run exhausted
+    /// memory, which makes its digest unrepeatable.
     pub(crate) fn digest(&self) -> Option<u64> {
         let (verdict, _) = self.result.as_ref().ok()?;
         (!memory::ran_out_of_memory(verdict)).then_some(verdict.digest)
     }
 
-    /// Returns true if the system panicked or its process failed, even as a known failure.
+    /// Returns true if the system panicked or its process failed, even if that is a known failure.
     pub(crate) fn has_panicked(&self) -> bool {
-        self.causes.iter().any(|cause| cause.property() == Property::Panicked)
+        self.failure_causes.iter().any(|cause| cause.property() == Property::Panicked)
     }
 }

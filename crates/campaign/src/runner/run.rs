@@ -20,7 +20,7 @@ use std::time::Duration;
 use whitewater_check::types::{At, NodeId};
 use whitewater_sim::internal::memory;
 use whitewater_sim::run::{RunMonitor, Settings};
-use whitewater_sim::trace::Keep;
+use whitewater_sim::trace::TraceRetention;
 use whitewater_sim::verdict::{Outcome, Verdict};
 
 #[doc(hidden)]
@@ -28,15 +28,15 @@ pub use crate::compat::run::*;
 
 /// The maximum number of events in a failing run that is explained automatically. Explaining a run
 /// of this size takes a few seconds and a gigabyte of memory.
-const MAX_EXPLAINED_EVENTS: u64 = 4_000_000;
+const MAX_EVENTS_FOR_EXPLANATION: u64 = 4_000_000;
 
-/// The maximum number of finished runs queued for the collector.
+/// The maximum number of finished runs that can wait in the channel to the thread that aggregates them.
 const MAX_PENDING_RESULTS: usize = 256;
 
 /// How often the abort flag is polled.
 const ABORT_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The options of a campaign. They do not affect what the runs find.
+/// The options for running a fixed set of seeds. These options do not affect which failures are found.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RunOptions {
     /// The settings of each run.
@@ -58,10 +58,11 @@ pub enum RunEvent<'a> {
         done: u128,
         /// The number of runs in total.
         total: u128,
-        /// The number of runs with a violation, an unmet expectation or a difference.
+        /// The number of runs with a violation, an unmet expectation or a determinism failure.
         failed: u64,
     },
-    /// A batch is complete: all its runs, and those of all earlier batches, have ended.
+    /// A batch is complete: all its runs, and those of all earlier batches, have ended. Holds the index
+    /// of the batch and its summary.
     Leg(usize, &'a Summary),
 }
 
@@ -70,8 +71,8 @@ pub enum RunEvent<'a> {
 ///
 /// # Panics
 ///
-/// If a worker thread has panicked, this panics with the same message. That is always a bug in Whitewater, because a
-/// panic of the system under test is caught.
+/// If a worker thread has panicked, this function panics with the same message. Such a panic is always
+/// a bug in Whitewater, because panics of the system under test are caught.
 pub fn run(
     batches: &[Batch<'_>],
     options: &RunOptions,
@@ -85,33 +86,40 @@ pub fn run(
 ///
 /// # Panics
 ///
-/// As [`run()`].
+/// If a worker thread has panicked, this function panics with the same message.
 pub fn run_with_causes(
     batches: &[Batch<'_>],
     options: &RunOptions,
     abort: &AtomicBool,
     on_event: &mut dyn FnMut(RunEvent<'_>),
 ) -> (Vec<Summary>, CauseCounts) {
-    let causes = CauseLog::default();
-    let queue = Mutex::new(SeedQueue::new(batches.iter().map(|batch| batch.seeds), Shard::WHOLE));
-    let (sender, results) = sync_channel(MAX_PENDING_RESULTS);
+    let cause_log = CauseLog::default();
+    let seed_queue = Mutex::new(SeedQueue::new(batches.iter().map(|batch| batch.seeds), Shard::WHOLE));
+    let (result_sender, result_receiver) = sync_channel(MAX_PENDING_RESULTS);
     thread::scope(|scope| {
         let monitors: Vec<Arc<RunMonitor>> = (0..options.threads.max(1)).map(|_| Arc::default()).collect();
-        let spawn = |monitor: &Arc<RunMonitor>| {
-            let (queue, sender, monitor) = (&queue, sender.clone(), Arc::clone(monitor));
+        let spawn_worker = |monitor: &Arc<RunMonitor>| {
+            let (seed_queue, result_sender, monitor) =
+                (&seed_queue, result_sender.clone(), Arc::clone(monitor));
             scope.spawn(move || {
-                run_worker(Worker::new(options.settings, monitor, abort), batches, queue, options, &sender)
+                run_worker(
+                    Worker::new(options.settings, monitor, abort),
+                    batches,
+                    seed_queue,
+                    options,
+                    &result_sender,
+                )
             })
         };
-        let workers: Vec<_> = monitors.iter().map(spawn).collect();
-        // Without this, the channel would not disconnect when the last worker exits.
-        drop(sender);
-        let results = ResultStream { receiver: results, abort, monitors: &monitors };
-        let summaries = collect(batches, options, results, &causes, on_event);
+        let workers: Vec<_> = monitors.iter().map(spawn_worker).collect();
+        // Drop the original sender, so that the channel disconnects when the last worker exits.
+        drop(result_sender);
+        let finished_runs = ResultStream { receiver: result_receiver, abort, monitors: &monitors };
+        let summaries = collect_summaries(batches, options, finished_runs, &cause_log, on_event);
         for worker in workers {
             worker.join().unwrap_or_else(|panic| resume_unwind(panic));
         }
-        (summaries, causes.counts())
+        (summaries, cause_log.counts())
     })
 }
 
@@ -119,23 +127,24 @@ pub fn run_with_causes(
 fn run_worker(
     mut worker: Worker<'_>,
     batches: &[Batch<'_>],
-    queue: &Mutex<SeedQueue>,
+    seed_queue: &Mutex<SeedQueue>,
     options: &RunOptions,
-    sender: &SyncSender<FinishedRun>,
+    result_sender: &SyncSender<FinishedRun>,
 ) {
-    while let Some((index, seed)) = worker.next_run(|| locked(queue).take_sequentially()) {
-        let batch = &batches[index];
-        let keep_trace = options.settings.keep == Keep::All && batch.seeds.count() == 1;
-        let mut run = worker.run(index, batch, seed, options.twice);
-        // The trace of a passing run is only shown if it is the only run.
+    while let Some((batch_index, seed)) = worker.next_run(|| locked(seed_queue).take_in_scenario_order()) {
+        let batch = &batches[batch_index];
+        let keep_trace = options.settings.keep == TraceRetention::All && batch.seeds.count() == 1;
+        let mut run = worker.run(batch_index, batch, seed, options.twice);
+        // Discard the trace of a passing run, unless the batch has a single seed and the trace was
+        // requested.
         if let Ok((verdict, _)) = &mut run.result
             && verdict.outcome() == Outcome::Held
             && !keep_trace
         {
             verdict.trace = Vec::new();
         }
-        // A cancelled run has no valid result, and a failed send means that the collector is gone.
-        if worker.is_cancelled() || sender.send(run).is_err() {
+        // Stop if the run was cancelled, which makes its result invalid, or if the receiver is gone.
+        if worker.is_cancelled() || result_sender.send(run).is_err() {
             return;
         }
     }
@@ -167,75 +176,81 @@ impl Iterator for ResultStream<'_> {
 }
 
 /// Aggregates the results and reports each completed batch, in batch order.
-fn collect(
+fn collect_summaries(
     batches: &[Batch<'_>],
     options: &RunOptions,
-    results: ResultStream<'_>,
+    finished_runs: ResultStream<'_>,
     cause_log: &CauseLog,
     on_event: &mut dyn FnMut(RunEvent<'_>),
 ) -> Vec<Summary> {
     let mut summaries: Vec<Summary> = batches.iter().map(Summary::for_batch).collect();
-    let total = batches.iter().map(|batch| batch.seeds.count()).sum();
-    let (mut done, mut failed) = (0, 0);
-    let mut remaining: Vec<u128> = batches.iter().map(|batch| batch.seeds.count()).collect();
-    let mut skipped = vec![0; batches.len()];
-    let mut reported = 0;
-    for run in results {
-        let batch = run.job;
-        skipped[batch] += u128::from(run.result.is_err());
-        failed += u64::from(run.add_to(&mut summaries[batch], batches[batch].scenario, cause_log));
-        done += 1;
-        on_event(RunEvent::Run { done, total, failed });
-        remaining[batch] -= 1;
+    let total_runs = batches.iter().map(|batch| batch.seeds.count()).sum();
+    let (mut finished_count, mut failed_count) = (0, 0);
+    let mut remaining_runs: Vec<u128> = batches.iter().map(|batch| batch.seeds.count()).collect();
+    let mut skipped_runs = vec![0; batches.len()];
+    let mut next_to_report = 0;
+    for run in finished_runs {
+        let batch_index = run.job_index;
+        skipped_runs[batch_index] += u128::from(run.result.is_err());
+        failed_count += u64::from(run.add_to_summary(
+            &mut summaries[batch_index],
+            batches[batch_index].scenario,
+            cause_log,
+        ));
+        finished_count += 1;
+        on_event(RunEvent::Run { done: finished_count, total: total_runs, failed: failed_count });
+        remaining_runs[batch_index] -= 1;
         // Batches can finish out of order. Each is held back until all earlier ones are reported.
-        while remaining.get(reported) == Some(&0) {
-            summaries[reported].skip_runs(skipped[reported]);
-            explain_failures(&batches[reported], options, &mut summaries[reported]);
-            on_event(RunEvent::Leg(reported, &summaries[reported]));
-            reported += 1;
+        while remaining_runs.get(next_to_report) == Some(&0) {
+            summaries[next_to_report].skip_runs(skipped_runs[next_to_report]);
+            explain_failures(&batches[next_to_report], options, &mut summaries[next_to_report]);
+            on_event(RunEvent::Leg(next_to_report, &summaries[next_to_report]));
+            next_to_report += 1;
         }
     }
     // After an abort, finalize the batches that were never completed.
-    for ((batch, summary), skipped) in batches.iter().zip(&mut summaries).zip(skipped).skip(reported) {
-        summary.skip_runs(skipped);
+    for ((batch, summary), skipped_count) in
+        batches.iter().zip(&mut summaries).zip(skipped_runs).skip(next_to_report)
+    {
+        summary.skip_runs(skipped_count);
         explain_failures(batch, options, summary);
     }
     summaries
 }
 
-/// Reruns the reported failures to get their full traces and explanations. If a rerun differs from
-/// the original run, the summary records the difference.
+/// Reruns the failures that the summary reports, to get their full traces and explanations. If a rerun
+/// differs from the original run, the summary records a determinism failure.
 fn explain_failures(batch: &Batch<'_>, options: &RunOptions, summary: &mut Summary) {
     if !options.tells_why {
         return;
     }
     let mut differences = Vec::new();
-    for failure in [&mut summary.violation, &mut summary.missed].into_iter().flatten() {
-        if failure.events > MAX_EXPLAINED_EVENTS {
-            _ = summary.stories.insert(failure.seed, too_long_notice(failure));
+    for failed_run in [&mut summary.violation, &mut summary.missed].into_iter().flatten() {
+        if failed_run.events > MAX_EVENTS_FOR_EXPLANATION {
+            _ = summary.stories.insert(failed_run.seed, run_too_long_notice(failed_run));
             continue;
         }
-        let Ok((rerun, explanation)) = run_and_explain(batch, failure.seed, &options.settings) else {
+        let Ok((rerun, explanation)) = run_and_explain(batch, failed_run.seed, &options.settings) else {
             continue;
         };
-        // The explanation describes the reported failure only if the rerun is the same run.
-        if rerun.digest == failure.digest {
-            failure.trace = rerun.trace;
-            _ = summary.stories.insert(failure.seed, explanation);
-        } else if !memory::ran_out_of_memory(failure) {
-            let digests = (failure.digest, rerun.digest);
-            differences.push(Difference { seed: failure.seed, step: None, digests });
+        // Use the explanation only if the rerun reproduced the original run exactly.
+        if rerun.digest == failed_run.digest {
+            failed_run.trace = rerun.trace;
+            _ = summary.stories.insert(failed_run.seed, explanation);
+        } else if !memory::ran_out_of_memory(failed_run) {
+            let digests = (failed_run.digest, rerun.digest);
+            differences.push(Difference { seed: failed_run.seed, step: None, digests });
         }
     }
     differences.into_iter().for_each(|difference| summary.add_difference(difference));
 }
 
 /// The notice shown instead of an explanation for a run with too many events.
-fn too_long_notice(verdict: &Verdict) -> Explanation {
+fn run_too_long_notice(verdict: &Verdict) -> Explanation {
     let text = format!(
         "not explained, because the run has {} events; `why` explains it, with more time and memory",
         verdict.events
     );
-    let at = At { time: verdict.time, step: verdict.steps, node: NodeId(0) };
-    Explanation { lines: vec![Line { at, text, section: "".into(), broken: false }], needs: None }
+    let end_of_run = At { time: verdict.time, step: verdict.steps, node: NodeId(0) };
+    Explanation { lines: vec![Line { at: end_of_run, text, section: "".into(), broken: false }], needs: None }
 }

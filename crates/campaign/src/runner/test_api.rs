@@ -1,10 +1,11 @@
-//! Runs a campaign as one call in a plain `#[test]`. [`Trial::assert_holds`] returns if every run passed. Otherwise it
-//! panics, and the message says what failed and how to run it again.
+//! Runs a campaign with one call from a plain `#[test]`. [`Trial::assert_holds`] returns if every run
+//! passed. Otherwise it panics with a message that says what failed and how to reproduce the failure.
 //!
-//! The call prints nothing while it runs. After a violation it leaves a capsule in the folder that the test names.
+//! The call prints nothing while it runs. After a violation, it writes a capsule (saved failing run)
+//! to the folder that the test specifies.
 //!
-//! The environment variable [`SEEDS_ENV_VAR`] raises the number of seeds in every such test, which gives a
-//! longer search without changing the code.
+//! The environment variable [`SEEDS_ENV_VAR`] raises the number of seeds in every such test, which
+//! gives a longer search without changing the code.
 
 use crate::atomic_file;
 use crate::failures::capsule::capsule;
@@ -27,7 +28,7 @@ use whitewater_built_in::ALL as BUILT_IN;
 use whitewater_scenario::scenario::encoding::decode;
 use whitewater_scenario::scenario::{Scenario, Seeds};
 use whitewater_sim::run::Settings;
-use whitewater_sim::trace::Keep;
+use whitewater_sim::trace::TraceRetention;
 use whitewater_sim::verdict::Verdict;
 
 #[doc(hidden)]
@@ -36,7 +37,7 @@ pub use crate::compat::test_api::*;
 /// The environment variable with the minimum number of seeds that a test runs.
 pub const SEEDS_ENV_VAR: &str = "WHITEWATER_SEEDS";
 
-/// A system and the scenario that it must pass. [`Trial::new`] fills in defaults that suit most tests.
+/// A test of one system against one scenario. [`Trial::new`] fills in defaults that suit most tests.
 #[derive(Clone, Debug)]
 pub struct Trial<'a> {
     /// The name of the system, as the CLI lists it.
@@ -47,38 +48,38 @@ pub struct Trial<'a> {
     pub scenario: &'a str,
     /// The seeds, inclusive. A scenario with a fixed seed runs with that seed only.
     pub seeds: RangeInclusive<u64>,
-    /// The folder for the capsule of a violation. It is created when it is needed.
+    /// The folder to which failing runs are saved as replayable files (capsules). Created on demand.
     pub capsules: &'a str,
-    /// The shell command that runs a binary with this system. The panic message uses it in the line that replays a
-    /// failure.
+    /// The shell command that starts a binary which contains this system. The panic message uses this
+    /// command in its instructions for replaying a failure.
     pub command: &'a str,
 }
 
 impl<'a> Trial<'a> {
-    /// A test of the system `system` with the scenario file `scenario`: seeds 1 to 200, capsules in `target/failures`,
-    /// and `cargo run --` as the command that replays them.
+    /// Creates a test of `system` with the scenario file `scenario`. By default, the test runs seeds 1 to
+    /// 200, saves failing runs in `target/failures`, and suggests `cargo run --` to replay them.
     #[must_use]
     pub const fn new(system: &'a str, runner: RunnerFactory, scenario: &'a str) -> Self {
-        let (capsules, command) = ("target/failures", "cargo run --");
-        Self { system, runner, scenario, seeds: 1..=200, capsules, command }
+        let (failure_folder, replay_command) = ("target/failures", "cargo run --");
+        Self { system, runner, scenario, seeds: 1..=200, capsules: failure_folder, command: replay_command }
     }
 
     /// Sets the seeds to run, inclusive.
     #[must_use]
-    pub fn seeds(self, seeds: RangeInclusive<u64>) -> Self {
-        Self { seeds, ..self }
+    pub fn seeds(self, seed_range: RangeInclusive<u64>) -> Self {
+        Self { seeds: seed_range, ..self }
     }
 
-    /// Sets the folder for capsules.
+    /// Sets the folder to which failing runs are saved as replayable files (capsules).
     #[must_use]
-    pub fn capsules(self, capsules: &'a str) -> Self {
-        Self { capsules, ..self }
+    pub fn capsules(self, failure_folder: &'a str) -> Self {
+        Self { capsules: failure_folder, ..self }
     }
 
-    /// Sets the shell command for the line that replays a failure.
+    /// Sets the shell command that the panic message suggests for replaying a failure.
     #[must_use]
-    pub fn command(self, command: &'a str) -> Self {
-        Self { command, ..self }
+    pub fn command(self, replay_command: &'a str) -> Self {
+        Self { command: replay_command, ..self }
     }
 
     /// Runs every seed twice, on all cores, and asserts that all runs pass. The environment variable
@@ -86,19 +87,21 @@ impl<'a> Trial<'a> {
     ///
     /// # Panics
     ///
-    /// Panics if [`SEEDS_ENV_VAR`] is not a number, the scenario cannot be read, the system refuses it, a run fails, or
-    /// two runs of one seed differ. The last line of the message is a command that runs the failure again. It uses the
-    /// capsule if one could be written.
+    /// Panics if [`SEEDS_ENV_VAR`] is not a number, the scenario cannot be read, the system rejects the
+    /// scenario, a run fails, or two runs of one seed differ. The last line of the message is a command
+    /// that reproduces the failure, from the saved run if one could be written.
     #[track_caller]
     pub fn assert_holds(&self) -> Summary {
-        let text = read_scenario(self.scenario).unwrap_or_else(|error| panic!("{}: {error}", self.scenario));
-        let scenario = Scenario::parse(self.scenario, &text).unwrap_or_else(|errors| panic!("{}", errors[0]));
+        let scenario_text =
+            read_scenario(self.scenario).unwrap_or_else(|error| panic!("{}: {error}", self.scenario));
+        let scenario =
+            Scenario::parse(self.scenario, &scenario_text).unwrap_or_else(|errors| panic!("{}", errors[0]));
         let seeds = match scenario.seeds() {
             Seeds::Fixed(seed) => SeedRange::single(seed),
             Seeds::Free(_) => {
                 let seeds = SeedRange::new(*self.seeds.start(), *self.seeds.end())
                     .unwrap_or_else(|| panic!("the seed range {:?} is empty", self.seeds));
-                extend_seeds(seeds, env::var_os(SEEDS_ENV_VAR).as_deref())
+                extend_seed_range(seeds, env::var_os(SEEDS_ENV_VAR).as_deref())
                     .unwrap_or_else(|error| panic!("{error}"))
             }
         };
@@ -110,27 +113,31 @@ impl<'a> Trial<'a> {
         let threads = available_parallelism().map_or(1, usize::from);
         let options = RunOptions { settings: Settings::default(), twice: true, tells_why: false, threads };
         let summary = run(&[batch], &options, &AtomicBool::new(false), &mut |_| ()).swap_remove(0);
-        // A passing test prints nothing, so it could not show skipped seeds.
-        let passed = summary.evaluate_strictly(batch.scenario).status() == ScenarioStatus::Held
+        // Fail the test if the system rejected any seed, because a passing test prints nothing and the
+        // skipped seeds would go unnoticed.
+        let all_passed = summary.evaluate_strictly(batch.scenario).status() == ScenarioStatus::Held
             && summary.refused.is_none();
-        assert!(passed, "{}", self.failure_message(&batch, &summary));
+        assert!(all_passed, "{}", self.failure_message(&batch, &summary));
         summary
     }
 
     /// The panic message: what failed, followed by a command that reproduces it.
     fn failure_message(&self, batch: &Batch<'_>, summary: &Summary) -> String {
         let mut message = format!("{} failed {}\n", self.system, self.scenario);
-        let seed = summary
+        let failing_seed = summary
             .difference
             .map(|difference| difference.seed)
             .or_else(|| summary.violation.as_ref().or(summary.missed.as_ref()).map(|verdict| verdict.seed));
-        for (runs, text) in [
+        for (run_count, failure_description) in [
             (summary.differing, "are nondeterministic"),
             (summary.violated, "violate a property"),
             (summary.unmet, "miss an expectation"),
         ] {
-            if runs > 0 {
-                push_line(&mut message, format_args!("  {runs} of {} seeds {text}", summary.wanted));
+            if run_count > 0 {
+                push_line(
+                    &mut message,
+                    format_args!("  {run_count} of {} seeds {failure_description}", summary.wanted),
+                );
             }
         }
         if let Some(step) = summary.difference.and_then(|difference| difference.step) {
@@ -145,17 +152,21 @@ impl<'a> Trial<'a> {
                 format_args!("  {} seeds were skipped: {reason}", summary.skipped_of(batch.seeds)),
             );
         }
-        for text in summary.evaluate_strictly(batch.scenario).never_met() {
-            push_line(&mut message, format_args!("  no run met `{text}`"));
+        for expectation_text in summary.evaluate_strictly(batch.scenario).never_met() {
+            push_line(&mut message, format_args!("  no run met `{expectation_text}`"));
         }
-        // A nondeterministic run cannot be replayed reliably, so it gets no capsule.
-        let failure =
+        // Do not save a nondeterministic run, because it cannot be replayed reliably.
+        let failed_verdict =
             summary.violation.as_ref().or(summary.missed.as_ref()).filter(|_| summary.difference.is_none());
-        if let Some(capsule) = failure.and_then(|verdict| self.save_capsule(batch, verdict.seed)) {
-            push_line(&mut message, format_args!("reproduce: {} replay {}", self.command, capsule.display()));
+        if let Some(capsule_path) = failed_verdict.and_then(|verdict| self.save_capsule(batch, verdict.seed))
+        {
+            push_line(
+                &mut message,
+                format_args!("reproduce: {} replay {}", self.command, capsule_path.display()),
+            );
             return message;
         }
-        let seed_args = match (seed, summary.difference) {
+        let seed_args = match (failing_seed, summary.difference) {
             // Nondeterminism only shows if the seed is run twice.
             (Some(seed), Some(_)) => format!("--seed {seed} --twice"),
             (Some(seed), None) => format!("--seed {seed}"),
@@ -174,40 +185,43 @@ impl<'a> Trial<'a> {
 }
 
 /// Reads a scenario file, falling back to the built-in scenario of that name.
-fn read_scenario(scenario: &str) -> io::Result<String> {
-    match fs::read(scenario) {
+fn read_scenario(path_or_name: &str) -> io::Result<String> {
+    match fs::read(path_or_name) {
         Ok(bytes) => decode(&bytes).map_err(io::Error::other),
         Err(error) => {
             // If there is no such built-in scenario either, report the original file error.
-            let built_in = BUILT_IN.iter().find(|entry| entry.name == scenario);
-            built_in.map(|entry| entry.text.to_owned()).ok_or(error)
+            let matching_built_in =
+                BUILT_IN.iter().find(|built_in_scenario| built_in_scenario.name == path_or_name);
+            matching_built_in.map(|built_in_scenario| built_in_scenario.text.to_owned()).ok_or(error)
         }
     }
 }
 
 impl Trial<'_> {
-    /// Reruns a failing seed and writes its capsule. Returns the path, or `None` on any error.
+    /// Reruns a failing seed and writes it to a capsule (saved failing run). Returns the path of the file,
+    /// or `None` on any error.
     fn save_capsule(&self, batch: &Batch<'_>, seed: u64) -> Option<PathBuf> {
-        let settings = Settings { keep: Keep::All, ladder: true, ..Settings::default() };
+        let settings = Settings { keep: TraceRetention::All, ladder: true, ..Settings::default() };
         let plan = batch.plan(seed);
         let verdict = batch.new_runner().run(plan.clone(), &settings).ok()?;
-        let name = FailureGroup::from_verdict(self.scenario, &verdict)?.file_name(batch.scenario.name());
-        let text = capsule(batch, &plan, &verdict, primary_finding(&verdict)?.as_ref(), None);
-        let file = Path::new(self.capsules).join(name);
-        fs::create_dir_all(self.capsules).and_then(|()| atomic_file::write(&file, text)).ok()?;
+        let file_name = FailureGroup::from_verdict(self.scenario, &verdict)?.file_name(batch.scenario.name());
+        let capsule_text = capsule(batch, &plan, &verdict, primary_finding(&verdict)?.as_ref(), None);
+        let file = Path::new(self.capsules).join(file_name);
+        fs::create_dir_all(self.capsules).and_then(|()| atomic_file::write(&file, capsule_text)).ok()?;
         Some(file)
     }
 }
 
 /// Extends the seed range to the count given in the environment variable [`SEEDS_ENV_VAR`], if larger.
-fn extend_seeds(seeds: SeedRange, env_value: Option<&OsStr>) -> Result<SeedRange, String> {
+fn extend_seed_range(seeds: SeedRange, env_value: Option<&OsStr>) -> Result<SeedRange, String> {
     let Some(env_value) = env_value else { return Ok(seeds) };
-    let count: Option<u64> = env_value.to_str().and_then(|text| text.parse().ok()).filter(|count| *count > 0);
-    let count = count.ok_or_else(|| {
+    let seed_count: Option<u64> =
+        env_value.to_str().and_then(|text| text.parse().ok()).filter(|seed_count| *seed_count > 0);
+    let seed_count = seed_count.ok_or_else(|| {
         format!("{SEEDS_ENV_VAR} is {env_value:?}, but must be a positive number of seeds, such as {SEEDS_ENV_VAR}=5000")
     })?;
-    let last = seeds.first().saturating_add(count - 1).max(seeds.last());
-    Ok(SeedRange::new(seeds.first(), last).expect("the last seed only goes up"))
+    let last_seed = seeds.first().saturating_add(seed_count - 1).max(seeds.last());
+    Ok(SeedRange::new(seeds.first(), last_seed).expect("the last seed only goes up"))
 }
 
 /// Appends a run's violations and unmet expectations to the message.
@@ -217,17 +231,17 @@ fn describe_failures(message: &mut String, verdict: &Verdict) {
             message,
             format_args!(
                 "  {} ({}), seed {}",
-                finding.property.heading(),
+                finding.property.violation_heading(),
                 finding.property.name(),
                 verdict.seed
             ),
         );
-        for fact in &finding.facts {
-            push_line(message, format_args!("    step {}: {}", fact.at.step, fact.text));
+        for detail in &finding.facts {
+            push_line(message, format_args!("    step {}: {}", detail.at.step, detail.text));
         }
     }
-    for unmet in verdict.unmet() {
-        push_line(message, format_args!("  {}, seed {}", unmet.sentence(), verdict.seed));
+    for unmet_expectation in verdict.unmet() {
+        push_line(message, format_args!("  {}, seed {}", unmet_expectation.sentence(), verdict.seed));
     }
 }
 
@@ -241,14 +255,18 @@ mod tests {
 
     #[test]
     fn seeds_env_var_extends_but_never_shortens_the_range() {
-        let extend = |text: &str| extend_seeds(SeedRange::new(11, 20).unwrap(), Some(OsStr::new(text)));
-        assert_eq!(extend_seeds(SeedRange::single(3), None), Ok(SeedRange::single(3)));
-        assert_eq!(extend("5000"), Ok(SeedRange::new(11, 5010).unwrap()));
-        assert_eq!(extend("4"), Ok(SeedRange::new(11, 20).unwrap()));
-        assert_eq!(extend("18446744073709551615"), Ok(SeedRange::new(11, u64::MAX).unwrap()));
-        for invalid in ["", "0", "-1", "many", "1..9", "1e3"] {
-            let message = extend(invalid).unwrap_err();
-            assert!(message.starts_with(&format!("{SEEDS_ENV_VAR} is \"{invalid}\", but")), "{message}");
+        let extend_with_env_value =
+            |text: &str| extend_seed_range(SeedRange::new(11, 20).unwrap(), Some(OsStr::new(text)));
+        assert_eq!(extend_seed_range(SeedRange::single(3), None), Ok(SeedRange::single(3)));
+        assert_eq!(extend_with_env_value("5000"), Ok(SeedRange::new(11, 5010).unwrap()));
+        assert_eq!(extend_with_env_value("4"), Ok(SeedRange::new(11, 20).unwrap()));
+        assert_eq!(extend_with_env_value("18446744073709551615"), Ok(SeedRange::new(11, u64::MAX).unwrap()));
+        for invalid_value in ["", "0", "-1", "many", "1..9", "1e3"] {
+            let message = extend_with_env_value(invalid_value).unwrap_err();
+            assert!(
+                message.starts_with(&format!("{SEEDS_ENV_VAR} is \"{invalid_value}\", but")),
+                "{message}"
+            );
         }
     }
 }

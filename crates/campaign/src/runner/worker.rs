@@ -1,8 +1,8 @@
-//! One thread of a campaign: takes seeds and runs each of them once or twice.
+//! The part of a worker thread that takes seeds and runs each seed, twice if determinism is checked.
 //!
-//! Both [`run`](mod@crate::runner::run) and [`fuzz`](crate::runner::fuzz) use it, but spawn their
-//! own threads. The threads of `run` borrow the caller's scenarios, so they must end before it
-//! returns. The threads of `fuzz` own their data, so the campaign can end even if a run hangs.
+//! Both [`run`](mod@crate::runner::run) and [`fuzz`](crate::runner::fuzz) use this module, but spawn
+//! their own threads. The threads of `run` borrow the caller's scenarios, so they must end before
+//! `run` returns. The threads of `fuzz` own their data, so the campaign can end even if a run hangs.
 
 use crate::jobs::batch::Batch;
 use crate::runner::determinism::run_twice;
@@ -16,32 +16,40 @@ use whitewater_sim::run::{RunMonitor, Runner, Settings};
 /// One thread of a campaign.
 pub(crate) struct Worker<'a> {
     settings: Settings,
-    /// Exposes the progress of the current run to other threads, and lets them cancel it.
+    /// Lets other threads read the progress of the current run and cancel the run.
     monitor: Arc<RunMonitor>,
     /// When set, no thread of the campaign takes another seed.
-    stopped: &'a AtomicBool,
+    is_stopped: &'a AtomicBool,
     /// One cached runner per system, so that a run reuses the allocations of the previous one.
-    runners: BTreeMap<String, Box<dyn Runner>>,
+    runners_by_system: BTreeMap<String, Box<dyn Runner>>,
 }
 
 impl<'a> Worker<'a> {
-    pub(crate) fn new(settings: Settings, monitor: Arc<RunMonitor>, stopped: &'a AtomicBool) -> Self {
-        Self { settings, monitor, stopped, runners: BTreeMap::new() }
+    pub(crate) fn new(settings: Settings, monitor: Arc<RunMonitor>, is_stopped: &'a AtomicBool) -> Self {
+        Self { settings, monitor, is_stopped, runners_by_system: BTreeMap::new() }
     }
 
-    /// Takes the next run with `take`. Returns `None` if none is left or the campaign was stopped.
-    pub(crate) fn next_run<T>(&self, take: impl FnOnce() -> Option<T>) -> Option<T> {
-        if self.stopped.load(Ordering::Relaxed) { None } else { take() }
+    /// Takes the next run with `take_run`. Returns `None` if none is left or the campaign was stopped.
+    pub(crate) fn next_run<T>(&self, take_run: impl FnOnce() -> Option<T>) -> Option<T> {
+        if self.is_stopped.load(Ordering::Relaxed) { None } else { take_run() }
     }
 
-    /// Runs a seed. With `twice` it runs the seed again on a new runner and returns the difference, if there is one.
-    pub(crate) fn run(&mut self, job: usize, batch: &Batch<'_>, seed: u64, twice: bool) -> FinishedRun {
+    /// Runs a seed. If `check_determinism` is set, runs the seed again on a new runner and records in the result
+    /// whether the two runs differ.
+    pub(crate) fn run(
+        &mut self,
+        job_index: usize,
+        batch: &Batch<'_>,
+        seed: u64,
+        check_determinism: bool,
+    ) -> FinishedRun {
         let plan = batch.plan(seed);
         let make_runner = || new_runner(batch, &self.monitor);
-        let runner = self.runners.entry(plan.system.name.clone()).or_insert_with(make_runner).as_mut();
-        // Scenarios share the runner, but not their exemptions.
+        let runner =
+            self.runners_by_system.entry(plan.system.name.clone()).or_insert_with(make_runner).as_mut();
+        // The cached runner is reused across scenarios, so set this scenario's exemptions for every run.
         runner.exempt(batch.scenario.exemptions());
-        let result = match twice {
+        let result = match check_determinism {
             true => run_twice(plan, &self.settings, runner, make_runner().as_mut()),
             false => runner.run(plan, &self.settings).map(|verdict| (verdict, None)),
         };
@@ -49,10 +57,10 @@ impl<'a> Worker<'a> {
             Ok((mut verdict, difference)) => {
                 // The per-step digests are only needed to compare the two runs.
                 verdict.ladder = Vec::new();
-                FinishedRun::new(job, seed, Ok((verdict, difference)), runner)
+                FinishedRun::new(job_index, seed, Ok((verdict, difference)), runner)
             }
-            // The runner may still hold the counts of its previous run.
-            Err(reason) => FinishedRun::refused(job, seed, reason),
+            // Do not read statistics from the runner here: they may be left over from its previous run.
+            Err(reason) => FinishedRun::rejected(job_index, seed, reason),
         }
     }
 
@@ -71,7 +79,7 @@ impl Drop for Worker<'_> {
     /// If this thread panics, the other threads stop.
     fn drop(&mut self) {
         if thread::panicking() {
-            self.stopped.store(true, Ordering::Relaxed);
+            self.is_stopped.store(true, Ordering::Relaxed);
         }
     }
 }

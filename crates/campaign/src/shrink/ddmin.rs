@@ -2,42 +2,52 @@
 //! long as the rest still reproduces the failure.
 //!
 //! With a minimum chunk size of 1, the result is 1-minimal: no single element can be removed. The
-//! caller tests the candidates, possibly in parallel, and reports the first one that reproduces.
+//! caller tests the reduced lists, possibly in parallel, and reports the first one that still
+//! reproduces the failure.
 
 use std::ops::Range;
 
-/// Takes the kept positions and ranges over them. Returns the index of the first removable range.
-pub(super) type TryRemove<'a> = &'a mut dyn FnMut(&[usize], &[Range<usize>]) -> Option<usize>;
+/// A callback that takes the positions still kept and a list of ranges within that slice. Returns the
+/// index of the first range that can be removed without losing the failure.
+pub(super) type FindRemovableRange<'a> = &'a mut dyn FnMut(&[usize], &[Range<usize>]) -> Option<usize>;
 
-/// Removes as many of `length` elements as possible, in chunks of at least `min_chunk` elements.
-/// Calls `try_remove` until nothing more can be removed. Returns the remaining positions.
-pub(super) fn ddmin(length: usize, min_chunk: usize, try_remove: TryRemove<'_>) -> Vec<usize> {
-    let mut kept: Vec<usize> = (0..length).collect();
-    let mut chunk_size = length;
-    while chunk_size >= min_chunk.max(1) && !kept.is_empty() {
-        let removed = remove_chunks(&mut kept, chunk_size, try_remove);
+/// Removes as many of `element_count` elements as possible, in chunks of at least `min_chunk_size` elements.
+/// Calls `find_removable` until nothing more can be removed. Returns the remaining positions.
+pub(super) fn ddmin(
+    element_count: usize,
+    min_chunk_size: usize,
+    find_removable: FindRemovableRange<'_>,
+) -> Vec<usize> {
+    let mut kept_positions: Vec<usize> = (0..element_count).collect();
+    let mut chunk_size = element_count;
+    while chunk_size >= min_chunk_size.max(1) && !kept_positions.is_empty() {
+        let removed_any = remove_chunks(&mut kept_positions, chunk_size, find_removable);
         // Repeat the smallest chunk size until nothing changes: one removal can enable another.
-        if chunk_size > min_chunk || !removed {
+        if chunk_size > min_chunk_size || !removed_any {
             chunk_size /= 2;
         }
     }
-    kept
+    kept_positions
 }
 
-/// Tries to remove each chunk once, front to back. Returns true if any was removed.
-fn remove_chunks(kept: &mut Vec<usize>, chunk_size: usize, try_remove: TryRemove<'_>) -> bool {
-    let (mut begin, mut removed) = (0, false);
-    while begin < kept.len() {
-        let starts = (begin..kept.len()).step_by(chunk_size);
-        let ranges: Vec<Range<usize>> =
-            starts.map(|start| start..(start + chunk_size).min(kept.len())).collect();
-        let Some(removable) = try_remove(kept, &ranges) else { break };
-        // Earlier chunks were just rejected, so continue where the removed one was.
-        begin = ranges[removable].start;
-        kept.drain(ranges[removable].clone());
-        removed = true;
+/// Tries to remove each chunk of elements once, front to back. Returns true if any chunk was removed.
+fn remove_chunks(
+    kept_positions: &mut Vec<usize>,
+    chunk_size: usize,
+    find_removable: FindRemovableRange<'_>,
+) -> bool {
+    let (mut scan_from, mut removed_any) = (0, false);
+    while scan_from < kept_positions.len() {
+        let chunk_starts = (scan_from..kept_positions.len()).step_by(chunk_size);
+        let chunk_ranges: Vec<Range<usize>> =
+            chunk_starts.map(|start| start..(start + chunk_size).min(kept_positions.len())).collect();
+        let Some(removable_index) = find_removable(kept_positions, &chunk_ranges) else { break };
+        // The chunks before the removed one were just found to be needed, so do not try them again.
+        scan_from = chunk_ranges[removable_index].start;
+        kept_positions.drain(chunk_ranges[removable_index].clone());
+        removed_any = true;
     }
-    removed
+    removed_any
 }
 
 #[cfg(test)]
@@ -47,53 +57,54 @@ mod tests {
     use proptest::test_runner::RngSeed;
 
     /// Runs [`ddmin`] with a predicate that says whether the kept positions reproduce the failure.
-    fn run_ddmin(length: usize, reproduces: &dyn Fn(&[usize]) -> bool) -> Vec<usize> {
-        let without =
-            |kept: &[usize], range: &Range<usize>| [&kept[..range.start], &kept[range.end..]].concat();
-        ddmin(length, 1, &mut |kept, ranges| {
-            ranges.iter().position(|range| reproduces(&without(kept, range)))
+    fn run_ddmin(element_count: usize, reproduces_failure: &dyn Fn(&[usize]) -> bool) -> Vec<usize> {
+        let without_range = |kept_positions: &[usize], range: &Range<usize>| {
+            [&kept_positions[..range.start], &kept_positions[range.end..]].concat()
+        };
+        ddmin(element_count, 1, &mut |kept_positions, chunk_ranges| {
+            chunk_ranges.iter().position(|range| reproduces_failure(&without_range(kept_positions, range)))
         })
     }
 
     /// A slow reference implementation: removes one position at a time until none can be removed.
-    fn reference_shrink(length: usize, reproduces: &dyn Fn(&[usize]) -> bool) -> Vec<usize> {
-        let mut kept: Vec<usize> = (0..length).collect();
-        while let Some(index) = (0..kept.len()).find(|&index| {
-            let mut fewer = kept.clone();
-            fewer.remove(index);
-            reproduces(&fewer)
+    fn reference_shrink(element_count: usize, reproduces_failure: &dyn Fn(&[usize]) -> bool) -> Vec<usize> {
+        let mut kept_positions: Vec<usize> = (0..element_count).collect();
+        while let Some(index) = (0..kept_positions.len()).find(|&index| {
+            let mut reduced_positions = kept_positions.clone();
+            reduced_positions.remove(index);
+            reproduces_failure(&reduced_positions)
         }) {
-            kept.remove(index);
+            kept_positions.remove(index);
         }
-        kept
+        kept_positions
     }
 
     proptest! {
         #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
         #[test]
-        fn ddmin_keeps_exactly_the_needed_elements(
-            length in 0..60_usize,
-            needed in proptest::collection::btree_set(0..60_usize, 0..8),
+        fn delta_debugging_keeps_exactly_the_elements_needed_for_the_failure(
+            element_count in 0..60_usize,
+            needed_positions in proptest::collection::btree_set(0..60_usize, 0..8),
         ) {
-            let needed: Vec<usize> = needed.into_iter().filter(|index| *index < length).collect();
-            let reproduces = |kept: &[usize]| needed.iter().all(|index| kept.contains(index));
-            prop_assert_eq!(run_ddmin(length, &reproduces), reference_shrink(length, &reproduces));
-            prop_assert_eq!(run_ddmin(length, &reproduces), needed);
+            let needed_positions: Vec<usize> = needed_positions.into_iter().filter(|index| *index < element_count).collect();
+            let reproduces_failure = |kept_positions: &[usize]| needed_positions.iter().all(|index| kept_positions.contains(index));
+            prop_assert_eq!(run_ddmin(element_count, &reproduces_failure), reference_shrink(element_count, &reproduces_failure));
+            prop_assert_eq!(run_ddmin(element_count, &reproduces_failure), needed_positions);
         }
 
         #[test]
-        fn ddmin_result_is_1_minimal_for_any_predicate(length in 1..24_usize, salt in 0..u64::MAX) {
-            let reproduces = |kept: &[usize]| {
-                let set = kept.iter().fold(0_u64, |set, index| set | 1 << index);
-                kept.len() == length || whitewater_scenario::draws::mix(set, salt).is_multiple_of(5)
+        fn delta_debugging_leaves_no_single_removable_element(element_count in 1..24_usize, salt in 0..u64::MAX) {
+            let reproduces_failure = |kept_positions: &[usize]| {
+                let position_mask = kept_positions.iter().fold(0_u64, |position_mask, index| position_mask | 1 << index);
+                kept_positions.len() == element_count || whitewater_scenario::draws::mix(position_mask, salt).is_multiple_of(5)
             };
-            let result = run_ddmin(length, &reproduces);
-            prop_assert!(reproduces(&result));
-            for index in 0..result.len() {
-                let mut fewer = result.clone();
-                fewer.remove(index);
-                prop_assert!(!reproduces(&fewer), "{result:?} needs no {}", result[index]);
+            let shrunk_positions = run_ddmin(element_count, &reproduces_failure);
+            prop_assert!(reproduces_failure(&shrunk_positions));
+            for index in 0..shrunk_positions.len() {
+                let mut reduced_positions = shrunk_positions.clone();
+                reduced_positions.remove(index);
+                prop_assert!(!reproduces_failure(&reduced_positions), "{shrunk_positions:?} needs no {}", shrunk_positions[index]);
             }
         }
     }

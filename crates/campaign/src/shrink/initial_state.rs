@@ -1,4 +1,5 @@
-//! Shrinks the initial disk contents of the nodes, which take time both to read and to simulate.
+//! Shrinks the initial disk contents of the nodes. Long initial logs make a failing run harder to read
+//! and slower to simulate.
 
 use crate::shrink::Shrinker;
 use std::iter;
@@ -6,17 +7,18 @@ use std::ops::Range;
 use whitewater_check::types::Term;
 use whitewater_scenario::plan::{Action, InitialState, Plan};
 
-/// Fractions of a log to try, in eighths.
-const LOG_EIGHTHS: [usize; 5] = [0, 1, 2, 4, 6];
+/// The fractions of an initial log, in eighths, that the shrinker tries to keep.
+const KEPT_LOG_EIGHTHS: [usize; 5] = [0, 1, 2, 4, 6];
 
 impl Shrinker<'_> {
     /// Removes as much of the initial disk contents as possible.
     pub(super) fn shrink_initial_state(&mut self) {
-        while !self.current.plan.stored.is_empty() && !self.is_exhausted() {
+        while !self.current.plan.stored.is_empty() && !self.is_out_of_work() {
             let plan = self.current.plan.clone();
-            // A smaller state may have the same cost, which grows only logarithmically with logs and terms.
+            // Also accept an equal cost. The cost grows only logarithmically with log length and term, so
+            // a smaller initial state may cost the same.
             if self
-                .accept_first(&mut smaller_initial_states(&plan), self.current.cost.saturating_add(1))
+                .accept_first_cheaper(&mut smaller_initial_states(&plan), self.current.cost.saturating_add(1))
                 .is_none()
             {
                 return;
@@ -25,61 +27,71 @@ impl Shrinker<'_> {
     }
 }
 
-/// Returns true if a Raft execution could produce these initial disks. Each entry was written by an
-/// elected leader, so a majority must have reached its term. Other scenarios are rejected.
-pub(super) fn is_reachable_state(plan: &Plan) -> bool {
-    let nodes_at_term = |term: Term| {
-        let groups = plan.stored.iter().filter(|stored| stored.term >= term);
-        groups.fold(0, |nodes, stored| nodes | stored.nodes).count_ones()
+/// Returns true if the initial disk contents pass a check that every Raft execution satisfies: each log
+/// entry was written by an elected leader, so a majority of the nodes must have reached the entry's term.
+pub(super) fn has_reachable_initial_state(plan: &Plan) -> bool {
+    let count_nodes_that_reached = |term: Term| {
+        let initial_states = plan.stored.iter().filter(|initial_state| initial_state.term >= term);
+        initial_states.fold(0, |node_mask, initial_state| node_mask | initial_state.nodes).count_ones()
     };
-    let mut last_terms = plan.stored.iter().filter_map(|stored| stored.log.last());
-    last_terms.all(|term| nodes_at_term(*term) > u32::from(plan.nodes) / 2)
+    let mut last_log_terms = plan.stored.iter().filter_map(|initial_state| initial_state.log.last());
+    last_log_terms.all(|term| count_nodes_that_reached(*term) > u32::from(plan.nodes) / 2)
 }
 
 /// Candidates with smaller initial disks, in this order: all empty, one initial state removed,
 /// shorter logs, lower terms.
 fn smaller_initial_states(plan: &Plan) -> impl Iterator<Item = Plan> {
-    let count = plan.stored.len();
-    let singles = (0..count).map(|index| index..index + 1);
-    let without = |range: Range<usize>| {
-        let mut stored = plan.stored.clone();
-        stored.drain(range);
-        Plan { stored, ..plan.clone() }
+    let state_count = plan.stored.len();
+    let single_state_ranges = (0..state_count).map(|index| index..index + 1);
+    let without_states = |state_range: Range<usize>| {
+        let mut remaining_states = plan.stored.clone();
+        remaining_states.drain(state_range);
+        Plan { stored: remaining_states, ..plan.clone() }
     };
     // With a single initial state, removing it is the same as removing all.
-    let fewer = iter::once(0..count).chain(singles.clone().filter(move |_| count > 1)).map(without);
-    let per_state = singles.flat_map(|range| LOG_EIGHTHS.map(|eighths| (range.clone(), eighths)));
-    let shorter = LOG_EIGHTHS.map(|eighths| (0..count, eighths)).into_iter().chain(per_state);
-    let shorter = shorter.map(|(range, eighths)| with_shorter_logs(plan, range, eighths));
-    let max_term = plan.stored.iter().map(|stored| stored.term).max().unwrap_or(0);
-    let offsets = [max_term, max_term / 2, max_term / 4, max_term / 8, 1]
+    let with_fewer_states = iter::once(0..state_count)
+        .chain(single_state_ranges.clone().filter(move |_| state_count > 1))
+        .map(without_states);
+    let single_truncations = single_state_ranges
+        .flat_map(|state_range| KEPT_LOG_EIGHTHS.map(|kept_eighths| (state_range.clone(), kept_eighths)));
+    let truncations = KEPT_LOG_EIGHTHS
+        .map(|kept_eighths| (0..state_count, kept_eighths))
         .into_iter()
-        .filter(move |offset| (1..max_term).contains(offset));
-    let lower_terms = offsets.map(|offset| with_lower_terms(plan, offset));
-    // Skip unchanged plans: equal costs are accepted, so the caller would loop on them.
-    fewer.chain(shorter.filter(|shorter| shorter.stored != plan.stored)).chain(lower_terms)
+        .chain(single_truncations);
+    let truncated_plans =
+        truncations.map(|(state_range, kept_eighths)| with_shorter_logs(plan, state_range, kept_eighths));
+    let max_term = plan.stored.iter().map(|initial_state| initial_state.term).max().unwrap_or(0);
+    let term_offsets = [max_term, max_term / 2, max_term / 4, max_term / 8, 1]
+        .into_iter()
+        .filter(move |term_offset| (1..max_term).contains(term_offset));
+    let lower_term_plans = term_offsets.map(|term_offset| with_lower_terms(plan, term_offset));
+    // Skip truncations that change nothing. The caller accepts plans of equal cost, so it would accept
+    // an unchanged plan forever.
+    with_fewer_states
+        .chain(truncated_plans.filter(|truncated_plan| truncated_plan.stored != plan.stored))
+        .chain(lower_term_plans)
 }
 
-/// The plan with the logs of the given initial states truncated to `eighths`/8 of their length.
-fn with_shorter_logs(plan: &Plan, range: Range<usize>, eighths: usize) -> Plan {
+/// The plan with the logs of the given initial states truncated to `kept_eighths`/8 of their length.
+fn with_shorter_logs(plan: &Plan, state_range: Range<usize>, kept_eighths: usize) -> Plan {
     let mut plan = plan.clone();
-    for InitialState { log, .. } in &mut plan.stored[range] {
-        log.truncate(log.len() * eighths / 8);
+    for InitialState { log, .. } in &mut plan.stored[state_range] {
+        log.truncate(log.len() * kept_eighths / 8);
     }
     plan
 }
 
 /// The plan with every term lowered by a fixed offset, but not below 1.
-fn with_lower_terms(plan: &Plan, offset: Term) -> Plan {
-    let lower = |term: &mut Term| *term = term.saturating_sub(offset).max(1);
+fn with_lower_terms(plan: &Plan, term_offset: Term) -> Plan {
+    let lower_term = |term: &mut Term| *term = term.saturating_sub(term_offset).max(1);
     let mut plan = plan.clone();
     for InitialState { term, log, .. } in &mut plan.stored {
-        log.iter_mut().chain([term]).for_each(lower);
+        log.iter_mut().chain([term]).for_each(lower_term);
     }
-    // Message selectors that name a term must follow, or they would match other messages.
-    for entry in &mut plan.timeline {
-        if let Action::Intercept(selector, _) = &mut entry.act {
-            selector.term.iter_mut().for_each(lower);
+    // Lower the terms in message filters by the same offset, so that they still match the same messages.
+    for timeline_entry in &mut plan.timeline {
+        if let Action::Intercept(message_filter, _) = &mut timeline_entry.act {
+            message_filter.term.iter_mut().for_each(lower_term);
         }
     }
     plan
@@ -91,27 +103,32 @@ mod tests {
     use whitewater_scenario::scenario::Scenario;
 
     #[test]
-    fn initial_state_candidates_start_empty_and_are_all_smaller() {
+    fn shrinker_tries_empty_initial_disks_then_shorter_logs_and_lower_terms() {
         let text = r#"{
             "version": 1, "name": "old", "about": "Terms 3 and 9.", "nodes": 3, "run_for": "1s",
             "start": [{ "node": ["n1", "n3"], "term": 9, "log": [3, 9] }, { "node": "n2", "term": 3, "entries": 80 }]
         }"#;
         let plan = Scenario::parse("old.json", text).unwrap_or_else(|errors| panic!("{}", errors[0])).plan(1);
-        let sizes = |plan: &Plan| {
-            plan.stored.iter().map(|stored| (stored.term, stored.log.len())).collect::<Vec<_>>()
+        let terms_and_log_lengths = |plan: &Plan| {
+            plan.stored
+                .iter()
+                .map(|initial_state| (initial_state.term, initial_state.log.len()))
+                .collect::<Vec<_>>()
         };
-        let candidates: Vec<_> = smaller_initial_states(&plan).map(|candidate| sizes(&candidate)).collect();
+        let candidates: Vec<_> =
+            smaller_initial_states(&plan).map(|candidate| terms_and_log_lengths(&candidate)).collect();
         assert_eq!(candidates[..4], [vec![], vec![(3, 80)], vec![(9, 2)], vec![(9, 0), (3, 0)]]);
         assert!(
-            candidates.contains(&vec![(9, 2), (3, 10)]) && !candidates.contains(&sizes(&plan)),
+            candidates.contains(&vec![(9, 2), (3, 10)])
+                && !candidates.contains(&terms_and_log_lengths(&plan)),
             "{candidates:?}"
         );
-        let reachable: Vec<_> = smaller_initial_states(&plan)
-            .filter(is_reachable_state)
-            .map(|candidate| sizes(&candidate))
+        let reachable_candidates: Vec<_> = smaller_initial_states(&plan)
+            .filter(has_reachable_initial_state)
+            .map(|candidate| terms_and_log_lengths(&candidate))
             .collect();
         assert_eq!(
-            reachable[..3],
+            reachable_candidates[..3],
             [vec![], vec![(9, 2)], vec![(9, 0), (3, 0)]],
             "n2 alone can't have been a leader"
         );

@@ -1,18 +1,20 @@
 //! Shrinking: reduces a failing run to a minimal, non-random plan that fails in the same way.
 //!
-//! These passes run in `rounds` until they stop making progress (`effort`):
+//! The module `rounds` repeats these passes until `effort` finds that they no longer make progress:
 //!
 //! 1. Generate short random plans, in case one fails in the same way (`random_plans`).
-//! 2. While the plan is long, search for a seed that fails sooner (`reseed`). Script its random
-//!    events as actions (`scripted`), remove actions by kind and by delta debugging (`stages`,
-//!    `ddmin`), and simplify the rest (`simplify`, `initial_state`).
-//! 3. Try small random mutations, also of the plan without its per-message faults (`annealing`).
+//! 2. While the run is long, search for a seed that fails sooner (`reseed`). Convert the run's random
+//!    events to explicit actions (`scripted`), remove actions by kind and by delta debugging
+//!    (`stages`, `ddmin`), and simplify the rest (`simplify`, `initial_state`).
+//! 3. Try small random mutations of the plan, with and without its faults on individual messages
+//!    (`annealing`).
 //!
-//! At checkpoints, each fault is removed in turn to prove that the remaining ones are needed
-//! (`needed_faults`).
+//! At fixed amounts of work (checkpoints), each fault is removed in turn to prove that the remaining
+//! faults are needed (`needed_faults`).
 //!
-//! A candidate is accepted only if it violates the same property with the same kind of causal trail
-//! (`candidate`). Candidates run in parallel (`pool`); the thread count does not affect the result.
+//! A candidate plan is accepted only if it violates the same property through the same kinds of
+//! events (`candidate`). Candidates run in parallel (`pool`), but the number of threads does not
+//! affect the result.
 
 mod annealing;
 mod candidate;
@@ -31,19 +33,19 @@ mod stages;
 use crate::causes::trail::trail;
 use crate::jobs::batch::RunnerFactory;
 pub use crate::shrink::candidate::count_faults;
-use crate::shrink::candidate::{FailurePoint, TargetFailure, cost, is_fault, run_work};
-use crate::shrink::effort::{WorkBudget, next_checkpoint};
-use crate::shrink::needed_faults::CheckedCandidate;
+use crate::shrink::candidate::{FailurePoint, TargetFailure, is_fault, plan_cost, run_work};
+use crate::shrink::effort::{WorkBudget, next_work_checkpoint};
+use crate::shrink::needed_faults::FaultCheckedCandidate;
 pub use crate::shrink::needed_faults::{needed_faults, needed_faults_of_capsule, needed_faults_with};
-use crate::shrink::pool::{BoundedPlan, Pool};
-use crate::shrink::scripted::time_of;
+use crate::shrink::pool::{PlanWithCostLimit, RunnerPool};
+use crate::shrink::scripted::due_time;
 use std::sync::atomic::AtomicBool;
 use whitewater_check::exemptions::Exemptions;
 use whitewater_check::property::Property;
 use whitewater_check::types::Nanos;
 use whitewater_scenario::plan::{Action, Plan};
 use whitewater_sim::run::Settings;
-use whitewater_sim::trace::Keep;
+use whitewater_sim::trace::TraceRetention;
 use whitewater_sim::verdict::Verdict;
 
 #[doc(hidden)]
@@ -51,8 +53,8 @@ pub use crate::compat::shrink::*;
 
 const MS: Nanos = 1_000_000;
 
-/// A delay is short if an election timeout is at least this many times as long. A short delay does not prevent an
-/// election (§5.6).
+/// A delay counts as short if the minimum election timeout is at least this many times longer. Such a
+/// delay cannot prevent an election (§5.6).
 const SHORT_DELAY_DIVISOR: Nanos = 10;
 
 /// A failing run to shrink.
@@ -69,10 +71,10 @@ pub struct FailingCase {
 /// The limits of shrinking.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ShrinkOptions {
-    /// The maximum work, in steps, including cluster startup and linearizability searches. Shrinking
-    /// ends sooner if it stops making progress. A larger budget never gives a costlier plan.
+    /// The maximum work, in simulation steps, including cluster startup and linearizability searches.
+    /// Shrinking ends sooner if it stops making progress. A larger budget never gives a worse result.
     pub budget: u64,
-    /// The number of threads. It does not change the result.
+    /// The number of threads. The shrunk plan does not depend on this number.
     pub threads: usize,
 }
 
@@ -98,140 +100,174 @@ pub struct ShrinkResult {
     pub to: RunSize,
     /// The positions in the timeline of the remaining faults, if each was proven to be needed. Otherwise empty.
     pub needs: Vec<usize>,
-    /// The work of the search, in steps.
+    /// The work that shrinking used, in simulation steps.
     pub spent: u64,
 }
 
 /// Shrinks a failing run. Periodically calls `on_improved` with the smallest plan so far. Setting `abort`
 /// stops early with that plan. Returns `None` if the plan does not violate the property.
 pub fn shrink(
-    case: &FailingCase,
+    failing_case: &FailingCase,
     options: &ShrinkOptions,
     abort: &AtomicBool,
     on_improved: &mut dyn FnMut(&Plan),
 ) -> Option<ShrinkResult> {
-    shrink_with(case, &Exemptions::default(), options, abort, on_improved)
+    shrink_with(failing_case, &Exemptions::default(), options, abort, on_improved)
 }
 
-/// Like [`shrink`], with waivers and known failures, so that a new failure does not shrink into a known one.
+/// Like [`shrink`], but applies waived properties and known failures, so that a new failure does not
+/// shrink into a known one.
 pub fn shrink_with(
-    case: &FailingCase,
+    failing_case: &FailingCase,
     exemptions: &Exemptions,
     options: &ShrinkOptions,
     abort: &AtomicBool,
     on_improved: &mut dyn FnMut(&Plan),
 ) -> Option<ShrinkResult> {
-    let mut pool = Pool::new(case, exemptions, options.threads, abort);
-    let is_panic = case.property == Property::Panicked;
-    // A run that expects a violation reports no causes.
-    let first_plan = if is_panic { case.plan.clone().without_expectations() } else { case.plan.clone() };
-    let verdict = pool.run(
-        &first_plan,
-        &Settings { story: true, keep: Keep::All, ..TargetFailure::settings_for(case.property) },
+    let mut runner_pool = RunnerPool::new(failing_case, exemptions, options.threads, abort);
+    let is_panic = failing_case.property == Property::Panicked;
+    // To identify a panic by its cause, run without expectations: the runner reports no failure causes
+    // for a run that expects a violation.
+    let initial_plan =
+        if is_panic { failing_case.plan.clone().without_expectations() } else { failing_case.plan.clone() };
+    let verdict = runner_pool.run(
+        &initial_plan,
+        &Settings {
+            story: true,
+            keep: TraceRetention::All,
+            ..TargetFailure::settings_for_property(failing_case.property)
+        },
     )?;
-    let panic =
-        pool.runner().causes().into_iter().find(|cause| is_panic && cause.property() == case.property);
-    let finding = verdict.failure_of(case.property)?;
-    let target =
-        TargetFailure { property: case.property, trail: Some(trail(&verdict.trace, finding)), panic };
-    let failure = FailurePoint::new(finding, &verdict);
-    let faults = verdict.story.as_ref().map_or(0, |log| {
-        log.acts.iter().filter(|entry| is_fault(entry) && time_of(entry) <= failure.time).count()
+    let panic_cause = runner_pool
+        .runner()
+        .causes()
+        .into_iter()
+        .find(|cause| is_panic && cause.property() == failing_case.property);
+    let finding = verdict.failure_of(failing_case.property)?;
+    let target_failure = TargetFailure {
+        property: failing_case.property,
+        causal_trail: Some(trail(&verdict.trace, finding)),
+        panic_cause,
+    };
+    let failure_point = FailurePoint::new(finding, &verdict);
+    let fault_count = verdict.story.as_ref().map_or(0, |action_log| {
+        action_log
+            .acts
+            .iter()
+            .filter(|timeline_entry| {
+                is_fault(timeline_entry) && due_time(timeline_entry) <= failure_point.time
+            })
+            .count()
     });
-    let action_kinds = random_plans::action_kinds(verdict.story.as_deref());
-    let from = RunSize { steps: failure.step, faults, nodes: case.plan.nodes };
-    let plan = case.plan.clone().without_expectations();
+    let action_kinds = random_plans::example_actions(verdict.story.as_deref());
+    let original_size =
+        RunSize { steps: failure_point.step, faults: fault_count, nodes: failing_case.plan.nodes };
+    let plan = failing_case.plan.clone().without_expectations();
     let plan = Plan { measures: Vec::new(), free: false, drawn: Vec::new(), ..plan };
-    let current = Candidate { cost: cost(&plan, failure), plan, failure };
+    let current = Candidate { cost: plan_cost(&plan, failure_point), plan, failure_point };
     let mut shrinker = Shrinker {
-        pool,
-        target,
-        original: current.plan.clone(),
-        seeded: current.clone(),
+        runner_pool,
+        target_failure,
+        original_plan: current.plan.clone(),
+        best_randomized: current.clone(),
         // The maximum cost marks that no candidate has been accepted yet.
         best: Candidate { cost: u64::MAX, ..current.clone() },
         current,
-        less_random: None,
-        ddmin_passes: 0,
-        next_reseed: 0,
+        less_random_candidate: None,
+        ddmin_pass_count: 0,
+        next_variation_index: 0,
         action_kinds,
         budget: WorkBudget::new(options.budget),
-        pass_limit: u64::MAX,
-        next_check: Some(next_checkpoint(0)),
-        result: None,
+        pass_work_limit: u64::MAX,
+        next_fault_check_at: Some(next_work_checkpoint(0)),
+        best_checked: None,
         on_improved,
     };
     shrinker.run_rounds();
-    let spent = shrinker.pool.spent;
-    let CheckedCandidate { candidate: best, needed_faults } = shrinker.finish();
-    // While the plan still draws random faults, the faults in its timeline are not all faults.
-    let faults = if best.plan.chaos.is_empty() { count_faults(&best.plan) } else { from.faults };
-    let to = RunSize { steps: best.failure.step, faults, nodes: best.plan.nodes };
-    Some(ShrinkResult { from, to, needs: needed_faults, spent, plan: best.plan })
+    let work_spent = shrinker.runner_pool.work_spent;
+    let FaultCheckedCandidate { candidate: best, needed_faults } = shrinker.finish();
+    // If the shrunk plan still injects faults at random, its timeline does not list all of them, so
+    // report the fault count of the original run.
+    let fault_count =
+        if best.plan.chaos.is_empty() { count_faults(&best.plan) } else { original_size.faults };
+    let shrunk_size = RunSize { steps: best.failure_point.step, faults: fault_count, nodes: best.plan.nodes };
+    Some(ShrinkResult {
+        from: original_size,
+        to: shrunk_size,
+        needs: needed_faults,
+        spent: work_spent,
+        plan: best.plan,
+    })
 }
 
 /// A plan that reproduces the failure.
 #[derive(Clone, Debug)]
 struct Candidate {
     plan: Plan,
-    failure: FailurePoint,
+    failure_point: FailurePoint,
     cost: u64,
 }
 
 impl Candidate {
     /// Creates a candidate, dropping the actions after the failure.
-    fn new(mut plan: Plan, failure: FailurePoint) -> Self {
-        // An entry that waits for a condition has no known time, so it may have fired before the failure.
-        plan.timeline.retain(|entry| time_of(entry) <= failure.time || time_of(entry) == Nanos::MAX);
-        // A failure that is only detected at the end of the run must be detected at the new end, too.
-        plan.run_for = plan.run_for.min((failure.time / MS + 1) * MS);
-        Self { cost: cost(&plan, failure), plan, failure }
+    fn new(mut plan: Plan, failure_point: FailurePoint) -> Self {
+        // Keep the timeline entries that wait for a condition. Their time is unknown, so they may have
+        // fired before the failure.
+        plan.timeline.retain(|timeline_entry| {
+            due_time(timeline_entry) <= failure_point.time || due_time(timeline_entry) == Nanos::MAX
+        });
+        // Shorten the run to just after the failure, but never lengthen it, because some failures are
+        // detected only when the run ends.
+        plan.run_for = plan.run_for.min((failure_point.time / MS + 1) * MS);
+        Self { cost: plan_cost(&plan, failure_point), plan, failure_point }
     }
 }
 
 /// The state shared by all shrinking passes.
 struct Shrinker<'a> {
-    pool: Pool<'a>,
-    target: TargetFailure,
+    runner_pool: RunnerPool<'a>,
+    target_failure: TargetFailure,
     current: Candidate,
     /// The candidate with the lowest cost so far.
     best: Candidate,
-    /// A candidate with fewer random parts than the best one, but a higher cost.
-    less_random: Option<Candidate>,
+    /// An alternative to the best candidate that has fewer sources of randomness but a higher cost.
+    less_random_candidate: Option<Candidate>,
     /// The plan of the failing run.
-    original: Plan,
-    /// The shortest run that still draws its faults and requests from the scenario.
-    seeded: Candidate,
-    /// How many times delta debugging has been applied to such a run.
-    ddmin_passes: u64,
-    /// The index of the next scenario variation to try when reseeding.
-    next_reseed: u64,
-    /// One example of each kind of action in the failing run. New actions are derived from them.
+    original_plan: Plan,
+    /// The shortest failing run whose faults and client requests are still generated at random from a seed.
+    best_randomized: Candidate,
+    /// The number of times that delta debugging has been applied to a run with randomly generated faults.
+    ddmin_pass_count: u64,
+    /// The index of the next scenario variation to try in the search for a seed that fails sooner.
+    next_variation_index: u64,
+    /// One example of each kind of action in the original failing run. Mutations use these examples as
+    /// templates for new actions.
     action_kinds: Vec<Action>,
     budget: WorkBudget,
-    /// The amount of work at which the current pass ends.
-    pass_limit: u64,
-    /// The checkpoint at which the faults of the best plan are checked, unless that has been done.
-    next_check: Option<u64>,
-    /// The cheapest plan of any checkpoint.
-    result: Option<CheckedCandidate>,
+    /// The total amount of work, in simulation steps, at which the current shrinking pass ends.
+    pass_work_limit: u64,
+    /// The amount of work at which to check whether each fault of the best plan is needed. `None` if the
+    /// best plan has already been checked.
+    next_fault_check_at: Option<u64>,
+    /// The cheapest plan among those whose faults have been checked. This is the result of shrinking.
+    best_checked: Option<FaultCheckedCandidate>,
     on_improved: &'a mut dyn FnMut(&Plan),
 }
 
 impl ShrinkOptions {
-    /// Returns true if a search that did this much work was ended by the budget.
+    /// Returns true if shrinking that used `work_spent` steps of work stopped because the budget ran out.
     #[must_use]
-    pub fn is_exhausted_by(&self, spent: u64) -> bool {
-        spent >= WorkBudget::new(self.budget).limit()
+    pub fn is_exhausted_by(&self, work_spent: u64) -> bool {
+        work_spent >= WorkBudget::new(self.budget).work_limit()
     }
 }
 
 impl ShrinkResult {
-    /// The size by which results are compared: steps and nodes, 12 for each fault, 2 for each other action, and
-    /// more for what is still random or on the disks at the start.
+    /// The size by which shrunk runs are compared: 1 for each step and each node, 12 for each fault and 2 for
+    /// each other action, plus penalties for remaining randomness and for initial disk contents.
     #[must_use]
     pub fn cost(&self) -> u64 {
-        cost(&self.plan, FailurePoint { step: self.to.steps, time: self.plan.run_for, events: 0 })
+        plan_cost(&self.plan, FailurePoint { step: self.to.steps, time: self.plan.run_for, event_count: 0 })
     }
 
     /// Returns true if each remaining fault was proven to be needed.
@@ -243,81 +279,93 @@ impl ShrinkResult {
 
 impl Shrinker<'_> {
     /// Returns true if the current pass has used up its share of work, or shrinking has ended.
-    fn is_exhausted(&self) -> bool {
-        self.pool.is_exhausted(self.work_limit())
+    fn is_out_of_work(&self) -> bool {
+        self.runner_pool.is_out_of_work(self.work_limit())
     }
 
     fn work_limit(&self) -> u64 {
-        self.pass_limit.min(self.budget.limit())
+        self.pass_work_limit.min(self.budget.work_limit())
     }
 
     /// Runs a pass with a limit on its work.
-    fn with_budget(&mut self, max_work: u64, pass: impl FnOnce(&mut Self)) {
-        let outer_limit = self.pass_limit;
+    fn with_budget(&mut self, max_work: u64, run_pass: impl FnOnce(&mut Self)) {
+        let outer_work_limit = self.pass_work_limit;
         // A nested pass may not exceed the limit of the pass that contains it.
-        self.pass_limit = outer_limit.min(self.pool.spent.saturating_add(max_work));
-        pass(self);
-        self.pass_limit = outer_limit;
+        self.pass_work_limit = outer_work_limit.min(self.runner_pool.work_spent.saturating_add(max_work));
+        run_pass(self);
+        self.pass_work_limit = outer_work_limit;
     }
 
     /// Returns true if the failure is only detected at the end of the run.
-    fn fails_at_end(&self) -> bool {
-        self.current.failure.time >= self.current.plan.run_for
+    fn fails_at_end_of_run(&self) -> bool {
+        self.current.failure_point.time >= self.current.plan.run_for
     }
 
-    /// Returns true if a delay is too short to cause the stall, or if the failure is not a stall.
-    fn is_short_delay(&self, time: Nanos) -> bool {
-        !self.target.is_stall() || time * SHORT_DELAY_DIVISOR <= self.current.plan.timing.election_timeout_min
+    /// Returns true if a delay is acceptable in a shrunk plan. For a stall, the delay must be too short to
+    /// cause the stall by itself. For other failures, any delay is acceptable.
+    fn is_short_delay(&self, delay: Nanos) -> bool {
+        !self.target_failure.is_stall()
+            || delay * SHORT_DELAY_DIVISOR <= self.current.plan.timing.election_timeout_min
     }
 
-    /// Accepts the first candidate that reproduces the failure and costs less than `max_cost`. Returns its
-    /// index.
-    fn accept_first(&mut self, candidates: &mut dyn Iterator<Item = Plan>, max_cost: u64) -> Option<usize> {
-        self.accept_first_bounded(&mut candidates.map(|plan| (plan, max_cost)))
+    /// Makes the first candidate plan that reproduces the failure and costs less than `max_cost` the current
+    /// plan. Returns the position of that plan among the candidates.
+    fn accept_first_cheaper(
+        &mut self,
+        candidates: &mut dyn Iterator<Item = Plan>,
+        max_cost: u64,
+    ) -> Option<usize> {
+        self.accept_first_under_own_limit(&mut candidates.map(|plan| (plan, max_cost)))
     }
 
-    /// Accepts the first candidate that reproduces the failure and costs less than its own bound.
-    /// Returns its index.
-    fn accept_first_bounded(&mut self, candidates: &mut dyn Iterator<Item = BoundedPlan>) -> Option<usize> {
-        if self.is_exhausted() {
+    /// Like `accept_first_cheaper`, but each candidate plan is paired with its own cost limit.
+    fn accept_first_under_own_limit(
+        &mut self,
+        candidates: &mut dyn Iterator<Item = PlanWithCostLimit>,
+    ) -> Option<usize> {
+        if self.is_out_of_work() {
             return None;
         }
-        let winner =
-            self.pool.first_accepted(candidates, &self.target, self.current.failure, self.work_limit())?;
-        self.current = Candidate::new(winner.plan, winner.failure);
+        let accepted = self.runner_pool.find_first_accepted(
+            candidates,
+            &self.target_failure,
+            self.current.failure_point,
+            self.work_limit(),
+        )?;
+        self.current = Candidate::new(accepted.plan, accepted.failure_point);
         // Some passes accept a costlier plan, so the current plan is not always the best.
         if self.current.cost < self.best.cost {
-            // A smaller budget would have stopped at that checkpoint with the previous best plan, so check
-            // that plan before replacing it.
-            if self.next_check.is_some_and(|checkpoint| checkpoint <= winner.spent_before) {
-                self.checkpoint();
+            // If a work checkpoint has passed, check the previous best plan before replacing it. A smaller
+            // budget would have returned that plan, and a larger budget must not give a worse result.
+            if self.next_fault_check_at.is_some_and(|checkpoint| checkpoint <= accepted.work_spent_before) {
+                self.check_best_plan_faults();
             }
             self.best = self.current.clone();
-            self.next_check = Some(next_checkpoint(winner.spent_before));
-            self.budget.record_improvement(self.best.cost, winner.spent_before);
+            self.next_fault_check_at = Some(next_work_checkpoint(accepted.work_spent_before));
+            self.budget.record_improvement(self.best.cost, accepted.work_spent_before);
         }
-        Some(winner.index)
+        Some(accepted.candidate_index)
     }
 
-    /// Runs the current plan and records its events as actions.
-    fn record_actions(&mut self) -> Option<Verdict> {
-        let settings = self.target.settings(self.current.failure.events * 2 + 1_000);
+    /// Runs the current plan and returns a verdict that lists the run's events as scriptable actions.
+    fn run_with_action_log(&mut self) -> Option<Verdict> {
+        let settings = self.target_failure.run_settings(self.current.failure_point.event_count * 2 + 1_000);
         let plan = self.current.plan.clone();
-        self.pool.run(&plan, &Settings { story: true, ..settings })
+        self.runner_pool.run(&plan, &Settings { story: true, ..settings })
     }
 }
 
-impl Pool<'_> {
+impl RunnerPool<'_> {
     fn run(&mut self, plan: &Plan, settings: &Settings) -> Option<Verdict> {
         let verdict = self.runner().run(plan.clone(), settings).ok()?;
-        self.spent += run_work(plan, Some(&verdict));
+        self.work_spent += run_work(plan, Some(&verdict));
         Some(verdict)
     }
 }
 
 impl TargetFailure {
     /// The settings for a run that looks for any violation of this property.
-    fn settings_for(property: Property) -> Settings {
-        Self { property, trail: None, panic: None }.settings(Settings::default().max_events)
+    fn settings_for_property(property: Property) -> Settings {
+        Self { property, causal_trail: None, panic_cause: None }.run_settings(Settings::default().max_events)
     }
 }

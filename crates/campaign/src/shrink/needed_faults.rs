@@ -11,137 +11,170 @@ use whitewater_scenario::scenario::capsule::RecordedFailure;
 use whitewater_sim::run::Settings;
 
 /// The event limit for a run with a fault removed.
-const MAX_EVENTS: u64 = 300_000;
+const MAX_EVENTS_PER_RERUN: u64 = 300_000;
 
-/// The check at a checkpoint may do this much work, plus 1/`CHECK_WORK_DIVISOR` of the work so far.
-const BASE_CHECK_WORK: u64 = 40_000;
-const CHECK_WORK_DIVISOR: u64 = 8;
+/// The fixed part of the work, in simulation steps, allowed for checking that each fault of the best
+/// plan is needed. The check also gets 1/`FAULT_CHECK_WORK_DIVISOR` of the shrinking work so far.
+const BASE_FAULT_CHECK_WORK: u64 = 40_000;
+const FAULT_CHECK_WORK_DIVISOR: u64 = 8;
 
-/// A plan whose faults were checked.
+/// A failing plan whose faults were each checked for being needed to reproduce the failure.
 #[derive(Clone, Debug)]
-pub(super) struct CheckedCandidate {
+pub(super) struct FaultCheckedCandidate {
     pub candidate: Candidate,
-    /// The positions of its faults, all proven to be needed. Empty if the check did not finish.
+    /// The timeline positions of the plan's faults, all proven to be needed. Empty if the check did not
+    /// finish.
     pub needed_faults: Vec<usize>,
 }
 
-/// Returns the positions in the timeline of the faults that are needed: the property is not violated without them. Runs
-/// the plan once for each fault.
+/// Returns the timeline positions of the needed faults. A fault is needed if the plan does not violate
+/// the property once that fault is removed. Runs the plan once for each fault.
 #[must_use]
-pub fn needed_faults(case: &FailingCase) -> Vec<usize> {
-    needed_faults_with(case, &Exemptions::default())
+pub fn needed_faults(failing_case: &FailingCase) -> Vec<usize> {
+    needed_faults_with(failing_case, &Exemptions::default())
 }
 
-/// Like [`needed_faults`], with waivers and known failures.
+/// Like [`needed_faults`], but applies waived properties and known failures.
 #[must_use]
-pub fn needed_faults_with(case: &FailingCase, exemptions: &Exemptions) -> Vec<usize> {
-    let mut runner = new_runner(case.runner, exemptions);
-    let settings = Settings { max_events: MAX_EVENTS, ..Settings::default() };
-    let mut is_needed = |index: &usize| {
-        let run = runner.run(without_entries(&case.plan, &[*index]), &settings);
-        run.is_ok_and(|run| run.failure_of(case.property).is_none())
+pub fn needed_faults_with(failing_case: &FailingCase, exemptions: &Exemptions) -> Vec<usize> {
+    let mut runner = new_runner(failing_case.runner, exemptions);
+    let settings = Settings { max_events: MAX_EVENTS_PER_RERUN, ..Settings::default() };
+    let mut is_needed = |timeline_index: &usize| {
+        let rerun = runner.run(without_timeline_entries(&failing_case.plan, &[*timeline_index]), &settings);
+        rerun.is_ok_and(|rerun| rerun.failure_of(failing_case.property).is_none())
     };
-    fault_indexes(&case.plan).into_iter().filter(|index| is_needed(index)).collect()
+    fault_positions(&failing_case.plan)
+        .into_iter()
+        .filter(|timeline_index| is_needed(timeline_index))
+        .collect()
 }
 
-/// [`needed_faults_with`] for the run of a capsule. `None` if it was not shrunk.
+/// Returns the timeline positions of the needed faults in a capsule (saved failing run). Returns `None`
+/// if the saved run was not shrunk.
 #[must_use]
-pub fn needed_faults_of_capsule(recorded: &RecordedFailure, batch: &Batch<'_>) -> Option<Vec<usize>> {
-    recorded.shrunk_from.as_ref()?;
-    let case = FailingCase {
+pub fn needed_faults_of_capsule(failure_record: &RecordedFailure, batch: &Batch<'_>) -> Option<Vec<usize>> {
+    failure_record.shrunk_from.as_ref()?;
+    let failing_case = FailingCase {
         plan: batch.plan(batch.seeds.first()),
-        property: recorded.property,
+        property: failure_record.property,
         runner: batch.runner,
     };
-    Some(needed_faults_with(&case, batch.scenario.exemptions()))
+    Some(needed_faults_with(&failing_case, batch.scenario.exemptions()))
 }
 
 /// The plan without the timeline entries at these positions.
-fn without_entries(plan: &Plan, indexes: &[usize]) -> Plan {
-    let kept = (0..).zip(&plan.timeline).filter(|(index, _)| !indexes.contains(index));
-    let timeline = kept.map(|(_, entry)| entry.clone()).collect();
+fn without_timeline_entries(plan: &Plan, removed_indexes: &[usize]) -> Plan {
+    let kept_entries =
+        (0..).zip(&plan.timeline).filter(|(timeline_index, _)| !removed_indexes.contains(timeline_index));
+    let timeline = kept_entries.map(|(_, timeline_entry)| timeline_entry.clone()).collect();
     Plan { timeline, ..plan.clone() }
 }
 
 /// The positions of the faults in the timeline of a plan.
-fn fault_indexes(plan: &Plan) -> Vec<usize> {
-    (0..plan.timeline.len()).filter(|&index| is_fault(&plan.timeline[index])).collect()
+fn fault_positions(plan: &Plan) -> Vec<usize> {
+    (0..plan.timeline.len()).filter(|&timeline_index| is_fault(&plan.timeline[timeline_index])).collect()
 }
 
 impl Shrinker<'_> {
-    /// Removes the best plan's unneeded faults, and stores it as the result if it is the cheapest so
-    /// far. This does not affect the search, which may therefore stop here or continue.
-    pub(super) fn checkpoint(&mut self) {
+    /// Removes the unneeded faults from a copy of the best plan, and stores the copy as the result if it is
+    /// the cheapest so far. The search state is not changed, so the search can either stop or continue.
+    pub(super) fn check_best_plan_faults(&mut self) {
         // Skip the check if this plan was already checked, or if no candidate has been accepted yet.
-        let Some(checkpoint) = self.next_check.take().filter(|_| self.best.cost < u64::MAX) else { return };
-        let checked =
-            self.remove_unneeded_faults(self.best.clone(), BASE_CHECK_WORK + checkpoint / CHECK_WORK_DIVISOR);
-        if self.result.as_ref().is_none_or(|result| checked.candidate.cost < result.candidate.cost) {
-            (self.on_improved)(&checked.candidate.plan);
-            self.result = Some(checked);
+        let Some(check_at_work) = self.next_fault_check_at.take().filter(|_| self.best.cost < u64::MAX)
+        else {
+            return;
+        };
+        let checked_candidate = self.remove_unneeded_faults(
+            self.best.clone(),
+            BASE_FAULT_CHECK_WORK + check_at_work / FAULT_CHECK_WORK_DIVISOR,
+        );
+        if self
+            .best_checked
+            .as_ref()
+            .is_none_or(|best_checked| checked_candidate.candidate.cost < best_checked.candidate.cost)
+        {
+            (self.on_improved)(&checked_candidate.candidate.plan);
+            self.best_checked = Some(checked_candidate);
         }
     }
 
-    /// Returns the result, with default settings restored wherever they make no difference.
-    pub(super) fn finish(mut self) -> CheckedCandidate {
-        self.checkpoint();
+    /// Returns the shrunk plan. The original seed and the default timeouts and delays are restored wherever
+    /// that preserves the failure and the plan's cost.
+    pub(super) fn finish(mut self) -> FaultCheckedCandidate {
+        self.check_best_plan_faults();
         // Without any accepted candidate, the result is the original plan.
-        let mut result = self.result.take().unwrap_or_else(|| CheckedCandidate {
-            candidate: Candidate { plan: self.original.clone(), ..self.seeded.clone() },
+        let mut best_checked = self.best_checked.take().unwrap_or_else(|| FaultCheckedCandidate {
+            candidate: Candidate { plan: self.original_plan.clone(), ..self.best_randomized.clone() },
             needed_faults: Vec::new(),
         });
-        for variation in default_setting_variations(self.original.seed, self.target.is_stall()) {
-            let CheckedCandidate { candidate: before, needed_faults } = &result;
-            let plan = variation(&before.plan);
-            // With an unlimited budget, `is_exhausted` only reports an abort.
-            if plan == before.plan || self.pool.is_exhausted(u64::MAX) {
+        for restore_default in
+            default_setting_variations(self.original_plan.seed, self.target_failure.is_stall())
+        {
+            let FaultCheckedCandidate { candidate: previous, needed_faults } = &best_checked;
+            let plan = restore_default(&previous.plan);
+            // With an unlimited budget, `is_out_of_work` only reports an abort.
+            if plan == previous.plan || self.runner_pool.is_out_of_work(u64::MAX) {
                 continue;
             }
-            let failure =
-                self.target.run_candidate(self.pool.runner(), &plan, before.failure.events * 2 + 100).failure;
-            let candidate = failure
-                .map(|failure| Candidate::new(plan, failure))
-                .filter(|candidate| candidate.cost == before.cost);
+            let failure_point = self
+                .target_failure
+                .run_candidate(self.runner_pool.runner(), &plan, previous.failure_point.event_count * 2 + 100)
+                .failure_point;
+            let candidate = failure_point
+                .map(|failure_point| Candidate::new(plan, failure_point))
+                .filter(|candidate| candidate.cost == previous.cost);
             let Some(candidate) = candidate else { continue };
-            // Other settings can make a fault unnecessary, so repeat the proof if there was one.
-            let checked = self.remove_unneeded_faults(
+            // Changed settings can make a fault unnecessary. If the faults were proven to be needed
+            // before, prove that again.
+            let checked_candidate = self.remove_unneeded_faults(
                 candidate,
-                if needed_faults.is_empty() { 0 } else { BASE_CHECK_WORK },
+                if needed_faults.is_empty() { 0 } else { BASE_FAULT_CHECK_WORK },
             );
-            if (checked.candidate.cost, &checked.needed_faults) == (before.cost, needed_faults) {
-                result = checked;
+            if (checked_candidate.candidate.cost, &checked_candidate.needed_faults)
+                == (previous.cost, needed_faults)
+            {
+                best_checked = checked_candidate;
             }
         }
-        result
+        best_checked
     }
 
-    /// Removes every unneeded fault, even if the run gets longer, and accepts any violation of the
-    /// property. Tries removing all faults together, then each one, then each pair.
-    fn remove_unneeded_faults(&mut self, mut candidate: Candidate, mut allowance: u64) -> CheckedCandidate {
-        let target = TargetFailure { trail: None, ..self.target.clone() };
+    /// Removes every fault that is not needed to violate the property, even if the run gets longer or fails
+    /// through other events. Tries removing all faults together, then each fault, then each pair of faults.
+    fn remove_unneeded_faults(
+        &mut self,
+        mut candidate: Candidate,
+        mut remaining_work: u64,
+    ) -> FaultCheckedCandidate {
+        let target_failure = TargetFailure { causal_trail: None, ..self.target_failure.clone() };
         'plans: loop {
-            let faults = fault_indexes(&candidate.plan);
-            // With one or two faults, the single and pair cases already cover removing all of them.
-            let all_faults = Some(faults.clone()).filter(|all_faults| all_faults.len() > 2);
-            let singles = faults.iter().map(|&index| vec![index]);
-            let pairs = (1..).zip(&faults).flat_map(|(next, a)| faults[next..].iter().map(|b| vec![*a, *b]));
-            for removed in all_faults.into_iter().chain(singles).chain(pairs) {
-                if allowance == 0 || self.pool.is_exhausted(u64::MAX) {
-                    // Pairs come last, so by then every single fault has been shown to be needed.
-                    let needed_faults = if removed.len() == 2 { faults.clone() } else { Vec::new() };
-                    return CheckedCandidate { candidate, needed_faults };
+            let fault_indexes = fault_positions(&candidate.plan);
+            // With one or two faults, removing single faults and pairs already covers removing all faults.
+            let all_faults = Some(fault_indexes.clone()).filter(|all_faults| all_faults.len() > 2);
+            let single_faults = fault_indexes.iter().map(|&timeline_index| vec![timeline_index]);
+            let fault_pairs = (1..)
+                .zip(&fault_indexes)
+                .flat_map(|(next_position, a)| fault_indexes[next_position..].iter().map(|b| vec![*a, *b]));
+            for removed_faults in all_faults.into_iter().chain(single_faults).chain(fault_pairs) {
+                if remaining_work == 0 || self.runner_pool.is_out_of_work(u64::MAX) {
+                    // Pairs are tried last. If the work runs out during the pairs, every single fault has
+                    // already been shown to be needed.
+                    let needed_faults =
+                        if removed_faults.len() == 2 { fault_indexes.clone() } else { Vec::new() };
+                    return FaultCheckedCandidate { candidate, needed_faults };
                 }
-                let plan = without_entries(&candidate.plan, &removed);
-                let CandidateResult { failure, work } =
-                    target.run_candidate(self.pool.runner(), &plan, MAX_EVENTS);
-                allowance = allowance.saturating_sub(work);
-                if let Some(failure) = failure {
-                    // The earlier checks were made on another plan, so start them again.
-                    candidate = Candidate::new(plan, failure);
+                let plan = without_timeline_entries(&candidate.plan, &removed_faults);
+                let CandidateResult { failure_point, work_done: work } =
+                    target_failure.run_candidate(self.runner_pool.runner(), &plan, MAX_EVENTS_PER_RERUN);
+                remaining_work = remaining_work.saturating_sub(work);
+                if let Some(failure_point) = failure_point {
+                    // The failure still occurs without these faults. Restart the checks, because the
+                    // earlier results apply to the previous plan.
+                    candidate = Candidate::new(plan, failure_point);
                     continue 'plans;
                 }
             }
-            return CheckedCandidate { candidate, needed_faults: faults };
+            return FaultCheckedCandidate { candidate, needed_faults: fault_indexes };
         }
     }
 }

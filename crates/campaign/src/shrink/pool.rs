@@ -1,13 +1,14 @@
-//! Runs candidates in parallel and returns the first acceptable one, in candidate order.
+//! Runs the shrinker's candidate plans in parallel and returns the first acceptable plan, in candidate
+//! order.
 //!
-//! Each thread keeps its runners to reuse their allocations. The result does not depend on the
-//! number of threads: every candidate before the returned one has been rejected, and only these
-//! runs count towards the budget.
+//! Each thread keeps its runners, to reuse their allocations. The result does not depend on the
+//! number of threads: all candidates before the returned one were rejected, and runs of later
+//! candidates are not charged to the budget.
 
 use crate::jobs::batch::RunnerFactory;
-use crate::jobs::interleaved::Interleaved;
+use crate::jobs::interleaved::InterleavedRuns;
 use crate::shrink::FailingCase;
-use crate::shrink::candidate::{CandidateResult, FailurePoint, TargetFailure, cost, cost_without_steps};
+use crate::shrink::candidate::{CandidateResult, FailurePoint, TargetFailure, cost_without_steps, plan_cost};
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -19,101 +20,117 @@ use whitewater_check::property::Property;
 use whitewater_scenario::plan::Plan;
 use whitewater_sim::run::Runner;
 
-/// The maximum number of candidates per thread before the threads synchronize.
+/// The maximum number of candidate plans per thread in one batch. The threads synchronize after each
+/// batch.
 const MAX_BATCH_PER_THREAD: usize = 64;
 
-/// Waking a thread is only worthwhile if there are at least this many candidates for it.
+/// The minimum number of candidate plans per helper thread. With fewer, waking the thread is not
+/// worthwhile.
 const MIN_CANDIDATES_PER_THREAD: usize = 4;
 
-/// Slack added to a candidate's event limit, which is scaled from the current run.
-const EXTRA_EVENTS: u64 = 40;
+/// The number of events added to a candidate run's event limit, which is otherwise estimated from the
+/// current failing run.
+const EVENT_LIMIT_SLACK: u64 = 40;
 
-/// An accepted candidate: it reproduces the failure below its cost bound.
+/// A candidate plan that reproduces the failure and costs less than its limit.
 #[derive(Clone, Debug)]
-pub(super) struct Winner {
-    /// Its index among the candidates.
-    pub index: usize,
+pub(super) struct AcceptedCandidate {
+    /// The position of the plan in the sequence of candidates.
+    pub candidate_index: usize,
     pub plan: Plan,
-    /// Where its run reproduces the failure.
-    pub failure: FailurePoint,
-    /// The work that was done before it was tried.
-    pub spent_before: u64,
+    /// The point at which the plan's run reproduces the failure.
+    pub failure_point: FailurePoint,
+    /// The shrinking work, in simulation steps, that was done before this plan was tried.
+    pub work_spent_before: u64,
 }
 
-/// A candidate, and the cost that it must stay below.
-pub(super) type BoundedPlan = (Plan, u64);
+/// A candidate plan and the cost limit that the plan must stay below to be accepted.
+pub(super) type PlanWithCostLimit = (Plan, u64);
 
-/// A candidate with its cost bound and event limit.
-struct Attempt {
+/// A candidate plan that is ready to run, with its cost limit and its limit on simulator events.
+struct CandidateRun {
     plan: Plan,
     max_cost: u64,
     max_events: u64,
-    /// A hash of the plan and of whether the causal trail must match.
-    key: u64,
+    /// The key in the cache of rejected candidates: a hash of the plan, and of whether the violation must be
+    /// caused by the same kinds of events as the original one.
+    cache_key: u64,
 }
 
-impl Attempt {
-    /// Limits the run to the events it can have and still be accepted. `current` provides the ratio of
-    /// events to steps.
-    fn new((plan, max_cost): BoundedPlan, target: &TargetFailure, current: FailurePoint) -> Self {
-        // A run with more steps would exceed the cost bound. Also cap its growth over the current run.
-        let steps =
-            max_cost.saturating_sub(cost_without_steps(&plan)).min(u64::from(current.step) * 5 / 4 + 150);
-        let max_events = steps * current.events / u64::from(current.step) * 9 / 8 + EXTRA_EVENTS;
+impl CandidateRun {
+    /// Prepares a candidate plan to run, with an event limit that ends the run once it is too long to be
+    /// accepted. The ratio of events to steps is estimated from `current_failure`, the current failing run.
+    fn new(
+        (plan, max_cost): PlanWithCostLimit,
+        target_failure: &TargetFailure,
+        current_failure: FailurePoint,
+    ) -> Self {
+        // Limit the steps to what the cost limit allows, and to a little more than the current run has.
+        let max_steps = max_cost
+            .saturating_sub(cost_without_steps(&plan))
+            .min(u64::from(current_failure.step) * 5 / 4 + 150);
+        let max_events = max_steps * current_failure.event_count / u64::from(current_failure.step) * 9 / 8
+            + EVENT_LIMIT_SLACK;
         let mut hasher = DefaultHasher::new();
-        (&plan, target.trail.is_some()).hash(&mut hasher);
-        Self { plan, max_cost, max_events, key: hasher.finish() }
+        (&plan, target_failure.causal_trail.is_some()).hash(&mut hasher);
+        Self { plan, max_cost, max_events, cache_key: hasher.finish() }
     }
 
-    fn is_accepted(&self, failure: FailurePoint) -> bool {
-        cost(&self.plan, failure) < self.max_cost
+    fn is_below_cost_limit(&self, failure_point: FailurePoint) -> bool {
+        plan_cost(&self.plan, failure_point) < self.max_cost
     }
 }
 
-/// The rejected candidates, by key: their event limit, and where they reproduced the failure.
+/// A cache of rejected candidate plans, keyed by plan hash. Each value holds the event limit of the run
+/// and the point at which the run reproduced the failure, if it did.
 #[derive(Default)]
 struct RejectionCache(BTreeMap<u64, (u64, Option<FailurePoint>)>);
 
 impl RejectionCache {
-    fn rejects(&self, attempt: &Attempt) -> bool {
-        self.0.get(&attempt.key).is_some_and(|(max_events, failure)| match failure {
-            Some(failure) => !attempt.is_accepted(*failure),
-            // A higher event limit might still reach the failure, so only an equal or lower one is known.
-            None => *max_events >= attempt.max_events,
+    fn is_known_rejected(&self, candidate_run: &CandidateRun) -> bool {
+        self.0.get(&candidate_run.cache_key).is_some_and(|(max_events, failure_point)| match failure_point {
+            Some(failure_point) => !candidate_run.is_below_cost_limit(*failure_point),
+            // The cached run did not reach the failure. That rules out a new run only if the new event limit
+            // is no higher.
+            None => *max_events >= candidate_run.max_events,
         })
     }
 }
 
-/// Candidates that are tried together.
-struct AttemptBatch {
-    /// Each attempt, and whether it has to be run.
-    attempts: Vec<(Attempt, bool)>,
-    target: TargetFailure,
+/// A batch of candidate plans that the threads run in parallel.
+struct CandidateBatch {
+    /// Each candidate, with a flag that is false if the candidate is already known to be rejected.
+    candidate_runs: Vec<(CandidateRun, bool)>,
+    target_failure: TargetFailure,
     next_index: AtomicUsize,
     /// The lowest index accepted so far.
-    first_accepted: AtomicUsize,
+    first_accepted_index: AtomicUsize,
     results: Mutex<Vec<Option<CandidateResult>>>,
 }
 
-impl AttemptBatch {
-    /// Claims the next candidate that has to be run and can still be the first accepted one.
+impl CandidateBatch {
+    /// Claims the next candidate that must be run. Returns `None` if none is left, or if an earlier
+    /// candidate has already been accepted.
     fn claim_next(&self) -> Option<usize> {
         let indexes = std::iter::repeat_with(|| self.next_index.fetch_add(1, Ordering::Relaxed));
-        let can_win = |index: &usize| {
-            *index < self.attempts.len() && *index <= self.first_accepted.load(Ordering::Relaxed)
+        let can_be_first_accepted = |index: &usize| {
+            *index < self.candidate_runs.len() && *index <= self.first_accepted_index.load(Ordering::Relaxed)
         };
-        indexes.take_while(can_win).find(|index| self.attempts[*index].1)
+        indexes.take_while(can_be_first_accepted).find(|index| self.candidate_runs[*index].1)
     }
 
-    fn run_attempt(&self, index: usize, runner: &mut dyn Runner) -> CandidateResult {
-        let (attempt, _) = &self.attempts[index];
-        self.target.run_candidate(runner, &attempt.plan, attempt.max_events)
+    fn run_candidate_at(&self, index: usize, runner: &mut dyn Runner) -> CandidateResult {
+        let (candidate_run, _) = &self.candidate_runs[index];
+        self.target_failure.run_candidate(runner, &candidate_run.plan, candidate_run.max_events)
     }
 
-    fn record(&self, index: usize, result: CandidateResult) {
-        if result.failure.is_some_and(|failure| self.attempts[index].0.is_accepted(failure)) {
-            // Later candidates can no longer win, so other threads stop claiming them.
-            self.first_accepted.fetch_min(index, Ordering::Relaxed);
+    fn record_result(&self, index: usize, result: CandidateResult) {
+        if result
+            .failure_point
+            .is_some_and(|failure_point| self.candidate_runs[index].0.is_below_cost_limit(failure_point))
+        {
+            // Only the first accepted candidate is used, so stop the other threads from claiming later ones.
+            self.first_accepted_index.fetch_min(index, Ordering::Relaxed);
         }
         self.results.lock().unwrap_or_else(PoisonError::into_inner)[index] = Some(result);
     }
@@ -124,88 +141,96 @@ struct Worker {
     make_runner: RunnerFactory,
     exemptions: Exemptions,
     runner: Box<dyn Runner>,
-    interleaved: Interleaved<usize, CandidateResult>,
+    interleaved_runs: InterleavedRuns<usize, CandidateResult>,
 }
 
 impl Worker {
-    fn new(make_runner: RunnerFactory, exemptions: Exemptions, interleaves: bool) -> Self {
+    fn new(make_runner: RunnerFactory, exemptions: Exemptions, allow_interleaving: bool) -> Self {
         let runner = new_runner(make_runner, &exemptions);
-        let interleaved = Interleaved::new(runner.interleaver().filter(|_| interleaves), usize::MAX);
-        Self { make_runner, exemptions, runner, interleaved }
+        let interleaved_runs =
+            InterleavedRuns::new(runner.interleaver().filter(|_| allow_interleaving), usize::MAX);
+        Self { make_runner, exemptions, runner, interleaved_runs }
     }
 
-    fn run_batch(&mut self, batch: &Arc<AttemptBatch>) {
+    fn run_batch(&mut self, batch: &Arc<CandidateBatch>) {
         loop {
-            // A single candidate has nothing to overlap with, so it runs on the plain runner.
-            while batch.attempts.len() > 1
-                && self.interleaved.has_free_slot()
+            // Interleave only if the batch has several candidates. A single candidate runs directly.
+            while batch.candidate_runs.len() > 1
+                && self.interleaved_runs.can_start_run()
                 && let Some(index) = batch.claim_next()
             {
                 let batch = Arc::clone(batch);
-                let run = move |runner: &mut dyn Runner| batch.run_attempt(index, runner);
-                self.interleaved.start(index, || new_runner(self.make_runner, &self.exemptions), run);
+                let execute_run = move |runner: &mut dyn Runner| batch.run_candidate_at(index, runner);
+                self.interleaved_runs.start(
+                    index,
+                    || new_runner(self.make_runner, &self.exemptions),
+                    execute_run,
+                );
             }
-            let solo_indexes = match self.interleaved.wait() {
+            let indexes_to_run_alone = match self.interleaved_runs.wait_for_next_result() {
                 Some(Ok((index, result))) => {
-                    batch.record(index, result);
+                    batch.record_result(index, result);
                     continue;
                 }
-                // The shared process failed, so rerun its candidates one at a time.
-                Some(Err(aborted)) => aborted.keys,
+                // The process shared by the interleaved runs failed, so rerun those candidates one at a time.
+                Some(Err(aborted_runs)) => aborted_runs.run_keys,
                 None => match batch.claim_next() {
                     Some(index) => vec![index],
                     None => return,
                 },
             };
-            solo_indexes
-                .into_iter()
-                .for_each(|index| batch.record(index, batch.run_attempt(index, self.runner.as_mut())));
+            indexes_to_run_alone.into_iter().for_each(|index| {
+                batch.record_result(index, batch.run_candidate_at(index, self.runner.as_mut()))
+            });
         }
     }
 }
 
 /// A worker thread other than the calling thread.
 struct HelperThread {
-    jobs: Sender<Arc<AttemptBatch>>,
-    done: Receiver<()>,
+    batch_sender: Sender<Arc<CandidateBatch>>,
+    done_receiver: Receiver<()>,
     thread: JoinHandle<()>,
 }
 
-/// The threads that try candidates.
-pub(super) struct Pool<'a> {
+/// A pool of threads that run the shrinker's candidate plans.
+pub(super) struct RunnerPool<'a> {
     worker: Worker,
-    helpers: Vec<HelperThread>,
+    helper_threads: Vec<HelperThread>,
     /// When set, no more candidates are tried.
     abort: &'a AtomicBool,
-    rejections: RejectionCache,
+    rejection_cache: RejectionCache,
     /// The work counted against the budget so far, in steps.
-    pub spent: u64,
+    pub work_spent: u64,
 }
 
-impl<'a> Pool<'a> {
-    /// A pool of `threads` threads, including the calling thread.
+impl<'a> RunnerPool<'a> {
+    /// A pool of `thread_count` threads, including the calling thread.
     pub(super) fn new(
-        case: &FailingCase,
+        failing_case: &FailingCase,
         exemptions: &Exemptions,
-        threads: usize,
+        thread_count: usize,
         abort: &'a AtomicBool,
     ) -> Self {
-        // Do not interleave when shrinking a panic: a process that exits or hangs aborts all its runs.
-        let (make_runner, interleaves) = (case.runner, case.property != Property::Panicked);
-        let helpers =
-            (1..threads.max(1)).map(|_| spawn_helper(make_runner, exemptions.clone(), interleaves)).collect();
+        // Do not interleave runs when shrinking a panic, because a process that exits or hangs aborts all
+        // the runs that share it.
+        let (make_runner, allow_interleaving) =
+            (failing_case.runner, failing_case.property != Property::Panicked);
+        let helper_threads = (1..thread_count.max(1))
+            .map(|_| spawn_helper(make_runner, exemptions.clone(), allow_interleaving))
+            .collect();
         Self {
-            worker: Worker::new(make_runner, exemptions.clone(), interleaves),
-            helpers,
+            worker: Worker::new(make_runner, exemptions.clone(), allow_interleaving),
+            helper_threads,
             abort,
-            rejections: RejectionCache::default(),
-            spent: 0,
+            rejection_cache: RejectionCache::default(),
+            work_spent: 0,
         }
     }
 
     /// Returns true if the budget is spent or the work was aborted.
-    pub(super) fn is_exhausted(&self, budget: u64) -> bool {
-        self.spent >= budget || self.abort.load(Ordering::Relaxed)
+    pub(super) fn is_out_of_work(&self, work_limit: u64) -> bool {
+        self.work_spent >= work_limit || self.abort.load(Ordering::Relaxed)
     }
 
     /// The runner of the calling thread.
@@ -213,106 +238,141 @@ impl<'a> Pool<'a> {
         self.worker.runner.as_mut()
     }
 
-    /// Returns the first candidate that reproduces the failure below its cost bound. Returns `None` if
-    /// there is none, the budget runs out, or shrinking is aborted. `current` is the run to beat.
-    pub(super) fn first_accepted(
+    /// Returns the first candidate plan that reproduces the failure and costs less than its limit. Returns
+    /// `None` if there is no such plan, the budget runs out, or shrinking is aborted. `current_failure` is the
+    /// failure point of the current plan, from which the event limits are estimated.
+    pub(super) fn find_first_accepted(
         &mut self,
-        candidates: &mut dyn Iterator<Item = BoundedPlan>,
-        target: &TargetFailure,
-        current: FailurePoint,
-        budget: u64,
-    ) -> Option<Winner> {
-        let mut attempts = candidates.map(|candidate| Attempt::new(candidate, target, current));
-        let (mut offset, mut batch_size) = (0, 1);
-        while !self.is_exhausted(budget) {
-            // Most passes succeed at once or not for a long time, so the first candidates are tried alone.
-            let count = if self.helpers.is_empty() && !self.worker.interleaved.has_free_slot() {
-                1
-            } else {
-                batch_size
-            };
-            let batch: Vec<Attempt> = attempts.by_ref().take(count).collect();
+        candidates: &mut dyn Iterator<Item = PlanWithCostLimit>,
+        target_failure: &TargetFailure,
+        current_failure: FailurePoint,
+        work_limit: u64,
+    ) -> Option<AcceptedCandidate> {
+        let mut candidate_runs =
+            candidates.map(|candidate| CandidateRun::new(candidate, target_failure, current_failure));
+        let (mut tried_count, mut batch_size) = (0, 1);
+        while !self.is_out_of_work(work_limit) {
+            // Batches start at size 1, because a pass usually succeeds either at once or only after many
+            // candidates. Without helper threads or interleaving, a larger batch has no benefit.
+            let take_count =
+                if self.helper_threads.is_empty() && !self.worker.interleaved_runs.can_start_run() {
+                    1
+                } else {
+                    batch_size
+                };
+            let batch: Vec<CandidateRun> = candidate_runs.by_ref().take(take_count).collect();
             if batch.is_empty() {
                 return None;
             }
-            let tried = batch.len();
-            if let Some(winner) = self.try_batch(batch, target, budget) {
-                return Some(Winner { index: offset + winner.index, ..winner });
+            let batch_len = batch.len();
+            if let Some(accepted) = self.try_batch(batch, target_failure, work_limit) {
+                return Some(AcceptedCandidate {
+                    candidate_index: tried_count + accepted.candidate_index,
+                    ..accepted
+                });
             }
-            offset += tried;
-            // The batch grows with the number of rejections, which bounds the work wasted after a winner.
-            batch_size = (offset / 2).clamp(1, MAX_BATCH_PER_THREAD * (1 + self.helpers.len()));
+            tried_count += batch_len;
+            // Grow the batch with the number of rejected candidates. This bounds the share of work wasted
+            // on candidates that follow the accepted one.
+            batch_size = (tried_count / 2).clamp(1, MAX_BATCH_PER_THREAD * (1 + self.helper_threads.len()));
         }
         None
     }
 
-    fn try_batch(&mut self, attempts: Vec<Attempt>, target: &TargetFailure, budget: u64) -> Option<Winner> {
-        let mark_if_new = |attempt| {
-            let is_new = !self.rejections.rejects(&attempt);
-            (attempt, is_new)
+    fn try_batch(
+        &mut self,
+        candidate_runs: Vec<CandidateRun>,
+        target_failure: &TargetFailure,
+        work_limit: u64,
+    ) -> Option<AcceptedCandidate> {
+        let with_needs_run_flag = |candidate_run| {
+            let needs_run = !self.rejection_cache.is_known_rejected(&candidate_run);
+            (candidate_run, needs_run)
         };
-        let attempts: Vec<_> = attempts.into_iter().map(mark_if_new).collect();
-        let helpers = &self.helpers[..self.helpers.len().min(attempts.len() / MIN_CANDIDATES_PER_THREAD)];
-        let results = Mutex::new(vec![None; attempts.len()]);
-        let (next_index, first_accepted) = (AtomicUsize::new(0), AtomicUsize::new(usize::MAX));
-        let batch =
-            Arc::new(AttemptBatch { attempts, target: target.clone(), next_index, first_accepted, results });
-        for helper in helpers {
-            helper.jobs.send(Arc::clone(&batch)).expect("a helper waits for jobs as long as the pool lives");
+        let candidate_runs: Vec<_> = candidate_runs.into_iter().map(with_needs_run_flag).collect();
+        let helper_threads = &self.helper_threads
+            [..self.helper_threads.len().min(candidate_runs.len() / MIN_CANDIDATES_PER_THREAD)];
+        let results = Mutex::new(vec![None; candidate_runs.len()]);
+        let (next_index, first_accepted_index) = (AtomicUsize::new(0), AtomicUsize::new(usize::MAX));
+        let batch = Arc::new(CandidateBatch {
+            candidate_runs,
+            target_failure: target_failure.clone(),
+            next_index,
+            first_accepted_index,
+            results,
+        });
+        for helper in helper_threads {
+            helper
+                .batch_sender
+                .send(Arc::clone(&batch))
+                .expect("a helper waits for jobs as long as the pool lives");
         }
         self.worker.run_batch(&batch);
-        for helper in helpers {
-            helper.done.recv().expect("a helper panics only over a mistake of this program");
+        for helper in helper_threads {
+            helper.done_receiver.recv().expect("a helper panics only over a mistake of this program");
         }
         let results = std::mem::take(&mut *batch.results.lock().unwrap_or_else(PoisonError::into_inner));
-        // Charge the results in candidate order, exactly as a single thread would have.
-        for (index, ((attempt, _), result)) in batch.attempts.iter().zip(results).enumerate() {
-            let spent_before = self.spent;
-            if spent_before >= budget {
+        // Charge each run to the budget in candidate order, exactly as a single thread would have.
+        for (index, ((candidate_run, _), result)) in batch.candidate_runs.iter().zip(results).enumerate() {
+            let work_spent_before = self.work_spent;
+            if work_spent_before >= work_limit {
                 return None;
             }
-            // Recheck the cache: a single thread would have seen the rejections earlier in this batch.
-            let Some(CandidateResult { failure, work }) =
-                result.filter(|_| !self.rejections.rejects(attempt))
+            // Check the rejection cache again: a single thread would have skipped a plan that was rejected
+            // earlier in this batch.
+            let Some(CandidateResult { failure_point, work_done: work }) =
+                result.filter(|_| !self.rejection_cache.is_known_rejected(candidate_run))
             else {
-                // Charge for a skipped candidate too, so that an endless stream of them exhausts the budget.
-                self.spent += 1;
+                // Charge one step for a skipped candidate, so that an endless stream of skipped candidates
+                // still exhausts the budget.
+                self.work_spent += 1;
                 continue;
             };
-            self.spent += work;
-            if let Some(failure) = failure.filter(|failure| attempt.is_accepted(*failure)) {
-                return Some(Winner { index, plan: attempt.plan.clone(), failure, spent_before });
+            self.work_spent += work;
+            if let Some(failure_point) =
+                failure_point.filter(|failure_point| candidate_run.is_below_cost_limit(*failure_point))
+            {
+                return Some(AcceptedCandidate {
+                    candidate_index: index,
+                    plan: candidate_run.plan.clone(),
+                    failure_point,
+                    work_spent_before,
+                });
             }
-            self.rejections.0.insert(attempt.key, (attempt.max_events, failure));
+            self.rejection_cache.0.insert(candidate_run.cache_key, (candidate_run.max_events, failure_point));
         }
         None
     }
 }
 
-impl Drop for Pool<'_> {
+impl Drop for RunnerPool<'_> {
     fn drop(&mut self) {
-        for HelperThread { jobs, done, thread } in self.helpers.drain(..) {
+        for HelperThread { batch_sender, done_receiver, thread } in self.helper_threads.drain(..) {
             // Closing the channels ends the helper's loop, so that the join returns.
-            drop((jobs, done));
+            drop((batch_sender, done_receiver));
             // The panic of a helper was already reported when its batch ended.
             _ = thread.join();
         }
     }
 }
 
-/// A runner that applies these waivers and known failures.
+/// Creates a runner that applies the given waived properties and known failures.
 pub(super) fn new_runner(make_runner: RunnerFactory, exemptions: &Exemptions) -> Box<dyn Runner> {
     let mut runner = make_runner();
     runner.exempt(exemptions);
     runner
 }
 
-fn spawn_helper(make_runner: RunnerFactory, exemptions: Exemptions, interleaves: bool) -> HelperThread {
-    let (jobs, inbox) = channel::<Arc<AttemptBatch>>();
-    let (done_sender, done) = channel();
+fn spawn_helper(
+    make_runner: RunnerFactory,
+    exemptions: Exemptions,
+    allow_interleaving: bool,
+) -> HelperThread {
+    let (batch_sender, batch_receiver) = channel::<Arc<CandidateBatch>>();
+    let (done_sender, done_receiver) = channel();
     let thread = thread::spawn(move || {
-        let mut worker = Worker::new(make_runner, exemptions, interleaves);
-        for batch in inbox {
+        let mut worker = Worker::new(make_runner, exemptions, allow_interleaving);
+        for batch in batch_receiver {
             worker.run_batch(&batch);
             drop(batch);
             if done_sender.send(()).is_err() {
@@ -320,5 +380,5 @@ fn spawn_helper(make_runner: RunnerFactory, exemptions: Exemptions, interleaves:
             }
         }
     });
-    HelperThread { jobs, done, thread }
+    HelperThread { batch_sender, done_receiver, thread }
 }

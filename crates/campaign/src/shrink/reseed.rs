@@ -1,70 +1,78 @@
-//! Fuzzes the failing scenario again, with less load, for a seed that fails sooner.
+//! A shrinking pass that fuzzes the failing scenario again, with less client load, to find a seed that
+//! fails sooner.
 //!
-//! Removing an action from a long run shifts everything after it, so a failure that depends on timing resists
-//! delta debugging. The scenario's own chaos often produces the same failure early in another run.
+//! Removing an action from a long run changes the timing of everything after that action, so delta
+//! debugging works poorly on a timing-dependent failure. With another seed, the scenario's random
+//! faults often produce the same failure early in the run.
 
 use crate::shrink::Shrinker;
 use crate::shrink::annealing::KeyedRng;
-use crate::shrink::candidate::cost;
+use crate::shrink::candidate::plan_cost;
 use whitewater_scenario::distribution::Distribution;
-use whitewater_scenario::draws::{Key, Purpose};
-use whitewater_scenario::plan::{ClientPlan, Pace, Plan};
+use whitewater_scenario::draws::{Key, KeyPurpose};
+use whitewater_scenario::plan::{ClientPacing, ClientPlan, Plan};
 
 /// The factors by which clients are slowed down.
-const SLOWDOWNS: [u64; 4] = [1, 3, 10, 30];
+const CLIENT_SLOWDOWN_FACTORS: [u64; 4] = [1, 3, 10, 30];
 
 impl Shrinker<'_> {
     /// Searches for seeds that fail sooner, until the pass has used up its work.
-    pub(super) fn reseed(&mut self) {
-        self.current = self.seeded.clone();
-        let original = self.original.clone();
+    pub(super) fn search_for_earlier_failing_seed(&mut self) {
+        self.current = self.best_randomized.clone();
+        let original_plan = self.original_plan.clone();
         // Only a scenario with random faults gets a different fault schedule from another seed.
-        while !self.is_exhausted() && !original.chaos.is_empty() {
-            let (plan, failure) = (self.current.plan.clone(), self.current.failure);
-            // Require a gain of a quarter of the steps, so that the pass is not spent on small gains.
-            let max_cost = cost(&plan, failure) - u64::from(failure.step) / 4;
-            let key = Key::new(original.seed, Purpose::Scenario, 1 << 30);
-            let is_stall = self.target.is_stall();
-            let mut candidates = (self.next_reseed..).map(|index| {
-                let mut rng = KeyedRng::new(key.subkey(index));
-                let base = if rng.below(2) == 0 { &plan } else { &original };
-                // A stall only shows after the faults end, so it can occur sooner only in a shorter run.
-                let run_for =
-                    if is_stall { base.run_for / rng.choose(&[1, 2, 4, 8]) } else { original.run_for };
-                Plan { run_for, settles: is_stall, ..with_lighter_load(base, &mut rng) }
+        while !self.is_out_of_work() && !original_plan.chaos.is_empty() {
+            let (plan, failure_point) = (self.current.plan.clone(), self.current.failure_point);
+            // Require the cost to fall by a quarter of the current run's steps, so that the pass does not
+            // spend its work on small improvements.
+            let max_cost = plan_cost(&plan, failure_point) - u64::from(failure_point.step) / 4;
+            let rng_key = Key::new(original_plan.seed, KeyPurpose::Scenario, 1 << 30);
+            let is_stall = self.target_failure.is_stall();
+            let mut candidates = (self.next_variation_index..).map(|variation_index| {
+                let mut rng = KeyedRng::new(rng_key.subkey(variation_index));
+                let base_plan = if rng.next_below(2) == 0 { &plan } else { &original_plan };
+                // A stall is detected only after the faults end, so shorten the run to detect it sooner.
+                let run_duration = if is_stall {
+                    base_plan.run_for / rng.choose(&[1, 2, 4, 8])
+                } else {
+                    original_plan.run_for
+                };
+                Plan { run_for: run_duration, settles: is_stall, ..with_lighter_load(base_plan, &mut rng) }
             });
-            let spent = self.pool.spent;
-            let accepted = self.accept_first(&mut candidates, max_cost);
-            // Advance by the work spent, which unlike the number of candidates drawn does not depend on how
-            // far the threads ran ahead.
-            self.next_reseed += self.pool.spent - spent;
-            if accepted.is_some() {
-                self.seeded = self.current.clone();
+            let work_spent_before = self.runner_pool.work_spent;
+            let accepted_index = self.accept_first_cheaper(&mut candidates, max_cost);
+            // Skip ahead in the sequence of variations by the work spent. The number of candidates drawn
+            // cannot be used, because it depends on the number of threads.
+            self.next_variation_index += self.runner_pool.work_spent - work_spent_before;
+            if accepted_index.is_some() {
+                self.best_randomized = self.current.clone();
             }
         }
     }
 }
 
-/// The plan with another seed, and perhaps slower clients.
+/// Returns the plan with a new random seed and with its clients slowed down by a random factor, which
+/// may be 1.
 fn with_lighter_load(plan: &Plan, rng: &mut KeyedRng) -> Plan {
-    let slowdown = rng.choose(&SLOWDOWNS);
-    let clients = plan.clients.iter().map(|clients| slow_down(clients, slowdown)).collect();
-    Plan { seed: rng.draw(), clients, ..plan.clone() }
+    let slowdown_factor = rng.choose(&CLIENT_SLOWDOWN_FACTORS);
+    let clients =
+        plan.clients.iter().map(|client_plan| slow_down_clients(client_plan, slowdown_factor)).collect();
+    Plan { seed: rng.next_u64(), clients, ..plan.clone() }
 }
 
-fn slow_down(clients: &ClientPlan, factor: u64) -> ClientPlan {
-    let stretch = |pause: &Distribution| {
+fn slow_down_clients(client_plan: &ClientPlan, factor: u64) -> ClientPlan {
+    let lengthen_pause = |pause: &Distribution| {
         // The lower bound of 1 ms ensures that clients without a pause are slowed down too.
-        let median = pause.sample(1 << 31).max(1_000_000);
+        let median_pause = pause.sample(1 << 31).max(1_000_000);
         if factor == 1 {
             pause.clone()
         } else {
-            Distribution::uniform(0, median.saturating_mul(2 * factor).min(1 << 32))
+            Distribution::uniform(0, median_pause.saturating_mul(2 * factor).min(1 << 32))
         }
     };
-    let pace = match &clients.pace {
-        Pace::Every(pause) => Pace::Every(stretch(pause)),
-        Pace::Think(pause) => Pace::Think(stretch(pause)),
+    let pace = match &client_plan.pace {
+        ClientPacing::Every(pause) => ClientPacing::Every(lengthen_pause(pause)),
+        ClientPacing::Think(pause) => ClientPacing::Think(lengthen_pause(pause)),
     };
-    ClientPlan { pace, ..clients.clone() }
+    ClientPlan { pace, ..client_plan.clone() }
 }

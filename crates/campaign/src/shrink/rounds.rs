@@ -1,55 +1,64 @@
-//! The order of the passes, and how they share the work.
+//! Runs the shrinking passes in rounds, and divides the work budget among the passes.
 
 use crate::shrink::Shrinker;
 use crate::shrink::candidate::randomness_cost;
 
-/// The cost above which the best plan counts as long and gets the more expensive passes.
+/// If the best plan costs more than this, the shrinker also runs the expensive passes, such as the seed
+/// search and delta debugging.
 const LONG_PLAN_COST: u64 = 90;
 
-/// In each round, a pass may do 1/`SHARE_DIVISOR` of the work so far, and at least `MIN_SHARE` steps.
-const SHARE_DIVISOR: u64 = 6;
-const MIN_SHARE: u64 = 8_000;
+/// In each round, a shrinking pass may use 1/`PASS_WORK_DIVISOR` of the total work so far, but at least
+/// `MIN_PASS_WORK` simulation steps.
+const PASS_WORK_DIVISOR: u64 = 6;
+const MIN_PASS_WORK: u64 = 8_000;
 
-/// While the best plan is long, these passes get enough work for this many runs of the seeded plan.
-const RANDOM_PLAN_RUNS: u64 = 40;
-const RESEED_RUNS: u64 = 20;
-const DDMIN_RUNS: u64 = 200;
+/// While the best plan is long, the random plan, seed search and delta debugging passes get at least the
+/// work of this many runs of the shortest failing run that is still random.
+const RANDOM_PLAN_PASS_RUNS: u64 = 40;
+const SEED_SEARCH_PASS_RUNS: u64 = 20;
+const DDMIN_PASS_RUNS: u64 = 200;
 
-/// Delta debugging gains little on a very long run, and must not starve the other passes.
+/// The limit, in simulation steps, on the work that delta debugging gets for a very long run. It gains
+/// little on such a run, and must not starve the other shrinking passes.
 const MAX_DDMIN_WORK: u64 = 300_000;
 
 impl Shrinker<'_> {
     /// Runs rounds of all passes, each with a larger share of work, until the budget is spent.
     pub(super) fn run_rounds(&mut self) {
         for round in 0_u64.. {
-            if self.is_exhausted() {
+            if self.is_out_of_work() {
                 return;
             }
-            let share = (self.pool.spent / SHARE_DIVISOR).max(MIN_SHARE);
-            // Each pass may improve the best plan, so this is evaluated again before the next one.
-            let is_long = |shrinker: &Self| {
+            let work_per_pass = (self.runner_pool.work_spent / PASS_WORK_DIVISOR).max(MIN_PASS_WORK);
+            // This is a closure so that it is evaluated again after each pass, which may have shortened
+            // the best plan.
+            let is_best_plan_long = |shrinker: &Self| {
                 shrinker.best.cost > LONG_PLAN_COST || randomness_cost(&shrinker.best.plan) > 0
             };
-            let work_for_runs =
-                |shrinker: &Self, count: u64| share.max(count * u64::from(shrinker.seeded.failure.step));
-            if is_long(self) {
-                self.try_random_plans(round, work_for_runs(self, RANDOM_PLAN_RUNS * round.min(2)));
+            let work_for_runs = |shrinker: &Self, run_count: u64| {
+                work_per_pass.max(run_count * u64::from(shrinker.best_randomized.failure_point.step))
+            };
+            if is_best_plan_long(self) {
+                self.try_random_plans(round, work_for_runs(self, RANDOM_PLAN_PASS_RUNS * round.min(2)));
             } else if round.is_multiple_of(2) {
-                self.try_random_plans(round, share);
+                self.try_random_plans(round, work_per_pass);
             }
-            if is_long(self) {
-                self.with_budget(work_for_runs(self, RESEED_RUNS), Self::reseed);
+            if is_best_plan_long(self) {
                 self.with_budget(
-                    work_for_runs(self, DDMIN_RUNS).min(MAX_DDMIN_WORK).max(2 * share),
+                    work_for_runs(self, SEED_SEARCH_PASS_RUNS),
+                    Self::search_for_earlier_failing_seed,
+                );
+                self.with_budget(
+                    work_for_runs(self, DDMIN_PASS_RUNS).min(MAX_DDMIN_WORK).max(2 * work_per_pass),
                     Self::script_and_reduce,
                 );
             }
-            if is_long(self) {
-                self.with_budget(share, |shrinker| shrinker.replace_message_faults(round));
+            if is_best_plan_long(self) {
+                self.with_budget(work_per_pass, |shrinker| shrinker.replace_message_faults(round));
             }
             // Annealing needs a starting point, and there is none until a candidate has been accepted.
             if self.best.cost < u64::MAX {
-                self.anneal_best(round, share);
+                self.anneal_best_plan(round, work_per_pass);
             }
         }
     }

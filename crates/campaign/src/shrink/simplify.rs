@@ -1,7 +1,8 @@
-//! Simplifies a plan: fewer nodes, single targets, shorter and rounder times, and default values for everything else.
+//! Shrinking passes that simplify a failing plan: fewer nodes, fewer target nodes per action, shorter
+//! and rounder times, and default values for the other settings.
 
 use crate::shrink::candidate::{is_fault, randomness_cost};
-use crate::shrink::scripted::{constant_network, time_of, with_constant_delays};
+use crate::shrink::scripted::{constant_network, due_time, with_constant_delays};
 use crate::shrink::{MS, Shrinker};
 use std::collections::BTreeSet;
 use whitewater_check::types::{Nanos, NodeId, Term};
@@ -12,11 +13,11 @@ use whitewater_scenario::plan::{
     Target, TimelineEntry, Timing, TrafficAction, Trigger,
 };
 
-/// Heartbeat intervals to try. Longer ones mean fewer messages.
-const HEARTBEATS: [Nanos; 3] = [5_000 * MS, 1_000 * MS, 200 * MS];
+/// The heartbeat intervals that the shrinker tries. A longer interval means fewer messages in the run.
+const HEARTBEAT_INTERVALS: [Nanos; 3] = [5_000 * MS, 1_000 * MS, 200 * MS];
 
-/// Fractions to try for all times of a plan, in eighths.
-const TIME_EIGHTHS: [Nanos; 4] = [1, 2, 4, 6];
+/// The factors, in eighths, by which the shrinker tries to scale down the times in a plan.
+const TIME_SCALE_EIGHTHS: [Nanos; 4] = [1, 2, 4, 6];
 
 /// The timeouts of a scenario that sets none.
 const DEFAULT_TIMING: Timing =
@@ -32,7 +33,8 @@ impl Shrinker<'_> {
         }
     }
 
-    /// Makes the random parts constant, one at a time.
+    /// Tries to replace each source of randomness (clocks, network latency, fsync time, data lost in a
+    /// crash) with a constant, one at a time.
     fn remove_randomness_stepwise(&mut self) {
         while randomness_cost(&self.current.plan) > 0 {
             let plan = self.current.plan.clone();
@@ -45,14 +47,17 @@ impl Shrinker<'_> {
                     ..plan.clone()
                 }),
             );
-            let sync_times = [MS / 10, MS, 5 * MS].into_iter().filter(|sync| self.is_short_delay(*sync));
-            let sync_times = sync_times.map(Distribution::constant);
-            let disks = sync_times.map(|sync| DiskPlan { sync, ..plan.disk.clone() });
-            let crash_leaves = [CrashMode::Nothing, CrashMode::All];
-            let disks =
-                disks.chain(crash_leaves.map(|crash_leaves| DiskPlan { crash_leaves, ..plan.disk.clone() }));
-            candidates.extend(disks.map(|disk| Plan { disk, ..plan.clone() }));
-            if self.accept_first(&mut candidates.into_iter(), self.current.cost).is_none() {
+            let fsync_delays =
+                [MS / 10, MS, 5 * MS].into_iter().filter(|fsync_delay| self.is_short_delay(*fsync_delay));
+            let fsync_delays = fsync_delays.map(Distribution::constant);
+            let disk_plans =
+                fsync_delays.map(|fsync_delay| DiskPlan { sync: fsync_delay, ..plan.disk.clone() });
+            let crash_modes = [CrashMode::Nothing, CrashMode::All];
+            let disk_plans = disk_plans.chain(
+                crash_modes.map(|crash_mode| DiskPlan { crash_leaves: crash_mode, ..plan.disk.clone() }),
+            );
+            candidates.extend(disk_plans.map(|disk| Plan { disk, ..plan.clone() }));
+            if self.accept_first_cheaper(&mut candidates.into_iter(), self.current.cost).is_none() {
                 return;
             }
         }
@@ -61,87 +66,97 @@ impl Shrinker<'_> {
     /// Applies all simplifications except those that remove randomness, until the cost stops falling.
     pub(super) fn simplify_structure(&mut self) {
         loop {
-            let cost = self.current.cost;
+            let cost_before = self.current.cost;
             self.remove_actions(1, false);
-            self.reduce_heartbeats();
+            self.lengthen_heartbeat_interval();
             self.compress_time();
             self.replace_fault_with_longer_run();
             self.shorten_run();
-            if self.target.is_stall() {
-                self.remove_generators();
+            if self.target_failure.is_stall() {
+                self.remove_random_clients_and_faults();
             }
-            self.remove_terms();
+            self.remove_unneeded_terms();
             self.simplify_actions();
             self.remove_nodes();
             self.shrink_initial_state();
-            self.close_gaps();
+            self.shorten_time_gaps();
             // One simplification can enable another, so repeat until a whole pass gains nothing.
-            if self.is_exhausted() || self.current.cost >= cost {
+            if self.is_out_of_work() || self.current.cost >= cost_before {
                 return;
             }
         }
     }
 
-    /// Tries longer heartbeat intervals. Skipped for a stall, where a leader needs its heartbeats.
-    pub(super) fn reduce_heartbeats(&mut self) {
-        if self.target.is_stall() {
+    /// Tries longer heartbeat intervals, to reduce the number of messages. Skipped for a stall, because a
+    /// leader with too few heartbeats could stall the cluster for a different reason.
+    pub(super) fn lengthen_heartbeat_interval(&mut self) {
+        if self.target_failure.is_stall() {
             return;
         }
         let plan = self.current.plan.clone();
         let with_heartbeat = |heartbeat| Plan { timing: Timing { heartbeat, ..plan.timing }, ..plan.clone() };
-        self.accept_first(&mut HEARTBEATS.map(with_heartbeat).into_iter(), self.current.cost);
-    }
-
-    /// Shortens all times by the same factor.
-    pub(super) fn compress_time(&mut self) {
-        let plan = self.current.plan.clone();
-        self.accept_first(
-            &mut TIME_EIGHTHS.into_iter().map(|eighths| scale_times(&plan, eighths)),
+        self.accept_first_cheaper(
+            &mut HEARTBEAT_INTERVALS.map(with_heartbeat).into_iter(),
             self.current.cost,
         );
     }
 
-    /// If the failure is only detected at the end of the run, tries replacing a fault, such as a
-    /// duplicate, with one more heartbeat interval.
+    /// Tries to scale down all times in the plan's timeline by the same factor.
+    pub(super) fn compress_time(&mut self) {
+        let plan = self.current.plan.clone();
+        self.accept_first_cheaper(
+            &mut TIME_SCALE_EIGHTHS.into_iter().map(|scale_eighths| scale_times(&plan, scale_eighths)),
+            self.current.cost,
+        );
+    }
+
+    /// If the failure is detected only at the end of the run, tries removing one fault and extending the run
+    /// by one heartbeat interval. The extra heartbeat may do the job of a fault such as a duplicated message.
     fn replace_fault_with_longer_run(&mut self) {
-        if self.target.is_stall() || !self.fails_at_end() {
+        if self.target_failure.is_stall() || !self.fails_at_end_of_run() {
             return;
         }
         let plan = self.current.plan.clone();
-        let faults = (0..plan.timeline.len()).filter(|&index| is_fault(&plan.timeline[index]));
-        let mut candidates = faults.map(|index| {
-            let mut longer = Plan { run_for: plan.run_for + plan.timing.heartbeat, ..plan.clone() };
-            longer.timeline.remove(index);
-            longer
+        let fault_indexes =
+            (0..plan.timeline.len()).filter(|&timeline_index| is_fault(&plan.timeline[timeline_index]));
+        let mut candidates = fault_indexes.map(|timeline_index| {
+            let mut longer_plan = Plan { run_for: plan.run_for + plan.timing.heartbeat, ..plan.clone() };
+            longer_plan.timeline.remove(timeline_index);
+            longer_plan
         });
-        self.accept_first(&mut candidates, self.current.cost);
+        self.accept_first_cheaper(&mut candidates, self.current.cost);
     }
 
     /// Ends the run as early as possible, if the failure is only detected at the end of the run.
     pub(super) fn shorten_run(&mut self) {
-        while self.fails_at_end() {
+        while self.fails_at_end_of_run() {
             let plan = self.current.plan.clone();
-            let end = plan.run_for;
-            let ends =
-                TIME_EIGHTHS.map(|eighths| end / 8 * eighths).into_iter().chain([end.saturating_sub(MS)]);
-            let mut candidates = ends.map(|run_for| Plan { run_for, ..plan.clone() });
-            if self.accept_first(&mut candidates, self.current.cost).is_none() {
+            let run_end = plan.run_for;
+            let earlier_ends = TIME_SCALE_EIGHTHS
+                .map(|scale_eighths| run_end / 8 * scale_eighths)
+                .into_iter()
+                .chain([run_end.saturating_sub(MS)]);
+            let mut candidates =
+                earlier_ends.map(|run_duration| Plan { run_for: run_duration, ..plan.clone() });
+            if self.accept_first_cheaper(&mut candidates, self.current.cost).is_none() {
                 return;
             }
         }
     }
 
-    /// Removes irrelevant terms: deletes an election timeout and decrements the later terms in message
-    /// selectors.
-    fn remove_terms(&mut self) {
-        while !self.is_exhausted() {
+    /// Tries to remove elections that the failure does not need. Each attempt deletes one election timeout
+    /// and decrements the later terms in the plan's message filters.
+    fn remove_unneeded_terms(&mut self) {
+        while !self.is_out_of_work() {
             let plan = self.current.plan.clone();
-            let terms: BTreeSet<Term> = plan.timeline.iter().filter_map(term_of).collect();
-            let timeouts =
+            let terms: BTreeSet<Term> = plan.timeline.iter().filter_map(intercepted_term).collect();
+            let timeout_indexes =
                 (0..plan.timeline.len()).filter(|&n| matches!(plan.timeline[n].act, Action::Timeout(_)));
-            let pairs = timeouts.flat_map(|index| terms.iter().map(move |term| (index, *term)));
-            let mut candidates = pairs.map(|(index, term)| without_term(&plan, index, term));
-            if self.accept_first(&mut candidates, self.current.cost).is_none() {
+            let timeout_term_pairs = timeout_indexes
+                .flat_map(|timeline_index| terms.iter().map(move |term| (timeline_index, *term)));
+            let mut candidates =
+                timeout_term_pairs.map(|(timeline_index, term)| without_term(&plan, timeline_index, term));
+            if self.accept_first_cheaper(&mut candidates, self.current.cost).is_none() {
                 return;
             }
         }
@@ -149,15 +164,16 @@ impl Shrinker<'_> {
 
     /// Simplifies the actions, one at a time.
     fn simplify_actions(&mut self) {
-        let mut index = 0;
-        while index < self.current.plan.timeline.len() && !self.is_exhausted() {
+        let mut timeline_index = 0;
+        while timeline_index < self.current.plan.timeline.len() && !self.is_out_of_work() {
             let plan = self.current.plan.clone();
-            let entry = &plan.timeline[index];
-            let mut candidates =
-                simpler_entries(entry, plan.nodes).into_iter().map(|entry| with_entry(&plan, index, entry));
+            let timeline_entry = &plan.timeline[timeline_index];
+            let mut candidates = simpler_timeline_entries(timeline_entry, plan.nodes)
+                .into_iter()
+                .map(|timeline_entry| with_timeline_entry(&plan, timeline_index, timeline_entry));
             // A simpler action has the same cost, so accept equal costs too.
-            if self.accept_first(&mut candidates, self.current.cost.saturating_add(1)).is_none() {
-                index += 1;
+            if self.accept_first_cheaper(&mut candidates, self.current.cost.saturating_add(1)).is_none() {
+                timeline_index += 1;
             }
         }
     }
@@ -166,61 +182,75 @@ impl Shrinker<'_> {
     fn remove_nodes(&mut self) {
         while self.current.plan.nodes > 1 {
             let plan = self.current.plan.clone();
-            let all_nodes = (1_u64 << plan.nodes) - 1;
-            let bits: Vec<u64> = (0..plan.nodes).map(|node| 1 << node).collect();
-            // Try pairs first: removing two nodes keeps the parity of the cluster size.
-            let pairs = bits.iter().flat_map(|a| bits.iter().filter(move |b| *b > a).map(move |b| a | b));
-            let removed: Vec<u64> =
-                pairs.chain(bits.iter().copied()).filter(|removed| *removed != all_nodes).collect();
-            let mut candidates = removed.into_iter().map(|removed| without_nodes(&plan, removed));
-            if self.accept_first(&mut candidates, self.current.cost).is_none() {
+            let all_nodes_mask = (1_u64 << plan.nodes) - 1;
+            let node_bits: Vec<u64> = (0..plan.nodes).map(|node| 1 << node).collect();
+            // Try removing two nodes at once first, so that an odd cluster size stays odd.
+            let node_pairs =
+                node_bits.iter().flat_map(|a| node_bits.iter().filter(move |b| *b > a).map(move |b| a | b));
+            let removal_masks: Vec<u64> = node_pairs
+                .chain(node_bits.iter().copied())
+                .filter(|removed_mask| *removed_mask != all_nodes_mask)
+                .collect();
+            let mut candidates =
+                removal_masks.into_iter().map(|removed_mask| without_nodes(&plan, removed_mask));
+            if self.accept_first_cheaper(&mut candidates, self.current.cost).is_none() {
                 return;
             }
         }
     }
 
     /// Moves actions closer together and rounds their times.
-    fn close_gaps(&mut self) {
-        let mut index = 0;
-        while index < self.current.plan.timeline.len() && !self.is_exhausted() {
+    fn shorten_time_gaps(&mut self) {
+        let mut timeline_index = 0;
+        while timeline_index < self.current.plan.timeline.len() && !self.is_out_of_work() {
             let plan = self.current.plan.clone();
-            let previous_time = index.checked_sub(1).map_or(0, |index| time_of(&plan.timeline[index]));
-            let time = time_of(&plan.timeline[index]);
+            let previous_time = timeline_index
+                .checked_sub(1)
+                .map_or(0, |timeline_index| due_time(&plan.timeline[timeline_index]));
+            let time = due_time(&plan.timeline[timeline_index]);
             let gap = time.saturating_sub(previous_time);
-            let gaps = [0, MS / 10, MS, 2 * MS, 3 * MS, 5 * MS, gap / 4, gap / 2, gap * 3 / 4];
+            let shorter_gaps = [0, MS / 10, MS, 2 * MS, 3 * MS, 5 * MS, gap / 4, gap / 2, gap * 3 / 4];
             let is_smaller = |new_gap: &Nanos| *new_gap < gap;
-            let mut candidates =
-                gaps.into_iter().filter(is_smaller).map(|new_gap| shift_earlier(&plan, index, gap - new_gap));
+            let mut candidates = shorter_gaps
+                .into_iter()
+                .filter(is_smaller)
+                .map(|new_gap| shift_earlier(&plan, timeline_index, gap - new_gap));
             // Closer actions are easier to read even if the cost stays the same, so accept equal costs.
-            self.accept_first(&mut candidates, self.current.cost.saturating_add(1));
-            index += 1;
+            self.accept_first_cheaper(&mut candidates, self.current.cost.saturating_add(1));
+            timeline_index += 1;
         }
         self.round_times();
     }
 
     fn round_times(&mut self) {
-        for index in 0..self.current.plan.timeline.len() {
-            // An accepted candidate drops the entries after the failure, so the timeline can shrink.
-            let Some(entry) = self.current.plan.timeline.get(index).cloned() else { return };
+        for timeline_index in 0..self.current.plan.timeline.len() {
+            // Accepting a candidate drops the actions after the failure, so this index may be out of range.
+            let Some(timeline_entry) = self.current.plan.timeline.get(timeline_index).cloned() else {
+                return;
+            };
             let plan = self.current.plan.clone();
-            let time = time_of(&entry);
-            let grids = [10 * MS, MS, MS / 10].into_iter();
-            let times = grids.flat_map(|grid| [time / grid * grid, time.div_ceil(grid) * grid]);
-            let mut candidates = times
-                // Stop at the first grid that the time is already on: finer grids are no rounder.
-                .take_while(|rounded| *rounded != time)
-                .map(|rounded| with_entry_at(&plan, index, rounded));
-            self.accept_first(&mut candidates, self.current.cost.saturating_add(1));
+            let time = due_time(&timeline_entry);
+            let granularities = [10 * MS, MS, MS / 10].into_iter();
+            let rounded_times = granularities.flat_map(|granularity| {
+                [time / granularity * granularity, time.div_ceil(granularity) * granularity]
+            });
+            let mut candidates = rounded_times
+                // Stop at the first granularity of which the time is already a multiple, because a finer
+                // granularity cannot give a rounder time.
+                .take_while(|rounded_time| *rounded_time != time)
+                .map(|rounded_time| with_entry_moved_to(&plan, timeline_index, rounded_time));
+            self.accept_first_cheaper(&mut candidates, self.current.cost.saturating_add(1));
         }
     }
 }
 
 /// A function that derives a variation of a plan.
-type Variation = Box<dyn Fn(&Plan) -> Plan>;
+type PlanVariation = Box<dyn Fn(&Plan) -> Plan>;
 
-/// Changes that restore the original seed and the default timeouts and delays, in the order in which to try them.
-pub(super) fn default_setting_variations(seed: u64, is_stall: bool) -> [Variation; 4] {
-    // In a stall, unusual timeouts may be the only fault.
+/// Returns functions that each restore one setting of a plan: the original seed, the default election
+/// timeouts, the default heartbeat interval, and the default delays. They should be tried in that order.
+pub(super) fn default_setting_variations(seed: u64, is_stall: bool) -> [PlanVariation; 4] {
+    // Keep the timing of a stalled run, because unusual timeouts may be what causes the stall.
     let with_timing = move |plan: &Plan, timing| Plan {
         timing: if is_stall { plan.timing } else { timing },
         ..plan.clone()
@@ -238,176 +268,201 @@ pub(super) fn default_setting_variations(seed: u64, is_stall: bool) -> [Variatio
 }
 
 /// The plan with the timeline entry at this index replaced, sorted by time.
-fn with_entry(plan: &Plan, index: usize, entry: TimelineEntry) -> Plan {
+fn with_timeline_entry(plan: &Plan, timeline_index: usize, timeline_entry: TimelineEntry) -> Plan {
     let mut plan = plan.clone();
-    plan.timeline[index] = entry;
-    plan.timeline.sort_by_key(time_of);
+    plan.timeline[timeline_index] = timeline_entry;
+    plan.timeline.sort_by_key(due_time);
     plan
 }
 
 /// The plan with the timeline entry at this index moved to another time.
-fn with_entry_at(plan: &Plan, index: usize, time: Nanos) -> Plan {
-    with_entry(plan, index, TimelineEntry { due: Trigger::At(time), ..plan.timeline[index].clone() })
+fn with_entry_moved_to(plan: &Plan, timeline_index: usize, time: Nanos) -> Plan {
+    with_timeline_entry(
+        plan,
+        timeline_index,
+        TimelineEntry { due: Trigger::At(time), ..plan.timeline[timeline_index].clone() },
+    )
 }
 
-/// The plan with the entry at this index, and all later ones, moved earlier by a fixed offset.
-fn shift_earlier(plan: &Plan, index: usize, offset: Nanos) -> Plan {
+/// Returns the plan with the timeline entry at this index, and all later timeline entries, moved earlier
+/// by `offset`.
+fn shift_earlier(plan: &Plan, timeline_index: usize, offset: Nanos) -> Plan {
     let mut plan = plan.clone();
-    for entry in &mut plan.timeline[index..] {
-        if let Trigger::At(time) = entry.due {
-            entry.due = Trigger::At(time.saturating_sub(offset));
+    for timeline_entry in &mut plan.timeline[timeline_index..] {
+        if let Trigger::At(time) = timeline_entry.due {
+            timeline_entry.due = Trigger::At(time.saturating_sub(offset));
         }
     }
     plan
 }
 
-/// The plan with every time multiplied by `eighths` / 8.
-fn scale_times(plan: &Plan, eighths: Nanos) -> Plan {
+/// The plan with every time multiplied by `scale_eighths` / 8.
+fn scale_times(plan: &Plan, scale_eighths: Nanos) -> Plan {
     let mut plan = plan.clone();
-    for entry in &mut plan.timeline {
-        if let Trigger::At(time) = entry.due {
-            entry.due = Trigger::At(time / 8 * eighths);
+    for timeline_entry in &mut plan.timeline {
+        if let Trigger::At(time) = timeline_entry.due {
+            timeline_entry.due = Trigger::At(time / 8 * scale_eighths);
         }
-        entry.lasts = entry.lasts.map(|duration| duration / 8 * eighths);
+        timeline_entry.lasts = timeline_entry.lasts.map(|duration| duration / 8 * scale_eighths);
     }
     plan
 }
 
 /// The term of the messages that an action selects, if it selects them by term.
-fn term_of(entry: &TimelineEntry) -> Option<Term> {
-    if let Action::Intercept(selector, _) = &entry.act { selector.term } else { None }
+fn intercepted_term(timeline_entry: &TimelineEntry) -> Option<Term> {
+    if let Action::Intercept(message_filter, _) = &timeline_entry.act { message_filter.term } else { None }
 }
 
-/// The plan without the entry at this index. Message selectors for the removed term or a later one
-/// have their term decremented.
-fn without_term(plan: &Plan, index: usize, removed_term: Term) -> Plan {
+/// Returns the plan without the timeline entry at this index. Message filters that name `removed_term` or
+/// a later term have their term decremented.
+fn without_term(plan: &Plan, timeline_index: usize, removed_term: Term) -> Plan {
     let mut plan = plan.clone();
-    plan.timeline.remove(index);
-    for entry in &mut plan.timeline {
-        if let Action::Intercept(selector, _) = &mut entry.act {
-            selector.term =
-                selector.term.map(|term| if term >= removed_term { term.saturating_sub(1) } else { term });
+    plan.timeline.remove(timeline_index);
+    for timeline_entry in &mut plan.timeline {
+        if let Action::Intercept(message_filter, _) = &mut timeline_entry.act {
+            message_filter.term = message_filter
+                .term
+                .map(|term| if term >= removed_term { term.saturating_sub(1) } else { term });
         }
     }
     plan
 }
 
 /// Simpler versions of a timeline entry.
-fn simpler_entries(entry: &TimelineEntry, nodes: u8) -> Vec<TimelineEntry> {
+fn simpler_timeline_entries(timeline_entry: &TimelineEntry, node_count: u8) -> Vec<TimelineEntry> {
     let mut candidates = Vec::new();
-    if let Some(Target::Nodes(node_set)) = entry.act.target() {
+    if let Some(Target::Nodes(target_mask)) = timeline_entry.act.target() {
         // Drop one node at a time from the target, but never the last one.
-        let members =
-            (0..nodes).map(|node| 1_u64 << node).filter(|bit| node_set & bit != 0 && node_set != *bit);
-        let targets = members.map(|bit| Target::Nodes(node_set & !bit));
-        candidates.extend(
-            targets.map(|target| TimelineEntry { act: entry.act.with_target(target), ..entry.clone() }),
-        );
-    }
-    if let Action::CrashAfterEffects(target, effects) = &entry.act {
-        candidates.push(TimelineEntry { act: Action::Crash(*target), ..entry.clone() });
-        candidates.extend(
-            (0..*effects)
-                .map(|n| TimelineEntry { act: Action::CrashAfterEffects(*target, n), ..entry.clone() }),
-        );
-    }
-    if let Action::Traffic(TrafficAction::Straggle(straggle)) = entry.act {
-        let (mut without_isolation, mut rounded) = (straggle, straggle);
-        without_isolation.isolate = None;
-        rounded.takes = straggle.takes.map(|duration| duration / MS * MS);
-        let changed = [without_isolation, rounded].into_iter().filter(|variant| *variant != straggle);
-        candidates.extend(changed.map(|variant| TimelineEntry {
-            act: Action::Traffic(TrafficAction::Straggle(variant)),
-            ..entry.clone()
+        let removable_node_bits = (0..node_count)
+            .map(|node| 1_u64 << node)
+            .filter(|node_bit| target_mask & node_bit != 0 && target_mask != *node_bit);
+        let targets = removable_node_bits.map(|node_bit| Target::Nodes(target_mask & !node_bit));
+        candidates.extend(targets.map(|target| TimelineEntry {
+            act: timeline_entry.act.with_target(target),
+            ..timeline_entry.clone()
         }));
     }
-    if entry.lasts.is_some() && entry.act != Action::Traffic(TrafficAction::Quiet) {
-        candidates.push(TimelineEntry { lasts: None, ..entry.clone() });
+    if let Action::CrashAfterEffects(target, effect_count) = &timeline_entry.act {
+        candidates.push(TimelineEntry { act: Action::Crash(*target), ..timeline_entry.clone() });
+        candidates.extend(
+            (0..*effect_count).map(|n| TimelineEntry {
+                act: Action::CrashAfterEffects(*target, n),
+                ..timeline_entry.clone()
+            }),
+        );
+    }
+    if let Action::Traffic(TrafficAction::Straggle(late_message_fault)) = timeline_entry.act {
+        let (mut without_isolation, mut with_rounded_duration) = (late_message_fault, late_message_fault);
+        without_isolation.isolate = None;
+        with_rounded_duration.takes = late_message_fault.takes.map(|duration| duration / MS * MS);
+        let simpler_faults = [without_isolation, with_rounded_duration]
+            .into_iter()
+            .filter(|simpler_fault| *simpler_fault != late_message_fault);
+        candidates.extend(simpler_faults.map(|simpler_fault| TimelineEntry {
+            act: Action::Traffic(TrafficAction::Straggle(simpler_fault)),
+            ..timeline_entry.clone()
+        }));
+    }
+    if timeline_entry.lasts.is_some() && timeline_entry.act != Action::Traffic(TrafficAction::Quiet) {
+        candidates.push(TimelineEntry { lasts: None, ..timeline_entry.clone() });
     }
     candidates
 }
 
-/// The plan without the nodes in the bit set `removed`. The remaining nodes are renumbered.
-pub(super) fn without_nodes(plan: &Plan, removed: u64) -> Plan {
-    let remap = |set: u64| {
-        let remaining = (0..plan.nodes).filter(|node| removed & 1 << node == 0);
-        remaining
+/// The plan without the nodes in the bit set `removed_mask`. The remaining nodes are renumbered.
+pub(super) fn without_nodes(plan: &Plan, removed_mask: u64) -> Plan {
+    let remap_node_mask = |node_mask: u64| {
+        let remaining_nodes = (0..plan.nodes).filter(|node| removed_mask & 1 << node == 0);
+        remaining_nodes
             .enumerate()
-            .filter(|(_, node)| set & 1 << node != 0)
-            .fold(0, |mask, (slot, _)| mask | 1 << slot)
+            .filter(|(_, node)| node_mask & 1 << node != 0)
+            .fold(0, |mask, (new_node_index, _)| mask | 1 << new_node_index)
     };
-    let renumbered = |node: NodeId| match remap(node.bit()) {
+    let renumber_node = |node: NodeId| match remap_node_mask(node.bit()) {
         0 => None,
-        bit => Some(NodeId(u64::trailing_zeros(bit) as u8)),
+        node_bit => Some(NodeId(u64::trailing_zeros(node_bit) as u8)),
     };
-    let remap_entry = |(entry, decoded): (&TimelineEntry, DecodedEntry<'_>)| {
-        // Conditions may name the removed nodes, so the smaller plan keeps no annotations.
-        let action = match decoded {
-            DecodedEntry::Action(decoded_action) => remap_action(decoded_action.action, &remap)?,
+    let remap_timeline_entry = |(timeline_entry, decoded_entry): (&TimelineEntry, DecodedEntry<'_>)| {
+        // Replace an expectation with a no-op, because its condition may name a removed node.
+        let action = match decoded_entry {
+            DecodedEntry::Action(decoded_action) => remap_action(decoded_action.action, &remap_node_mask)?,
             DecodedEntry::Expectation(..) => Action::Nothing,
         };
-        Some(TimelineEntry { act: action, ..entry.clone() })
+        Some(TimelineEntry { act: action, ..timeline_entry.clone() })
     };
-    let mut stored = plan.stored.clone();
-    stored.iter_mut().for_each(|stored| stored.nodes = remap(stored.nodes));
-    stored.retain(|stored| stored.nodes != 0);
+    let mut initial_states = plan.stored.clone();
+    initial_states
+        .iter_mut()
+        .for_each(|initial_state| initial_state.nodes = remap_node_mask(initial_state.nodes));
+    initial_states.retain(|initial_state| initial_state.nodes != 0);
     let mut network = plan.network.clone();
-    network.links.iter_mut().for_each(|(from, to, _)| (*from, *to) = (remap(*from), remap(*to)));
+    network
+        .links
+        .iter_mut()
+        .for_each(|(from, to, _)| (*from, *to) = (remap_node_mask(*from), remap_node_mask(*to)));
     network.links.retain(|(from, to, _)| *from != 0 && *to != 0);
     Plan {
-        nodes: plan.nodes - removed.count_ones() as u8,
-        timeline: plan.timeline.iter().zip(timeline_entries(plan)).filter_map(remap_entry).collect(),
-        stored,
+        nodes: plan.nodes - removed_mask.count_ones() as u8,
+        timeline: plan.timeline.iter().zip(timeline_entries(plan)).filter_map(remap_timeline_entry).collect(),
+        stored: initial_states,
         network,
-        system: with_fewer_members(plan.system.renumbered(renumbered), removed),
+        system: with_fewer_initial_members(plan.system.with_nodes_renumbered(renumber_node), removed_mask),
         ..plan.clone()
     }
 }
 
 /// Reduces the initial member count by the number of initial members that were removed.
-fn with_fewer_members(mut system: SystemConfig, removed: u64) -> SystemConfig {
-    if let Some(members) = system.options.get_mut(MEMBERS_OPTION) {
-        let initial_members =
-            1_u64.checked_shl(u32::try_from(*members).unwrap_or(u32::MAX)).map_or(u64::MAX, |end| end - 1);
+fn with_fewer_initial_members(mut system: SystemConfig, removed_mask: u64) -> SystemConfig {
+    if let Some(member_count) = system.options.get_mut(MEMBERS_OPTION) {
+        let initial_members_mask = 1_u64
+            .checked_shl(u32::try_from(*member_count).unwrap_or(u32::MAX))
+            .map_or(u64::MAX, |first_non_member_bit| first_non_member_bit - 1);
         // The initial configuration needs at least one member.
-        *members = (*members - u64::from((removed & initial_members).count_ones())).max(1);
+        *member_count =
+            (*member_count - u64::from((removed_mask & initial_members_mask).count_ones())).max(1);
     }
     system
 }
 
 /// The action with its nodes renumbered. `None` if all of its nodes were removed.
-fn remap_action(action: &Action, remap: &impl Fn(u64) -> u64) -> Option<Action> {
-    if let Action::Partition(groups) = action {
-        let groups = groups.iter().map(|group| remap(*group)).filter(|group| *group != 0);
-        let groups: Vec<u64> = groups.collect();
-        return (!groups.is_empty()).then_some(Action::Partition(groups));
+fn remap_action(action: &Action, remap_node_mask: &impl Fn(u64) -> u64) -> Option<Action> {
+    if let Action::Partition(partition_masks) = action {
+        let partition_masks = partition_masks
+            .iter()
+            .map(|group_mask| remap_node_mask(*group_mask))
+            .filter(|group_mask| *group_mask != 0);
+        let partition_masks: Vec<u64> = partition_masks.collect();
+        return (!partition_masks.is_empty()).then_some(Action::Partition(partition_masks));
     }
-    if let Action::Intercept(selector, interference) = action {
-        // `u64::MAX` is the wildcard for any node, and must stay one.
-        let remap_endpoint = |set: u64| if set == u64::MAX { set } else { remap(set) };
-        let selector = MessageFilter {
-            from: remap_endpoint(selector.from),
-            to: remap_endpoint(selector.to),
-            ..*selector
+    if let Action::Intercept(message_filter, interference) = action {
+        // A mask of `u64::MAX` means "any node", so leave it unchanged.
+        let remap_endpoint =
+            |node_mask: u64| if node_mask == u64::MAX { node_mask } else { remap_node_mask(node_mask) };
+        let message_filter = MessageFilter {
+            from: remap_endpoint(message_filter.from),
+            to: remap_endpoint(message_filter.to),
+            ..*message_filter
         };
-        // If no sender or no receiver is left, the selector can never match.
-        return (selector.from != 0 && selector.to != 0)
-            .then_some(Action::Intercept(selector, *interference));
+        // If all senders or all receivers were removed, the message filter can never match.
+        return (message_filter.from != 0 && message_filter.to != 0)
+            .then_some(Action::Intercept(message_filter, *interference));
     }
     let remap_target = |target: Target| {
-        let Target::Nodes(set) = target else { return Some(target) };
-        Some(remap(set)).filter(|set| *set != 0).map(Target::Nodes)
+        let Target::Nodes(node_mask) = target else { return Some(target) };
+        Some(remap_node_mask(node_mask)).filter(|node_mask| *node_mask != 0).map(Target::Nodes)
     };
     if let Action::Administer(target, request) = action {
         let request = match request {
-            AdminRequest::Transfer(to) => AdminRequest::Transfer(remap_target(*to)?),
-            AdminRequest::Members(change) => AdminRequest::Members(change.map_targets(remap_target)?),
+            AdminRequest::Transfer(transferee) => AdminRequest::Transfer(remap_target(*transferee)?),
+            AdminRequest::Members(membership_change) => {
+                AdminRequest::Members(membership_change.map_targets(remap_target)?)
+            }
             AdminRequest::Snapshot | _ => request.clone(),
         };
         return Some(Action::Administer(remap_target(*target)?, request));
     }
-    if let Action::Traffic(traffic) = action {
-        return traffic.map_targets(remap_target).map(Action::Traffic);
+    if let Action::Traffic(traffic_action) = action {
+        return traffic_action.map_targets(remap_target).map(Action::Traffic);
     }
     match action.target() {
         Some(target) => remap_target(target).map(|target| action.with_target(target)),
@@ -439,48 +494,54 @@ mod tests {
     }
 
     #[test]
-    fn scale_times_scales_due_times_and_durations() {
-        let (plan, scaled) = (sample_plan(), scale_times(&sample_plan(), 2));
-        let times = |plan: &Plan| plan.timeline.iter().map(|entry| time_of(entry) / MS).collect::<Vec<_>>();
-        assert_eq!((times(&plan), times(&scaled)), (vec![0, 0, 16, 24, 40], vec![0, 0, 4, 6, 10]));
-        let duration = |plan: &Plan| plan.timeline[3].lasts;
-        assert_eq!((duration(&plan), duration(&scaled)), (Some(8 * MS), Some(2 * MS)));
+    fn compressing_a_timeline_scales_action_times_and_fault_durations() {
+        let (plan, scaled_plan) = (sample_plan(), scale_times(&sample_plan(), 2));
+        let due_times_ms = |plan: &Plan| {
+            plan.timeline.iter().map(|timeline_entry| due_time(timeline_entry) / MS).collect::<Vec<_>>()
+        };
+        assert_eq!(
+            (due_times_ms(&plan), due_times_ms(&scaled_plan)),
+            (vec![0, 0, 16, 24, 40], vec![0, 0, 4, 6, 10])
+        );
+        let crash_duration = |plan: &Plan| plan.timeline[3].lasts;
+        assert_eq!((crash_duration(&plan), crash_duration(&scaled_plan)), (Some(8 * MS), Some(2 * MS)));
     }
 
     #[test]
-    fn removing_a_node_renumbers_link_endpoints() {
+    fn removing_a_node_from_a_plan_renumbers_network_link_endpoints() {
         let link = sample_plan().network.all;
         let links = vec![(0b001, 0b010, link.clone()), (0b111, 0b101, link.clone()), (0b100, 0b111, link)];
         let plan = Plan { network: NetworkPlan { links, ..sample_plan().network }, ..sample_plan() };
-        let endpoints = |removed| {
-            without_nodes(&plan, removed)
+        let endpoints_without = |removed_mask| {
+            without_nodes(&plan, removed_mask)
                 .network
                 .links
                 .iter()
                 .map(|link| (link.0, link.1))
                 .collect::<Vec<_>>()
         };
-        assert_eq!(endpoints(0b001), [(0b11, 0b10), (0b10, 0b11)]);
-        assert_eq!(endpoints(0b100), [(0b01, 0b10), (0b11, 0b01)]);
+        assert_eq!(endpoints_without(0b001), [(0b11, 0b10), (0b10, 0b11)]);
+        assert_eq!(endpoints_without(0b100), [(0b01, 0b10), (0b11, 0b01)]);
     }
 
     #[test]
-    fn removing_a_node_renumbers_per_node_options() {
+    fn removing_a_node_from_a_plan_renumbers_per_node_system_options() {
         let mut plan = sample_plan();
         plan.system.options = [("n2.a".to_owned(), 2), ("n3.a".to_owned(), 3)].into();
-        let options = |removed| without_nodes(&plan, removed).system.options;
-        assert_eq!(options(0b001), [("n1.a".to_owned(), 2), ("n2.a".to_owned(), 3)].into());
-        assert_eq!(options(0b010), [("n2.a".to_owned(), 3)].into());
+        let options_without = |removed_mask| without_nodes(&plan, removed_mask).system.options;
+        assert_eq!(options_without(0b001), [("n1.a".to_owned(), 2), ("n2.a".to_owned(), 3)].into());
+        assert_eq!(options_without(0b010), [("n2.a".to_owned(), 3)].into());
     }
 
     #[test]
-    fn removing_a_term_decrements_later_terms_in_selectors() {
-        let terms = |plan: &Plan| plan.timeline.iter().filter_map(term_of).collect::<Vec<_>>();
-        for (removed_term, expected) in [(1, [0, 2]), (2, [1, 2]), (3, [1, 2]), (4, [1, 3])] {
+    fn removing_an_election_decrements_later_terms_in_message_filters() {
+        let filter_terms =
+            |plan: &Plan| plan.timeline.iter().filter_map(intercepted_term).collect::<Vec<_>>();
+        for (removed_term, expected_terms) in [(1, [0, 2]), (2, [1, 2]), (3, [1, 2]), (4, [1, 3])] {
             let plan = without_term(&sample_plan(), 2, removed_term);
             assert_eq!(
-                (plan.timeline.len(), terms(&plan)),
-                (4, expected.to_vec()),
+                (plan.timeline.len(), filter_terms(&plan)),
+                (4, expected_terms.to_vec()),
                 "without term {removed_term}"
             );
         }

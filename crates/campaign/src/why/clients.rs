@@ -1,38 +1,41 @@
-//! Explains the response that a client received (§8): which node sent it, from which state, and
-//! whether that node could know that the state was current.
+//! Explains the response that a client received (§8): which node replied, which log index the reply
+//! was based on, and whether the node could know that its state was up to date.
 
-use crate::why::explainer::{Claim, Explainer, Topic};
+use crate::why::explainer::{ExplainTask, Explainer, Topic};
 use crate::why::priority::Priority;
 use whitewater_check::types::{Command, Index, NodeId};
 use whitewater_sim::trace::{Record, RecordKind};
 
 impl Explainer<'_> {
     pub(super) fn explain_response(&mut self, command: Command) {
-        let is_for_command =
-            |record: &Record, kind: RecordKind| record.what == kind && record.event().is_about(command);
+        let is_for_command = |record: &Record, kind: RecordKind| {
+            record.what == kind && record.event().concerns_command(command)
+        };
         let response =
             self.records(0, usize::MAX).find(|(_, record)| is_for_command(record, RecordKind::Answered));
-        let until = response.map_or(usize::MAX, |(pos, _)| pos);
+        let response_pos = response.map_or(usize::MAX, |(pos, _)| pos);
         let is_responder =
             |record: &Record| response.is_none_or(|(_, response)| response.node == record.node);
-        // A client accepts the first response that reaches it.
-        let is_lost = |pos: usize| {
-            let next = self.records(pos + 1, pos + 2).next();
-            next.is_some_and(|(_, record)| is_for_command(record, RecordKind::AnswerLost))
+        // Find the reply that the client accepted: the first reply that the network did not lose.
+        let is_reply_lost = |pos: usize| {
+            let next_record = self.records(pos + 1, pos + 2).next();
+            next_record.is_some_and(|(_, record)| is_for_command(record, RecordKind::AnswerLost))
         };
         let mut replies = self
-            .records(0, until)
+            .records(0, response_pos)
             .filter(|(_, record)| is_for_command(record, RecordKind::Replied) && is_responder(record));
-        let reply = replies.find(|(pos, _)| !is_lost(*pos));
+        let reply = replies.find(|(pos, _)| !is_reply_lost(*pos));
         if let Some((pos, reply)) = reply {
             self.explain_reply(command, pos, reply);
         }
     }
 
-    /// The operation of a command as text, with a space before it.
+    /// Formats the client operation of `command` in parentheses, with a leading space. Returns an empty
+    /// string if the client history lacks the command.
     pub(super) fn describe_operation(&self, command: Command) -> String {
-        let history_op = self.verdict.history.as_ref().and_then(|history| history.get(command));
-        history_op.map_or_else(String::new, |history_op| format!(" ({})", history_op.operation))
+        let client_operation = self.verdict.history.as_ref().and_then(|history| history.get(command));
+        client_operation
+            .map_or_else(String::new, |client_operation| format!(" ({})", client_operation.operation))
     }
 
     /// Explains a node's reply to a client command.
@@ -40,10 +43,12 @@ impl Explainer<'_> {
         let (node, index) = (reply.node, reply.event().log_index());
         let moment = self.recording.step_end(reply.step, node);
         let state = self.recording.state(node, moment);
-        let operation = self.describe_operation(command);
-        let history_op = self.verdict.history.as_ref().and_then(|history| history.get(command));
-        let read_at = history_op.and_then(|history_op| history_op.answer).and_then(|answer| answer.read_at);
-        if read_at.is_some() {
+        let operation_text = self.describe_operation(command);
+        let client_operation = self.verdict.history.as_ref().and_then(|history| history.get(command));
+        let read_index = client_operation
+            .and_then(|client_operation| client_operation.answer)
+            .and_then(|response| response.read_at);
+        if read_index.is_some() {
             return self.explain_read(command, pos, reply);
         }
         let was_applied = self.records(0, pos).any(|(_, record)| {
@@ -53,19 +58,20 @@ impl Explainer<'_> {
                 && same_request
                 && record.event().log_index() <= index
         });
-        // The commit index is known only at the end of a step.
-        let has_ended = self.recording.moments()[moment].ended == Some((reply.step, node));
-        if has_ended && state.up && !was_applied && state.commit_index < index {
+        // The recording captures commitIndex only when a step ends, so an unfinished step cannot be
+        // checked.
+        let step_ended = self.recording.moments()[moment].ended == Some((reply.step, node));
+        if step_ended && state.up && !was_applied && state.commit_index < index {
             let text = format!(
-                "{node} replies to {command}{operation} before entry {index} is committed (commitIndex {})",
+                "{node} replies to {command}{operation_text} before entry {index} is committed (commitIndex {})",
                 state.commit_index
             );
             self.blame_at(pos, "§5.3", text);
-            self.enqueue(Claim::Holds(node, index, moment));
+            self.enqueue(ExplainTask::EntryOrigin(node, index, moment));
         } else {
-            let text = format!("{node} replies to {command}{operation} at index {index}");
+            let text = format!("{node} replies to {command}{operation_text} at index {index}");
             self.add_line(Priority::CLIENT_REPLY, pos, "§8", text);
-            self.enqueue(Claim::Committed(node, index, moment));
+            self.enqueue(ExplainTask::Commit(node, index, moment));
         }
     }
 
@@ -74,29 +80,30 @@ impl Explainer<'_> {
     pub(super) fn explain_duplicate_apply(
         &mut self,
         command: Command,
-        first: (Index, NodeId),
-        second: (Index, NodeId),
+        first_location: (Index, NodeId),
+        second_location: (Index, NodeId),
         changed_state: bool,
     ) {
-        let is_for_command = |record: &Record| record.event().is_about(command);
+        let is_for_command = |record: &Record| record.event().concerns_command(command);
         let is_apply = |record: &Record, (index, node): (Index, NodeId)| {
             record.what == RecordKind::Applied
                 && is_for_command(record)
                 && (record.event().log_index(), record.node) == (index, node)
         };
-        let first_apply = self.records(0, usize::MAX).find(|(_, record)| is_apply(record, first));
-        // The node may have applied the same entry before a restart, which is correct.
-        let second_apply = self.records(0, usize::MAX).rfind(|(_, record)| is_apply(record, second));
+        let first_apply = self.records(0, usize::MAX).find(|(_, record)| is_apply(record, first_location));
+        // Take the last apply: the node may also have applied the same entry before a restart, which is
+        // legal.
+        let second_apply = self.records(0, usize::MAX).rfind(|(_, record)| is_apply(record, second_location));
         if let Some((pos, record)) = first_apply {
             self.add_line(
                 Priority::VIOLATION_CONTEXT,
                 pos,
                 "§8",
-                (Topic::Apply, format!("{} applies {command} at index {}", record.node, first.0)),
+                (Topic::Apply, format!("{} applies {command} at index {}", record.node, first_location.0)),
             );
         }
         if let Some((pos, record)) = second_apply {
-            let (node, first_index, second_index) = (record.node, first.0, second.0);
+            let (node, first_index, second_index) = (record.node, first_location.0, second_location.0);
             let text = match changed_state {
                 true => {
                     format!(
@@ -108,15 +115,20 @@ impl Explainer<'_> {
                 ),
             };
             self.blame_at(pos, "§8", (Topic::Apply, text));
-            // Two possible causes: a snapshot omitted the client's session, or a clock expired it.
+            // Deduplication fails if a snapshot omitted the client's session or if the session expired by the
+            // clock, so look into both causes.
             self.depends_on_clocks = true;
-            let start = self.last_record(node, RecordKind::Started, 0, pos).unwrap_or(0);
-            let snapshot_index = self.restored_before(node, start, pos);
+            let start_pos = self.last_record_pos(node, RecordKind::Started, 0, pos).unwrap_or(0);
+            let snapshot_index = self.last_restored_index(node, start_pos, pos);
             if snapshot_index >= first_index {
-                self.enqueue(Claim::Restored(node, snapshot_index, self.recording.moment_after(pos)));
+                self.enqueue(ExplainTask::SnapshotRestore(
+                    node,
+                    snapshot_index,
+                    self.recording.moment_after(pos),
+                ));
             }
         }
-        let append_pos = self.first_append_pos(second.0, command);
+        let append_pos = self.first_append_pos(second_location.0, command);
         let is_retry = |record: &Record| record.what == RecordKind::AskedAgain && is_for_command(record);
         if let Some((pos, record)) = self.records(0, append_pos).rfind(|(_, record)| is_retry(record)) {
             let text = format!("the client retries {command} at {}", record.node);
@@ -124,17 +136,18 @@ impl Explainer<'_> {
         }
     }
 
-    /// The length of the trace at the moment when a log first held a command at an index.
+    /// Returns the trace position at which `command` first appeared at `index` in any node's log, or
+    /// `usize::MAX` if it never did.
     fn first_append_pos(&self, index: Index, command: Command) -> usize {
-        let appended_on = |node: NodeId| {
-            let changes = self.recording.history(node).memory.changes.iter();
-            let mut covering = changes.filter(|change| change.from <= index);
-            let append = covering.find(|change| {
-                let entry = change.entries.get((index - change.from) as usize);
+        let append_pos_on = |node: NodeId| {
+            let log_changes = self.recording.history(node).memory.changes.iter();
+            let mut covering_changes = log_changes.filter(|log_change| log_change.from <= index);
+            let appending_change = covering_changes.find(|log_change| {
+                let entry = log_change.entries.get((index - log_change.from) as usize);
                 entry.is_some_and(|entry| entry.command == Some(command))
             });
-            append.map(|change| self.recording.trace_len(change.moment))
+            appending_change.map(|log_change| self.recording.trace_len(log_change.moment))
         };
-        self.node_ids().filter_map(appended_on).min().unwrap_or(usize::MAX)
+        self.node_ids().filter_map(append_pos_on).min().unwrap_or(usize::MAX)
     }
 }

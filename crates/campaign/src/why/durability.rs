@@ -1,10 +1,12 @@
-//! Explains an entry that counts as committed but is not durable on a quorum (§5.3, thesis §10.2.1).
+//! Explains an entry that was treated as committed but is not durable on a quorum (§5.3, thesis
+//! §10.2.1).
 //!
-//! A step may reply, apply or announce a commit and only then wait for its fsync. The node's state at the end of that
-//! step looks right, or is never seen, so the order of the records in the trace decides.
+//! A buggy node may reply to a client, apply an entry or announce a commit, and wait for its fsync
+//! only later in the same step. The node's state at the end of such a step looks correct, or is
+//! never recorded, so this module checks the order of the trace records within the step.
 
-use crate::recording::indexed_trace::sends;
-use crate::why::explainer::{Claim, Explainer, Topic};
+use crate::recording::indexed_trace::is_send_of;
+use crate::why::explainer::{ExplainTask, Explainer, Topic};
 use crate::why::format::format_message;
 use crate::why::priority::Priority;
 use crate::why::quorums::QuorumKind;
@@ -14,129 +16,146 @@ use whitewater_check::statement::{Evidence, Statement};
 use whitewater_check::types::{At, Command, Index};
 use whitewater_sim::trace::{DiskState, Record, RecordKind};
 
-/// Finds the entry that the evidence is about: where it was relied on, its index, and the command
-/// whose client got a reply.
+/// Extracts the supposedly committed entry from the checker's evidence for a violation. Returns
+/// where a node relied on the commit, the entry's index, and the client command if a client
+/// received a reply.
 #[expect(clippy::wildcard_enum_match_arm, reason = "only these statements name the entry")]
-fn committed_entry_in(evidence: &[Evidence]) -> Option<(At, Index, Option<Command>)> {
-    evidence.iter().find_map(|item| match item.says {
-        Statement::AnsweredAsOf { command, index } => Some((item.at, index, Some(command))),
+fn committed_entry_in_evidence(evidence: &[Evidence]) -> Option<(At, Index, Option<Command>)> {
+    evidence.iter().find_map(|evidence_item| match evidence_item.says {
+        Statement::AnsweredAsOf { command, index } => Some((evidence_item.at, index, Some(command))),
         Statement::AcknowledgedMembers { .. } => {
-            Some((item.at, evidence.iter().find_map(|other| other.says.index())?, None))
+            Some((evidence_item.at, evidence.iter().find_map(|other_item| other_item.says.index())?, None))
         }
         Statement::Committed { index }
         | Statement::CommittedDurably { index }
-        | Statement::WasCommitted { index } => Some((item.at, index, None)),
+        | Statement::WasCommitted { index } => Some((evidence_item.at, index, None)),
         _ => None,
     })
 }
 
 impl Explainer<'_> {
-    pub(super) fn explain_not_durable(&mut self, finding: &Finding, evidence: &[Evidence]) {
-        let Some((at, index, command)) = committed_entry_in(evidence) else { return };
-        let moment = self.recording.step_end(at.step, at.node);
-        command.into_iter().for_each(|command| self.enqueue(Claim::Answered(command)));
-        evidence.iter().for_each(|item| self.report_durable_count(finding, item));
-        if self.set_contested_entry(at.node, index, moment).is_some() {
-            self.enqueue(Claim::Committed(at.node, index, moment));
-            let now = self.recording.step_end(finding.at.step, finding.at.node);
-            self.node_ids().for_each(|node| self.enqueue_if_lost(node, now));
+    pub(super) fn explain_non_durable_commit(&mut self, finding: &Finding, evidence: &[Evidence]) {
+        let Some((commit_location, index, command)) = committed_entry_in_evidence(evidence) else { return };
+        let moment = self.recording.step_end(commit_location.step, commit_location.node);
+        command.into_iter().for_each(|command| self.enqueue(ExplainTask::ClientResponse(command)));
+        evidence.iter().for_each(|evidence_item| self.report_durable_copy_count(finding, evidence_item));
+        if self.set_investigated_entry(commit_location.node, index, moment).is_some() {
+            self.enqueue(ExplainTask::Commit(commit_location.node, index, moment));
+            let violation_moment = self.recording.step_end(finding.at.step, finding.at.node);
+            self.node_ids().for_each(|node| self.enqueue_entry_loss_if_missing(node, violation_moment));
         }
-        self.explain_claims();
+        self.run_explain_tasks();
         self.report_data_loss_fault(finding.at, index);
-        if !self.has_blame() {
-            self.check_premature_commit(at, index, command);
+        if !self.has_blamed_step() {
+            self.check_premature_commit(commit_location, index, command);
         }
     }
 
-    /// Adds a line with the number of disks that have the entry when the violation is detected.
-    fn report_durable_count(&mut self, finding: &Finding, item: &Evidence) {
-        let (Statement::DurableOn { index, disks, nodes }
-        | Statement::DiskReplaced { index, disks, nodes, .. }) = item.says
+    /// Adds an explanation line that says how many voters had the entry on disk when the violation was
+    /// detected.
+    fn report_durable_copy_count(&mut self, finding: &Finding, evidence_item: &Evidence) {
+        let (Statement::DurableOn { index, disks: durable_copies, nodes: voter_count }
+        | Statement::DiskReplaced { index, disks: durable_copies, nodes: voter_count, .. }) =
+            evidence_item.says
         else {
             return;
         };
-        let at = finding.at;
-        let last_record = self
-            .records(0, usize::MAX)
-            .rfind(|(_, record)| record.node == at.node && record.time <= at.time && record.step <= at.step);
+        let violation_location = finding.at;
+        let last_record = self.records(0, usize::MAX).rfind(|(_, record)| {
+            record.node == violation_location.node
+                && record.time <= violation_location.time
+                && record.step <= violation_location.step
+        });
         if let Some((pos, _)) = last_record {
-            let text = format!("entry {index} is durable on {disks} of {nodes} voters");
-            self.add_line(Priority::SYMPTOM, pos, "", (Topic::End, text));
+            let text = format!("entry {index} is durable on {durable_copies} of {voter_count} voters");
+            self.add_line(Priority::VIOLATION_SYMPTOM, pos, "", (Topic::FinalState, text));
         }
     }
 
-    /// Adds the crash or disk wipe at which the entry was found missing, unless it already has a line.
-    fn report_data_loss_fault(&mut self, at: At, index: Index) {
-        let is_fault =
+    /// Adds an explanation line for the crash or disk wipe after which the checker found the entry
+    /// missing, unless the explanation already mentions that fault.
+    fn report_data_loss_fault(&mut self, location: At, index: Index) {
+        let is_crash_or_wipe =
             |record: &Record| matches!(record.what, RecordKind::Crashed | RecordKind::Disk(DiskState::Wiped));
-        let fault = self
-            .records(0, usize::MAX)
-            .rfind(|(_, record)| (record.node, record.time) == (at.node, at.time) && is_fault(record));
-        match fault.filter(|(pos, _)| {
-            self.lines.iter().all(|ranked| ranked.pos != *pos || ranked.topic == Topic::End)
+        let data_loss_fault = self.records(0, usize::MAX).rfind(|(_, record)| {
+            (record.node, record.time) == (location.node, location.time) && is_crash_or_wipe(record)
+        });
+        match data_loss_fault.filter(|(pos, _)| {
+            self.lines
+                .iter()
+                .all(|ranked_line| ranked_line.trace_pos != *pos || ranked_line.topic == Topic::FinalState)
         }) {
             Some((pos, record)) if record.what == RecordKind::Crashed => {
-                self.add_crash(Priority::DISK_LOSS, pos, None)
+                self.add_crash_line(Priority::DISK_LOSS, pos, None)
             }
-            Some((pos, _)) => _ = self.report_disk_wipe(at.node, pos, pos + 1, &format!("entry {index}")),
+            Some((pos, _)) => {
+                _ = self.report_disk_wipe(location.node, pos, pos + 1, &format!("entry {index}"))
+            }
             None => {}
         }
     }
 
-    /// Blames a leader that first relied on the commit of `index` in this step without a durable quorum.
-    fn check_premature_commit(&mut self, at: At, index: Index, command: Option<Command>) {
-        let (recording, node) = (self.recording, at.node);
-        let Some((step_start, _)) = recording.trace().step_start(at.step) else { return };
-        let Some((pos, effect)) = self.first_effect(at.step, index, command) else { return };
-        let state = recording.state(node, recording.moment_before(step_start));
-        // A single voter can elect itself in the same step. Other non-leaders only follow the leader.
+    /// Blames a leader that acted on the commit of `index`, in the step given by `at`, before the entry
+    /// was durable on a quorum.
+    fn check_premature_commit(&mut self, location: At, index: Index, command: Option<Command>) {
+        let (recording, node) = (self.recording, location.node);
+        let Some((step_start_pos, _)) = recording.trace().step_start(location.step) else { return };
+        let Some((pos, commit_effect)) = self.first_effect_of_commit(location.step, index, command) else {
+            return;
+        };
+        let state = recording.state(node, recording.moment_before(step_start_pos));
+        // A sole voter can win an election and commit within one step. Any other non-leader just follows
+        // the leader's commit index, and is not at fault.
         let is_sole_voter = self.is_quorum(QuorumKind::Election, state.members, node.bit());
         if state.role != Role::Leader && !is_sole_voter {
             return;
         }
         let acks = self.acks_before(node, state.term, pos);
         let acks: Vec<_> = acks.into_iter().filter(|ack| ack.index >= index).collect();
-        let log = recording.history(node).memory.entries_at(recording.moment_before(step_start));
-        acks.iter().for_each(|ack| self.check_ack(node, index, &log, *ack));
-        let acked_peers = acks.iter().fold(0, |set, ack| set | ack.peer.bit());
-        let stored = recording.stored_entry(node, index, self.disk_moment_at(node, pos));
-        let is_durable =
-            stored.is_some() && log.get(index as usize - 1).is_none_or(|entry| stored == Some(*entry));
-        let replica_set = acked_peers | if is_durable { node.bit() } else { 0 };
-        let moment = recording.step_end(at.step, node);
-        let members = self.commit_config(node, index, moment, replica_set);
-        let is_count_known = is_sole_voter
-            || self.has_ack_data()
+        let log = recording.history(node).memory.entries_at(recording.moment_before(step_start_pos));
+        acks.iter().for_each(|ack| self.check_acked_entries(node, index, &log, *ack));
+        let acked_peer_mask = acks.iter().fold(0, |node_mask, ack| node_mask | ack.peer.bit());
+        let stored_entry = recording.stored_entry(node, index, self.disk_state_moment(node, pos));
+        let is_durable = stored_entry.is_some()
+            && log.get(index as usize - 1).is_none_or(|entry| stored_entry == Some(*entry));
+        let replica_mask = acked_peer_mask | if is_durable { node.bit() } else { 0 };
+        let moment = recording.step_end(location.step, node);
+        let members = self.config_for_commit(node, index, moment, replica_mask);
+        let are_acks_known = is_sole_voter
+            || self.are_acks_observable()
             || !self.may_have_received_ack(node, recording.moment_after(pos));
-        if !is_count_known || self.is_quorum(QuorumKind::Commit, members, replica_set) {
+        if !are_acks_known || self.is_quorum(QuorumKind::Commit, members, replica_mask) {
             return;
         }
-        // The blamed line replaces one that only states the effect.
-        self.lines.retain(|ranked| ranked.line.text != effect.1);
-        if self.is_quorum(QuorumKind::Commit, members, replica_set | node.bit()) {
+        // Remove any line that describes the same reply, apply or announcement without blame. The line
+        // added below repeats that text with the broken rule.
+        self.lines.retain(|ranked_line| ranked_line.line.text != commit_effect.1);
+        if self.is_quorum(QuorumKind::Commit, members, replica_mask | node.bit()) {
             let syncs_later = recording
                 .trace()
-                .step_records(at.step)
+                .step_records(location.step)
                 .any(|(record_pos, record)| record_pos > pos && record.what == RecordKind::Syncing);
-            let fsync_note = if syncs_later { "; its fsync comes afterwards" } else { "" };
-            let (topic, text) = effect;
-            self.report_write_during_fsync(step_start, index);
-            let text = format!("{text} before its own copy of that entry is durable{fsync_note}");
+            let fsync_clause = if syncs_later { "; its fsync comes afterwards" } else { "" };
+            let (topic, text) = commit_effect;
+            self.report_write_during_fsync(step_start_pos, index);
+            let text = format!("{text} before its own copy of that entry is durable{fsync_clause}");
             self.blame_at(pos, "thesis §10.2.1", (topic, text));
         } else {
-            let tally = self.describe_tally(
+            let tally_text = self.describe_quorum_tally(
                 QuorumKind::Commit,
                 "replicas",
                 (node, moment),
                 members,
-                acked_peers | node.bit(),
+                acked_peer_mask | node.bit(),
             );
-            self.blame_at(pos, "§5.3", (effect.0, format!("{} {tally}", effect.1)));
+            self.blame_at(pos, "§5.3", (commit_effect.0, format!("{} {tally_text}", commit_effect.1)));
         }
     }
 
-    /// The reply to `command` in a step or, without one, the step's first use of the commit of `index`.
-    fn first_effect(
+    /// Finds the trace record in which `step` first acted on the commit of `index`: the reply to
+    /// `command` if a command is given, otherwise the apply or the commit announcement. Returns the
+    /// record's position and a description.
+    fn first_effect_of_commit(
         &self,
         step: u32,
         index: Index,
@@ -147,7 +166,7 @@ impl Explainer<'_> {
         };
         if let Some(command) = command {
             let (pos, reply) = find_in_step(&|record| {
-                record.what == RecordKind::Replied && record.event().is_about(command)
+                record.what == RecordKind::Replied && record.event().concerns_command(command)
             })?;
             let text = format!(
                 "{} replies to {command}{} at index {index}",
@@ -161,10 +180,13 @@ impl Explainer<'_> {
         {
             return Some((pos, (Topic::Apply, format!("{} applies entry {index}", record.node))));
         }
-        let (pos, sent) =
-            find_in_step(&|record| sends(record, "AppendEntries") || sends(record, "Heartbeat"))?;
-        let text =
-            format!("{} announces the commit of entry {index} in its {}", sent.node, format_message(sent));
+        let (pos, send_record) =
+            find_in_step(&|record| is_send_of(record, "AppendEntries") || is_send_of(record, "Heartbeat"))?;
+        let text = format!(
+            "{} announces the commit of entry {index} in its {}",
+            send_record.node,
+            format_message(send_record)
+        );
         Some((pos, (Topic::Commit, text)))
     }
 }

@@ -1,10 +1,13 @@
-//! Explains how a node became leader (§5.2): which nodes voted for it, whether they were a quorum, and whether each
-//! of them could vote for it (§5.4.1). A node votes once in a term, even if it restarts.
+//! Explains how a node became leader (§5.2): which nodes voted for the candidate, whether the
+//! voters formed a quorum, and whether each vote obeyed the election restriction (§5.4.1). Also
+//! checks that a node votes only once per term, even across restarts.
 
 use crate::recording::Moment;
 use crate::recording::indexed_trace::sent_kind;
-use crate::why::explainer::{Claim, Explainer, Topic};
-use crate::why::format::{candidate_name, format_entry, format_log_end, format_trigger, join_list, nodes_in};
+use crate::why::explainer::{ExplainTask, Explainer, Topic};
+use crate::why::format::{
+    candidate_name, format_entry, format_log_end, format_trigger, join_list, nodes_in_mask,
+};
 use crate::why::priority::Priority;
 use crate::why::quorums::QuorumKind;
 use std::collections::BTreeMap;
@@ -13,19 +16,21 @@ use whitewater_check::property::Property;
 use whitewater_check::types::{Index, NodeId, Term};
 use whitewater_sim::trace::{Record, RecordKind};
 
-/// For each node and term, the candidates that it voted for, each with the position in the trace where the vote was
-/// sent.
-pub(super) type Votes = BTreeMap<(NodeId, Term), Vec<(NodeId, usize)>>;
+/// Maps `(voter, term)` to the candidates that the voter voted for in that term, each with the
+/// trace position at which the vote was sent.
+pub(super) type VotesByVoterAndTerm = BTreeMap<(NodeId, Term), Vec<(NodeId, usize)>>;
 
-/// The replies that a candidate received before it became leader.
+/// The RequestVote replies that a candidate received before becoming leader.
 #[derive(Debug, Default)]
 struct VoteReplies {
-    /// The nodes that granted their vote in this term, with the position of the first such reply.
-    granted: Vec<(NodeId, usize)>,
-    /// All other replies, as text.
-    invalid: Vec<String>,
-    /// Whether a reply does not say if it grants the vote.
-    has_unreported: bool,
+    /// The nodes that granted their vote in the candidate's term, each with the trace position of its
+    /// first granting reply.
+    granted_votes: Vec<(NodeId, usize)>,
+    /// Descriptions of the replies that must not count: rejections, duplicates and votes from other
+    /// terms.
+    uncounted_reply_texts: Vec<String>,
+    /// Whether the trace has a reply that does not show if the vote was granted.
+    has_unknown_result: bool,
 }
 
 impl Explainer<'_> {
@@ -33,85 +38,97 @@ impl Explainer<'_> {
         let is_leader = |state: &crate::recording::node_history::NodeState| {
             state.role == Role::Leader && state.term == term
         };
-        let Some(moment) = self.recording.history(node).first_where(0, is_leader) else { return };
+        let Some(moment) = self.recording.history(node).first_moment_where(0, is_leader) else { return };
         let replies = self.vote_replies(node, term, moment);
-        let voters = replies.granted.iter().fold(node.bit(), |set, (voter, _)| set | voter.bit());
-        let votes_known = self.reports_votes(moment) && !replies.has_unreported;
-        let missing_note = self.missing_entry_note(node, moment);
-        let members = self.deciding_config(QuorumKind::Election, node, moment, voters);
-        let tally = self.describe_tally(QuorumKind::Election, "votes", (node, moment), members, voters);
-        self.explain_quorum_config(QuorumKind::Election, node, moment, members, voters);
+        let voter_mask =
+            replies.granted_votes.iter().fold(node.bit(), |node_mask, (voter, _)| node_mask | voter.bit());
+        let are_votes_known = self.are_votes_observable(moment) && !replies.has_unknown_result;
+        let missing_entry_clause = self.describe_missing_entry(node, moment);
+        let members = self.config_for_quorum_decision(QuorumKind::Election, node, moment, voter_mask);
+        let tally_text =
+            self.describe_quorum_tally(QuorumKind::Election, "votes", (node, moment), members, voter_mask);
+        self.explain_quorum_config(QuorumKind::Election, node, moment, members, voter_mask);
         self.explain_candidacy(node, term);
-        if (votes_known || self.is_elected_instantly(node, term, moment))
-            && !self.is_quorum(QuorumKind::Election, members, voters)
+        if (are_votes_known || self.is_elected_without_votes(node, term, moment))
+            && !self.is_quorum(QuorumKind::Election, members, voter_mask)
         {
-            let invalid = if replies.invalid.is_empty() {
+            let uncounted_clause = if replies.uncounted_reply_texts.is_empty() {
                 String::new()
             } else {
-                format!(", after receiving {}", join_list(&replies.invalid))
+                format!(", after receiving {}", join_list(&replies.uncounted_reply_texts))
             };
             let text = (
                 Topic::Election,
-                format!("{node} becomes leader of term {term} {tally}{invalid}{missing_note}"),
+                format!(
+                    "{node} becomes leader of term {term} {tally_text}{uncounted_clause}{missing_entry_clause}"
+                ),
             );
             self.blame_step(node, moment, "§5.2", text);
         } else {
-            let votes = if votes_known { format!(" {tally}") } else { String::new() };
-            let text =
-                (Topic::Election, format!("{node} becomes leader of term {term}{votes}{missing_note}"));
+            let votes_clause = if are_votes_known { format!(" {tally_text}") } else { String::new() };
+            let text = (
+                Topic::Election,
+                format!("{node} becomes leader of term {term}{votes_clause}{missing_entry_clause}"),
+            );
             self.add_step_line(
                 Priority::ELECTION,
                 node,
                 moment,
-                if missing_note.is_empty() { "§5.2" } else { "§5.4.1" },
+                if missing_entry_clause.is_empty() { "§5.2" } else { "§5.4.1" },
                 text,
             );
         }
-        for (voter, pos) in replies.granted {
+        for (voter, pos) in replies.granted_votes {
             self.check_vote_up_to_date(node, voter, term, pos);
-            self.enqueue(Claim::Voted(voter, term));
+            self.enqueue(ExplainTask::Votes(voter, term));
         }
-        self.enqueue(Claim::Voted(node, term));
-        self.enqueue_last_entry(node, term, moment);
+        self.enqueue(ExplainTask::Votes(node, term));
+        self.enqueue_leader_log_tasks(node, term, moment);
     }
 
-    /// The replies since the node became a candidate for the last time, or since its term began.
+    /// Collects the RequestVote replies that `node` received up to `moment`, since it entered `term` or
+    /// last restarted in that term.
     fn vote_replies(&self, node: NodeId, term: Term, moment: Moment) -> VoteReplies {
         let is_in_term = |state: &crate::recording::node_history::NodeState| state.up && state.term == term;
-        let since = self.recording.history(node).true_since(moment, is_in_term).unwrap_or(moment);
-        let from = self.recording.trace_len(since.saturating_sub(1));
+        let term_start_moment =
+            self.recording.history(node).state_matches_since(moment, is_in_term).unwrap_or(moment);
+        let start_pos = self.recording.trace_len(term_start_moment.saturating_sub(1));
         let mut replies = VoteReplies::default();
-        for (pos, record) in self.records(from, self.recording.trace_len(moment)) {
+        for (pos, record) in self.records(start_pos, self.recording.trace_len(moment)) {
             if record.node != node || record.what != RecordKind::Received(Kind::RequestVoteReply) {
                 continue;
             }
             let (peer, reply_term) = (record.peer, Term::from(record.term));
-            let is_duplicate = replies.granted.iter().any(|(voter, _)| *voter == peer);
-            let Some(granted) = record.granted() else {
-                replies.has_unreported = true;
+            let is_duplicate = replies.granted_votes.iter().any(|(voter, _)| *voter == peer);
+            let Some(is_granted) = record.granted() else {
+                replies.has_unknown_result = true;
                 continue;
             };
-            match (granted, reply_term == term) {
-                (true, true) if is_duplicate => replies.invalid.push(format!("{peer}'s vote twice")),
-                (true, true) => replies.granted.push((peer, pos)),
-                (true, false) => replies.invalid.push(format!("{peer}'s vote from term {reply_term}")),
-                (false, _) => replies.invalid.push(format!("a rejection from {peer}")),
+            match (is_granted, reply_term == term) {
+                (true, true) if is_duplicate => {
+                    replies.uncounted_reply_texts.push(format!("{peer}'s vote twice"))
+                }
+                (true, true) => replies.granted_votes.push((peer, pos)),
+                (true, false) => {
+                    replies.uncounted_reply_texts.push(format!("{peer}'s vote from term {reply_term}"))
+                }
+                (false, _) => replies.uncounted_reply_texts.push(format!("a rejection from {peer}")),
             }
         }
         replies
     }
 
-    /// Returns true if the system reports votes: the trace has a RequestVoteReply by this moment, or the
-    /// cluster has a single node.
-    fn reports_votes(&self, moment: Moment) -> bool {
+    /// Returns true if votes can be counted from the trace: a RequestVoteReply has arrived by `moment`,
+    /// or the cluster has a single node.
+    fn are_votes_observable(&self, moment: Moment) -> bool {
         let is_reply = |record: &Record| record.what == RecordKind::Received(Kind::RequestVoteReply);
         self.recording.nodes() == 1
             || self.records(0, self.recording.trace_len(moment)).any(|(_, record)| is_reply(record))
     }
 
-    /// Returns true if a node became leader in the same step in which its term began. It cannot have received any vote
-    /// then.
-    fn is_elected_instantly(&self, node: NodeId, term: Term, moment: Moment) -> bool {
+    /// Returns true if `node` became leader in the very step in which its election timeout started
+    /// `term`. The node cannot have received any vote by then.
+    fn is_elected_without_votes(&self, node: NodeId, term: Term, moment: Moment) -> bool {
         let is_timeout = self
             .recording
             .step_event(node, moment)
@@ -119,9 +136,12 @@ impl Explainer<'_> {
         is_timeout && self.recording.state(node, moment.saturating_sub(1)).term < term
     }
 
-    /// A phrase saying that a new leader lacks the contested entry. Empty if that does not apply.
-    fn missing_entry_note(&self, node: NodeId, moment: Moment) -> String {
-        let Some((index, entry)) = self.contested_entry.filter(|_| self.was_committed(moment)) else {
+    /// Returns a clause such as ` without committed entry 3 (term 2)` if the new leader lacks the
+    /// committed entry under investigation. Otherwise returns an empty string.
+    fn describe_missing_entry(&self, node: NodeId, moment: Moment) -> String {
+        let Some((index, entry)) =
+            self.investigated_entry.filter(|_| self.was_investigated_entry_committed(moment))
+        else {
             return String::new();
         };
         match self.recording.entry(node, index, moment) {
@@ -131,18 +151,25 @@ impl Explainer<'_> {
         }
     }
 
-    /// Returns true if any node had the contested entry committed before this moment.
-    fn was_committed(&self, moment: Moment) -> bool {
-        let Some((index, entry)) = self.contested_entry else { return false };
+    /// Returns true if any node had committed the entry under investigation before `moment`.
+    fn was_investigated_entry_committed(&self, moment: Moment) -> bool {
+        let Some((index, entry)) = self.investigated_entry else { return false };
         let has_committed = |node: NodeId| {
-            let states = self.recording.history(node).frames.iter().take_while(|(from, _)| *from < moment);
-            let mut committed = states.filter(|(_, state)| state.commit_index >= index);
-            committed.any(|(from, _)| self.recording.entry(node, index, *from) == Some(entry))
+            let earlier_states = self
+                .recording
+                .history(node)
+                .frames
+                .iter()
+                .take_while(|(state_moment, _)| *state_moment < moment);
+            let mut committed_states = earlier_states.filter(|(_, state)| state.commit_index >= index);
+            committed_states
+                .any(|(state_moment, _)| self.recording.entry(node, index, *state_moment) == Some(entry))
         };
         self.node_ids().any(has_committed)
     }
 
-    /// The moment at which this leader first sent RequestVote in its current term.
+    /// Returns the moment at which `node` first sent RequestVote for the term that the node has at
+    /// `moment`.
     fn vote_request_moment(&self, node: NodeId, moment: Moment) -> Option<Moment> {
         let term = self.recording.state(node, moment).term;
         let is_request = |record: &Record| {
@@ -154,53 +181,63 @@ impl Explainer<'_> {
         Some(self.recording.step_end(record.step, node))
     }
 
-    /// A node may only vote for a candidate whose log is at least as up-to-date as its own (§5.4.1). Of the logs before
-    /// and after the step, this uses the ones that favour the voter.
+    /// Blames a voter that voted for a candidate whose log was less up-to-date than the voter's own
+    /// (§5.4.1). If a log changed during the request or the vote step, the comparison uses the version
+    /// that makes the vote legal.
     fn check_vote_up_to_date(&mut self, node: NodeId, voter: NodeId, term: Term, reply_pos: usize) {
         let is_grant = |record: &Record| {
             let kind = sent_kind(record.what).map(|(kind, _)| kind);
             (record.node, record.peer, kind) == (voter, node, Some(Kind::RequestVoteReply))
                 && (Term::from(record.term), record.granted()) == (term, Some(true))
         };
-        // The node may have sent the same vote more than once.
+        // The voter may have sent the same vote more than once, so check the first grant.
         let Some((_, first_grant)) = self.records(0, reply_pos).find(|(_, record)| is_grant(record)) else {
             return;
         };
-        let granted_at = self.recording.step_end(first_grant.step, voter);
-        let Some((request_pos, _)) = self.recording.step_event(voter, granted_at) else { return };
-        let Some((candidate, sent_at)) = self.send_moment(request_pos).filter(|(from, _)| *from == node)
+        let grant_moment = self.recording.step_end(first_grant.step, voter);
+        let Some((request_pos, _)) = self.recording.step_event(voter, grant_moment) else { return };
+        let Some((candidate, request_moment)) =
+            self.sender_and_send_moment(request_pos).filter(|(sender, _)| *sender == node)
         else {
             return;
         };
-        let (voter_term, voter_index) =
-            self.last_log_ids(voter, granted_at).into_iter().min().unwrap_or_default();
-        let (last_term, index) = self.last_log_ids(candidate, sent_at).into_iter().max().unwrap_or_default();
-        if (voter_term, voter_index) > (last_term, index) {
-            let snapshot_index = self.recording.state(voter, granted_at).covered;
-            let compacted = if snapshot_index > 0 && snapshot_index == voter_index {
+        let (voter_last_term, voter_last_index) =
+            self.last_log_ids_around_step(voter, grant_moment).into_iter().min().unwrap_or_default();
+        let (last_term, index) =
+            self.last_log_ids_around_step(candidate, request_moment).into_iter().max().unwrap_or_default();
+        if (voter_last_term, voter_last_index) > (last_term, index) {
+            let snapshot_index = self.recording.state(voter, grant_moment).covered;
+            let compaction_clause = if snapshot_index > 0 && snapshot_index == voter_last_index {
                 ", all compacted into a snapshot"
             } else {
                 ""
             };
             let text = format!(
                 "{node} starts an election for term {term}{}; its log {}",
-                self.election_trigger(node, sent_at),
+                self.describe_election_trigger(node, request_moment),
                 format_log_end((index, last_term))
             );
-            self.add_step_line(Priority::CANDIDATE_LOG, node, sent_at, "§5.2", (Topic::Vote, text));
+            self.add_step_line(
+                Priority::CANDIDATE_LOG_END,
+                node,
+                request_moment,
+                "§5.2",
+                (Topic::Vote, text),
+            );
             let text = (
                 Topic::Vote,
                 format!(
-                    "{voter} votes for {node}, although its own log is more up-to-date: it {}{compacted}",
-                    format_log_end((voter_index, voter_term))
+                    "{voter} votes for {node}, although its own log is more up-to-date: it {}{compaction_clause}",
+                    format_log_end((voter_last_index, voter_last_term))
                 ),
             );
-            self.blame_step(voter, granted_at, "§5.4.1", text);
+            self.blame_step(voter, grant_moment, "§5.4.1", text);
         }
     }
 
-    /// The message that made a node start an election, such as a TimeoutNow. Empty if it simply timed out.
-    fn election_trigger(&self, node: NodeId, moment: Moment) -> String {
+    /// Describes the message, such as a TimeoutNow, that made `node` start an election. Returns an
+    /// empty string if no message triggered the election.
+    fn describe_election_trigger(&self, node: NodeId, moment: Moment) -> String {
         let event = self
             .recording
             .step_event(node, moment)
@@ -208,58 +245,64 @@ impl Explainer<'_> {
         event.map_or_else(String::new, |(_, event)| format_trigger(event))
     }
 
-    /// The term and index of a node's last entry, before and after the step that ended at this moment.
-    pub(super) fn last_log_ids(&self, node: NodeId, moment: Moment) -> [(Term, Index); 2] {
+    /// Returns the `(term, index)` of `node`'s last log entry both before and after the step that ended
+    /// at `moment`.
+    pub(super) fn last_log_ids_around_step(&self, node: NodeId, moment: Moment) -> [(Term, Index); 2] {
         [moment.saturating_sub(1), moment].map(|moment| {
             let (index, term) = self.recording.last_log_id(node, moment);
             (term, index)
         })
     }
 
-    /// Enqueues claims about a leader's last entry, if it made the leader's log more up-to-date, and
-    /// about what the leader has instead of the contested entry.
-    fn enqueue_last_entry(&mut self, node: NodeId, term: Term, moment: Moment) {
-        let Some((index, entry)) = self.contested_entry else { return };
+    /// Queues follow-up explanations for a new leader that lacks the entry under investigation: where
+    /// the leader's last entry came from, if that entry's higher term won the election, and what the
+    /// leader holds in place of the missing entry.
+    fn enqueue_leader_log_tasks(&mut self, node: NodeId, term: Term, moment: Moment) {
+        let Some((index, entry)) = self.investigated_entry else { return };
         let local_entry = self.recording.entry(node, index, moment);
-        let requested_at = self.vote_request_moment(node, moment).unwrap_or(moment);
-        let (last_index, last_term) = self.recording.last_log_id(node, requested_at);
+        let request_moment = self.vote_request_moment(node, moment).unwrap_or(moment);
+        let (last_index, last_term) = self.recording.last_log_id(node, request_moment);
         if local_entry != Some(entry) && last_term > entry.term && last_index != index {
-            self.enqueue(Claim::Holds(node, last_index, requested_at));
+            self.enqueue(ExplainTask::EntryOrigin(node, last_index, request_moment));
         }
         if local_entry.is_some_and(|local_entry| local_entry != entry && local_entry.term < term) {
-            self.enqueue(Claim::Holds(node, index, moment));
+            self.enqueue(ExplainTask::EntryOrigin(node, index, moment));
         } else if local_entry.is_none() {
-            self.enqueue(Claim::Lost(node, index, 0));
+            self.enqueue(ExplainTask::EntryLoss(node, index, 0));
         }
     }
 
-    /// Explains a vote that the step ending at `until` erased from the disk.
-    pub(super) fn explain_erased_vote(&mut self, voter: NodeId, term: Term, until: Moment) {
+    /// Explains a vote in `term` that `voter` had erased from its disk by moment `until_moment`.
+    pub(super) fn explain_erased_vote(&mut self, voter: NodeId, term: Term, until_moment: Moment) {
         let Some(&(candidate, pos)) = self.votes_cast(voter, term).first() else { return };
         let text = format!("{voter} votes for {} in term {term}", candidate_name(voter, candidate));
-        self.add_line(Priority::EARLIER_VOTE, pos, "§5.2", (Topic::Vote, text));
-        self.check_vote_cleared(voter, term, self.recording.moment_before(pos), until);
+        self.add_line(Priority::FIRST_VOTE_IN_TERM, pos, "§5.2", (Topic::Vote, text));
+        self.check_vote_cleared(voter, term, self.recording.moment_before(pos), until_moment);
     }
 
     pub(super) fn explain_votes(&mut self, voter: NodeId, term: Term) {
         let votes = self.votes_cast(voter, term);
-        let Some((first, rest)) = votes.split_first() else { return };
-        let mut previous_vote = *first;
-        for vote in rest.iter().copied() {
+        let Some((first_vote, later_votes)) = votes.split_first() else { return };
+        let mut previous_vote = *first_vote;
+        for vote in later_votes.iter().copied() {
             let (candidate, pos) = vote;
             let describe_vote =
                 |candidate| format!("{voter} votes for {} in term {term}", candidate_name(voter, candidate));
             self.add_line(
-                Priority::EARLIER_VOTE,
+                Priority::FIRST_VOTE_IN_TERM,
                 previous_vote.1,
                 "§5.2",
                 (Topic::Vote, describe_vote(previous_vote.0)),
             );
-            // If a node forgot its vote, the bug is where it forgot, not where it voted again.
+            // If the voter lost its earlier vote, blame the step that lost the vote, not the step that voted
+            // again.
             match self.check_lost_vote(voter, term, previous_vote, pos) {
-                true => {
-                    self.add_line(Priority::LATER_VOTE, pos, "§5.2", (Topic::Vote, describe_vote(candidate)))
-                }
+                true => self.add_line(
+                    Priority::SECOND_VOTE_IN_TERM,
+                    pos,
+                    "§5.2",
+                    (Topic::Vote, describe_vote(candidate)),
+                ),
                 false => {
                     self.blame_at(pos, "§5.2", (Topic::Vote, describe_vote(candidate) + ", its second vote"))
                 }
@@ -268,11 +311,14 @@ impl Explainer<'_> {
         }
     }
 
-    /// The candidates that a node voted for in a term, each with the position where the vote was sent. A vote for a
-    /// node that already leads has no effect and does not count.
+    /// Returns the candidates that `voter` voted for in `term`, each with the trace position at which
+    /// the vote was sent. Votes for a candidate that was already leader have no effect, and are left
+    /// out.
     pub(super) fn votes_cast(&self, voter: NodeId, term: Term) -> Vec<(NodeId, usize)> {
-        let mut votes =
-            self.collect_votes(|key| key == (voter, term)).remove(&(voter, term)).unwrap_or_default();
+        let mut votes = self
+            .collect_votes(|voter_and_term| voter_and_term == (voter, term))
+            .remove(&(voter, term))
+            .unwrap_or_default();
         votes.retain(|(candidate, pos)| {
             let state = self.recording.state(*candidate, self.recording.moment_before(*pos));
             state.role != Role::Leader || state.term != term
@@ -280,12 +326,15 @@ impl Explainer<'_> {
         votes
     }
 
-    /// All votes cast, for the (node, term) pairs that pass the filter.
-    pub(super) fn collect_votes(&self, is_wanted: impl Fn((NodeId, Term)) -> bool) -> Votes {
-        let mut by_voter = Votes::new();
+    /// Collects from the trace all votes whose `(voter, term)` pair satisfies `should_include`.
+    pub(super) fn collect_votes(
+        &self,
+        should_include: impl Fn((NodeId, Term)) -> bool,
+    ) -> VotesByVoterAndTerm {
+        let mut votes_by_voter = VotesByVoterAndTerm::new();
         for (pos, record) in self.records(0, usize::MAX) {
             let (voter, term) = (record.node, Term::from(record.term));
-            if !is_wanted((voter, term)) {
+            if !should_include((voter, term)) {
                 continue;
             }
             let candidate = match sent_kind(record.what) {
@@ -293,104 +342,126 @@ impl Explainer<'_> {
                 Some((Kind::RequestVoteReply, _)) if record.granted() == Some(true) => record.peer,
                 _ => continue,
             };
-            let votes = by_voter.entry((voter, term)).or_default();
-            if votes.iter().all(|(other, _)| *other != candidate) {
+            let votes = votes_by_voter.entry((voter, term)).or_default();
+            if votes.iter().all(|(other_candidate, _)| *other_candidate != candidate) {
                 votes.push((candidate, pos));
             }
         }
-        by_voter
+        votes_by_voter
     }
 
-    /// Returns true if a node had lost its vote before this position of the trace, and explains how: it overwrote the
-    /// vote with none, its term fell, or it crashed before the vote was stored.
+    /// Returns true if `voter` had lost its earlier vote before voting again at trace position
+    /// `second_vote_pos`. Adds the cause to the explanation: a disk wipe, a cleared votedFor, a term
+    /// decrease, or a crash before the vote was durable.
     fn check_lost_vote(
         &mut self,
         voter: NodeId,
         term: Term,
         vote: (NodeId, usize),
-        second_pos: usize,
+        second_vote_pos: usize,
     ) -> bool {
-        let (candidate, first_pos) = vote;
-        let (from, to) = (self.recording.moment_before(first_pos), self.recording.moment_after(second_pos));
-        if self.report_disk_wipe(voter, first_pos, second_pos, &format!("its vote in term {term}"))
-            || self.check_vote_cleared(voter, term, from, to)
-            || self.check_term_decrease(voter, from, to)
+        let (candidate, first_vote_pos) = vote;
+        let (from_moment, to_moment) =
+            (self.recording.moment_before(first_vote_pos), self.recording.moment_after(second_vote_pos));
+        if self.report_disk_wipe(voter, first_vote_pos, second_vote_pos, &format!("its vote in term {term}"))
+            || self.check_vote_cleared(voter, term, from_moment, to_moment)
+            || self.check_term_decrease(voter, from_moment, to_moment)
         {
             return true;
         }
-        let crash = self
-            .records(first_pos, second_pos)
+        let crash_record = self
+            .records(first_vote_pos, second_vote_pos)
             .find(|(_, record)| record.node == voter && record.what == RecordKind::Crashed);
-        let Some((crash, _)) = crash else { return false };
-        let start = self
-            .records(crash, second_pos)
+        let Some((crash_pos, _)) = crash_record else { return false };
+        let restart_record = self
+            .records(crash_pos, second_vote_pos)
             .find(|(_, record)| record.node == voter && record.what == RecordKind::Started);
-        let recovered =
-            self.recording.state(voter, self.recording.moment_after(start.map_or(crash, |(pos, _)| pos)));
-        if recovered.stored_term == term && recovered.stored_vote == Some(candidate)
-            || recovered.stored_term > term
+        let recovered_state = self
+            .recording
+            .state(voter, self.recording.moment_after(restart_record.map_or(crash_pos, |(pos, _)| pos)));
+        if recovered_state.stored_term == term && recovered_state.stored_vote == Some(candidate)
+            || recovered_state.stored_term > term
         {
             return false;
         }
-        self.add_crash(Priority::LOST_VOTE, crash, Some("the vote"));
-        let has_term = recovered.stored_term == term;
-        if let Some((start, _)) = start.filter(|_| has_term && recovered.stored_vote.is_none()) {
+        self.add_crash_line(Priority::LOST_VOTE, crash_pos, Some("the vote"));
+        let term_survived = recovered_state.stored_term == term;
+        if let Some((restart_pos, _)) =
+            restart_record.filter(|_| term_survived && recovered_state.stored_vote.is_none())
+        {
             self.add_line(
                 Priority::LOST_VOTE,
-                start,
+                restart_pos,
                 "",
-                (Topic::Start, self.describe_start(start) + " with no vote on disk"),
+                (Topic::StepStart, self.describe_startup(restart_pos) + " with no vote on disk"),
             );
         }
-        // A candidate may request votes before its own is durable, as long as it does not count that vote.
+        // A candidate may request votes before its vote for itself is durable, as long as the candidate
+        // does not count its own vote yet.
         let elected_at = self
             .recording
             .history(voter)
-            .first_where(0, |state| state.role == Role::Leader && state.term == term);
-        let is_reported = !self.recording.evidence(Property::OneVoteATerm).is_empty();
-        let vote_matters = candidate != voter || elected_at.is_some() || is_reported;
-        if !self.check_ignored_disk_error(voter, first_pos) && vote_matters {
-            let detail = if has_term { "without persisting the vote" } else { "before persisting it" };
+            .first_moment_where(0, |state| state.role == Role::Leader && state.term == term);
+        let checker_flagged_vote = !self.recording.evidence(Property::OneVoteATerm).is_empty();
+        let vote_matters = candidate != voter || elected_at.is_some() || checker_flagged_vote;
+        if !self.check_ignored_disk_error(voter, first_vote_pos) && vote_matters {
+            let persistence_clause =
+                if term_survived { "without persisting the vote" } else { "before persisting it" };
             let text = (
                 Topic::Vote,
-                format!("{voter} votes for {} in term {term} {detail}", candidate_name(voter, candidate)),
+                format!(
+                    "{voter} votes for {} in term {term} {persistence_clause}",
+                    candidate_name(voter, candidate)
+                ),
             );
-            self.blame_at(first_pos, "figure 2", text);
+            self.blame_at(first_vote_pos, "figure 2", text);
         }
         true
     }
 
     /// Returns true, and blames the step, if a node cleared its durable votedFor within the same term.
-    fn check_vote_cleared(&mut self, voter: NodeId, term: Term, from: Moment, to: Moment) -> bool {
+    fn check_vote_cleared(
+        &mut self,
+        voter: NodeId,
+        term: Term,
+        from_moment: Moment,
+        to_moment: Moment,
+    ) -> bool {
         let recording = self.recording;
-        let states =
-            recording.history(voter).frames.iter().filter(|(moment, _)| (from..=to).contains(moment));
-        let mut before = recording.state(voter, from);
-        for (moment, state) in states {
-            let same_term = (before.stored_term, state.stored_term) == (term, term);
-            if let Some(vote) = before.stored_vote.filter(|_| same_term && state.stored_vote.is_none()) {
+        let state_changes = recording
+            .history(voter)
+            .frames
+            .iter()
+            .filter(|(moment, _)| (from_moment..=to_moment).contains(moment));
+        let mut previous_state = recording.state(voter, from_moment);
+        for (moment, state) in state_changes {
+            let same_term = (previous_state.stored_term, state.stored_term) == (term, term);
+            if let Some(vote) =
+                previous_state.stored_vote.filter(|_| same_term && state.stored_vote.is_none())
+            {
                 let event = recording.step_event(voter, *moment);
                 if event.is_some_and(|(pos, record)| {
-                    record.what != RecordKind::ElectionTimeout && self.check_vote_erased(pos, term)
+                    record.what != RecordKind::ElectionTimeout
+                        && self.check_vote_erased_by_pre_vote(pos, term)
                 }) {
                     return true;
                 }
-                let trigger = event.map_or_else(String::new, |(_, record)| format_trigger(record));
+                let trigger_text = event.map_or_else(String::new, |(_, record)| format_trigger(record));
                 let text = format!(
-                    "{voter} clears its vote for {}{trigger}, although it stays in term {term}",
+                    "{voter} clears its vote for {}{trigger_text}, although it stays in term {term}",
                     candidate_name(voter, vote)
                 );
                 self.blame_step(voter, *moment, "§5.2", text);
                 return true;
             }
-            before = *state;
+            previous_state = *state;
         }
         false
     }
 
-    /// The nodes that are up and lead at a moment, with their terms.
-    pub(super) fn leaders(&self, moment: Moment) -> Vec<(NodeId, Term)> {
-        let nodes = nodes_in((1 << self.recording.nodes()) - 1);
+    /// Returns the running nodes that consider themselves leader at `moment`, each with its term.
+    pub(super) fn leaders_at(&self, moment: Moment) -> Vec<(NodeId, Term)> {
+        let nodes = nodes_in_mask((1 << self.recording.nodes()) - 1);
         let states = nodes.map(|node| (node, self.recording.state(node, moment)));
         states
             .filter(|(_, state)| state.up && state.role == Role::Leader)

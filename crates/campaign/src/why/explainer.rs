@@ -1,48 +1,52 @@
-//! The explainer: processes the queue of claims and collects the lines of the explanation.
+//! The explainer: works backwards from a failure through a queue of events to explain, and collects
+//! the lines of the explanation.
 
 use crate::recording::indexed_trace::{begins_step, sent_kind};
 use crate::recording::{Moment, Recording};
 use crate::why::Line;
-use crate::why::format::{format_trigger, nodes_in};
-use crate::why::priority::{Priority, weight};
+use crate::why::format::{format_trigger, nodes_in_mask};
+use crate::why::priority::{Priority, line_weight};
 use std::cell::OnceCell;
 use std::collections::{BTreeSet, VecDeque};
 use whitewater_check::types::{At, Command, Entry, Index, NodeId, Term};
 use whitewater_sim::trace::{Record, RecordKind};
 use whitewater_sim::verdict::Verdict;
 
-/// The maximum number of claims that are examined.
-const MAX_CLAIMS: usize = 120;
+/// The maximum number of queued events that the explainer examines for one explanation.
+const MAX_EXPLAIN_TASKS: usize = 120;
 
-/// A fact about the run that needs an explanation.
+/// An event in the run that the explainer still has to explain. Explaining one event may queue
+/// tasks for the events that caused it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Claim {
-    /// The node became leader of the term.
-    Led(NodeId, Term),
-    /// The node voted in the term, once or several times.
-    Voted(NodeId, Term),
-    /// The node considered the index committed at this moment.
-    Committed(NodeId, Index, Moment),
-    /// The log of the node held an entry at the index at this moment.
-    Holds(NodeId, Index, Moment),
-    /// The log of the node later lost what it held at the index at this moment.
-    Lost(NodeId, Index, Moment),
-    /// The node had applied the index at the moment.
-    Applied(NodeId, Index, Moment),
-    /// The state machine of the node was restored from a snapshot up to the index, by this moment.
-    Restored(NodeId, Index, Moment),
-    /// The node wrote a snapshot up to the index, by this moment.
-    Wrote(NodeId, Index, Moment),
-    /// A client received a response to the command.
-    Answered(Command),
+pub(super) enum ExplainTask {
+    /// Explain how the node became leader of the term.
+    Election(NodeId, Term),
+    /// Explain the vote, or the several votes, that the node cast in the term.
+    Votes(NodeId, Term),
+    /// Explain why the node considered the index committed at the given moment.
+    Commit(NodeId, Index, Moment),
+    /// Explain where the entry came from that the node held at the index at the given moment.
+    EntryOrigin(NodeId, Index, Moment),
+    /// Explain how the node lost its entry at the index after the given moment.
+    EntryLoss(NodeId, Index, Moment),
+    /// Explain why the node had applied the entry at the index by the given moment.
+    EntryApply(NodeId, Index, Moment),
+    /// Explain how the node, by the given moment, restored its state machine from the snapshot at the
+    /// index.
+    SnapshotRestore(NodeId, Index, Moment),
+    /// Explain how the node, by the given moment, came to write the snapshot at the index.
+    SnapshotWrite(NodeId, Index, Moment),
+    /// Explain the response that a client received for the command.
+    ClientResponse(Command),
 }
 
-/// The kind of event that a line describes. Lines about one step are listed in this order, and those with the
-/// same topic are merged, except for `Other`.
+/// The kind of event that an explanation line describes. Lines about the same step are listed in
+/// the order of these variants. Two lines about the same step and topic are merged, unless the
+/// topic is `Other`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Topic {
     /// The event that begins the step, such as a restart.
-    Start,
+    StepStart,
     Configuration,
     Vote,
     Election,
@@ -54,16 +58,16 @@ pub(super) enum Topic {
     Transfer,
     Other,
     Read,
-    /// What the network does to a message that the step sends.
+    /// A network fault that affects a message sent in the step.
     Network,
     Crash,
-    /// What the step or the fault means for an expectation.
-    Outcome,
-    /// The state that the other lines lead to.
-    End,
+    /// The effect of a step or fault on an expectation of the scenario.
+    ExpectationOutcome,
+    /// The final state of a node or the cluster, which results from the events in the earlier lines.
+    FinalState,
 }
 
-/// The text of a line, and its topic.
+/// The text of an explanation line, paired with the kind of event that the line describes.
 pub(super) struct LineText(Topic, String);
 
 impl From<String> for LineText {
@@ -83,41 +87,49 @@ impl From<(Topic, String)> for LineText {
 pub(super) struct Explainer<'a> {
     pub(super) recording: &'a Recording,
     pub(super) verdict: &'a Verdict,
-    /// The entry that the explanation is about: some nodes hold it and others do not.
-    pub(super) contested_entry: Option<(Index, Entry)>,
+    /// The log entry under investigation, with its index: an entry that some nodes hold and others
+    /// lack.
+    pub(super) investigated_entry: Option<(Index, Entry)>,
     pub(super) lines: Vec<RankedLine>,
     /// Whether the failure depends on how the nodes measure time, so that clock faults matter.
     pub(super) depends_on_clocks: bool,
-    /// The nodes whose configurations mattered, and when.
-    pub(super) configs_to_check: Vec<(NodeId, Moment)>,
-    /// A step that counted a quorum in a superseded configuration. It is blamed if no other step is.
-    pub(super) stale_config_quorum: Option<(NodeId, Moment, String)>,
-    /// The steps that sent a counted ack of entries that differ from the leader's, by position.
-    pub(super) false_acks: Vec<(usize, String)>,
-    /// Caches `adopts_on_append`.
-    pub(super) adopts_on_append_cache: OnceCell<bool>,
-    /// Caches `reports_entries`.
-    pub(super) reports_entries_cache: OnceCell<bool>,
-    /// Caches `reports_acks`.
-    pub(super) reports_acks_cache: OnceCell<bool>,
-    pending: VecDeque<(u8, Claim)>,
-    explained: BTreeSet<Claim>,
-    /// The distance, in claims, from the violation's evidence to the current claim.
-    depth: u8,
+    /// The `(node, moment)` pairs at which a node's cluster configuration affected the failure. Each of
+    /// these configurations is later checked against the node's log.
+    pub(super) config_check_points: Vec<(NodeId, Moment)>,
+    /// A step that counted a quorum using an outdated cluster configuration, as `(node, moment,
+    /// description)`. This step is blamed only if no other step is.
+    pub(super) stale_config_suspect: Option<(NodeId, Moment, String)>,
+    /// The trace position and description of each step in which a follower acknowledged entries that
+    /// differ from the leader's, where the leader counted the ack.
+    pub(super) mismatched_acks: Vec<(usize, String)>,
+    /// The result of `adopts_config_on_append`, computed on first use.
+    pub(super) cached_config_adoption_on_append: OnceCell<bool>,
+    /// The result of `trace_has_append_fields`, computed on first use.
+    pub(super) cached_has_append_fields: OnceCell<bool>,
+    /// The result of `trace_has_ack_fields`, computed on first use.
+    pub(super) cached_has_ack_fields: OnceCell<bool>,
+    pending_tasks: VecDeque<(u8, ExplainTask)>,
+    completed_tasks: BTreeSet<ExplainTask>,
+    /// The number of cause-and-effect links between the violation and the event that is being
+    /// explained.
+    causal_depth: u8,
 }
 
-/// A candidate line of the explanation, with the data needed to rank and order it.
+/// A line that may appear in the explanation, with the data needed to rank and order the lines.
 #[derive(Clone, Debug)]
 pub(super) struct RankedLine {
     pub(super) line: Line,
     pub(super) topic: Topic,
-    /// The position in the trace. For a line about a step this is where the step began, so that steps and times
-    /// both ascend although a step that waits for its disk ends after later steps.
-    pub(super) pos: usize,
-    /// Lines with a higher priority are kept when the explanation is too long.
-    pub(super) priority: u8,
-    /// The distance from the evidence. Of two lines about one step, the deeper one explains the other.
-    pub(super) depth: u8,
+    /// The trace position used to order the line. A line about a step uses the position at which the
+    /// step began. That keeps step numbers and times ascending, even when a step waits for an fsync and
+    /// finishes after later steps.
+    pub(super) trace_pos: usize,
+    /// The importance of the line. If the explanation is too long, the lines with the lowest weight are
+    /// dropped.
+    pub(super) weight: u8,
+    /// The number of cause-and-effect links between the violation and this line. Of two lines about the
+    /// same step, the deeper line gives the cause and is listed first.
+    pub(super) causal_depth: u8,
 }
 
 impl<'a> Explainer<'a> {
@@ -125,85 +137,99 @@ impl<'a> Explainer<'a> {
         Self {
             recording,
             verdict,
-            contested_entry: None,
+            investigated_entry: None,
             depends_on_clocks: false,
-            configs_to_check: Vec::new(),
-            stale_config_quorum: None,
-            false_acks: Vec::new(),
-            adopts_on_append_cache: OnceCell::new(),
-            reports_entries_cache: OnceCell::new(),
-            reports_acks_cache: OnceCell::new(),
+            config_check_points: Vec::new(),
+            stale_config_suspect: None,
+            mismatched_acks: Vec::new(),
+            cached_config_adoption_on_append: OnceCell::new(),
+            cached_has_append_fields: OnceCell::new(),
+            cached_has_ack_fields: OnceCell::new(),
             lines: Vec::new(),
-            pending: VecDeque::new(),
-            explained: BTreeSet::new(),
-            depth: 0,
+            pending_tasks: VecDeque::new(),
+            completed_tasks: BTreeSet::new(),
+            causal_depth: 0,
         }
     }
 
-    /// Adds a claim to explain.
-    pub(super) fn enqueue(&mut self, claim: Claim) {
-        self.pending.push_back((self.depth.saturating_add(1), claim));
+    /// Queues an event to be explained, as a cause of the event that is currently being explained.
+    pub(super) fn enqueue(&mut self, task: ExplainTask) {
+        self.pending_tasks.push_back((self.causal_depth.saturating_add(1), task));
     }
 
-    /// Explains claims until the queue is empty.
-    pub(super) fn explain_claims(&mut self) {
-        while let Some((depth, claim)) = self.pending.pop_front() {
-            if self.explained.len() >= MAX_CLAIMS || !self.explained.insert(claim) {
+    /// Explains the queued events in breadth-first order until the queue is empty.
+    pub(super) fn run_explain_tasks(&mut self) {
+        while let Some((causal_depth, task)) = self.pending_tasks.pop_front() {
+            if self.completed_tasks.len() >= MAX_EXPLAIN_TASKS || !self.completed_tasks.insert(task) {
                 continue;
             }
-            self.depth = depth;
-            match claim {
-                Claim::Led(node, term) => self.explain_election(node, term),
-                Claim::Voted(node, term) => self.explain_votes(node, term),
-                Claim::Committed(node, index, until) => self.explain_commit(node, index, until),
-                Claim::Holds(node, index, until) => self.explain_entry_origin(node, index, until),
-                Claim::Lost(node, index, after) => self.explain_lost_entry(node, index, after),
-                Claim::Applied(node, index, until) => self.explain_applied(node, index, until),
-                Claim::Restored(node, index, until) => self.explain_restore(node, index, until),
-                Claim::Wrote(node, index, until) => self.explain_snapshot_write(node, index, until),
-                Claim::Answered(command) => self.explain_response(command),
+            self.causal_depth = causal_depth;
+            match task {
+                ExplainTask::Election(node, term) => self.explain_election(node, term),
+                ExplainTask::Votes(node, term) => self.explain_votes(node, term),
+                ExplainTask::Commit(node, index, until_moment) => {
+                    self.explain_commit(node, index, until_moment)
+                }
+                ExplainTask::EntryOrigin(node, index, until_moment) => {
+                    self.explain_entry_origin(node, index, until_moment)
+                }
+                ExplainTask::EntryLoss(node, index, after_moment) => {
+                    self.explain_lost_entry(node, index, after_moment)
+                }
+                ExplainTask::EntryApply(node, index, until_moment) => {
+                    self.explain_apply(node, index, until_moment)
+                }
+                ExplainTask::SnapshotRestore(node, index, until_moment) => {
+                    self.explain_snapshot_restore(node, index, until_moment)
+                }
+                ExplainTask::SnapshotWrite(node, index, until_moment) => {
+                    self.explain_snapshot_write(node, index, until_moment)
+                }
+                ExplainTask::ClientResponse(command) => self.explain_response(command),
             }
         }
-        self.depth = 0;
+        self.causal_depth = 0;
     }
 
-    /// Adds a line about a correct step of a node that ended at this moment.
+    /// Adds an explanation line, without blame, about the step that `node` finished at `moment`.
     pub(super) fn add_step_line(
         &mut self,
         priority: Priority,
         node: NodeId,
         moment: Moment,
-        section: &'static str,
+        paper_section: &'static str,
         text: impl Into<LineText>,
     ) {
-        self.add_or_merge(Some(priority), self.locate_moment(node, moment), section, text.into());
+        self.add_or_merge_line(Some(priority), self.locate_moment(node, moment), paper_section, text.into());
     }
 
-    /// Adds a line about a broken rule in a step of a node that ended at this moment.
+    /// Adds an explanation line that blames the step that `node` finished at `moment` for breaking a
+    /// Raft rule.
     pub(super) fn blame_step(
         &mut self,
         node: NodeId,
         moment: Moment,
-        section: &'static str,
+        paper_section: &'static str,
         text: impl Into<LineText>,
     ) {
-        self.add_or_merge(None, self.locate_moment(node, moment), section, text.into());
+        self.add_or_merge_line(None, self.locate_moment(node, moment), paper_section, text.into());
     }
 
-    /// Adds a line about a record of the trace.
+    /// Adds an explanation line, without blame, about the trace record at position `pos`.
     pub(super) fn add_line(
         &mut self,
         priority: Priority,
         pos: usize,
-        section: &'static str,
+        paper_section: &'static str,
         text: impl Into<LineText>,
     ) {
-        self.add_or_merge(Some(priority), self.locate(pos), section, text.into());
+        self.add_or_merge_line(Some(priority), self.locate_record(pos), paper_section, text.into());
     }
 
-    /// Adds a line about a rule that was broken at a record of the trace.
-    pub(super) fn blame_at(&mut self, pos: usize, section: &'static str, text: impl Into<LineText>) {
-        self.add_or_merge(None, self.locate(pos), section, text.into());
+    /// Adds an explanation line that blames the trace record at position `pos` for breaking a Raft
+    /// rule.
+    pub(super) fn blame_at(&mut self, pos: usize, paper_section: &'static str, text: impl Into<LineText>) {
+        self.add_or_merge_line(None, self.locate_record(pos), paper_section, text.into());
     }
 
     fn locate_moment(&self, node: NodeId, moment: Moment) -> (usize, At) {
@@ -215,126 +241,136 @@ impl<'a> Explainer<'a> {
         }
     }
 
-    /// The position and time for a line about a record. A node's effects are placed at the start of
-    /// their step.
-    fn locate(&self, pos: usize) -> (usize, At) {
+    /// Returns the trace position and location at which to show a line about the record at `pos`. An
+    /// output of a step, such as a send or a write, is shown at the start of that step.
+    fn locate_record(&self, pos: usize) -> (usize, At) {
         use RecordKind::{Applied, Became, Refused, Replied, Restored, Wrote, WroteSnapshot};
-        let record = self.record(pos);
-        let is_effect = sent_kind(record.what).is_some()
+        let record = self.record_at(pos);
+        let is_step_output = sent_kind(record.what).is_some()
             || matches!(
                 record.what,
                 Applied | Became(_) | Refused | Replied | Restored | Wrote | WroteSnapshot
             );
-        let event = self.recording.trace().step_start(record.step).filter(|_| is_effect);
+        let event = self.recording.trace().step_start(record.step).filter(|_| is_step_output);
         let (pos, record) = event.unwrap_or((pos, record));
         (pos, location_of(record))
     }
 
-    /// Adds a line, or merges it with one about the same event. A line without a priority blames its step.
-    fn add_or_merge(
+    /// Adds an explanation line. If a line about the same event exists, keeps only the more important
+    /// of the two. A `priority` of `None` means that the new line blames its step for breaking a rule.
+    fn add_or_merge_line(
         &mut self,
         priority: Option<Priority>,
-        (pos, at): (usize, At),
-        section: &'static str,
+        (pos, location): (usize, At),
+        paper_section: &'static str,
         LineText(topic, text): LineText,
     ) {
-        let depth = self.depth;
-        let line = Line { at, text, section: section.into(), broken: priority.is_none() };
-        let priority = weight(priority, depth);
-        let is_duplicate = |ranked: &&mut RankedLine| {
-            let same_event = (ranked.pos, ranked.line.at.node) == (pos, at.node);
-            let may_recur = matches!(topic, Topic::Start | Topic::Crash);
-            same_event && ranked.topic == topic && topic != Topic::Other
-                || !may_recur && ranked.line.text == line.text
+        let causal_depth = self.causal_depth;
+        let line = Line { at: location, text, section: paper_section.into(), broken: priority.is_none() };
+        let weight = line_weight(priority, causal_depth);
+        let is_duplicate = |ranked_line: &&mut RankedLine| {
+            let same_event = (ranked_line.trace_pos, ranked_line.line.at.node) == (pos, location.node);
+            let text_may_repeat = matches!(topic, Topic::StepStart | Topic::Crash);
+            same_event && ranked_line.topic == topic && topic != Topic::Other
+                || !text_may_repeat && ranked_line.line.text == line.text
         };
         match self.lines.iter_mut().find(is_duplicate) {
-            Some(ranked) if (ranked.line.broken, ranked.priority) >= (line.broken, priority) => {}
-            Some(ranked) => *ranked = RankedLine { line, topic, pos, priority, depth },
-            None => self.lines.push(RankedLine { line, topic, pos, priority, depth }),
+            Some(ranked_line) if (ranked_line.line.broken, ranked_line.weight) >= (line.broken, weight) => {}
+            Some(ranked_line) => {
+                *ranked_line = RankedLine { line, topic, trace_pos: pos, weight, causal_depth }
+            }
+            None => self.lines.push(RankedLine { line, topic, trace_pos: pos, weight, causal_depth }),
         }
     }
 
-    /// Returns true if any step is blamed.
-    pub(super) fn has_blame(&self) -> bool {
-        self.lines.iter().any(|ranked| ranked.line.broken)
+    /// Returns true if the explanation already blames some step for breaking a Raft rule.
+    pub(super) fn has_blamed_step(&self) -> bool {
+        self.lines.iter().any(|ranked_line| ranked_line.line.broken)
     }
 
-    /// The lines about a step.
-    pub(super) fn lines_of(&self, step: u32) -> impl Iterator<Item = &RankedLine> {
-        self.lines
-            .iter()
-            .filter(move |ranked| ranked.line.at.step == step && begins_step(self.record(ranked.pos).what))
+    /// Iterates over the explanation lines collected so far that describe `step`.
+    pub(super) fn lines_of_step(&self, step: u32) -> impl Iterator<Item = &RankedLine> {
+        self.lines.iter().filter(move |ranked_line| {
+            ranked_line.line.at.step == step && begins_step(self.record_at(ranked_line.trace_pos).what)
+        })
     }
 
-    /// The record at a position of the trace.
-    pub(super) fn record(&self, pos: usize) -> &'a Record {
+    /// Returns the trace record at position `pos`.
+    pub(super) fn record_at(&self, pos: usize) -> &'a Record {
         &self.recording.trace().records()[pos]
     }
 
-    /// The position of a node's last record of this kind in a range of the trace.
-    pub(super) fn last_record(
+    /// Returns the position of `node`'s last trace record of the given `kind`, from position `from_pos` up
+    /// to but excluding `to_pos`.
+    pub(super) fn last_record_pos(
         &self,
         node: NodeId,
         kind: RecordKind,
-        from: usize,
-        to: usize,
+        from_pos: usize,
+        to_pos: usize,
     ) -> Option<usize> {
-        self.records(from, to)
+        self.records(from_pos, to_pos)
             .rfind(|(_, record)| record.node == node && record.what == kind)
             .map(|(pos, _)| pos)
     }
 
-    /// The position of a node's first record of this kind in a range of the trace.
-    pub(super) fn first_record(
+    /// Returns the position of `node`'s first trace record of the given `kind`, from position `from_pos` up
+    /// to but excluding `to_pos`.
+    pub(super) fn first_record_pos(
         &self,
         node: NodeId,
         kind: RecordKind,
-        from: usize,
-        to: usize,
+        from_pos: usize,
+        to_pos: usize,
     ) -> Option<usize> {
-        self.records(from, to)
+        self.records(from_pos, to_pos)
             .find(|(_, record)| record.node == node && record.what == kind)
             .map(|(pos, _)| pos)
     }
 
-    /// The event that began the step that ended at this moment, for the end of a sentence.
+    /// Returns a clause, such as ` on an election timeout`, that names the event that triggered the
+    /// step that `node` finished at `moment`.
     pub(super) fn describe_trigger(&self, node: NodeId, moment: Moment) -> String {
         self.recording.step_event(node, moment).map_or_else(String::new, |(_, event)| format_trigger(event))
     }
 
-    /// The records of the trace from position `from` to before position `to`, with their positions.
+    /// Iterates over the trace records from position `from_pos` up to but excluding `to_pos`, with their
+    /// positions. The range is clamped to the trace.
     pub(super) fn records(
         &self,
-        from: usize,
-        to: usize,
+        from_pos: usize,
+        to_pos: usize,
     ) -> impl DoubleEndedIterator<Item = (usize, &'a Record)> + use<'a> {
         let records = self.recording.trace().records();
-        let to = to.min(records.len());
-        let from = from.min(to);
-        (from..to).zip(&records[from..to])
+        let to_pos = to_pos.min(records.len());
+        let from_pos = from_pos.min(to_pos);
+        (from_pos..to_pos).zip(&records[from_pos..to_pos])
     }
 
-    /// The nodes to which a leader sends its log, according to its configuration.
+    /// Iterates over the other members of `leader`'s cluster configuration at `moment`: the nodes to
+    /// which the leader must replicate.
     pub(super) fn peers(&self, leader: NodeId, moment: Moment) -> impl Iterator<Item = NodeId> + use<> {
-        nodes_in(self.recording.state(leader, moment).members.all_nodes() & !leader.bit())
+        nodes_in_mask(self.recording.state(leader, moment).members.all_nodes() & !leader.bit())
     }
 
     pub(super) fn node_ids(&self) -> impl Iterator<Item = NodeId> + use<> {
         self.recording.node_ids()
     }
 
-    /// The moments at which steps of a node ended, in order.
-    pub(super) fn steps_of(&self, node: NodeId) -> impl DoubleEndedIterator<Item = Moment> + use<'a> {
+    /// Iterates, in order, over the recorded moments at which `node` finished a step.
+    pub(super) fn step_end_moments(&self, node: NodeId) -> impl DoubleEndedIterator<Item = Moment> + use<'a> {
         let moments = self.recording.moments().iter().enumerate();
-        let is_own_step =
-            move |ended: Option<(u32, NodeId)>| ended.is_some_and(|(_, step_node)| step_node == node);
-        moments.filter(move |(_, info)| is_own_step(info.ended)).map(|(moment, _)| moment)
+        let is_own_step = move |ended_step: Option<(u32, NodeId)>| {
+            ended_step.is_some_and(|(_, step_node)| step_node == node)
+        };
+        moments.filter(move |(_, moment_info)| is_own_step(moment_info.ended)).map(|(moment, _)| moment)
     }
 
-    /// For the position at which a message arrived: its sender, and the end of the step that sent it. If that step
-    /// never ended, the last moment before the message was sent.
-    pub(super) fn send_moment(&self, arrival: usize) -> Option<(NodeId, Moment)> {
-        let send_pos = self.recording.trace().send_pos(arrival)?;
+    /// Given the trace position at which a message arrived, returns the sender and the moment at which
+    /// the sending step ended. If that step never ended, the moment is the first one after the step
+    /// began.
+    pub(super) fn sender_and_send_moment(&self, arrival_pos: usize) -> Option<(NodeId, Moment)> {
+        let send_pos = self.recording.trace().send_pos(arrival_pos)?;
         let record = &self.recording.trace().records()[send_pos];
         let moment = self.recording.step_end(record.step, record.node);
         Some((record.node, moment))

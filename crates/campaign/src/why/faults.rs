@@ -2,273 +2,338 @@
 
 use crate::recording::Moment;
 use crate::why::explainer::{Explainer, RankedLine, Topic};
-use crate::why::format::{format_millis, format_range, join_list, pluralize};
+use crate::why::format::{format_entry_range, format_millis, join_list, pluralize};
 use crate::why::priority::Priority;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Index, NodeId};
 use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::trace::{DiskState, Record, RecordKind};
 
-/// A crash lists its unsynced writes if there are at most this many.
+/// The explanation line for a crash lists the individual unsynced writes only if there are at most
+/// this many.
 const MAX_LISTED_WRITES: u32 = 4;
 
 /// The rate of a correct clock, in parts per million.
-const NOMINAL_RATE: u32 = 1_000_000;
+const NOMINAL_CLOCK_RATE_PPM: u32 = 1_000_000;
 
 impl Explainer<'_> {
-    /// Adds the faults of each node that has one of these lines, which are in time order.
-    pub(super) fn add_node_faults(&mut self, lines: &[RankedLine]) {
-        let Some(end) = lines.last().map(|ranked| ranked.pos) else { return };
+    /// For each node that appears in `lines`, adds explanation lines for the faults that affected the
+    /// node. `lines` must be in time order.
+    pub(super) fn add_node_fault_lines(&mut self, lines: &[RankedLine]) {
+        let Some(last_line_pos) = lines.last().map(|ranked_line| ranked_line.trace_pos) else { return };
         for node in self.node_ids() {
-            let is_on_node = |ranked: &&RankedLine| {
-                ranked.line.at.node == node && self.record(ranked.pos).what != RecordKind::Settling
+            let is_on_node = |ranked_line: &&RankedLine| {
+                ranked_line.line.at.node == node
+                    && self.record_at(ranked_line.trace_pos).what != RecordKind::Settling
             };
-            let positions: Vec<usize> = lines.iter().filter(is_on_node).map(|ranked| ranked.pos).collect();
-            let earliest = lines.iter().find(is_on_node);
-            earliest.into_iter().for_each(|ranked| self.add_earlier_faults(ranked));
-            positions.windows(2).for_each(|pair| self.add_faults_between(node, pair[0], pair[1]));
-            if let (Some(&first), Some(&last)) = (positions.first(), positions.last()) {
-                if self.record(first).what == RecordKind::Started {
-                    self.add_faults_between(node, 0, first);
+            let line_positions: Vec<usize> =
+                lines.iter().filter(is_on_node).map(|ranked_line| ranked_line.trace_pos).collect();
+            let earliest_line = lines.iter().find(is_on_node);
+            earliest_line.into_iter().for_each(|ranked_line| self.add_earlier_fault_lines(ranked_line));
+            line_positions.windows(2).for_each(|adjacent_positions| {
+                self.add_fault_lines_between(node, adjacent_positions[0], adjacent_positions[1])
+            });
+            if let (Some(&first_pos), Some(&last_pos)) = (line_positions.first(), line_positions.last()) {
+                if self.record_at(first_pos).what == RecordKind::Started {
+                    self.add_fault_lines_between(node, 0, first_pos);
                 }
-                let next_election =
-                    lines.iter().find(|ranked| ranked.pos > last && ranked.topic == Topic::Election);
-                next_election.into_iter().for_each(|ranked| self.add_leader_failure(node, last, ranked.pos));
-                self.add_disk_stall(node, last);
+                let next_election = lines.iter().find(|ranked_line| {
+                    ranked_line.trace_pos > last_pos && ranked_line.topic == Topic::Election
+                });
+                next_election.into_iter().for_each(|ranked_line| {
+                    self.add_leader_failure_line(node, last_pos, ranked_line.trace_pos)
+                });
+                self.add_disk_stall_line(node, last_pos);
             }
             if self.depends_on_clocks {
-                self.add_clock_faults(node, end);
+                self.add_clock_fault_lines(node, last_line_pos);
             }
         }
     }
 
-    /// Adds the last fault of each kind that a node suffered between two of its lines.
-    fn add_faults_between(&mut self, node: NodeId, from: usize, to: usize) {
-        if let Some(crash) = self.last_record(node, RecordKind::Crashed, from, to)
-            && let Some(start) = self.first_record(node, RecordKind::Started, crash, to + 1)
+    /// Adds explanation lines for `node`'s last crash or pause, last disk wipe and last disk corruption
+    /// between two trace positions.
+    fn add_fault_lines_between(&mut self, node: NodeId, from_pos: usize, to_pos: usize) {
+        if let Some(crash_pos) = self.last_record_pos(node, RecordKind::Crashed, from_pos, to_pos)
+            && let Some(start_pos) = self.first_record_pos(node, RecordKind::Started, crash_pos, to_pos + 1)
         {
-            self.add_crash(Priority::FAULT, crash, None);
-            self.add_line(Priority::FAULT, start, "", (Topic::Start, self.describe_start(start)));
-        } else if let Some(pause) = self.last_record(node, RecordKind::Paused, from, to) {
-            self.add_pause(pause);
+            self.add_crash_line(Priority::NODE_FAULT, crash_pos, None);
+            self.add_line(
+                Priority::NODE_FAULT,
+                start_pos,
+                "",
+                (Topic::StepStart, self.describe_startup(start_pos)),
+            );
+        } else if let Some(pause_pos) = self.last_record_pos(node, RecordKind::Paused, from_pos, to_pos) {
+            self.add_pause_line(pause_pos);
         }
-        for (state, label) in [(DiskState::Wiped, "wiped"), (DiskState::Damaged, "corrupted")] {
-            let pos = self.last_record(node, RecordKind::Disk(state), from, to);
-            pos.into_iter().for_each(|pos| self.add_fault(pos, format!("{node}'s disk is {label}")));
+        for (disk_state, fault_verb) in [(DiskState::Wiped, "wiped"), (DiskState::Damaged, "corrupted")] {
+            let pos = self.last_record_pos(node, RecordKind::Disk(disk_state), from_pos, to_pos);
+            pos.into_iter()
+                .for_each(|pos| self.add_fault_line(pos, format!("{node}'s disk is {fault_verb}")));
         }
     }
 
-    /// Reports a wipe of a node's disk within a trace range, and returns true if there was one. The
-    /// node is not to blame for the durable state that it loses.
+    /// If `node`'s disk was wiped between two trace positions, adds the wipe to the explanation and
+    /// returns true. A node is not at fault for durable state that a wipe destroys.
     pub(super) fn report_disk_wipe(
         &mut self,
         node: NodeId,
-        from: usize,
-        to: usize,
-        lost_state: &str,
+        from_pos: usize,
+        to_pos: usize,
+        lost_state_text: &str,
     ) -> bool {
-        let Some(wipe) = self.last_record(node, RecordKind::Disk(DiskState::Wiped), from, to) else {
+        let Some(wipe_pos) = self.last_record_pos(node, RecordKind::Disk(DiskState::Wiped), from_pos, to_pos)
+        else {
             return false;
         };
         let text = format!(
-            "{node}'s disk is wiped, including {lost_state}; Raft assumes that durable state survives"
+            "{node}'s disk is wiped, including {lost_state_text}; Raft assumes that durable state survives"
         );
-        if !self.report_replaced_disk(node, wipe) {
-            self.add_line(Priority::DISK_LOSS, wipe, "", (Topic::Crash, text));
+        if !self.report_replaced_disk(node, wipe_pos) {
+            self.add_line(Priority::DISK_LOSS, wipe_pos, "", (Topic::Crash, text));
         }
-        self.add_restart(node, to);
+        self.add_restart_line(node, to_pos);
         true
     }
 
-    /// Adds the last wipe of a node before its first line, and a restart shortly before a blamed step.
-    fn add_earlier_faults(&mut self, first: &RankedLine) {
-        let node = first.line.at.node;
-        if let Some(wipe) = self.last_record(node, RecordKind::Disk(DiskState::Wiped), 0, first.pos) {
-            self.add_fault(wipe, format!("{node}'s disk is wiped"));
-        }
-        let is_recent =
-            |start| first.line.at.time - self.record(start).time < self.recording.election_timeout_min();
-        if first.line.broken
-            && self.depends_on_clocks
-            && self.last_record(node, RecordKind::Started, 0, first.pos).is_some_and(is_recent)
+    /// Adds explanation lines for faults that precede a node's first line: the node's last disk wipe
+    /// and, if clocks matter and the first line blames the node, a restart less than an election
+    /// timeout earlier.
+    fn add_earlier_fault_lines(&mut self, first_line: &RankedLine) {
+        let node = first_line.line.at.node;
+        if let Some(wipe_pos) =
+            self.last_record_pos(node, RecordKind::Disk(DiskState::Wiped), 0, first_line.trace_pos)
         {
-            self.add_restart(node, first.pos);
+            self.add_fault_line(wipe_pos, format!("{node}'s disk is wiped"));
+        }
+        let is_recent = |start_pos| {
+            first_line.line.at.time - self.record_at(start_pos).time < self.recording.election_timeout_min()
+        };
+        if first_line.line.broken
+            && self.depends_on_clocks
+            && self.last_record_pos(node, RecordKind::Started, 0, first_line.trace_pos).is_some_and(is_recent)
+        {
+            self.add_restart_line(node, first_line.trace_pos);
         }
     }
 
-    /// Adds the crash or pause of a leader that preceded the next election.
-    fn add_leader_failure(&mut self, node: NodeId, from: usize, to: usize) {
+    /// Adds an explanation line if `node` crashed or was paused while leader between two trace
+    /// positions. Such a fault explains the election that follows.
+    fn add_leader_failure_line(&mut self, node: NodeId, from_pos: usize, to_pos: usize) {
         let is_leader =
             |pos: &usize| self.recording.state(node, self.recording.moment_before(*pos)).role == Role::Leader;
-        if let Some(crash) = self.first_record(node, RecordKind::Crashed, from, to).filter(is_leader) {
-            self.add_crash(Priority::FAULT, crash, None);
-        } else if let Some(pause) = self.last_record(node, RecordKind::Paused, from, to).filter(is_leader) {
-            self.add_pause(pause);
+        if let Some(crash_pos) =
+            self.first_record_pos(node, RecordKind::Crashed, from_pos, to_pos).filter(is_leader)
+        {
+            self.add_crash_line(Priority::NODE_FAULT, crash_pos, None);
+        } else if let Some(pause_pos) =
+            self.last_record_pos(node, RecordKind::Paused, from_pos, to_pos).filter(is_leader)
+        {
+            self.add_pause_line(pause_pos);
         }
     }
 
-    /// Adds the crash or pause that keeps a node from replying at this moment, if there is one.
-    pub(super) fn add_outage(&mut self, node: NodeId, moment: Moment) {
-        let until = self.recording.trace_len(moment);
-        let ongoing = |start_kind, end_kind| {
-            self.last_record(node, start_kind, 0, until)
-                .filter(|pos| self.first_record(node, end_kind, *pos, until).is_none())
+    /// Adds an explanation line for the crash or pause, if any, that keeps `node` from replying at
+    /// `moment`.
+    pub(super) fn add_node_outage_line(&mut self, node: NodeId, moment: Moment) {
+        let end_pos = self.recording.trace_len(moment);
+        let ongoing_fault_pos = |start_kind, end_kind| {
+            self.last_record_pos(node, start_kind, 0, end_pos)
+                .filter(|pos| self.first_record_pos(node, end_kind, *pos, end_pos).is_none())
         };
-        if let Some(crash) = ongoing(RecordKind::Crashed, RecordKind::Started) {
-            self.add_crash(Priority::FAULT, crash, None);
-        } else if let Some(pause) = ongoing(RecordKind::Paused, RecordKind::Resumed)
-            .filter(|pause| self.first_record(node, RecordKind::Started, *pause, until).is_none())
+        if let Some(crash_pos) = ongoing_fault_pos(RecordKind::Crashed, RecordKind::Started) {
+            self.add_crash_line(Priority::NODE_FAULT, crash_pos, None);
+        } else if let Some(pause_pos) =
+            ongoing_fault_pos(RecordKind::Paused, RecordKind::Resumed).filter(|pause_pos| {
+                self.first_record_pos(node, RecordKind::Started, *pause_pos, end_pos).is_none()
+            })
         {
-            self.add_pause(pause);
+            self.add_pause_line(pause_pos);
         }
     }
 
-    /// Adds the last restart of a node before a position of the trace, if there is one.
-    pub(super) fn add_restart(&mut self, node: NodeId, until: usize) {
-        let crash = self.last_record(node, RecordKind::Crashed, 0, until);
-        if let Some(start) =
-            crash.and_then(|crash| self.first_record(node, RecordKind::Started, crash, until))
+    /// Adds an explanation line for `node`'s last restart before trace position `end_pos`, if there is
+    /// one.
+    pub(super) fn add_restart_line(&mut self, node: NodeId, end_pos: usize) {
+        let crash_pos = self.last_record_pos(node, RecordKind::Crashed, 0, end_pos);
+        if let Some(start_pos) = crash_pos
+            .and_then(|crash_pos| self.first_record_pos(node, RecordKind::Started, crash_pos, end_pos))
         {
-            self.add_line(Priority::RESTART, start, "", (Topic::Start, self.describe_start(start)));
+            self.add_line(
+                Priority::NODE_RESTART,
+                start_pos,
+                "",
+                (Topic::StepStart, self.describe_startup(start_pos)),
+            );
         }
     }
 
-    /// Adds a fault, unless it already has a line.
-    pub(super) fn add_fault(&mut self, pos: usize, text: String) {
-        if self.lines.iter().all(|ranked| ranked.pos != pos) {
-            self.add_line(Priority::FAULT, pos, "", text);
+    /// Adds an explanation line for the fault at trace position `pos`, unless a line for that position
+    /// exists.
+    pub(super) fn add_fault_line(&mut self, pos: usize, text: String) {
+        if self.lines.iter().all(|ranked_line| ranked_line.trace_pos != pos) {
+            self.add_line(Priority::NODE_FAULT, pos, "", text);
         }
     }
 
-    pub(super) fn add_pause(&mut self, pos: usize) {
-        let Record { node, time, .. } = *self.record(pos);
+    pub(super) fn add_pause_line(&mut self, pos: usize) {
+        let Record { node, time, .. } = *self.record_at(pos);
         let ends_pause = |record: &Record| {
             record.node == node && matches!(record.what, RecordKind::Resumed | RecordKind::Crashed)
         };
-        let end = self.records(pos, usize::MAX).find(|(_, record)| ends_pause(record));
-        let duration =
-            end.map_or_else(String::new, |(_, end)| format!(" for {}", format_millis(end.time - time)));
-        self.add_fault(pos, format!("{node} is paused{duration}"));
+        let pause_end = self.records(pos, usize::MAX).find(|(_, record)| ends_pause(record));
+        let duration_clause = pause_end.map_or_else(String::new, |(_, end_record)| {
+            format!(" for {}", format_millis(end_record.time - time))
+        });
+        self.add_fault_line(pos, format!("{node} is paused{duration_clause}"));
     }
 
-    pub(super) fn add_disk_stall(&mut self, node: NodeId, until: usize) {
-        if let Some(pos) = self.last_record(node, RecordKind::Disk(DiskState::Stalled), 0, until)
-            && self.first_record(node, RecordKind::Disk(DiskState::Works), pos, until).is_none()
+    pub(super) fn add_disk_stall_line(&mut self, node: NodeId, end_pos: usize) {
+        if let Some(pos) = self.last_record_pos(node, RecordKind::Disk(DiskState::Stalled), 0, end_pos)
+            && self.first_record_pos(node, RecordKind::Disk(DiskState::Works), pos, end_pos).is_none()
         {
-            self.add_fault(pos, format!("{node}'s disk stalls"));
+            self.add_fault_line(pos, format!("{node}'s disk stalls"));
         }
     }
 
-    /// Adds the last jump of a node's clock, and its rate if that is wrong.
-    fn add_clock_faults(&mut self, node: NodeId, until: usize) {
-        let (mut jump, mut drift) = (None, None);
-        for (pos, record) in self.records(0, until).filter(|(_, record)| record.node == node) {
-            let TraceEvent::ClockRate { parts_per_million: rate, ahead_ms } = record.event() else {
+    /// Adds explanation lines for the last jump of `node`'s clock, and for the clock's drift if it runs
+    /// fast or slow.
+    fn add_clock_fault_lines(&mut self, node: NodeId, end_pos: usize) {
+        let (mut last_clock_jump, mut last_clock_drift) = (None, None);
+        for (pos, record) in self.records(0, end_pos).filter(|(_, record)| record.node == node) {
+            let TraceEvent::ClockRate { parts_per_million: rate_ppm, ahead_ms } = record.event() else {
                 continue;
             };
             if ahead_ms > 0 {
-                jump = Some((pos, format!("{node}'s clock jumps {ahead_ms}ms ahead")));
+                last_clock_jump = Some((pos, format!("{node}'s clock jumps {ahead_ms}ms ahead")));
             } else {
-                let percent = f64::from(rate.abs_diff(NOMINAL_RATE)) / 10_000.0;
-                let direction = if rate < NOMINAL_RATE { "slow" } else { "fast" };
-                drift = (rate != NOMINAL_RATE)
-                    .then(|| (pos, format!("{node}'s clock runs {percent}% {direction}")));
+                let drift_percent = f64::from(rate_ppm.abs_diff(NOMINAL_CLOCK_RATE_PPM)) / 10_000.0;
+                let direction = if rate_ppm < NOMINAL_CLOCK_RATE_PPM { "slow" } else { "fast" };
+                last_clock_drift = (rate_ppm != NOMINAL_CLOCK_RATE_PPM)
+                    .then(|| (pos, format!("{node}'s clock runs {drift_percent}% {direction}")));
             }
         }
-        jump.into_iter().chain(drift).for_each(|(pos, text)| self.add_fault(pos, text));
+        last_clock_jump
+            .into_iter()
+            .chain(last_clock_drift)
+            .for_each(|(pos, text)| self.add_fault_line(pos, text));
     }
 
-    /// Adds a crash with its cause and, if the caller knows it, the state that the node lost.
-    pub(super) fn add_crash(&mut self, priority: Priority, pos: usize, lost_state: Option<&str>) {
-        let Record { node, step, .. } = *self.record(pos);
-        let step_has =
+    /// Adds an explanation line for the crash at trace position `pos`, with the cause of the crash.
+    /// `lost_state_text` names the state that the node lost, if the caller knows.
+    pub(super) fn add_crash_line(&mut self, priority: Priority, pos: usize, lost_state_text: Option<&str>) {
+        let Record { node, step, .. } = *self.record_at(pos);
+        let step_has_record =
             |kind| self.recording.trace().step_records(step).any(|(_, record)| record.what == kind);
-        let cause = match (step_has(RecordKind::Halted), step_has(RecordKind::Failed)) {
+        let cause_text = match (step_has_record(RecordKind::Halted), step_has_record(RecordKind::Failed)) {
             (true, true) => format!("{node}'s disk write fails; {node} crashes"),
             (true, false) => format!("{node} halts"),
-            (false, _) if self.is_recovery_crash(pos) => {
-                let role = if self.was_leader(pos) { " while leader" } else { "" };
-                format!("{node} is crashed by the recovery check{role}")
+            (false, _) if self.is_recovery_check_crash(pos) => {
+                let role_clause = if self.was_leader_at_crash(pos) { " while leader" } else { "" };
+                format!("{node} is crashed by the recovery check{role_clause}")
             }
             (false, _) => format!("{node} crashes"),
         };
-        let effect = match lost_state {
-            Some(lost) => format!(" and loses {lost}"),
-            None if step_has(RecordKind::Torn) => " during a write, leaving a torn record on disk".to_owned(),
+        let data_loss_clause = match lost_state_text {
+            Some(lost_text) => format!(" and loses {lost_text}"),
+            None if step_has_record(RecordKind::Torn) => {
+                " during a write, leaving a torn record on disk".to_owned()
+            }
             None => self.describe_lost_writes(pos),
         };
-        self.add_line(priority, pos, "", (Topic::Crash, cause + &effect));
+        self.add_line(priority, pos, "", (Topic::Crash, cause_text + &data_loss_clause));
     }
 
-    /// What a crash did to the unsynced writes, for the end of a sentence. Empty if none was lost.
-    pub(super) fn describe_lost_writes(&self, crash: usize) -> String {
-        let record = self.record(crash);
-        let TraceEvent::Crashed { survived, lost: lost @ 1.. } = record.event() else { return String::new() };
-        let total = survived + lost;
-        let node_records = self.records(0, crash).rev().filter(|(_, other)| other.node == record.node);
-        let writes = node_records
-            .filter_map(|(pos, _)| self.describe_write(pos))
-            .take(total.min(MAX_LISTED_WRITES) as usize);
-        let mut writes: Vec<String> = writes.collect();
-        writes.reverse();
-        let text = match survived {
-            0 => format!(" and loses {}", pluralize(lost.into(), "unsynced write", "unsynced writes")),
-            _ => format!(" and loses {lost} of {total} separate unsynced writes"),
+    /// Returns a clause such as ` and loses 2 unsynced writes` for the crash at trace position `crash_pos`.
+    /// Returns an empty string if the crash lost no write.
+    pub(super) fn describe_lost_writes(&self, crash_pos: usize) -> String {
+        let record = self.record_at(crash_pos);
+        let TraceEvent::Crashed { survived: survived_count, lost: lost_count @ 1.. } = record.event() else {
+            return String::new();
         };
-        // If all writes are lost, the restart shows what is missing, except for named values.
-        let is_listed = survived > 0 || writes.iter().any(|write| write.contains('`'));
-        if !is_listed || total > MAX_LISTED_WRITES {
+        let unsynced_count = survived_count + lost_count;
+        let node_records =
+            self.records(0, crash_pos).rev().filter(|(_, other_record)| other_record.node == record.node);
+        let write_texts = node_records
+            .filter_map(|(pos, _)| self.describe_write(pos))
+            .take(unsynced_count.min(MAX_LISTED_WRITES) as usize);
+        let mut write_texts: Vec<String> = write_texts.collect();
+        write_texts.reverse();
+        let text = match survived_count {
+            0 => format!(" and loses {}", pluralize(lost_count.into(), "unsynced write", "unsynced writes")),
+            _ => format!(" and loses {lost_count} of {unsynced_count} separate unsynced writes"),
+        };
+        // If every unsynced write was lost, the line for the restart already shows the missing term and
+        // entries. The list is then needed only for metadata keys, which appear in backticks.
+        let should_list_writes =
+            survived_count > 0 || write_texts.iter().any(|write_text| write_text.contains('`'));
+        if !should_list_writes || unsynced_count > MAX_LISTED_WRITES {
             text
-        } else if survived == 0 || !self.recording.keeps_write_order {
-            format!("{text} ({})", join_list(writes))
+        } else if survived_count == 0 || !self.recording.crash_keeps_write_order {
+            format!("{text} ({})", join_list(write_texts))
         } else {
-            let (kept, lost) = writes.split_at(writes.len().min(survived as usize));
-            format!("{text} (kept: {}; lost: {})", join_list(kept), join_list(lost))
+            let (kept_writes, lost_writes) =
+                write_texts.split_at(write_texts.len().min(survived_count as usize));
+            format!("{text} (kept: {}; lost: {})", join_list(kept_writes), join_list(lost_writes))
         }
     }
 
-    /// What the record at this position writes to disk, if anything.
+    /// Describes the data that the trace record at position `pos` writes to disk. Returns `None` if the
+    /// record is not a write.
     #[expect(clippy::wildcard_enum_match_arm, reason = "only these records are writes")]
     fn describe_write(&self, pos: usize) -> Option<String> {
-        let main = match self.record(pos).event() {
+        let raft_state_text = match self.record_at(pos).event() {
             TraceEvent::Wrote { from: None, term: 0, .. } => None,
             TraceEvent::Wrote { from: None, term, .. } => Some(format!("term {term}")),
-            TraceEvent::Wrote { from: Some(from), entries: 0, .. } => {
-                Some(format!("truncation from index {from}"))
+            TraceEvent::Wrote { from: Some(first_index), entries: 0, .. } => {
+                Some(format!("truncation from index {first_index}"))
             }
-            TraceEvent::Wrote { from: Some(from), entries: count, .. } => {
-                Some(format_range(from.into(), Index::from(from) + Index::from(count) - 1))
+            TraceEvent::Wrote { from: Some(first_index), entries: entry_count, .. } => {
+                Some(format_entry_range(
+                    first_index.into(),
+                    Index::from(first_index) + Index::from(entry_count) - 1,
+                ))
             }
             TraceEvent::WroteSnapshot { last_index, .. } => Some(format!("snapshot at index {last_index}")),
             _ => return None,
         };
-        let parts: Vec<String> = main.into_iter().chain(self.named_values(pos)).collect();
-        Some(if parts.is_empty() { "metadata".to_owned() } else { parts.join(" + ") })
+        let written_parts: Vec<String> =
+            raft_state_text.into_iter().chain(self.describe_metadata_changes(pos)).collect();
+        Some(if written_parts.is_empty() { "metadata".to_owned() } else { written_parts.join(" + ") })
     }
 
-    /// The named values that the write at this position changes. The simulator logs each one before the write.
-    fn named_values(&self, write_pos: usize) -> Vec<String> {
-        let node = self.record(write_pos).node;
+    /// Describes the metadata keys that the disk write at trace position `write_pos` stores or deletes.
+    /// The keys are parsed from the diagnostic lines that the simulator logs before each write.
+    fn describe_metadata_changes(&self, write_pos: usize) -> Vec<String> {
+        let node = self.record_at(write_pos).node;
         let is_write = |record: &Record| {
             matches!(record.what, RecordKind::Wrote | RecordKind::WroteSnapshot | RecordKind::Started)
         };
-        let previous =
+        let previous_write =
             self.records(0, write_pos).rfind(|(_, record)| record.node == node && is_write(record));
-        let staged = previous.map_or(0, |(pos, _)| pos)..write_pos;
-        let lines =
-            self.recording.log().lines().filter(|line| line.at.node == node && staged.contains(&line.record));
-        let changes = lines.filter_map(|line| line.text.strip_prefix("disk: next record "));
-        let names = changes.filter_map(|change| match change.strip_prefix("deletes ") {
-            Some(name) => Some(format!("deletion of `{name}`")),
-            None => Some(format!("value `{}`", change.strip_prefix("stores ")?.split_once(" = ")?.0)),
-        });
-        names.collect()
+        let positions_since_last_write = previous_write.map_or(0, |(pos, _)| pos)..write_pos;
+        let log_lines = self
+            .recording
+            .log()
+            .lines()
+            .filter(|line| line.at.node == node && positions_since_last_write.contains(&line.record));
+        let metadata_changes = log_lines.filter_map(|line| line.text.strip_prefix("disk: next record "));
+        let change_texts =
+            metadata_changes.filter_map(|metadata_change| match metadata_change.strip_prefix("deletes ") {
+                Some(key_name) => Some(format!("deletion of `{key_name}`")),
+                None => {
+                    Some(format!("value `{}`", metadata_change.strip_prefix("stores ")?.split_once(" = ")?.0))
+                }
+            });
+        change_texts.collect()
     }
 
-    /// The start of a sentence about a process that starts, such as `n1 restarts in term 2`.
-    pub(super) fn describe_start(&self, pos: usize) -> String {
-        let Record { node, term, .. } = *self.record(pos);
-        let prefix = if self.first_record(node, RecordKind::Started, 0, pos).is_some() { "re" } else { "" };
-        format!("{node} {prefix}starts in term {term}")
+    /// Describes the process startup at trace position `pos`, such as `n1 restarts in term 2`.
+    pub(super) fn describe_startup(&self, pos: usize) -> String {
+        let Record { node, term, .. } = *self.record_at(pos);
+        let restart_prefix =
+            if self.first_record_pos(node, RecordKind::Started, 0, pos).is_some() { "re" } else { "" };
+        format!("{node} {restart_prefix}starts in term {term}")
     }
 }

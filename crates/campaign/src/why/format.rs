@@ -1,6 +1,6 @@
 //! Formats nodes, entries, messages and numbers for explanations.
 
-use crate::recording::indexed_trace::is_granted;
+use crate::recording::indexed_trace::is_positive_reply;
 use std::cmp::Ordering;
 use std::fmt::Display;
 use whitewater_check::membership::Membership;
@@ -17,78 +17,85 @@ pub(super) fn join_list<T: Display>(items: impl IntoIterator<Item = T>) -> Strin
     let items: Vec<String> = items.into_iter().map(|item| item.to_string()).collect();
     match items.split_last() {
         None => "none".to_owned(),
-        Some((last, [])) => last.clone(),
-        Some((last, rest)) => format!("{} and {last}", rest.join(", ")),
+        Some((last_item, [])) => last_item.clone(),
+        Some((last_item, leading_items)) => format!("{} and {last_item}", leading_items.join(", ")),
     }
 }
 
-/// A set of nodes, as text.
-pub(super) fn format_nodes(set: u64) -> String {
-    join_list(nodes_in(set))
+/// Formats a bitmask of nodes as a list such as `n1, n3 and n5`.
+pub(super) fn format_nodes(node_mask: u64) -> String {
+    join_list(nodes_in_mask(node_mask))
 }
 
-/// The nodes in a bit set.
-pub(super) fn nodes_in(set: u64) -> impl Iterator<Item = NodeId> {
-    (0..NodeId::MAX as u8).map(NodeId).filter(move |node| set & node.bit() != 0)
+/// Iterates over the nodes whose bits are set in the bitmask.
+pub(super) fn nodes_in_mask(node_mask: u64) -> impl Iterator<Item = NodeId> {
+    (0..NodeId::MAX as u8).map(NodeId).filter(move |node| node_mask & node.bit() != 0)
 }
 
-/// Returns true if a node is an old or a new voter in a configuration.
+/// Returns true if `node` is a voter in the configuration. In a joint configuration, both the old
+/// and the new voters count.
 pub(super) fn is_voter_in(members: Membership, node: NodeId) -> bool {
     (members.voters | members.outgoing) & node.bit() != 0
 }
 
-/// A set of nodes for use in parentheses, such as `n1, n3`.
-pub(super) fn comma_separated(set: u64) -> String {
-    nodes_in(set).map(|node| node.to_string()).collect::<Vec<_>>().join(", ")
+/// Formats a bitmask of nodes as a comma-separated list such as `n1, n3`.
+pub(super) fn format_node_list(node_mask: u64) -> String {
+    nodes_in_mask(node_mask).map(|node| node.to_string()).collect::<Vec<_>>().join(", ")
 }
 
-/// Why these nodes are not a quorum, such as `1 of 3 voters, n4 not voting`.
-pub(super) fn format_shortfall(members: Membership, supporters: u64) -> String {
-    let format_count = |set: u64| format!("{} of {}", (supporters & set).count_ones(), set.count_ones());
-    let (old, new) = (members.outgoing, members.voters);
-    let counts = match members.is_joint() {
-        true => format!("{} old voters and {} new voters", format_count(old), format_count(new)),
-        false => format!("{} voters", format_count(new)),
+/// Describes why the nodes in `supporter_mask` do not form a quorum, such as `1 of 3 voters, n4 not
+/// voting`.
+pub(super) fn format_quorum_shortfall(members: Membership, supporter_mask: u64) -> String {
+    let format_count = |node_mask: u64| {
+        format!("{} of {}", (supporter_mask & node_mask).count_ones(), node_mask.count_ones())
     };
-    match supporters & !(old | new) {
-        0 => counts,
-        non_voters => format!("{counts}, {} not voting", format_nodes(non_voters)),
+    let (old_voters, new_voters) = (members.outgoing, members.voters);
+    let counts_text = match members.is_joint() {
+        true => {
+            format!("{} old voters and {} new voters", format_count(old_voters), format_count(new_voters))
+        }
+        false => format!("{} voters", format_count(new_voters)),
+    };
+    match supporter_mask & !(old_voters | new_voters) {
+        0 => counts_text,
+        non_voters => format!("{counts_text}, {} not voting", format_nodes(non_voters)),
     }
 }
 
-/// An entry, such as `entry 2 (term 3)`.
+/// Formats a log entry, such as `entry 2 (term 3)`.
 pub(super) fn format_entry(index: Index, entry: Entry) -> String {
     format!("entry {index} (term {})", entry.term)
 }
 
 /// An entry with its command, such as `entry 2 (term 3, c1#3)`.
-pub(super) fn format_full_entry(index: Index, entry: Entry) -> String {
+pub(super) fn format_entry_with_command(index: Index, entry: Entry) -> String {
     let command = entry.command.map_or("no-op".to_owned(), |command| command.to_string());
     format!("entry {index} (term {}, {command})", entry.term)
 }
 
 /// An inclusive range of entries, such as `entries 2-4`.
-pub(super) fn format_range(first: Index, last: Index) -> String {
-    match first.cmp(&last) {
-        Ordering::Less => format!("entries {first}-{last}"),
-        Ordering::Equal => format!("entry {first}"),
+pub(super) fn format_entry_range(first_index: Index, last_index: Index) -> String {
+    match first_index.cmp(&last_index) {
+        Ordering::Less => format!("entries {first_index}-{last_index}"),
+        Ordering::Equal => format!("entry {first_index}"),
         Ordering::Greater => "no entries".to_owned(),
     }
 }
 
-/// The entry at an index, or text that says that there is none.
+/// Formats a log entry like `entry 2 (term 3)`, or a missing entry like `no entry 2`.
 pub(super) fn format_optional_entry(index: Index, log_entry: Option<Entry>) -> String {
     log_entry.map_or_else(|| format!("no entry {index}"), |log_entry| format_entry(index, log_entry))
 }
 
-/// Completes the phrase "its log": `ends at entry 5 (term 2)` or `is empty`.
+/// Describes the end of a log, as `ends at entry 5 (term 2)` or `is empty`. The caller supplies the
+/// subject of the sentence.
 pub(super) fn format_log_end((index, term): (Index, Term)) -> String {
     if index == 0 { "is empty".to_owned() } else { format!("ends at entry {index} (term {term})") }
 }
 
-/// A number with its noun, such as `1 entry`.
-pub(super) fn pluralize(number: u64, singular: &str, plural: &str) -> String {
-    format!("{number} {}", if number == 1 { singular } else { plural })
+/// Formats a count with the singular or plural noun, such as `1 entry` or `2 entries`.
+pub(super) fn pluralize(count: u64, singular: &str, plural: &str) -> String {
+    format!("{count} {}", if count == 1 { singular } else { plural })
 }
 
 /// A duration in whole milliseconds.
@@ -105,28 +112,30 @@ pub(super) fn role_name(role: Role) -> &'static str {
     }
 }
 
-/// The candidate that a node voted for: its name, or `itself`.
+/// Returns the name of `candidate`, or `itself` if the voter voted for itself.
 pub(super) fn candidate_name(voter: NodeId, candidate: NodeId) -> String {
     if voter == candidate { "itself".to_owned() } else { candidate.to_string() }
 }
 
-/// The name of the message in a record.
+/// Returns the type name of the message in a trace record, such as `RequestVote`, or `message` if
+/// the type is unknown.
 pub(super) fn message_name(record: &Record) -> String {
     let kind = record.what.message().filter(|kind| *kind != Kind::Other);
     kind.map_or("message".to_owned(), |kind| kind.name().to_owned())
 }
 
-/// The message in a record with its fields, such as `AppendEntries (term 2, entries 3-4)`.
+/// Formats the message in a trace record with the message's fields, such as `AppendEntries (term 2,
+/// entries 3-4)`.
 pub(super) fn format_message(record: &Record) -> String {
     let (term, last_index) = (record.term, record.event().log_index());
-    let fields = match record.event().payload() {
+    let fields_text = match record.event().payload() {
         Some(Payload::AppendEntries { entries: 0, .. }) => {
             return format!("heartbeat (term {term}, prevLogIndex {last_index})");
         }
         Some(Payload::AppendEntries { prev_log_index, .. }) => {
-            format!(", {}", format_range(Index::from(prev_log_index) + 1, last_index))
+            format!(", {}", format_entry_range(Index::from(prev_log_index) + 1, last_index))
         }
-        // The trace cannot tell index 0 from an index that the system omits.
+        // An index of 0 may mean that the system under test does not expose the index, so print no index.
         Some(Payload::AppendEntriesReply { success: Some(true), match_index: 0 }) => {
             return format!("ack (term {term})");
         }
@@ -134,15 +143,18 @@ pub(super) fn format_message(record: &Record) -> String {
             return format!("ack (term {term}, index {last_index})");
         }
         Some(Payload::InstallSnapshot { piece: 0, .. }) => format!(", index {last_index}"),
-        Some(Payload::InstallSnapshot { piece: chunk, .. }) => format!(", index {last_index}, chunk {chunk}"),
-        _ if is_granted(record) => ", granted".to_owned(),
+        Some(Payload::InstallSnapshot { piece: chunk_number, .. }) => {
+            format!(", index {last_index}, chunk {chunk_number}")
+        }
+        _ if is_positive_reply(record) => ", granted".to_owned(),
         _ => record.granted().map_or("", |_| ", rejected").to_owned(),
     };
-    format!("{} (term {term}{fields})", message_name(record))
+    format!("{} (term {term}{fields_text})", message_name(record))
 }
 
-/// The event that began a step, for the end of a sentence, such as ` on n2's RequestVote (term 3)`. Empty for
-/// routine events of the node itself.
+/// Returns a clause that names the event that triggered a step, such as ` on n2's RequestVote (term
+/// 3)`. Returns an empty string for routine local events, such as an interval timer or a completed
+/// fsync.
 pub(super) fn format_trigger(event: &Record) -> String {
     match (format_admin_request(event), event.what) {
         (Some(request), _) => format!(" when {request}"),
@@ -153,9 +165,10 @@ pub(super) fn format_trigger(event: &Record) -> String {
     }
 }
 
-/// Describes an admin request, to complete the phrase "n1 is". `None` for other records.
+/// Describes an admin request, such as `asked to take a snapshot`; the caller prepends "n1 is".
+/// Returns `None` if the record is not about an admin request.
 pub(super) fn format_admin_request(record: &Record) -> Option<String> {
-    Some(match AdminEvent::of(record)? {
+    Some(match AdminEvent::from_record(record)? {
         AdminEvent::TransferAsked | AdminEvent::TransferEnded(_) => {
             format!("asked to transfer leadership to {}", record.peer)
         }
@@ -166,8 +179,8 @@ pub(super) fn format_admin_request(record: &Record) -> Option<String> {
     })
 }
 
-/// An ordinal number, such as `2nd`.
-pub(super) fn ordinal(number: u32) -> String {
+/// Formats a number as an English ordinal, such as `2nd`.
+pub(super) fn format_ordinal(number: u32) -> String {
     let suffix = match (number % 10, number % 100) {
         (_, 11..=13) => "th",
         (1, _) => "st",
@@ -184,27 +197,30 @@ mod tests {
     use whitewater_check::types::Command;
 
     #[test]
-    fn ordinal_uses_correct_english_suffix() {
+    fn ordinal_numbers_get_the_correct_english_suffix() {
         assert_eq!(
-            [1, 2, 3, 4, 11, 12, 21, 112].map(ordinal),
+            [1, 2, 3, 4, 11, 12, 21, 112].map(format_ordinal),
             ["1st", "2nd", "3rd", "4th", "11th", "12th", "21st", "112th"]
         );
     }
 
     #[test]
-    fn nodes_entries_and_logs_are_formatted() {
+    fn node_sets_and_log_entries_format_as_readable_phrases() {
         assert_eq!(join_list(Vec::<String>::new()), "none");
         assert_eq!(format_nodes(0b1), "n1");
         assert_eq!(format_nodes(0b10101), "n1, n3 and n5");
         let log_entry = Entry { term: 2, command: Some(Command::new(0, 3)) };
         assert_eq!(
-            [format_entry(2, log_entry), format_full_entry(2, log_entry)],
+            [format_entry(2, log_entry), format_entry_with_command(2, log_entry)],
             ["entry 2 (term 2)", "entry 2 (term 2, c1#3)"]
         );
         assert_eq!(
             [format_optional_entry(4, None), format_log_end((0, 0)), format_log_end((5, 2))],
             ["no entry 4", "is empty", "ends at entry 5 (term 2)"]
         );
-        assert_eq!([1, 2, 3].map(|last| format_range(2, last)), ["no entries", "entry 2", "entries 2-3"]);
+        assert_eq!(
+            [1, 2, 3].map(|last_index| format_entry_range(2, last_index)),
+            ["no entries", "entry 2", "entries 2-3"]
+        );
     }
 }

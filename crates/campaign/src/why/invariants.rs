@@ -1,9 +1,10 @@
-//! Turns the evidence for a violated protocol invariant into lines, each at the step where it happened.
+//! Explains violated protocol invariants. Converts the checker's statements about a violation into
+//! explanation lines, each attached to the step that the statement describes.
 
 use crate::recording::indexed_trace::received_kind;
-use crate::why::explainer::{Claim, Explainer, Topic};
+use crate::why::explainer::{ExplainTask, Explainer, Topic};
 use crate::why::format::{
-    format_log_end, format_millis, format_nodes, format_shortfall, format_trigger, role_name,
+    format_log_end, format_millis, format_nodes, format_quorum_shortfall, format_trigger, role_name,
 };
 use crate::why::priority::Priority;
 use crate::why::quorums::QuorumKind;
@@ -15,51 +16,63 @@ use whitewater_check::types::{At, Index};
 use whitewater_sim::decoded::TraceEvent;
 
 impl Explainer<'_> {
-    /// Explains a violated invariant, unless its step is already blamed. If it is not the primary
-    /// failure, it is omitted when other steps are blamed and no line mentions its step.
-    pub(super) fn explain_invariant(&mut self, finding: &Finding, main: bool) {
+    /// Explains a violated protocol invariant, unless the violating step is already blamed. A secondary
+    /// violation (`is_primary_failure` is false) is also skipped if another step is blamed and the explanation does
+    /// not mention the violating step.
+    pub(super) fn explain_invariant(&mut self, finding: &Finding, is_primary_failure: bool) {
         let evidence = self.recording.evidence(finding.property);
-        // A removed leader should have stepped down when it learned of its removal.
-        let at = match evidence {
-            [removal_learned, Evidence { says: Statement::Leads { .. }, .. }]
+        // A removed leader should have stepped down on learning of its removal, so blame the step in which
+        // it learned.
+        let location = match evidence {
+            [removal_evidence, Evidence { says: Statement::Leads { .. }, .. }]
                 if finding.property == Property::OnlyVotersLead =>
             {
-                removal_learned.at
+                removal_evidence.at
             }
             _ => finding.at,
         };
-        let is_mentioned = self.lines_of(at.step).next().is_some();
-        let has_blame = self.has_blame();
-        if self.lines_of(at.step).any(|ranked| ranked.line.broken) || !main && has_blame && !is_mentioned {
+        let step_has_line = self.lines_of_step(location.step).next().is_some();
+        let has_blamed_step = self.has_blamed_step();
+        if self.lines_of_step(location.step).any(|ranked_line| ranked_line.line.broken)
+            || !is_primary_failure && has_blamed_step && !step_has_line
+        {
             return;
         }
-        if self.explain_feature_violation(finding) {
+        if self.explain_extension_violation(finding) {
             return;
         }
-        let Some((pos, _)) = self.recording.trace().step_start(at.step) else { return };
-        let section = finding.property.section();
-        // A node alone is responsible for these. Other violations may result from what other nodes did.
+        let Some((pos, _)) = self.recording.trace().step_start(location.step) else { return };
+        let paper_section = finding.property.paper_section();
+        // The following kinds of violation are the fault of the violating node alone, so its step is
+        // blamed. Any other violation may result from what other nodes did.
         let local_violation = self
-            .index_violation(evidence, at)
-            .or_else(|| self.election_violation(evidence, at))
-            .or_else(|| self.leadership_violation(evidence, at))
-            .or_else(|| self.membership_violation(evidence, at));
+            .describe_index_violation(evidence, location)
+            .or_else(|| self.describe_election_violation(evidence, location))
+            .or_else(|| self.describe_leadership_violation(evidence, location))
+            .or_else(|| self.describe_membership_violation(evidence, location));
         if let Some(text) = local_violation {
-            self.blame_at(pos, section, text);
-        } else if is_mentioned || has_blame || self.lines.iter().any(|ranked| ranked.topic == Topic::Read) {
-            // The verdict states the facts, and other lines give their cause.
+            self.blame_at(pos, paper_section, text);
+        } else if step_has_line
+            || has_blamed_step
+            || self.lines.iter().any(|ranked_line| ranked_line.topic == Topic::Read)
+        {
+            // Add nothing: the verdict already describes the violation, and the existing explanation lines give
+            // the cause.
         } else if finding.property == Property::PersistBeforeSend {
             self.describe_premature_message(pos)
                 .into_iter()
-                .for_each(|text| self.add_line(Priority::INVARIANT_VIOLATION, pos, section, text));
-        } else if let Some(fact) = finding.facts.last().filter(|fact| fact.at.step == at.step) {
-            self.add_line(Priority::INVARIANT_VIOLATION, pos, section, fact.text.clone());
+                .for_each(|text| self.add_line(Priority::INVARIANT_VIOLATION, pos, paper_section, text));
+        } else if let Some(finding_detail) =
+            finding.facts.last().filter(|finding_detail| finding_detail.at.step == location.step)
+        {
+            self.add_line(Priority::INVARIANT_VIOLATION, pos, paper_section, finding_detail.text.clone());
         }
     }
 
-    /// Adds a line about an earlier or later step that the evidence names.
-    fn add_context(&mut self, at: At, topic: Topic, text: String) {
-        if let Some((pos, _)) = self.recording.trace().step_start(at.step) {
+    /// Adds an explanation line, without blame, about a related step that happened before or after the
+    /// violating step.
+    fn add_context(&mut self, location: At, topic: Topic, text: String) {
+        if let Some((pos, _)) = self.recording.trace().step_start(location.step) {
             self.add_line(Priority::VIOLATION_CONTEXT, pos, "", (topic, text));
         }
     }
@@ -71,30 +84,31 @@ impl Explainer<'_> {
             .map_or_else(String::new, |(_, event)| format_trigger(event))
     }
 
-    /// The nodes whose messages a node received between two of its steps.
-    fn senders_between(&self, from: At, to: At) -> u64 {
-        let node_records = self
-            .records(0, usize::MAX)
-            .filter(|(_, record)| record.node == to.node && record.time > from.time && record.step < to.step);
+    /// Returns a bitmask of the peers from which a node received messages between its steps `from_step` and
+    /// `to_step`.
+    fn sender_mask_between(&self, from_step: At, to_step: At) -> u64 {
+        let node_records = self.records(0, usize::MAX).filter(|(_, record)| {
+            record.node == to_step.node && record.time > from_step.time && record.step < to_step.step
+        });
         let messages = node_records
             .filter(|(_, record)| received_kind(record.what).is_some() && record.event().message().is_some());
-        messages.fold(0, |set, (_, record)| set | record.peer.bit())
+        messages.fold(0, |node_mask, (_, record)| node_mask | record.peer.bit())
     }
 
     /// Describes a commitIndex, matchIndex or nextIndex that is too low.
-    fn index_violation(&self, evidence: &[Evidence], at: At) -> Option<(Topic, String)> {
+    fn describe_index_violation(&self, evidence: &[Evidence], at: At) -> Option<(Topic, String)> {
         use Statement::{CommitIndex, MatchIndex, NextIndex};
-        let (node, cause) = (at.node, self.describe_trigger_at(at));
+        let (node, trigger_text) = (at.node, self.describe_trigger_at(at));
         let text = match (evidence.first()?.says, evidence.last()?.says) {
-            (CommitIndex { index: from }, CommitIndex { index }) => {
-                format!("{node} lowers commitIndex from {from} to {index}{cause}")
+            (CommitIndex { index: old_index }, CommitIndex { index }) => {
+                format!("{node} lowers commitIndex from {old_index} to {index}{trigger_text}")
             }
-            (MatchIndex { index: from, .. }, MatchIndex { index, peer, .. }) => {
-                format!("{node} lowers matchIndex for {peer} from {from} to {index}{cause}")
+            (MatchIndex { index: old_index, .. }, MatchIndex { index, peer, .. }) => {
+                format!("{node} lowers matchIndex for {peer} from {old_index} to {index}{trigger_text}")
             }
             (MatchIndex { index: match_index, .. }, NextIndex { index, peer, .. }) => {
                 format!(
-                    "{node} sets nextIndex for {peer} to {index}{cause}, although matchIndex is {match_index}"
+                    "{node} sets nextIndex for {peer} to {index}{trigger_text}, although matchIndex is {match_index}"
                 )
             }
             _ => return None,
@@ -103,19 +117,19 @@ impl Explainer<'_> {
     }
 
     /// Describes a mishandled PreVote, or a vote granted while the node had a live leader.
-    fn election_violation(&mut self, evidence: &[Evidence], at: At) -> Option<(Topic, String)> {
+    fn describe_election_violation(&mut self, evidence: &[Evidence], at: At) -> Option<(Topic, String)> {
         use Statement::{AskedWithLog, Heard, PreVotedSoon, PreVotedWithLog, VotedSoon};
-        let (first, last, node) = (evidence.first()?, evidence.last()?, at.node);
-        let text = match (first.says, last.says) {
-            (_, Statement::Changed(changed)) => {
-                format!("{node} {}{}", describe_change(changed), self.describe_trigger_at(at))
+        let (first_item, last_item, node) = (evidence.first()?, evidence.last()?, at.node);
+        let text = match (first_item.says, last_item.says) {
+            (_, Statement::Changed(state_change)) => {
+                format!("{node} {}{}", describe_state_change(state_change), self.describe_trigger_at(at))
             }
             (
                 AskedWithLog { term: candidate_term, index: last_index },
                 PreVotedWithLog { candidate, term, index },
             ) => {
                 self.add_context(
-                    first.at,
+                    first_item.at,
                     Topic::Vote,
                     format!(
                         "{candidate} requests pre-votes; its log {}",
@@ -133,13 +147,13 @@ impl Explainer<'_> {
             ) => {
                 self.depends_on_clocks = true;
                 self.add_context(
-                    first.at,
-                    Topic::Start,
+                    first_item.at,
+                    Topic::StepStart,
                     format!("{node} hears from {leader}, the leader of term {term}"),
                 );
-                let vote = if matches!(last.says, VotedSoon { .. }) { "vote" } else { "pre-vote" };
+                let vote_kind = if matches!(last_item.says, VotedSoon { .. }) { "vote" } else { "pre-vote" };
                 format!(
-                    "{node} grants {candidate} a {vote} {} after hearing from its leader, before \
+                    "{node} grants {candidate} a {vote_kind} {} after hearing from its leader, before \
                  the min election timeout has passed on its clock",
                     format_millis(elapsed)
                 )
@@ -149,47 +163,55 @@ impl Explainer<'_> {
         Some((Topic::Vote, text))
     }
 
-    /// Describes a leader that did not step down, or a leadership transfer that broke its rules.
-    fn leadership_violation(&mut self, evidence: &[Evidence], at: At) -> Option<(Topic, String)> {
+    /// Describes a leader that did not step down after losing its quorum (CheckQuorum), or a premature
+    /// or stale TimeoutNow in a leadership transfer.
+    fn describe_leadership_violation(&mut self, evidence: &[Evidence], at: At) -> Option<(Topic, String)> {
         use Statement::{HandsOver, LastHeard, LeadsUnheard, LeadsWithLog, StandsForOldLeader};
-        let (first, node) = (evidence.first()?, at.node);
-        let text = match (first.says, evidence.last()?.says) {
-            (first_statement, LeadsUnheard { term, waited, promised: limit, .. }) => {
+        let (first_item, node) = (evidence.first()?, at.node);
+        let text = match (first_item.says, evidence.last()?.says) {
+            (
+                first_statement,
+                LeadsUnheard { term, waited: silent_duration, promised: step_down_limit, .. },
+            ) => {
                 self.depends_on_clocks = true;
-                self.enqueue(Claim::Led(node, term));
-                let senders = self.senders_between(first.at, at);
+                self.enqueue(ExplainTask::Election(node, term));
+                let sender_mask = self.sender_mask_between(first_item.at, at);
                 if let LastHeard { peer, .. } = first_statement {
-                    let suffix = match senders & peer.bit() {
+                    let contact_clause = match sender_mask & peer.bit() {
                         0 => " for the last time",
                         _ => "; its later messages do not count for CheckQuorum",
                     };
-                    self.add_context(first.at, Topic::Other, format!("{node} hears from {peer}{suffix}"));
+                    self.add_context(
+                        first_item.at,
+                        Topic::Other,
+                        format!("{node} hears from {peer}{contact_clause}"),
+                    );
                 }
                 let members = self.recording.state(node, self.recording.step_end(at.step, node)).members;
-                self.configs_to_check.push((node, self.recording.step_end(at.step, node)));
+                self.config_check_points.push((node, self.recording.step_end(at.step, node)));
                 self.node_ids()
-                    .for_each(|peer| self.add_outage(peer, self.recording.step_end(at.step, node)));
-                let senders_text = match senders {
+                    .for_each(|peer| self.add_node_outage_line(peer, self.recording.step_end(at.step, node)));
+                let senders_text = match sender_mask {
                     0 => "no other node".to_owned(),
-                    peers if self.is_quorum(QuorumKind::Read, members, peers | node.bit()) => {
+                    peer_mask if self.is_quorum(QuorumKind::Read, members, peer_mask | node.bit()) => {
                         "no quorum of its followers".to_owned()
                     }
-                    peers => format!(
+                    peer_mask => format!(
                         "only {} (with {node}, {})",
-                        format_nodes(peers),
-                        format_shortfall(members, peers | node.bit())
+                        format_nodes(peer_mask),
+                        format_quorum_shortfall(members, peer_mask | node.bit())
                     ),
                 };
                 format!(
                     "{node} does not step down after hearing from {senders_text} for {} (limit {}; {members})",
-                    format_millis(waited),
-                    format_millis(limit)
+                    format_millis(silent_duration),
+                    format_millis(step_down_limit)
                 )
             }
-            (LeadsWithLog { term, last: last_index }, HandsOver { to, matches: match_index }) => {
-                self.enqueue(Claim::Led(node, term));
+            (LeadsWithLog { term, last: last_index }, HandsOver { to: target, matches: match_index }) => {
+                self.enqueue(ExplainTask::Election(node, term));
                 let text = format!(
-                    "{node} sends TimeoutNow to transfer target {to} before it has caught up \
+                    "{node} sends TimeoutNow to transfer target {target} before it has caught up \
                  (matchIndex {match_index}, last index {last_index})"
                 );
                 return Some((Topic::Transfer, text));
@@ -207,31 +229,33 @@ impl Explainer<'_> {
     }
 
     /// Describes a premature membership change, or the use of a wrong configuration.
-    fn membership_violation(&mut self, evidence: &[Evidence], at: At) -> Option<(Topic, String)> {
+    fn describe_membership_violation(&mut self, evidence: &[Evidence], at: At) -> Option<(Topic, String)> {
         use Statement::{ChangedMembers, HadCommittedOnly, HadNothingOfItsTerm, KnewMembers};
         use Statement::{Leads, ReturnsToMembers, Stood, UsesMembers};
         let (first, last, node) = (evidence.first()?, evidence.last()?, at.node);
         let moment = self.recording.step_end(at.step, node);
         let describe_removal = |members: Membership| {
-            let status = if members.learners & node.bit() == 0 { "not a member" } else { "a learner" };
-            format!("{node} is {status} in its committed configuration ({members})")
+            let node_status = if members.learners & node.bit() == 0 { "not a member" } else { "a learner" };
+            format!("{node} is {node_status} in its committed configuration ({members})")
         };
         Some(match (first.says, last.says) {
             (ChangedMembers { index, members, .. }, HadCommittedOnly { index: commit_index }) => {
-                let pending = self.latest_config(node, index - 1, moment);
-                pending.into_iter().for_each(|(index, _)| self.enqueue(Claim::Holds(node, index, moment)));
-                let pending = pending
+                let pending_config = self.latest_config(node, index - 1, moment);
+                pending_config
+                    .into_iter()
+                    .for_each(|(index, _)| self.enqueue(ExplainTask::EntryOrigin(node, index, moment)));
+                let pending_text = pending_config
                     .map_or_else(String::new, |(index, members)| format!(", entry {index} ({members}),"));
                 (
                     Topic::Log,
                     format!(
                         "{node} appends entry {index} ({members}) before the previous \
-                 configuration{pending} is committed (commitIndex {commit_index})"
+                 configuration{pending_text} is committed (commitIndex {commit_index})"
                     ),
                 )
             }
             (ChangedMembers { term, index, members }, HadNothingOfItsTerm { .. }) => {
-                self.enqueue(Claim::Led(node, term));
+                self.enqueue(ExplainTask::Election(node, term));
                 (
                     Topic::Log,
                     format!(
@@ -255,16 +279,16 @@ impl Explainer<'_> {
                     ),
                 )
             }
-            (_, UsesMembers { members, .. }) => (Topic::Other, self.explain_absent_config(at, members)),
-            (_, ReturnsToMembers { members, from, index }) => {
-                self.enqueue(Claim::Holds(node, index, moment));
+            (_, UsesMembers { members, .. }) => (Topic::Other, self.explain_config_not_in_log(at, members)),
+            (_, ReturnsToMembers { members, from: logged_config, index }) => {
+                self.enqueue(ExplainTask::EntryOrigin(node, index, moment));
                 let state = self.recording.state(node, moment);
-                let snapshot_text = self.snapshot_note(at);
+                let snapshot_text = self.describe_step_snapshot(at);
                 (
                     Topic::Other,
                     format!(
                         "{node} reverts to {members} as {} in term {}{snapshot_text}, ignoring entry {index} in its \
-                 log ({from}; commitIndex {})",
+                 log ({logged_config}; commitIndex {})",
                         role_name(state.role),
                         state.term,
                         state.commit_index
@@ -275,25 +299,32 @@ impl Explainer<'_> {
         })
     }
 
-    /// A phrase for the snapshot that a step restored or wrote, if any.
+    /// Returns a clause such as ` after restoring a snapshot at index 5` if the given step restored or
+    /// wrote a snapshot. Otherwise returns an empty string.
     #[expect(clippy::wildcard_enum_match_arm, reason = "only these events involve a snapshot")]
-    fn snapshot_note(&self, at: At) -> String {
-        let snapshot =
+    fn describe_step_snapshot(&self, at: At) -> String {
+        let snapshot_action =
             self.recording.trace().step_records(at.step).find_map(|(_, record)| match record.event() {
                 TraceEvent::Restored { last_index, .. } => Some(("restoring", last_index)),
                 TraceEvent::WroteSnapshot { last_index, .. } => Some(("writing", last_index)),
                 _ => None,
             });
-        snapshot.map(|(verb, index)| format!(" after {verb} a snapshot at index {index}")).unwrap_or_default()
+        snapshot_action
+            .map(|(verb, index)| format!(" after {verb} a snapshot at index {index}"))
+            .unwrap_or_default()
     }
 
-    /// Describes the use of a configuration that is not in the log, and explains how its entry was removed.
-    fn explain_absent_config(&mut self, at: At, members: Membership) -> String {
-        let (node, before) = (at.node, self.recording.step_end(at.step, at.node).saturating_sub(1));
-        match self.latest_config(node, Index::MAX, before).filter(|(_, previous)| *previous == members) {
+    /// Describes a node that uses a cluster configuration that is not in its log. If the node deleted
+    /// the configuration entry, also queues an explanation of the deletion.
+    fn explain_config_not_in_log(&mut self, at: At, members: Membership) -> String {
+        let (node, previous_moment) = (at.node, self.recording.step_end(at.step, at.node).saturating_sub(1));
+        match self
+            .latest_config(node, Index::MAX, previous_moment)
+            .filter(|(_, previous_config)| *previous_config == members)
+        {
             Some((index, _)) => {
-                self.enqueue(Claim::Holds(node, index, before));
-                self.enqueue(Claim::Lost(node, index, before));
+                self.enqueue(ExplainTask::EntryOrigin(node, index, previous_moment));
+                self.enqueue(ExplainTask::EntryLoss(node, index, previous_moment));
                 format!("{node} keeps using {members} from the deleted entry {index}")
             }
             None => format!("{node} uses {members}, a configuration that is not in its log"),
@@ -301,10 +332,14 @@ impl Explainer<'_> {
     }
 }
 
-fn describe_change(changed: Changed) -> String {
-    match changed {
-        Changed::Term { from, to } => format!("moves from term {from} to term {to}"),
-        Changed::Role { from, to } => format!("changes from {} to {}", role_name(from), role_name(to)),
+fn describe_state_change(state_change: Changed) -> String {
+    match state_change {
+        Changed::Term { from: old_term, to: new_term } => {
+            format!("moves from term {old_term} to term {new_term}")
+        }
+        Changed::Role { from: old_role, to: new_role } => {
+            format!("changes from {} to {}", role_name(old_role), role_name(new_role))
+        }
         Changed::Log { last: last_index } => format!("changes its log (last index {last_index})"),
         Changed::HardState { term, vote: Some(vote) } => {
             format!("persists term {term} and a vote for {vote}")

@@ -1,9 +1,10 @@
-//! Explains why a log no longer holds an entry (§5.3, figure 2). A message of the leader may remove an entry only if it
-//! conflicts with a new one. A crash may remove an entry only if the entry was not durable.
+//! Explains why a log no longer holds an entry (§5.3, figure 2). An AppendEntries may remove an
+//! entry only if the entry conflicts with one from the leader. A crash may remove an entry only if
+//! the entry was not yet durable.
 
 use crate::recording::Moment;
 use crate::why::append_entries::ReceivedAppend;
-use crate::why::explainer::{Claim, Explainer, Topic};
+use crate::why::explainer::{ExplainTask, Explainer, Topic};
 use crate::why::format::{format_entry, format_optional_entry};
 use crate::why::priority::Priority;
 use whitewater_check::observe::{Kind, Role};
@@ -11,22 +12,25 @@ use whitewater_check::types::{Entry, Index, NodeId};
 use whitewater_sim::trace::{DiskState, RecordKind};
 
 impl Explainer<'_> {
-    /// Explains how a node lost the contested entry at this index or, if the contested entry is at another index, what
-    /// the node held here at the moment `after`.
+    /// Explains how `node` lost an entry at `index`. The lost entry is the entry under investigation if
+    /// that entry has the same index. Otherwise it is whichever entry the node held at `index` at
+    /// moment `after`.
     #[expect(clippy::wildcard_enum_match_arm, reason = "only these events may remove entries")]
-    pub(super) fn explain_lost_entry(&mut self, node: NodeId, index: Index, after: Moment) {
+    pub(super) fn explain_lost_entry(&mut self, node: NodeId, index: Index, start_moment: Moment) {
         let recording = self.recording;
-        let contested = self
-            .contested_entry
-            .filter(|(contested_index, _)| *contested_index == index)
+        let investigated_entry = self
+            .investigated_entry
+            .filter(|(investigated_index, _)| *investigated_index == index)
             .map(|(_, entry)| entry);
-        let entry = recording.entry(node, index, after);
-        let Some(entry) = contested.or(entry) else { return };
-        let memory = &recording.history(node).memory;
-        let Some(after) = self.first_moment_with_entry(node, index, entry, after) else { return };
-        let Some(moment) = memory.lost_at(index, entry, after) else { return };
+        let entry = recording.entry(node, index, start_moment);
+        let Some(entry) = investigated_entry.or(entry) else { return };
+        let memory_log = &recording.history(node).memory;
+        let Some(start_moment) = self.first_moment_with_entry(node, index, entry, start_moment) else {
+            return;
+        };
+        let Some(moment) = memory_log.lost_at(index, entry, start_moment) else { return };
         if !recording.state(node, moment).up {
-            return self.explain_crash_loss(node, index, entry, moment);
+            return self.explain_entry_lost_in_crash(node, index, entry, moment);
         }
         let Some((pos, event)) = recording.step_event(node, moment) else { return };
         match event.what {
@@ -36,35 +40,38 @@ impl Explainer<'_> {
             RecordKind::Received(Kind::InstallSnapshot) => {
                 self.explain_snapshot_truncation(node, index, entry, moment, pos)
             }
-            RecordKind::Started => self.explain_crash_loss(node, index, entry, moment),
-            _ => self.blame_local_delete(node, index, entry, moment),
+            RecordKind::Started => self.explain_entry_lost_in_crash(node, index, entry, moment),
+            _ => self.blame_unprompted_truncation(node, index, entry, moment),
         }
     }
 
-    /// The first moment, from `after` on, at which the node held this entry at the index.
+    /// Returns the first moment, at or after `after`, at which `node` held `entry` at `index`.
     fn first_moment_with_entry(
         &self,
         node: NodeId,
         index: Index,
         entry: Entry,
-        after: Moment,
+        start_moment: Moment,
     ) -> Option<Moment> {
-        let memory = &self.recording.history(node).memory;
-        if memory.entry(index, after) == Some(entry) {
-            return Some(after);
+        let memory_log = &self.recording.history(node).memory;
+        if memory_log.entry(index, start_moment) == Some(entry) {
+            return Some(start_moment);
         }
-        let writes = memory.changes.iter().filter(|change| change.moment > after && change.from <= index);
-        let mut writes =
-            writes.filter(|change| change.entries.get((index - change.from) as usize) == Some(&entry));
-        writes.next().map(|change| change.moment)
+        let entry_writes = memory_log
+            .changes
+            .iter()
+            .filter(|log_change| log_change.moment > start_moment && log_change.from <= index);
+        let mut entry_writes = entry_writes
+            .filter(|log_change| log_change.entries.get((index - log_change.from) as usize) == Some(&entry));
+        entry_writes.next().map(|log_change| log_change.moment)
     }
 
     /// Explains an entry that was removed by a leader's AppendEntries.
     fn explain_overwrite(&mut self, node: NodeId, index: Index, entry: Entry, moment: Moment, pos: usize) {
-        let Some(received) = self.append_at(pos) else { return };
-        let ReceivedAppend { leader, term, sent_at, .. } = received;
-        let before = self.recording.state(node, moment.saturating_sub(1));
-        if before.role == Role::Leader && before.term == term {
+        let Some(append) = self.append_received_at(pos) else { return };
+        let ReceivedAppend { leader, term, send_moment, .. } = append;
+        let state_before = self.recording.state(node, moment.saturating_sub(1));
+        if state_before.role == Role::Leader && state_before.term == term {
             let text = (
                 Topic::Log,
                 format!(
@@ -74,13 +81,13 @@ impl Explainer<'_> {
             );
             return self.blame_step(node, moment, "§5.3", text);
         }
-        self.check_append(&received);
+        self.check_append_rules(&append);
         let text = match self.recording.entry(node, index, moment) {
-            Some(replacement) => {
+            Some(new_entry) => {
                 format!(
                     "{node} replaces {} with {leader}'s entry from term {}",
                     format_entry(index, entry),
-                    replacement.term
+                    new_entry.term
                 )
             }
             None => format!(
@@ -90,70 +97,77 @@ impl Explainer<'_> {
             ),
         };
         self.add_step_line(Priority::LOST_ENTRY, node, moment, "§5.3", (Topic::Log, text));
-        self.enqueue(Claim::Led(leader, term));
-        self.enqueue(Claim::Holds(leader, index, sent_at));
+        self.enqueue(ExplainTask::Election(leader, term));
+        self.enqueue(ExplainTask::EntryOrigin(leader, index, send_moment));
     }
 
     /// Explains an entry lost in a crash. After a restart, a node has only what was on its disk.
-    fn explain_crash_loss(&mut self, node: NodeId, index: Index, entry: Entry, moment: Moment) {
+    fn explain_entry_lost_in_crash(&mut self, node: NodeId, index: Index, entry: Entry, moment: Moment) {
         let recording = self.recording;
-        // A startup step may wait for an fsync, and the log is only visible once the step has ended.
-        let restart = recording.history(node).first_where(moment, |state| state.up);
-        let restart =
-            restart.map(|start| start.max(recording.step_end(recording.location(node, start).step, node)));
-        let recovered_at = restart.unwrap_or(recording.moments().len().saturating_sub(1));
-        if restart.is_some_and(|start| recording.entry(node, index, start) == Some(entry)) {
-            return self.enqueue(Claim::Lost(node, index, recovered_at));
+        // The recovered log is recorded only when the startup step ends, which may be later than the
+        // restart if the step waits for an fsync.
+        let restart_moment = recording.history(node).first_moment_where(moment, |state| state.up);
+        let restart_moment = restart_moment.map(|start_moment| {
+            start_moment.max(recording.step_end(recording.location(node, start_moment).step, node))
+        });
+        let recovery_moment = restart_moment.unwrap_or(recording.moments().len().saturating_sub(1));
+        if restart_moment
+            .is_some_and(|start_moment| recording.entry(node, index, start_moment) == Some(entry))
+        {
+            return self.enqueue(ExplainTask::EntryLoss(node, index, recovery_moment));
         }
         let entry_text = format_entry(index, entry);
         let wipe_kind = RecordKind::Disk(DiskState::Wiped);
-        let until = recording.trace_len(recovered_at);
-        let wipe = self
-            .records(recording.trace_len(moment.saturating_sub(1)), until)
+        let end_pos = recording.trace_len(recovery_moment);
+        let wipe_record = self
+            .records(recording.trace_len(moment.saturating_sub(1)), end_pos)
             .find(|(_, record)| record.node == node && record.what == wipe_kind);
-        let durable_before = recording.stored_entry(node, index, moment.saturating_sub(1));
-        if let Some((pos, _)) = wipe {
-            self.report_disk_wipe(node, pos, until, &entry_text);
-        } else if recording.stored_entry(node, index, recovered_at) == Some(entry) {
-            if let Some(start) = restart.filter(|start| recording.step_event(node, *start).is_some()) {
-                let recovered = format_optional_entry(index, recording.entry(node, index, start));
+        let stored_before_crash = recording.stored_entry(node, index, moment.saturating_sub(1));
+        if let Some((pos, _)) = wipe_record {
+            self.report_disk_wipe(node, pos, end_pos, &entry_text);
+        } else if recording.stored_entry(node, index, recovery_moment) == Some(entry) {
+            if let Some(start_moment) =
+                restart_moment.filter(|start_moment| recording.step_event(node, *start_moment).is_some())
+            {
+                let recovered_text = format_optional_entry(index, recording.entry(node, index, start_moment));
                 self.blame_step(
                     node,
-                    start,
+                    start_moment,
                     "figure 2",
                     (
-                        Topic::Start,
-                        format!("{node} restarts with {recovered}, although {entry_text} is on disk"),
+                        Topic::StepStart,
+                        format!("{node} restarts with {recovered_text}, although {entry_text} is on disk"),
                     ),
                 );
             }
-        } else if let Some(crash) =
-            self.last_record(node, RecordKind::Crashed, 0, recording.trace_len(moment))
+        } else if let Some(crash_pos) =
+            self.last_record_pos(node, RecordKind::Crashed, 0, recording.trace_len(moment))
         {
-            if durable_before == Some(entry) {
+            if stored_before_crash == Some(entry) {
                 let text = format!(
                     "{node} crashes{}; {entry_text} was durable but is no longer on disk",
-                    self.describe_lost_writes(crash)
+                    self.describe_lost_writes(crash_pos)
                 );
-                self.blame_at(crash, "figure 2", (Topic::Crash, text));
+                self.blame_at(crash_pos, "figure 2", (Topic::Crash, text));
             } else {
-                self.add_crash(
+                self.add_crash_line(
                     Priority::LOST_ENTRY,
-                    crash,
+                    crash_pos,
                     Some(&format!("{entry_text}, which is not durable")),
                 );
             }
         }
     }
 
-    /// Blames a node that deleted the entry on its own.
-    fn blame_local_delete(&mut self, node: NodeId, index: Index, entry: Entry, moment: Moment) {
+    /// Blames a node that deleted a log entry without an AppendEntries or InstallSnapshot telling it
+    /// to.
+    fn blame_unprompted_truncation(&mut self, node: NodeId, index: Index, entry: Entry, moment: Moment) {
         let state = self.recording.state(node, moment.saturating_sub(1));
-        let role_note = if state.role == Role::Leader { " while leader" } else { "" };
+        let role_clause = if state.role == Role::Leader { " while leader" } else { "" };
         let text = (
             Topic::Log,
             format!(
-                "{node} deletes {} from its own log{role_note}{}",
+                "{node} deletes {} from its own log{role_clause}{}",
                 format_entry(index, entry),
                 self.describe_trigger(node, moment)
             ),

@@ -1,46 +1,50 @@
-//! Explains a violation: lists the steps that led to it, in at most fifteen lines, with the terms of the Raft paper.
+//! Explains a violation: lists the steps that led to the violation, in at most fifteen lines and in
+//! the terms of the Raft paper.
 //!
-//! It starts with the facts that contradict each other and works backwards. Each claim, such as "n5 led term 4", has
-//! reasons, such as the votes that the node received, and each reason is a claim in turn. Every claim is checked
-//! against its rule in the paper. A line says what happened, names the section of the rule, and says whether the rule
-//! was broken.
+//! The explainer starts from the contradictory events that the checker found, and works backwards.
+//! Each event, such as "n5 became leader of term 4", has causes, such as the votes that n5
+//! received, and each cause is explained in turn. Every event is checked against the relevant rule
+//! in the paper. An explanation line says what happened, cites the section of the rule, and blames
+//! the step if the rule was broken.
 //!
-//! An explanation uses only what was observed. If a system reports little, its explanations are short.
+//! An explanation uses only what was observed, so a system under test that exposes few message
+//! fields gets shorter explanations.
 //!
-//! | claim | file |
+//! | event to explain | file |
 //! |---|---|
 //! | a node led a term, a node voted | `elections` |
-//! | a node considered an index committed | `committed`, `durability` |
-//! | a log holds an entry, or no longer holds it | `entry_origin`, `lost_entry` |
+//! | a node considered an index committed | `committed_entries`, `durability` |
+//! | a log gained or lost an entry | `entry_origin`, `lost_entry` |
 //! | a node handled an AppendEntries | `append_entries` |
-//! | a node applied an entry, a client was answered | `applied`, `clients`, `reads` |
+//! | a node applied an entry, a client was answered | `applied_entries`, `clients`, `reads` |
 //! | a node sent what it had not persisted | `persistence` |
 //! | a node used a configuration | `membership` |
 //! | a pre-vote or a leadership transfer started an election | `pre_vote`, `transfer` |
 //! | a matchIndex without an ack, a replaced disk | `replication_state` |
-//! | a violation whose evidence names the faulty step | `findings` |
+//! | a violation for which the checker identified the faulty step | `extension_violations` |
 //! | a node took, sent or restored a snapshot | `snapshots` |
 //! | the term or the commit index of a node fell | `terms` |
 //! | the cluster makes no progress, or misses an expectation | `liveness` |
 //!
-//! `roots` chooses the first claims and `explainer` works through them. `invariants` adds violated
-//! protocol invariants. `selection` merges and orders the lines, with the faults that `faults` and
-//! `network` find relevant. `reported_fields` knows which message fields the system omits, and
-//! `quorums` which quorum sizes it declares. `format` turns values into text. `priority` ranks the
-//! kinds of lines.
+//! `roots` chooses the first events to explain, and `explainer` follows their causes. `invariants`
+//! adds violated protocol invariants. `line_selection` picks and orders the lines, including the
+//! relevant faults from `faults` and `network`. `reported_fields` detects which message fields the
+//! system under test omits, and `quorums` applies the quorum sizes that the system declares.
+//! `format` turns values into text. `priority` ranks the kinds of lines.
 
 mod append_entries;
-mod applied;
+mod applied_entries;
 mod clients;
-mod committed;
+mod committed_entries;
 mod durability;
 mod elections;
 mod entry_origin;
 mod explainer;
+mod extension_violations;
 mod faults;
-mod findings;
 mod format;
 mod invariants;
+mod line_selection;
 mod liveness;
 mod lost_entry;
 mod membership;
@@ -53,7 +57,6 @@ mod reads;
 mod replication_state;
 mod reported_fields;
 mod roots;
-mod selection;
 pub(crate) mod single_run;
 mod snapshots;
 mod terms;
@@ -82,7 +85,8 @@ pub const MAX_LINES: usize = 15;
 pub struct Explanation {
     /// What happened, in order of time. Empty if there is nothing to explain.
     pub lines: Vec<Line>,
-    /// The faults needed to reproduce the violation, as text. `None` if this was not tested.
+    /// The required faults: descriptions of the faults without which the violation does not reproduce.
+    /// `None` if this was not tested.
     pub needs: Option<Vec<String>>,
 }
 
@@ -91,25 +95,27 @@ pub struct Explanation {
 pub struct Line {
     /// The time, the step and the node.
     pub at: At,
-    /// What happened, as a sentence. It starts with the name of the node if it is about one.
+    /// What happened, as a sentence. A sentence about a node starts with the node's name.
     pub text: String,
-    /// The section of the extended paper or the thesis with the rule. Empty if there is none.
+    /// The section of the extended Raft paper or the thesis that states the relevant rule, such as
+    /// `§5.3`. Empty if no rule applies.
     pub section: Cow<'static, str>,
-    /// Whether the step broke the rule.
+    /// Whether the line blames its step: true if the step broke the Raft rule cited in `section`.
     pub broken: bool,
 }
 
-/// Explains the verdict on a recorded run. The explanation is empty if the run passed.
+/// Explains why a recorded run failed. The explanation is empty if the run passed.
 #[must_use]
 pub fn explain(recording: &Recording, verdict: &Verdict) -> Explanation {
     let mut explainer = Explainer::new(recording, verdict);
-    explainer.add_root_claims();
-    explainer.explain_claims();
+    explainer.explain_primary_failure();
+    explainer.run_explain_tasks();
     explainer.add_remaining_lines();
     Explanation { lines: explainer.select_lines(), needs: None }
 }
 
-/// Records the run of one seed. Returns the verdict, with the whole trace, and the explanation.
+/// Runs, records and explains one seed of a batch. Returns the verdict, which includes the whole
+/// trace, and the explanation.
 ///
 /// # Errors
 ///
@@ -122,7 +128,7 @@ pub fn run_and_explain(
     run_and_explain_plan(batch.new_runner().as_mut(), batch.plan(seed), settings)
 }
 
-/// Like [`run_and_explain`], for a plan.
+/// Like [`run_and_explain`], but takes a runner and a plan instead of a batch and a seed.
 ///
 /// # Errors
 ///
@@ -139,11 +145,11 @@ fn record_and_explain(
     runner: &mut dyn Runner,
     plan: Plan,
     settings: &Settings,
-    evaluate: impl FnOnce(&mut Verdict),
+    adjust_verdict: impl FnOnce(&mut Verdict),
 ) -> Result<(Verdict, Explanation), Unsupported> {
-    let with_history = Settings { history: true, ..*settings };
-    let (mut verdict, recording) = record(runner, plan, &with_history)?;
-    evaluate(&mut verdict);
+    let settings_with_history = Settings { history: true, ..*settings };
+    let (mut verdict, recording) = record(runner, plan, &settings_with_history)?;
+    adjust_verdict(&mut verdict);
     let explanation = explain(&recording, &verdict);
     verdict.history = verdict.history.filter(|_| settings.history);
     Ok((verdict, explanation))

@@ -3,124 +3,160 @@
 use crate::recording::indexed_trace::{begins_step, received_kind};
 use crate::why::explainer::{Explainer, RankedLine, Topic};
 use crate::why::format::{
-    comma_separated, format_message, format_millis, format_nodes, join_list, message_name,
+    format_message, format_millis, format_node_list, format_nodes, join_list, message_name,
 };
 use crate::why::priority::Priority;
 use std::collections::{BTreeMap, BTreeSet};
 use whitewater_check::observe::Role;
 use whitewater_check::types::NodeId;
 use whitewater_sim::decoded::{LinkState, Partition};
-use whitewater_sim::trace::{Record, RecordKind, Shape};
+use whitewater_sim::trace::{PartitionShape, Record, RecordKind};
 
 impl Explainer<'_> {
-    /// Adds the network faults behind these lines, which are in time order.
-    pub(super) fn add_network_faults(&mut self, lines: &[RankedLine]) {
-        let mut losses = BTreeSet::new();
-        let mut leaders = 0;
-        for ranked in lines {
-            let node = ranked.line.at.node;
-            if !begins_step(self.record(ranked.pos).what) {
+    /// Adds explanation lines for the network faults that affected the steps in `lines`, which must be
+    /// in time order.
+    pub(super) fn add_network_fault_lines(&mut self, lines: &[RankedLine]) {
+        let mut lost_positions = BTreeSet::new();
+        let mut leader_mask = 0;
+        for ranked_line in lines {
+            let node = ranked_line.line.at.node;
+            if !begins_step(self.record_at(ranked_line.trace_pos).what) {
                 continue;
             }
             let is_leader = |moment| self.recording.state(node, moment).role == Role::Leader;
-            if ranked.topic == Topic::Election {
+            if ranked_line.topic == Topic::Election {
                 // Lost messages explain why the new leader stopped hearing from earlier leaders.
-                let by_leader = |pos: &usize| {
-                    failed_link(self.record(*pos)).is_some_and(|(from, _)| {
-                        self.recording.state(from, self.recording.moment_after(*pos)).role == Role::Leader
+                let is_sent_by_leader = |pos: &usize| {
+                    undelivered_endpoints(self.record_at(*pos)).is_some_and(|(sender, _)| {
+                        self.recording.state(sender, self.recording.moment_after(*pos)).role == Role::Leader
                     })
                 };
-                losses
-                    .extend(self.undelivered(leaders, node.bit(), ranked.pos).into_iter().filter(by_leader));
-                leaders |= node.bit();
-            } else if is_leader(self.recording.moment_before(ranked.pos)) {
-                leaders |= node.bit();
-                if ranked.topic == Topic::Read || ranked.line.broken && self.depends_on_clocks {
+                lost_positions.extend(
+                    self.undelivered_positions(leader_mask, node.bit(), ranked_line.trace_pos)
+                        .into_iter()
+                        .filter(is_sent_by_leader),
+                );
+                leader_mask |= node.bit();
+            } else if is_leader(self.recording.moment_before(ranked_line.trace_pos)) {
+                leader_mask |= node.bit();
+                if ranked_line.topic == Topic::Read || ranked_line.line.broken && self.depends_on_clocks {
                     // Lost messages in either direction explain why the leader was cut off.
-                    losses.extend(self.undelivered(node.bit(), u64::MAX, ranked.pos));
-                    losses.extend(self.undelivered(u64::MAX, node.bit(), ranked.pos));
+                    lost_positions.extend(self.undelivered_positions(
+                        node.bit(),
+                        u64::MAX,
+                        ranked_line.trace_pos,
+                    ));
+                    lost_positions.extend(self.undelivered_positions(
+                        u64::MAX,
+                        node.bit(),
+                        ranked_line.trace_pos,
+                    ));
                 }
             }
-            if ranked.line.broken {
-                self.add_late_message(ranked.pos);
+            if ranked_line.line.broken {
+                self.add_late_message_line(ranked_line.trace_pos);
             }
         }
-        self.add_message_losses(losses);
+        self.add_message_loss_lines(lost_positions);
     }
 
-    /// The messages from `senders` to `receivers` that were lost or held since the last delivery on their link.
-    pub(super) fn undelivered(&self, senders: u64, receivers: u64, until: usize) -> Vec<usize> {
-        let mut delivered = [0_u64; NodeId::MAX];
-        let mut lost = Vec::new();
-        for (pos, record) in self.records(0, until).rev() {
+    /// Returns the trace positions, before `end_pos`, of the messages from `sender_mask` to `receiver_mask` that
+    /// were lost or held back since the last successful delivery on the same link.
+    pub(super) fn undelivered_positions(
+        &self,
+        sender_mask: u64,
+        receiver_mask: u64,
+        end_pos: usize,
+    ) -> Vec<usize> {
+        let mut delivered_sender_masks = [0_u64; NodeId::MAX];
+        let mut lost_positions = Vec::new();
+        for (pos, record) in self.records(0, end_pos).rev() {
             if received_kind(record.what).is_some() && record.event().message().is_some() {
-                delivered[record.node.slot()] |= record.peer.bit();
-            } else if let Some((from, to)) = failed_link(record)
-                && senders & !delivered[to.slot()] & from.bit() != 0
-                && receivers & to.bit() != 0
+                delivered_sender_masks[record.node.slot()] |= record.peer.bit();
+            } else if let Some((sender, receiver)) = undelivered_endpoints(record)
+                && sender_mask & !delivered_sender_masks[receiver.slot()] & sender.bit() != 0
+                && receiver_mask & receiver.bit() != 0
             {
-                lost.push(pos);
+                lost_positions.push(pos);
             }
         }
-        lost
+        lost_positions
     }
 
-    /// Adds one line for each partition that cut these messages, and one for each sender of the others.
-    pub(super) fn add_message_losses(&mut self, positions: BTreeSet<usize>) {
+    /// Explains the undelivered messages at the given trace positions. Adds one line for each partition
+    /// that blocked messages, and one line for each sender whose messages were dropped or delayed for
+    /// another reason.
+    pub(super) fn add_message_loss_lines(&mut self, positions: BTreeSet<usize>) {
         let mut cut_links = BTreeMap::new();
-        let mut dropped: BTreeMap<(NodeId, &str), Vec<usize>> = BTreeMap::new();
+        let mut undelivered_by_sender: BTreeMap<(NodeId, &str), Vec<usize>> = BTreeMap::new();
         for pos in positions {
-            let record = self.record(pos);
-            let Some(link) = failed_link(record) else { continue };
+            let record = self.record_at(pos);
+            let Some(link) = undelivered_endpoints(record) else { continue };
             if matches!(record.what, RecordKind::Cut(_) | RecordKind::Severed(_)) {
                 cut_links.entry(link).or_insert(pos);
             } else {
-                let outcome = if matches!(record.what, RecordKind::Held(_)) { "delayed" } else { "dropped" };
-                dropped.entry((link.0, outcome)).or_default().push(pos);
+                let fault_text =
+                    if matches!(record.what, RecordKind::Held(_)) { "delayed" } else { "dropped" };
+                undelivered_by_sender.entry((link.0, fault_text)).or_default().push(pos);
             }
         }
         for (link, pos) in cut_links {
-            let mut links = LinkState::after(&self.recording.trace().records()[..pos]);
-            let cause = links
+            let mut link_state = LinkState::after_records(&self.recording.trace().records()[..pos]);
+            let causing_partition = link_state
                 .partitions()
                 .find(|(_, partition)| partition.cut_links().any(|other_link| other_link == link));
-            let Some((start, partition)) = cause else { continue };
-            let healed = self.records(pos, usize::MAX).find(|(pos, record)| {
-                links.apply(*pos, record);
-                links.partitions().all(|(other, _)| other != start)
+            let Some((partition_pos, partition)) = causing_partition else { continue };
+            let heal_record = self.records(pos, usize::MAX).find(|(pos, record)| {
+                link_state.apply(*pos, record);
+                link_state.partitions().all(|(other_pos, _)| other_pos != partition_pos)
             });
-            let duration =
-                healed.map(|(_, end)| format!(" for {}", format_millis(end.time - self.record(start).time)));
-            self.add_fault(start, describe_partition(partition) + &duration.unwrap_or_default());
+            let duration_clause = heal_record.map(|(_, end_record)| {
+                format!(" for {}", format_millis(end_record.time - self.record_at(partition_pos).time))
+            });
+            self.add_fault_line(
+                partition_pos,
+                describe_partition(partition) + &duration_clause.unwrap_or_default(),
+            );
         }
-        for ((from, outcome), positions) in dropped {
-            let to = format_nodes(positions.iter().fold(0, |set, pos| set | self.record(*pos).peer.bit()));
-            let first = self.record(positions[0]);
+        for ((sender, fault_text), positions) in undelivered_by_sender {
+            let receiver_names = format_nodes(
+                positions.iter().fold(0, |node_mask, pos| node_mask | self.record_at(*pos).peer.bit()),
+            );
+            let first_message = self.record_at(positions[0]);
             let text = match positions.len() {
-                1 => format!("{from}'s {} to {to} is {outcome}", format_message(first)),
-                count => format!("{from}'s messages to {to} are {outcome} ({count} messages)"),
+                1 => format!(
+                    "{sender}'s {} to {receiver_names} is {fault_text}",
+                    format_message(first_message)
+                ),
+                message_count => format!(
+                    "{sender}'s messages to {receiver_names} are {fault_text} ({message_count} messages)"
+                ),
             };
             self.add_line(Priority::LOST_MESSAGE, positions[0], "", (Topic::Network, text));
         }
     }
 
-    /// Adds a line at the send of the message that arrives at this position, if it is a duplicate, was
-    /// overtaken by a later one, or took longer than an election timeout.
-    fn add_late_message(&mut self, arrival: usize) {
+    /// Adds an explanation line if the message that arrives at trace position `arrival_pos` was duplicated,
+    /// reordered, or delayed by more than an election timeout. The line is placed where the message was
+    /// sent.
+    fn add_late_message_line(&mut self, arrival_pos: usize) {
         let trace = self.recording.trace();
-        let Some(send_pos) = trace.send_pos(arrival) else { return };
-        let record = self.record(arrival);
-        let (from, to) = (record.peer, record.node);
-        let on_link =
-            self.records(send_pos, arrival).filter(|(_, other)| (other.peer, other.node) == (from, to));
-        let delivered_sends: Vec<usize> = on_link.filter_map(|(pos, _)| trace.send_pos(pos)).collect();
-        let delay = record.time - self.record(send_pos).time;
-        let is_identical = |other: &Record| other == self.record(send_pos);
-        let sent_once =
-            trace.step_records(record.cause).filter(|(_, other)| is_identical(other)).count() == 1;
-        let outcome = if sent_once && delivered_sends.contains(&send_pos) {
+        let Some(send_pos) = trace.send_pos(arrival_pos) else { return };
+        let record = self.record_at(arrival_pos);
+        let (sender, receiver) = (record.peer, record.node);
+        let link_records = self
+            .records(send_pos, arrival_pos)
+            .filter(|(_, other_record)| (other_record.peer, other_record.node) == (sender, receiver));
+        let delivered_send_positions: Vec<usize> =
+            link_records.filter_map(|(pos, _)| trace.send_pos(pos)).collect();
+        let delay = record.time - self.record_at(send_pos).time;
+        let is_identical = |other_record: &Record| other_record == self.record_at(send_pos);
+        let was_sent_once =
+            trace.step_records(record.cause).filter(|(_, other_record)| is_identical(other_record)).count()
+                == 1;
+        let fault_text = if was_sent_once && delivered_send_positions.contains(&send_pos) {
             "is duplicated".to_owned()
-        } else if delivered_sends.iter().any(|other| *other > send_pos) {
+        } else if delivered_send_positions.iter().any(|other_pos| *other_pos > send_pos) {
             "is delayed and arrives out of order".to_owned()
         } else if delay > self.recording.election_timeout_min() {
             format!("is delayed by {}", format_millis(delay))
@@ -131,14 +167,15 @@ impl Explainer<'_> {
             Priority::LATE_MESSAGE,
             send_pos,
             "",
-            (Topic::Network, format!("{from}'s {} to {to} {outcome}", message_name(record))),
+            (Topic::Network, format!("{sender}'s {} to {receiver} {fault_text}", message_name(record))),
         );
     }
 }
 
-/// The sender and the receiver of a message that the network did not deliver.
+/// If `record` is about a message that the network lost or held back, returns the message's sender
+/// and receiver.
 #[expect(clippy::wildcard_enum_match_arm, reason = "only these records are about such messages")]
-fn failed_link(record: &Record) -> Option<(NodeId, NodeId)> {
+fn undelivered_endpoints(record: &Record) -> Option<(NodeId, NodeId)> {
     match record.what {
         RecordKind::Lost(_) | RecordKind::Cut(_) | RecordKind::Dropped(_) | RecordKind::Held(_) => {
             Some((record.node, record.peer))
@@ -149,17 +186,19 @@ fn failed_link(record: &Record) -> Option<(NodeId, NodeId)> {
 }
 
 pub(super) fn describe_partition(partition: Partition) -> String {
-    let names = format_nodes(partition.nodes);
+    let node_names = format_nodes(partition.nodes);
     match partition.shape {
-        Shape::Isolated => format!("a partition isolates {names}"),
-        Shape::Deaf => format!("a partition blocks all messages to {names}"),
-        Shape::Mute => format!("a partition blocks all messages from {names}"),
-        Shape::Groups => {
+        PartitionShape::Isolated => format!("a partition isolates {node_names}"),
+        PartitionShape::Deaf => format!("a partition blocks all messages to {node_names}"),
+        PartitionShape::Mute => format!("a partition blocks all messages from {node_names}"),
+        PartitionShape::Groups => {
             let groups =
-                partition.groups().into_iter().map(|group| format!("{{{}}}", comma_separated(group)));
+                partition.groups().into_iter().map(|group| format!("{{{}}}", format_node_list(group)));
             format!("a partition separates {}", join_list(groups))
         }
-        Shape::Bridge => format!("a partition leaves two halves connected only through {names}"),
-        Shape::Ring => "a partition leaves each node connected only to its neighbours".to_owned(),
+        PartitionShape::Bridge => {
+            format!("a partition leaves two halves connected only through {node_names}")
+        }
+        PartitionShape::Ring => "a partition leaves each node connected only to its neighbours".to_owned(),
     }
 }

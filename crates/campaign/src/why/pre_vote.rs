@@ -1,6 +1,6 @@
 //! Explains what made a node start an election: a leadership transfer (thesis §3.10) or a pre-vote (§9.6).
 
-use crate::recording::indexed_trace::{is_granted, receives, sends};
+use crate::recording::indexed_trace::{is_positive_reply, is_receipt_of, is_send_of};
 use crate::why::explainer::{Explainer, Topic};
 use crate::why::format::{candidate_name, format_millis, format_trigger};
 use crate::why::priority::Priority;
@@ -10,7 +10,7 @@ use whitewater_sim::trace::{Record, RecordKind};
 
 impl Explainer<'_> {
     /// The trace position of the event that made a node start its election for a term.
-    pub(super) fn election_start(&self, node: NodeId, term: Term) -> Option<usize> {
+    pub(super) fn election_start_pos(&self, node: NodeId, term: Term) -> Option<usize> {
         let (_, role_change) = self.records(0, usize::MAX).find(|(_, record)| {
             let is_election = matches!(record.what, RecordKind::Became(Role::Candidate | Role::Leader));
             is_election && (record.node, Term::from(record.term)) == (node, term)
@@ -18,91 +18,105 @@ impl Explainer<'_> {
         self.recording.trace().step_start(role_change.step).map(|(pos, _)| pos)
     }
 
-    /// Adds the transfer or pre-vote that started an election. A pre-vote matters only if it deposes a leader.
+    /// Adds an explanation line for the leadership transfer or pre-vote that made `node` start its
+    /// election for `term`. A pre-vote is shown only if the cluster still had a leader.
     pub(super) fn explain_candidacy(&mut self, node: NodeId, term: Term) {
-        let Some(pos) = self.election_start(node, term) else { return };
-        let event = self.record(pos);
+        let Some(pos) = self.election_start_pos(node, term) else { return };
+        let event = self.record_at(pos);
         let text = format!("{node} starts an election for term {term}{}", format_trigger(event));
-        if receives(event, "TimeoutNow") {
-            self.add_line(Priority::TRANSFER_CANDIDACY, pos, "thesis §3.10", (Topic::Vote, text));
+        if is_receipt_of(event, "TimeoutNow") {
+            self.add_line(Priority::ELECTION_AFTER_TRANSFER, pos, "thesis §3.10", (Topic::Vote, text));
             self.recording
                 .trace()
                 .send_pos(pos)
                 .into_iter()
-                .for_each(|send_pos| self.add_timeout_now(Priority::TIMEOUT_NOW, send_pos));
-        } else if receives(event, "PreVoteReply")
-            && !self.leaders(self.recording.moment_before(pos)).is_empty()
+                .for_each(|send_pos| self.add_timeout_now_line(Priority::TIMEOUT_NOW, send_pos));
+        } else if is_receipt_of(event, "PreVoteReply")
+            && !self.leaders_at(self.recording.moment_before(pos)).is_empty()
         {
-            self.add_line(Priority::PRE_VOTE_CANDIDACY, pos, "thesis §9.6", (Topic::Vote, text));
+            self.add_line(Priority::ELECTION_AFTER_PRE_VOTE, pos, "thesis §9.6", (Topic::Vote, text));
         }
     }
 
-    /// The last pre-vote that a node began before a position, and the nodes whose grants have arrived since.
-    pub(super) fn pre_vote_round(&self, node: NodeId, until: usize) -> Option<(usize, u64)> {
-        let node_records = |from| self.records(from, until).filter(move |(_, record)| record.node == node);
-        let (start_pos, _) = node_records(0).rfind(|(_, record)| sends(record, "PreVote"))?;
+    /// Finds the last pre-vote round that `node` started before trace position `end_pos`. Returns the
+    /// round's position, and a bitmask of the node itself and the peers whose grants have arrived.
+    pub(super) fn last_pre_vote_round(&self, node: NodeId, end_pos: usize) -> Option<(usize, u64)> {
+        let node_records =
+            |from_pos| self.records(from_pos, end_pos).filter(move |(_, record)| record.node == node);
+        let (start_pos, _) = node_records(0).rfind(|(_, record)| is_send_of(record, "PreVote"))?;
         let grants = node_records(start_pos)
-            .filter(|(_, record)| receives(record, "PreVoteReply") && is_granted(record));
-        Some((start_pos, grants.fold(node.bit(), |set, (_, record)| set | record.peer.bit())))
+            .filter(|(_, record)| is_receipt_of(record, "PreVoteReply") && is_positive_reply(record));
+        Some((start_pos, grants.fold(node.bit(), |node_mask, (_, record)| node_mask | record.peer.bit())))
     }
 
-    /// The step at this position writes `term` without a vote. Returns true, and explains it, if that erases a
-    /// vote and the node has started a pre-vote since its last write. The vote in memory is not observed, so
-    /// either step may have cleared it, and neither is blamed.
-    pub(super) fn check_vote_erased(&mut self, pos: usize, term: Term) -> bool {
-        let (event, before) = (self.record(pos), self.recording.moment_before(pos));
-        let (node, state) = (event.node, self.recording.state(event.node, before));
+    /// Checks the step at trace position `pos`, which persists `term` with an empty votedFor. If the
+    /// write erases a durable vote, and the node has started a pre-vote since its previous write,
+    /// explains both steps and returns true.
+    ///
+    /// Neither step is blamed: the in-memory votedFor is not recorded, so either step may have cleared
+    /// the vote.
+    pub(super) fn check_vote_erased_by_pre_vote(&mut self, pos: usize, term: Term) -> bool {
+        let (event, previous_moment) = (self.record_at(pos), self.recording.moment_before(pos));
+        let (node, state) = (event.node, self.recording.state(event.node, previous_moment));
         let Some(vote) = state.stored_vote.filter(|_| state.stored_term == term) else { return false };
-        let write_pos = self.last_record(node, RecordKind::Wrote, 0, pos);
-        let since = write_pos.max(self.last_record(node, RecordKind::Started, 0, pos)).unwrap_or(0);
-        let pre_vote =
-            self.records(since, pos).find(|(_, record)| record.node == node && sends(record, "PreVote"));
-        let Some((start_pos, round)) = pre_vote else { return false };
-        let vote = format!("its vote for {} in term {term}", candidate_name(node, vote));
-        let text = format!("{node} starts a pre-vote, which must not clear {vote}");
+        let write_pos = self.last_record_pos(node, RecordKind::Wrote, 0, pos);
+        let since_pos = write_pos.max(self.last_record_pos(node, RecordKind::Started, 0, pos)).unwrap_or(0);
+        let pre_vote = self
+            .records(since_pos, pos)
+            .find(|(_, record)| record.node == node && is_send_of(record, "PreVote"));
+        let Some((start_pos, pre_vote_record)) = pre_vote else { return false };
+        let vote_text = format!("its vote for {} in term {term}", candidate_name(node, vote));
+        let text = format!("{node} starts a pre-vote, which must not clear {vote_text}");
         self.add_line(Priority::ERASED_VOTE, start_pos, "thesis §9.6", (Topic::Vote, text));
         let text = format!(
-            "{node} erases {vote} from disk{}; this is its first write since step {}, so it may have \
+            "{node} erases {vote_text} from disk{}; this is its first write since step {}, so it may have \
              cleared the vote there",
             format_trigger(event),
-            round.step
+            pre_vote_record.step
         );
         self.add_line(Priority::ERASED_VOTE, pos, "§5.2", (Topic::Vote, text));
         true
     }
 
-    /// The last message that a node received from the leader of a term before a position.
-    pub(super) fn leader_contact(&self, node: NodeId, term: Term, until: usize) -> Option<usize> {
-        let contact = self.records(0, until).rfind(|(_, record)| {
+    /// Returns the trace position of the last message that `node` received from the leader of `term`
+    /// before position `end_pos`.
+    pub(super) fn last_leader_contact_pos(&self, node: NodeId, term: Term, end_pos: usize) -> Option<usize> {
+        let last_contact = self.records(0, end_pos).rfind(|(_, record)| {
             (record.node, Term::from(record.term)) == (node, term)
-                && ["AppendEntries", "InstallSnapshot", "Heartbeat"].iter().any(|name| receives(record, name))
+                && ["AppendEntries", "InstallSnapshot", "Heartbeat"]
+                    .iter()
+                    .any(|rpc_name| is_receipt_of(record, rpc_name))
         });
-        contact.map(|(pos, _)| pos)
+        last_contact.map(|(pos, _)| pos)
     }
 
-    /// A pre-vote ends when the node hears from its leader again. Returns true, and blames the step, if the
-    /// event at this position started an election for `term` from such a pre-vote.
+    /// Checks the step at trace position `pos`, which starts an election for `term`. If the election
+    /// rests on a pre-vote that the node should have abandoned on hearing from its leader again, blames
+    /// the step and returns true.
     pub(super) fn check_stale_pre_vote(&mut self, pos: usize, term: Term) -> bool {
-        let event = self.record(pos);
+        let event = self.record_at(pos);
         let node = event.node;
-        let round = self.pre_vote_round(node, pos).filter(|_| receives(event, "PreVoteReply"));
-        let Some((start_pos, _)) = round else { return false };
+        let pre_vote_round =
+            self.last_pre_vote_round(node, pos).filter(|_| is_receipt_of(event, "PreVoteReply"));
+        let Some((start_pos, _)) = pre_vote_round else { return false };
         self.add_line(
             Priority::VIOLATION_CONTEXT,
             start_pos,
             "thesis §9.6",
             (Topic::Vote, format!("{node} starts a pre-vote")),
         );
-        let contact = self.leader_contact(node, term.saturating_sub(1), pos);
-        let Some(contact_pos) = contact.filter(|contact_pos| *contact_pos > start_pos) else { return false };
-        let Record { peer, term: leader_term, time, .. } = *self.record(contact_pos);
+        let last_contact = self.last_leader_contact_pos(node, term.saturating_sub(1), pos);
+        let Some(contact_pos) = last_contact.filter(|contact_pos| *contact_pos > start_pos) else {
+            return false;
+        };
+        let Record { peer, term: leader_term, time: contact_time, .. } = *self.record_at(contact_pos);
         let text = format!("{node} hears from {peer}, the leader of term {leader_term}");
-        self.add_line(Priority::VIOLATION_CONTEXT, contact_pos, "", (Topic::Start, text));
+        self.add_line(Priority::VIOLATION_CONTEXT, contact_pos, "", (Topic::StepStart, text));
         let text = format!(
             "{node} starts an election for term {term}{}, {} after last hearing from {peer}, which ended \
              its pre-vote",
             format_trigger(event),
-            format_millis(event.time - time)
+            format_millis(event.time - contact_time)
         );
         self.blame_at(pos, "thesis §9.6", (Topic::Vote, text));
         true

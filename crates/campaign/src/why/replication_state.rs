@@ -1,7 +1,7 @@
-//! Explains why a leader believes that a follower has entries that it lacks.
+//! Explains why a leader wrongly believes that a follower holds entries that the follower lacks.
 
 use crate::recording::Moment;
-use crate::recording::indexed_trace::{is_granted, is_sent, receives};
+use crate::recording::indexed_trace::{is_positive_reply, is_receipt_of, is_sent};
 use crate::why::explainer::{Explainer, Topic};
 use crate::why::format::format_message;
 use crate::why::priority::Priority;
@@ -11,14 +11,18 @@ use whitewater_check::types::{Index, NodeId};
 use whitewater_sim::trace::{DiskState, RecordKind};
 
 impl Explainer<'_> {
-    /// Returns true, and blames the step, if a leader's final matchIndex is one that the peer has neither
-    /// acked nor reached.
+    /// If `leader`'s final matchIndex for `peer` is an index that the peer never acknowledged and never
+    /// held, blames the step that set the matchIndex and returns true.
     pub(super) fn check_unacked_match_index(&mut self, leader: NodeId, peer: NodeId) -> bool {
         let recording = self.recording;
         let Some((moment, index)) = recording.last_match_index(leader, peer) else { return false };
         let Some((pos, event)) = recording.step_event(leader, moment) else { return false };
-        let has_reached = recording.history(peer).first_where(0, |state| state.last_index >= index).is_some();
-        if has_reached || !self.has_ack_data() || self.last_ack(leader, peer, index).is_some() {
+        let peer_reached_index =
+            recording.history(peer).first_moment_where(0, |state| state.last_index >= index).is_some();
+        if peer_reached_index
+            || !self.are_acks_observable()
+            || self.last_ack_pos(leader, peer, index).is_some()
+        {
             return false;
         }
         let text = format!(
@@ -26,56 +30,61 @@ impl Explainer<'_> {
             self.describe_trigger(leader, moment)
         );
         self.blame_at(pos, "§5.3", text);
-        let sends_to_peer = recording
+        let peer_send_records = recording
             .trace()
             .step_records(event.step)
             .filter(|(_, record)| is_sent(record) && record.peer == peer);
-        self.add_message_losses(sends_to_peer.map(|(pos, _)| pos).collect());
+        self.add_message_loss_lines(peer_send_records.map(|(pos, _)| pos).collect());
         true
     }
 
-    /// The position at which a leader last received an ack of at least this index from a peer.
-    fn last_ack(&self, leader: NodeId, peer: NodeId, index: Index) -> Option<usize> {
+    /// Returns the trace position at which `leader` last received an ack from `peer` that covers
+    /// `index`.
+    fn last_ack_pos(&self, leader: NodeId, peer: NodeId, index: Index) -> Option<usize> {
         let ack = self.records(0, usize::MAX).rfind(|(_, record)| {
             (record.node, record.peer) == (leader, peer)
-                && receives(record, "AppendEntries reply")
-                && is_granted(record)
+                && is_receipt_of(record, "AppendEntries reply")
+                && is_positive_reply(record)
                 && record.event().log_index() >= index
         });
         ack.map(|(pos, _)| pos)
     }
 
-    /// The committed entry that had removed a node before its disk was wiped, and a node that holds it.
-    fn removal_before_wipe(&self, node: NodeId, wipe: usize) -> Option<(NodeId, Index)> {
-        let moment = self.recording.moment_before(wipe);
-        let commit_index = |holder| self.recording.state(holder, moment).commit_index;
-        let holder = self.node_ids().max_by_key(|holder| commit_index(*holder))?;
-        let newest_first = self.config_entries(holder, moment).into_iter().rev();
-        let (index, _) = newest_first.take_while(|(_, members)| !is_member(*members, node)).last()?;
-        (index <= commit_index(holder)).then_some((holder, index))
+    /// If a committed configuration entry had removed `node` from the cluster before the node's disk
+    /// was wiped, returns another node that holds the entry, and the entry's index.
+    fn removal_before_wipe(&self, node: NodeId, wipe_pos: usize) -> Option<(NodeId, Index)> {
+        let moment = self.recording.moment_before(wipe_pos);
+        let commit_index_of = |log_owner| self.recording.state(log_owner, moment).commit_index;
+        let log_owner = self.node_ids().max_by_key(|log_owner| commit_index_of(*log_owner))?;
+        let configs_newest_first = self.config_entries(log_owner, moment).into_iter().rev();
+        let (index, _) = configs_newest_first.take_while(|(_, members)| !is_member(*members, node)).last()?;
+        (index <= commit_index_of(log_owner)).then_some((log_owner, index))
     }
 
-    /// Returns true if a node was not a member when its disk was wiped. Adds lines for the configuration
-    /// entries that removed it and added it again.
-    pub(super) fn report_replaced_disk(&mut self, node: NodeId, wipe: usize) -> bool {
-        let Some((holder, removal_index)) = self.removal_before_wipe(node, wipe) else { return false };
-        self.add_config_append(holder, removal_index, self.recording.moment_before(wipe));
+    /// Returns true if `node` had been removed from the cluster when its disk was wiped, which counts
+    /// as replacing the disk. If so, adds explanation lines for the removal, the wipe, and the
+    /// configuration entry that added the node back.
+    pub(super) fn report_replaced_disk(&mut self, node: NodeId, wipe_pos: usize) -> bool {
+        let Some((log_owner, removal_index)) = self.removal_before_wipe(node, wipe_pos) else { return false };
+        self.add_config_append_line(log_owner, removal_index, self.recording.moment_before(wipe_pos));
         let text = format!("{node}'s disk is replaced with an empty one while it is not a member");
-        self.add_line(Priority::DISK_LOSS, wipe, "", (Topic::Crash, text));
+        self.add_line(Priority::DISK_LOSS, wipe_pos, "", (Topic::Crash, text));
         let last_moment = self.recording.moments().len() - 1;
-        let readdition = self.node_ids().find_map(|holder| {
-            let mut configs = self.config_entries(holder, last_moment).into_iter();
+        let rejoin_entry = self.node_ids().find_map(|log_owner| {
+            let mut configs = self.config_entries(log_owner, last_moment).into_iter();
             Some((
-                holder,
+                log_owner,
                 configs.find(|(index, members)| *index > removal_index && is_member(*members, node))?.0,
             ))
         });
-        readdition.into_iter().for_each(|(holder, index)| self.add_config_append(holder, index, last_moment));
+        rejoin_entry
+            .into_iter()
+            .for_each(|(log_owner, index)| self.add_config_append_line(log_owner, index, last_moment));
         true
     }
 
-    /// Blames a leader that keeps nextIndex above an index that the peer acked, if that ack predates the
-    /// replacement of the peer's disk.
+    /// Explains a leader that still trusts an ack that `peer` sent before its disk was replaced. Blames
+    /// the leader if the ack had arrived before the leader added the peer back to the cluster.
     pub(super) fn check_ack_from_replaced_disk(
         &mut self,
         leader: NodeId,
@@ -84,26 +93,31 @@ impl Explainer<'_> {
         last_moment: Moment,
     ) {
         let recording = self.recording;
-        let Some(ack) = self.last_ack(leader, peer, index) else { return };
-        let send_pos = recording.trace().send_pos(ack).unwrap_or(ack);
-        let wipe = self.last_record(peer, RecordKind::Disk(DiskState::Wiped), send_pos, usize::MAX);
-        let Some(wipe) = wipe.filter(|wipe| self.report_replaced_disk(peer, *wipe)) else { return };
-        let since = recording
-            .history(leader)
-            .true_since(last_moment, |state| state.role == Role::Leader && is_member(state.members, peer));
-        let added_at = since.and_then(|since| self.steps_of(leader).find(|moment| *moment >= since));
-        let Some(added_at) = added_at.filter(|added_at| recording.trace_len(*added_at) > wipe) else {
+        let Some(ack_pos) = self.last_ack_pos(leader, peer, index) else { return };
+        let send_pos = recording.trace().send_pos(ack_pos).unwrap_or(ack_pos);
+        let wipe_pos = self.last_record_pos(peer, RecordKind::Disk(DiskState::Wiped), send_pos, usize::MAX);
+        let Some(wipe_pos) = wipe_pos.filter(|wipe_pos| self.report_replaced_disk(peer, *wipe_pos)) else {
             return;
         };
-        if ack < recording.trace_len(added_at) {
+        let member_since = recording.history(leader).state_matches_since(last_moment, |state| {
+            state.role == Role::Leader && is_member(state.members, peer)
+        });
+        let rejoin_moment = member_since
+            .and_then(|member_since| self.step_end_moments(leader).find(|moment| *moment >= member_since));
+        let Some(rejoin_moment) =
+            rejoin_moment.filter(|rejoin_moment| recording.trace_len(*rejoin_moment) > wipe_pos)
+        else {
+            return;
+        };
+        if ack_pos < recording.trace_len(rejoin_moment) {
             let text = format!("{leader} adds {peer} again, but still relies on an ack from its old disk");
-            self.blame_step(leader, added_at, "§5.3", text);
+            self.blame_step(leader, rejoin_moment, "§5.3", text);
         } else {
             let text = format!(
                 "{leader} receives {peer}'s {}, sent before its disk was replaced",
-                format_message(self.record(ack))
+                format_message(self.record_at(ack_pos))
             );
-            self.add_line(Priority::DISK_LOSS, ack, "", (Topic::Start, text));
+            self.add_line(Priority::DISK_LOSS, ack_pos, "", (Topic::StepStart, text));
         }
     }
 }

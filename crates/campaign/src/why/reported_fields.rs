@@ -1,74 +1,79 @@
-//! Finds out which message fields a system reports.
+//! Detects which message fields the system under test exposes in the trace.
 //!
-//! The trace shows an omitted number as 0. Reading that as the value of the field would blame correct steps.
+//! A numeric field that the system omits appears as 0. Treating that 0 as the real value would
+//! blame correct steps.
 
-use crate::recording::indexed_trace::{is_granted, receives, sends};
+use crate::recording::indexed_trace::{is_positive_reply, is_receipt_of, is_send_of};
 use crate::why::explainer::Explainer;
 use whitewater_check::types::Index;
 use whitewater_sim::decoded::Payload;
 use whitewater_sim::trace::Record;
 
 impl Explainer<'_> {
-    /// Returns true if the system reports the prevLogIndex and entry count of an AppendEntries.
-    pub(super) fn reports_entries(&self) -> bool {
-        *self.reports_entries_cache.get_or_init(|| self.detect_entry_fields())
+    /// Returns true if the system under test exposes the prevLogIndex and the entry count of its
+    /// AppendEntries messages.
+    pub(super) fn trace_has_append_fields(&self) -> bool {
+        *self.cached_has_append_fields.get_or_init(|| self.detect_append_fields())
     }
 
-    /// Returns true if the system reports whether an AppendEntries reply succeeds, and up to which
-    /// index.
-    pub(super) fn reports_acks(&self) -> bool {
-        *self.reports_acks_cache.get_or_init(|| self.detect_ack_fields())
+    /// Returns true if the system under test exposes the success flag and the acknowledged index of its
+    /// AppendEntries replies.
+    pub(super) fn trace_has_ack_fields(&self) -> bool {
+        *self.cached_has_ack_fields.get_or_init(|| self.detect_ack_fields())
     }
 
-    fn detect_entry_fields(&self) -> bool {
-        let is_append = |record: &Record| receives(record, "AppendEntries");
-        let has_range = self
+    fn detect_append_fields(&self) -> bool {
+        let is_append = |record: &Record| is_receipt_of(record, "AppendEntries");
+        let has_entry_range = self
             .records(0, usize::MAX)
             .any(|(_, record)| is_append(record) && record.event().log_index() > 0);
-        let adds_entries = |node| {
-            let mut changes = self
+        let has_received_entries = |node| {
+            let mut log_changes = self
                 .recording
                 .history(node)
                 .memory
                 .changes
                 .iter()
-                .filter(|change| !change.entries.is_empty());
-            changes.any(|change| {
-                self.recording.step_event(node, change.moment).is_some_and(|(_, record)| is_append(record))
+                .filter(|log_change| !log_change.entries.is_empty());
+            log_changes.any(|log_change| {
+                self.recording
+                    .step_event(node, log_change.moment)
+                    .is_some_and(|(_, record)| is_append(record))
             })
         };
-        has_range || !self.node_ids().any(adds_entries)
+        has_entry_range || !self.node_ids().any(has_received_entries)
     }
 
     fn detect_ack_fields(&self) -> bool {
         let replies =
-            || self.records(0, usize::MAX).filter(|(_, record)| sends(record, "AppendEntries reply"));
-        let acks = || replies().filter(|(_, reply)| is_granted(reply));
+            || self.records(0, usize::MAX).filter(|(_, record)| is_send_of(record, "AppendEntries reply"));
+        let acks = || replies().filter(|(_, reply)| is_positive_reply(reply));
         if acks().next().is_none() {
             return replies().next().is_some() && replies().all(|(_, reply)| reply.granted().is_some());
         }
-        // An ack of index 0 is genuine only if the request had no entries.
+        // An ack of index 0 for a request that carried entries means that the system omits the index field.
         let omits_index = |(_, ack): (usize, &Record)| {
             let request =
                 self.recording.trace().step_start(ack.step).and_then(|(_, event)| event.event().payload());
             ack.event().log_index() == 0
                 && matches!(request, Some(Payload::AppendEntries { entries: 1.., .. }))
         };
-        let has_index = acks().any(|(_, ack)| ack.event().log_index() > 0);
-        let is_replicated = || {
-            let mut acked =
+        let has_acked_index = acks().any(|(_, ack)| ack.event().log_index() > 0);
+        let has_replicated_entries = || {
+            let mut follower_states =
                 acks().map(|(pos, ack)| self.recording.state(ack.node, self.recording.moment_after(pos)));
-            acked.any(|state| state.last_index > 0)
+            follower_states.any(|state| state.last_index > 0)
         };
-        !acks().any(omits_index) && (has_index || !is_replicated())
+        !acks().any(omits_index) && (has_acked_index || !has_replicated_entries())
     }
 
-    /// The index that the ack arriving at this position covers. If it reports none, it covers the AppendEntries
-    /// that it directly answers (figure 2).
-    pub(super) fn acked_index(&self, arrival: usize) -> Index {
-        let ack = self.record(arrival);
+    /// Returns the highest index acknowledged by the AppendEntries reply that arrives at trace position
+    /// `arrival_pos`. If the system omits the index from its replies, returns the last index of the request
+    /// that the reply answers (figure 2).
+    pub(super) fn acked_index(&self, arrival_pos: usize) -> Index {
+        let ack = self.record_at(arrival_pos);
         let index = ack.event().log_index();
-        if index > 0 || self.reports_acks() {
+        if index > 0 || self.trace_has_ack_fields() {
             return index;
         }
         let request = self.recording.trace().step_start(ack.cause).map(|(_, event)| event);

@@ -7,8 +7,9 @@ use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Runner, Settings};
 use whitewater_sim::verdict::Verdict;
 
-/// Like [`run_and_explain_plan`](crate::why::run_and_explain_plan), but evaluates the run as the only
-/// one of its scenario; see `evaluate_single_run`.
+/// Like [`run_and_explain_plan`](crate::why::run_and_explain_plan), but expectations that normally
+/// span all seeds of a scenario are evaluated on this run alone. A `sometimes` expectation is
+/// evaluated only if `enforce_sometimes` is set.
 ///
 /// # Errors
 ///
@@ -17,7 +18,7 @@ pub fn explain_single_run(
     runner: &mut dyn Runner,
     plan: Plan,
     settings: &Settings,
-    checks_sometimes: bool,
+    enforce_sometimes: bool,
 ) -> Result<(Verdict, Explanation), Unsupported> {
-    record_and_explain(runner, plan, settings, |verdict| evaluate_single_run(verdict, checks_sometimes))
+    record_and_explain(runner, plan, settings, |verdict| evaluate_single_run(verdict, enforce_sometimes))
 }

@@ -1,6 +1,7 @@
-//! Explains a leadership transfer (thesis §3.10): its request, its TimeoutNow, and why it does not complete.
+//! Explains a leadership transfer (thesis §3.10): the admin request, the TimeoutNow message, and
+//! the reason why a stuck transfer does not complete.
 
-use crate::recording::indexed_trace::{receives, sends};
+use crate::recording::indexed_trace::{is_receipt_of, is_send_of};
 use crate::why::explainer::{Explainer, Topic};
 use crate::why::format::{format_trigger, is_voter_in};
 use crate::why::priority::Priority;
@@ -10,95 +11,112 @@ use whitewater_sim::contract_types::Transferred;
 use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::trace::Record;
 
-const TRANSFER_SECTION: &str = "thesis §3.10";
+const TRANSFER_THESIS_SECTION: &str = "thesis §3.10";
 
 impl Explainer<'_> {
-    /// Adds the last request for a transfer to this target that the node at this position has received.
-    pub(super) fn add_transfer_request(&mut self, to: NodeId, pos: usize) {
-        let node = self.record(pos).node;
-        let is_request =
-            |record: &Record| record.node == node && record.event() == TraceEvent::TransferAsked { to };
+    /// Adds an explanation line for the last request to transfer leadership to node `target` that the
+    /// leader had received by trace position `pos`.
+    pub(super) fn add_transfer_request_line(&mut self, target: NodeId, pos: usize) {
+        let node = self.record_at(pos).node;
+        let is_request = |record: &Record| {
+            record.node == node && record.event() == TraceEvent::TransferAsked { to: target }
+        };
         if let Some((request_pos, _)) = self.records(0, pos + 1).rfind(|(_, record)| is_request(record)) {
-            self.add_admin_request(request_pos);
+            self.add_admin_request_line(request_pos);
         }
     }
 
-    /// Adds a line for the TimeoutNow sent at this position.
-    pub(super) fn add_timeout_now(&mut self, priority: Priority, send_pos: usize) {
-        let Record { node, peer, .. } = *self.record(send_pos);
+    /// Adds an explanation line for the TimeoutNow that a leader sent at trace position `send_pos`.
+    pub(super) fn add_timeout_now_line(&mut self, priority: Priority, send_pos: usize) {
+        let Record { node, peer, .. } = *self.record_at(send_pos);
         let text = format!("{node} sends TimeoutNow to transfer leadership to {peer}");
         self.add_line(priority, send_pos, "", (Topic::Transfer, text));
     }
 
-    pub(super) fn check_stuck_transfer(&mut self, since: usize) {
-        let refusal = AdminEvent::TransferEnded(Transferred::Refused);
-        let Some(pos) = self.find_stuck_request(AdminEvent::TransferAsked, refusal, since) else { return };
-        let Record { node: leader, peer: target, .. } = *self.record(pos);
-        self.add_target_removal(pos);
+    pub(super) fn check_stuck_transfer(&mut self, since_pos: usize) {
+        let refusal_event = AdminEvent::TransferEnded(Transferred::Refused);
+        let Some(pos) = self.find_stuck_request(AdminEvent::TransferAsked, refusal_event, since_pos) else {
+            return;
+        };
+        let Record { node: leader, peer: target, .. } = *self.record_at(pos);
+        self.add_target_removal_line(pos);
         let later_records = self.records(pos, usize::MAX);
-        let mut timeout_nows =
-            later_records.filter(|(_, record)| record.peer == leader && receives(record, "TimeoutNow"));
-        if let Some((arrival, _)) = timeout_nows.next() {
-            return self.check_transfer_election(arrival, target);
+        let mut timeout_now_arrivals =
+            later_records.filter(|(_, record)| record.peer == leader && is_receipt_of(record, "TimeoutNow"));
+        if let Some((arrival_pos, _)) = timeout_now_arrivals.next() {
+            return self.check_transfer_election(arrival_pos, target);
         }
         let last_index = |moment| self.recording.state(leader, moment).last_index;
-        if self.step_reports(pos, refusal) {
+        if self.step_has_admin_event(pos, refusal_event) {
             self.blame_at(
                 pos,
-                TRANSFER_SECTION,
+                TRANSFER_THESIS_SECTION,
                 format!("{leader} rejects the leadership transfer to {target}"),
             );
-        } else if let Some(caught_up) = self.caught_up_pos(target, pos, last_index) {
+        } else if let Some(caught_up_pos) = self.caught_up_pos(target, pos, last_index) {
             let text = format!("{leader} sends no TimeoutNow, although {target} has acked its whole log");
-            self.blame_at(caught_up, TRANSFER_SECTION, text);
+            self.blame_at(caught_up_pos, TRANSFER_THESIS_SECTION, text);
         }
     }
 
-    /// Adds the step in which the target of the transfer requested at this position stopped being a voter.
-    pub(super) fn add_target_removal(&mut self, request_pos: usize) {
-        let Record { node, peer, .. } = *self.record(request_pos);
-        let (recording, before) = (self.recording, self.recording.moment_before(request_pos));
+    /// If the target of the leadership transfer requested at trace position `request_pos` was later
+    /// removed from the voters, adds an explanation line for the removal.
+    pub(super) fn add_target_removal_line(&mut self, request_pos: usize) {
+        let Record { node, peer, .. } = *self.record_at(request_pos);
+        let (recording, request_moment) = (self.recording, self.recording.moment_before(request_pos));
         let is_voter = |moment| is_voter_in(recording.state(node, moment).members, peer);
-        let removed_at = self.steps_of(node).find(|moment| *moment > before && !is_voter(*moment));
-        if let Some(moment) = removed_at.filter(|_| is_voter(before)) {
-            let config = self.describe_config(node, recording.state(node, moment).members, moment);
-            let text = format!("{node} removes transfer target {peer} from the voters: it adopts {config}");
+        let removal_moment =
+            self.step_end_moments(node).find(|moment| *moment > request_moment && !is_voter(*moment));
+        if let Some(moment) = removal_moment.filter(|_| is_voter(request_moment)) {
+            let config_text = self.describe_config(node, recording.state(node, moment).members, moment);
+            let text =
+                format!("{node} removes transfer target {peer} from the voters: it adopts {config_text}");
             self.add_step_line(
-                Priority::REQUEST_OBSTACLE,
+                Priority::STUCK_REQUEST_CAUSE,
                 node,
                 moment,
-                TRANSFER_SECTION,
+                TRANSFER_THESIS_SECTION,
                 (Topic::Configuration, text),
             );
         }
     }
 
-    /// The target must start an election at once, and voters must treat it as a transfer.
-    fn check_transfer_election(&mut self, arrival: usize, target: NodeId) {
-        let (recording, timeout_now) = (self.recording, self.record(arrival));
-        let Some(send_pos) = recording.trace().send_pos(arrival) else { return };
-        self.add_timeout_now(Priority::STUCK_TRANSFER_STEP, send_pos);
+    /// Checks the election that a TimeoutNow should trigger. The transfer target must start an election
+    /// immediately, without a pre-vote, and voters must consider the request even if they recently
+    /// heard from the old leader.
+    fn check_transfer_election(&mut self, arrival_pos: usize, target: NodeId) {
+        let (recording, timeout_now) = (self.recording, self.record_at(arrival_pos));
+        let Some(send_pos) = recording.trace().send_pos(arrival_pos) else { return };
+        self.add_timeout_now_line(Priority::STUCK_TRANSFER_STEP, send_pos);
         if timeout_now.node != target {
             let text =
                 format!("{} sends TimeoutNow to {} instead of {target}", timeout_now.peer, timeout_now.node);
-            return self.blame_at(send_pos, TRANSFER_SECTION, (Topic::Transfer, text));
+            return self.blame_at(send_pos, TRANSFER_THESIS_SECTION, (Topic::Transfer, text));
         }
         let term = recording.state(target, recording.step_end(timeout_now.step, target)).term;
         if term <= timeout_now.term.into() {
-            let starts_pre_vote =
-                recording.trace().step_records(timeout_now.step).any(|(_, record)| sends(record, "PreVote"));
-            let started = if starts_pre_vote { "a pre-vote instead of an election" } else { "no election" };
+            let starts_pre_vote = recording
+                .trace()
+                .step_records(timeout_now.step)
+                .any(|(_, record)| is_send_of(record, "PreVote"));
+            let started_text =
+                if starts_pre_vote { "a pre-vote instead of an election" } else { "no election" };
             return self.blame_at(
-                arrival,
-                TRANSFER_SECTION,
-                format!("{target} starts {started}{}", format_trigger(timeout_now)),
+                arrival_pos,
+                TRANSFER_THESIS_SECTION,
+                format!("{target} starts {started_text}{}", format_trigger(timeout_now)),
             );
         }
         let text = format!("{target} starts an election for term {term}{}", format_trigger(timeout_now));
-        self.add_line(Priority::STUCK_TRANSFER_STEP, arrival, TRANSFER_SECTION, (Topic::Vote, text));
-        let ignored_request = self.records(arrival, usize::MAX).find(|(_, record)| {
+        self.add_line(
+            Priority::STUCK_TRANSFER_STEP,
+            arrival_pos,
+            TRANSFER_THESIS_SECTION,
+            (Topic::Vote, text),
+        );
+        let ignored_request = self.records(arrival_pos, usize::MAX).find(|(_, record)| {
             (record.peer, record.term.into()) == (target, term)
-                && receives(record, "RequestVote")
+                && is_receipt_of(record, "RequestVote")
                 && recording.state(record.node, recording.step_end(record.step, record.node)).term < term
                 && !recording
                     .trace()
@@ -111,7 +129,7 @@ impl Explainer<'_> {
                 record.node,
                 format_trigger(record)
             );
-            self.blame_at(pos, TRANSFER_SECTION, text);
+            self.blame_at(pos, TRANSFER_THESIS_SECTION, text);
         }
     }
 }

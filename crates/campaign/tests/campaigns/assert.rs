@@ -21,23 +21,27 @@ fn write_scenario(name: &str, extra_fields: &str) -> String {
     path.to_string_lossy().into_owned()
 }
 
-const CAPSULES: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/capsules");
+const CAPSULE_DIR: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/capsules");
 
-/// Runs a trial of the scenario. Returns its panic message, or an empty string if it passed.
-fn failure_message(scenario: &str) -> String {
+/// Runs the scenario with 60 seeds through `Trial::assert_holds`. Returns the panic message, or an
+/// empty string if all runs passed.
+fn failure_message(scenario_name_or_path: &str) -> String {
     let runner = SYSTEMS[0].runner;
-    let trial =
-        Trial::new(SYSTEMS[0].name, runner, scenario).seeds(1..=60).capsules(CAPSULES).command("mine");
+    let trial = Trial::new(SYSTEMS[0].name, runner, scenario_name_or_path)
+        .seeds(1..=60)
+        .capsules(CAPSULE_DIR)
+        .command("mine");
     match catch_unwind(|| trial.assert_holds()) {
         Ok(summary) => {
             assert_eq!(summary.held, 60, "a trial that held has run every seed");
             String::new()
         }
-        Err(panic) => *panic.downcast::<String>().expect("the message is made to measure"),
+        Err(panic_payload) => *panic_payload.downcast::<String>().expect("the message is made to measure"),
     }
 }
 
-/// Run by name in `non_numeric_seeds_environment_variable_is_rejected`.
+/// Do not rename: `non_numeric_seeds_environment_variable_is_rejected` runs this test by name in a
+/// subprocess.
 #[test]
 fn passing_trial_does_not_panic() {
     let path = write_scenario("holds", r#""expect": [{ "committed_at_least": 1 }]"#);
@@ -48,34 +52,36 @@ fn passing_trial_does_not_panic() {
 }
 
 #[test]
-fn violation_is_reported_with_facts_and_a_replay_command() {
+fn violation_message_ends_with_command_that_reproduces_the_failure() {
     let path = write_scenario("violates", r#""system": { "whitewater": { "bug": "truncates-matching" } }"#);
     let message = failure_message(&path);
     let last_line = message.lines().last().unwrap_or_default();
     let capsule_path =
         last_line.strip_prefix("reproduce: mine replay ").unwrap_or_else(|| panic!("{message}"));
-    assert!(capsule_path.starts_with(CAPSULES), "{message}");
+    assert!(capsule_path.starts_with(CAPSULE_DIR), "{message}");
     let text = fs::read_to_string(capsule_path).expect("the capsule is there");
-    let capsule = Scenario::parse(capsule_path, &text).unwrap_or_else(|errors| panic!("{}", errors[0]));
-    let recorded = capsule.recorded_failure().expect("it says what was found");
-    let Seeds::Fixed(seed) = capsule.seeds() else { panic!("a capsule is one run") };
-    let verdict = (SYSTEMS[0].runner)().run(capsule.plan(seed), &Settings::default()).expect("it runs");
+    let capsule_scenario =
+        Scenario::parse(capsule_path, &text).unwrap_or_else(|errors| panic!("{}", errors[0]));
+    let recorded_failure = capsule_scenario.recorded_failure().expect("it says what was found");
+    let Seeds::Fixed(seed) = capsule_scenario.seeds() else { panic!("a capsule is one run") };
+    let verdict =
+        (SYSTEMS[0].runner)().run(capsule_scenario.plan(seed), &Settings::default()).expect("it runs");
     assert_eq!(
         (verdict.digest, verdict.violations().next().map(|finding| finding.property)),
-        (recorded.digest, Some(recorded.property))
+        (recorded_failure.digest, Some(recorded_failure.property))
     );
     assert!((1..=60).contains(&seed) && message.contains(&format!("seed {seed}\n    step ")), "{message}");
     assert!(message.contains("of 60 seeds violate a property"), "{message}");
 }
 
 #[test]
-fn liveness_failure_writes_a_capsule() {
+fn liveness_failure_message_includes_replay_command() {
     let message = failure_message(&write_scenario(
         "stalls",
         r#""system": { "whitewater": { "bug": "waits-for-everybody" } }"#,
     ));
     let last_line = message.lines().last().unwrap_or_default();
-    assert!(last_line.starts_with(&format!("reproduce: mine replay {CAPSULES}/progress-")), "{message}");
+    assert!(last_line.starts_with(&format!("reproduce: mine replay {CAPSULE_DIR}/progress-")), "{message}");
 }
 
 #[test]
@@ -86,18 +92,18 @@ fn unmet_expectation_is_reported_with_count_and_first_seed() {
         message.contains("60 of 60 seeds miss an expectation") && message.contains(", seed 1\n"),
         "{message}"
     );
-    assert!(message.contains(&format!("reproduce: mine replay {CAPSULES}/progress-")), "{message}");
+    assert!(message.contains(&format!("reproduce: mine replay {CAPSULE_DIR}/progress-")), "{message}");
 }
 
 #[test]
-fn sometimes_expectation_that_no_run_meets_is_reported() {
+fn expected_condition_that_no_run_reaches_is_reported() {
     let message = failure_message(&write_scenario("unseen", r#""expect": [{ "sometimes": "term > 1000" }]"#));
     assert!(message.contains("no run met `sometimes term > 1000`"), "{message}");
     assert!(message.ends_with("--seeds 1..60\n"), "{message}");
 }
 
 #[test]
-fn unknown_bug_and_missing_scenario_file_are_reported() {
+fn invalid_scenario_fails_trial_with_descriptive_message() {
     let message =
         failure_message(&write_scenario("refused", r#""system": { "noraft": { "bug": "no-such-bug" } }"#));
     assert!(message.contains("no bug `no-such-bug`"), "{message}");
@@ -118,7 +124,7 @@ fn non_numeric_seeds_environment_variable_is_rejected() {
 #[test]
 fn trial_builder_matches_struct_literal() {
     let runner = SYSTEMS[0].runner;
-    let trial = Trial {
+    let literal_trial = Trial {
         system: "mine",
         runner,
         scenario: "first.json",
@@ -126,6 +132,6 @@ fn trial_builder_matches_struct_literal() {
         capsules: "kept",
         command: "cargo run --bin mine --",
     };
-    let built = Trial::new("mine", runner, "first.json").seeds(3..=4).capsules("kept");
-    assert_eq!(format!("{:?}", built.command("cargo run --bin mine --")), format!("{trial:?}"));
+    let built_trial = Trial::new("mine", runner, "first.json").seeds(3..=4).capsules("kept");
+    assert_eq!(format!("{:?}", built_trial.command("cargo run --bin mine --")), format!("{literal_trial:?}"));
 }

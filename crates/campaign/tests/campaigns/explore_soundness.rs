@@ -1,7 +1,7 @@
 //! Soundness tests of the search. Each toy system has a bug that the search would miss if it
 //! wrongly dropped, merged or cached a step or state.
 
-use crate::explore::{LIMITS, new_search};
+use crate::explore::{SEARCH_LIMITS, new_search};
 use std::io::Cursor;
 use whitewater_campaign::capsule::explored_capsule;
 use whitewater_campaign::explore::{
@@ -26,9 +26,9 @@ struct ToyNode {
     bug: String,
     id: u8,
     is_leader: bool,
-    /// The last message that arrived.
+    /// The last message that this node received.
     last_message: u64,
-    /// The number of messages that arrived. The fingerprint omits it.
+    /// The number of messages received. It is deliberately left out of the node's state fingerprint.
     received_count: u64,
 }
 
@@ -39,14 +39,14 @@ impl System for ToyNode {
         Ok(Self { bug: config.bug.clone().unwrap_or_default(), ..Self::default() })
     }
 
-    fn start(&self, start: StartState<'_>, effects: &mut Effects<'_, Self>) -> Self {
-        if start.node.0 == 0 {
+    fn start(&self, start_state: StartState<'_>, effects: &mut Effects<'_, Self>) -> Self {
+        if start_state.node.0 == 0 {
             effects.set_election_timer();
         }
-        if start.node.0 == 2 && self.bug == "needs-greetings-in-order" {
+        if start_state.node.0 == 2 && self.bug == "needs-greetings-in-order" {
             [3, 4].iter().for_each(|message| effects.send(NodeId(1), message));
         }
-        Self { id: start.node.0, ..self.clone() }
+        Self { id: start_state.node.0, ..self.clone() }
     }
 }
 
@@ -108,18 +108,18 @@ impl Observe for ToyNode {
     fn seen(&mut self) {}
 }
 
-/// The same nodes, in a system that waives `log_order`.
-struct WaivingSystem(ToyNode);
+/// A system of `ToyNode`s that is exempt from the `log_order` property check.
+struct LogOrderExemptSystem(ToyNode);
 
-impl System for WaivingSystem {
+impl System for LogOrderExemptSystem {
     type Replica = ToyNode;
 
     fn configure(config: &SystemConfig) -> Result<Self, Unsupported> {
         ToyNode::configure(config).map(Self)
     }
 
-    fn start(&self, start: StartState<'_>, effects: &mut Effects<'_, ToyNode>) -> ToyNode {
-        self.0.start(start, effects)
+    fn start(&self, start_state: StartState<'_>, effects: &mut Effects<'_, ToyNode>) -> ToyNode {
+        self.0.start(start_state, effects)
     }
 
     fn waives() -> &'static [Property] {
@@ -140,24 +140,26 @@ fn with_option(mut search: Search, name: &str, value: u64) -> Search {
 }
 
 fn run_search(search: &Search) -> Result<Outcome, Unsupported> {
-    explore_with(search, &Exemptions::default(), LIMITS, None, &|| false, &mut |_, _| true)
+    explore_with(search, &Exemptions::default(), SEARCH_LIMITS, None, &|| false, &mut |_, _| true)
 }
 
-/// The search finds a violation of the property, and its capsule reproduces it.
-fn assert_finds(search: &Search, property: Property) {
-    let (violations, system) =
+/// Asserts that the search finds a violation of the property, and that the violation's capsule (saved
+/// failing run) reproduces it.
+fn assert_finds_violation(search: &Search, property: Property) {
+    let (violations, system_config) =
         (run_search(search).expect("it can be explored").explored.violations, &search.plan.system);
-    let matching = violations.iter().find(|violation| violation.finding.property == property);
-    let matching = matching.unwrap_or_else(|| panic!("{system:?}: {violations:?}"));
-    let capsule = explored_capsule(&matching.plan, property, search.runner, "Found.");
-    let (text, _) = capsule.unwrap_or_else(|| panic!("{system:?}: not reproduced"));
+    let matching_violation = violations.iter().find(|violation| violation.finding.property == property);
+    let matching_violation =
+        matching_violation.unwrap_or_else(|| panic!("{system_config:?}: {violations:?}"));
+    let failure_capsule = explored_capsule(&matching_violation.plan, property, search.runner, "Found.");
+    let (text, _) = failure_capsule.unwrap_or_else(|| panic!("{system_config:?}: not reproduced"));
     let plan = Scenario::parse("capsule", &text).expect("it is a scenario").plan(1);
     let verdict = (search.runner)().run(plan, &Settings::default()).expect("it runs");
     assert!(verdict.failure_of(property).is_some(), "{text}");
 }
 
 #[test]
-fn search_drops_no_step_or_message() {
+fn search_finds_bugs_that_need_duplicate_reordered_or_forwarded_messages() {
     for (bug, property) in [
         ("applies-again", Property::StateMachineSafety),
         ("panics-on-duplicate", Property::Panicked),
@@ -165,7 +167,7 @@ fn search_drops_no_step_or_message() {
         ("forwards", Property::ElectionSafety),
     ] {
         for granularity in [Granularity::Changes, Granularity::Events] {
-            assert_finds(&Search { grain: granularity, ..toy_search(bug, [1, 0, 0, 0]) }, property);
+            assert_finds_violation(&Search { grain: granularity, ..toy_search(bug, [1, 0, 0, 0]) }, property);
         }
     }
 }
@@ -174,11 +176,11 @@ fn search_drops_no_step_or_message() {
 fn search_finds_bug_that_counts_duplicate_votes() {
     let mut search = new_search(Some("counts-duplicate-votes"), [2, 0, 0, 0], Granularity::Changes);
     (search.plan.nodes, search.most) = (6, Some(10));
-    assert_finds(&search, Property::ElectionSafety);
+    assert_finds_violation(&search, Property::ElectionSafety);
 }
 
 #[test]
-fn options_that_depend_on_time_hide_no_bug() {
+fn search_finds_bugs_with_time_based_raft_features_enabled() {
     for (name, value) in [("lease_reads", 1), ("check_quorum", 1), ("pre_vote", 1), ("members", 3)] {
         for (bug, crashes, property) in [
             ("votes-twice", 0, Property::ElectionSafety),
@@ -186,39 +188,41 @@ fn options_that_depend_on_time_hide_no_bug() {
             ("votes-without-log-check", 0, Property::LeaderCompleteness),
         ] {
             let search = new_search(Some(bug), [2, 0, 0, crashes], Granularity::Changes);
-            assert_finds(&with_option(search, name, value), property);
+            assert_finds_violation(&with_option(search, name, value), property);
         }
     }
 }
 
 #[test]
-fn an_acknowledged_write_is_checked_without_a_crash() {
+fn search_checks_durability_of_acknowledged_write_without_a_crash() {
     let search = new_search(Some("half-is-a-majority-of-copies"), [1, 0, 1, 0], Granularity::Changes);
-    assert_finds(&search, Property::AcknowledgedMeansKept);
+    assert_finds_violation(&search, Property::AcknowledgedMeansKept);
 }
 
 #[test]
-fn an_acknowledged_write_that_no_node_applied_never_passes() {
-    let discards = toy_search("discards-writes", [1, 0, 1, 0]);
-    assert_finds(&discards, Property::LogOrder);
-    let answers_early = new_search(Some("answers-before-commit"), [1, 0, 1, 0], Granularity::Events);
-    assert_finds(&answers_early, Property::AcknowledgedMeansKept);
-    let waiving = Search { runner: || Box::new(Simulation::<WaivingSystem>::new()), ..discards };
-    let Unsupported(error) = run_search(&waiving).unwrap_err();
+fn search_fails_if_acknowledged_write_was_never_applied() {
+    let lost_write_search = toy_search("discards-writes", [1, 0, 1, 0]);
+    assert_finds_violation(&lost_write_search, Property::LogOrder);
+    let early_reply_search = new_search(Some("answers-before-commit"), [1, 0, 1, 0], Granularity::Events);
+    assert_finds_violation(&early_reply_search, Property::AcknowledgedMeansKept);
+    let exempt_search =
+        Search { runner: || Box::new(Simulation::<LogOrderExemptSystem>::new()), ..lost_write_search };
+    let Unsupported(error) = run_search(&exempt_search).unwrap_err();
     assert!(error.contains("acknowledged a write that no node had applied"), "{error}");
 }
 
 #[test]
 fn correct_systems_pass_with_requests_crashes_redirects_and_snapshots() {
-    for name in ["no-fingerprints", "correct"] {
-        assert!(run_search(&toy_search(name, [1, 0, 2, 1])).unwrap().passed(), "{name}");
+    for bug_name in ["no-fingerprints", "correct"] {
+        assert!(run_search(&toy_search(bug_name, [1, 0, 2, 1])).unwrap().passed(), "{bug_name}");
     }
     for option in ["snapshot_every", "lease_reads"] {
         let outcome =
             run_search(&with_option(new_search(None, [1, 1, 1, 0], Granularity::Changes), option, 1))
                 .unwrap();
-        let reached = (outcome.reached.elections, outcome.reached.commits, outcome.reached.acknowledged);
-        assert_eq!((outcome.passed(), reached), (true, (1, 2, 1)), "{option}");
+        let reached_counts =
+            (outcome.reached.elections, outcome.reached.commits, outcome.reached.acknowledged);
+        assert_eq!((outcome.passed(), reached_counts), (true, (1, 2, 1)), "{option}");
     }
 }
 
@@ -236,9 +240,9 @@ fn search_rejects_systems_it_cannot_explore_soundly() {
 }
 
 #[test]
-fn a_search_without_a_leader_passes_only_if_its_bounds_rule_one_out() {
+fn search_that_elects_no_leader_fails_unless_bounds_prevent_elections() {
     let raft_search = |timeouts| new_search(None, [timeouts, 0, 0, 0], Granularity::Events);
-    for (search, max_depth, passes) in [
+    for (search, max_depth, should_pass) in [
         (toy_search("never-leads", [1, 0, 0, 0]), None, false),
         (toy_search("never-leads", [1, 0, 0, 0]), Some(1), false),
         (raft_search(0), None, true),
@@ -246,48 +250,67 @@ fn a_search_without_a_leader_passes_only_if_its_bounds_rule_one_out() {
     ] {
         let search = Search { most: max_depth, ..search };
         let outcome = run_search(&search).unwrap();
-        assert_eq!((outcome.reached.elections, outcome.passed()), (0, passes), "{max_depth:?}");
-        assert_eq!(explore(&search, LIMITS, None, &mut |_| true).is_ok(), passes);
+        assert_eq!((outcome.reached.elections, outcome.passed()), (0, should_pass), "{max_depth:?}");
+        assert_eq!(explore(&search, SEARCH_LIMITS, None, &mut |_| true).is_ok(), should_pass);
     }
 }
 
 #[test]
 fn paused_and_resumed_searches_report_the_same_violations() {
     let search = new_search(Some("votes-twice"), [2, 0, 0, 0], Granularity::Events);
-    let (identity, mut last_checkpoint) = (SearchIdentity::of(&search, 0), Vec::new());
-    let paused = explore_with(&search, &Exemptions::default(), LIMITS, None, &|| true, &mut |_, position| {
-        if let Some(position) = position {
-            last_checkpoint.clear();
-            position.write_for(identity, &mut last_checkpoint).unwrap();
-        }
-        true
-    });
+    let (search_identity, mut last_checkpoint) = (SearchIdentity::of(&search, 0), Vec::new());
+    let paused_outcome =
+        explore_with(&search, &Exemptions::default(), SEARCH_LIMITS, None, &|| true, &mut |_, checkpoint| {
+            if let Some(checkpoint) = checkpoint {
+                last_checkpoint.clear();
+                checkpoint.write_for(search_identity, &mut last_checkpoint).unwrap();
+            }
+            true
+        });
     let checkpoint =
-        SearchCheckpoint::read_for(identity, &mut Cursor::new(last_checkpoint)).unwrap().unwrap();
-    let resumed =
-        explore_with(&search, &Exemptions::default(), LIMITS, Some(checkpoint), &|| false, &mut |_, _| true);
-    let [uninterrupted, paused, resumed] =
-        [run_search(&search), paused, resumed].map(|outcome| format!("{:?}", outcome.unwrap()));
-    assert_eq!((&paused, &resumed), (&uninterrupted, &uninterrupted));
+        SearchCheckpoint::read_for(search_identity, &mut Cursor::new(last_checkpoint)).unwrap().unwrap();
+    let resumed_outcome = explore_with(
+        &search,
+        &Exemptions::default(),
+        SEARCH_LIMITS,
+        Some(checkpoint),
+        &|| false,
+        &mut |_, _| true,
+    );
+    let [uninterrupted_outcome, paused_outcome, resumed_outcome] =
+        [run_search(&search), paused_outcome, resumed_outcome]
+            .map(|outcome| format!("{:?}", outcome.unwrap()));
+    assert_eq!((&paused_outcome, &resumed_outcome), (&uninterrupted_outcome, &uninterrupted_outcome));
 }
 
 #[test]
 fn checkpoint_is_rejected_if_corrupt_or_code_changed() {
     let search = new_search(None, [2, 0, 0, 0], Granularity::Changes);
-    let (identity, mut file) = (SearchIdentity::of(&search, 7), Vec::new());
-    let (_, saved) = explore(&search, LIMITS, None, &mut |result| result.depth() < 3).unwrap();
-    saved.unwrap().write_for(identity, &mut file).unwrap();
-    let read = |identity, bytes: &[u8]| {
-        SearchCheckpoint::read_for(identity, &mut Cursor::new(bytes)).ok().map(Result::err)
+    let (search_identity, mut checkpoint_bytes) = (SearchIdentity::of(&search, 7), Vec::new());
+    let (_, saved_checkpoint) =
+        explore(&search, SEARCH_LIMITS, None, &mut |result| result.depth() < 3).unwrap();
+    saved_checkpoint.unwrap().write_for(search_identity, &mut checkpoint_bytes).unwrap();
+    let read_checkpoint = |search_identity, bytes: &[u8]| {
+        SearchCheckpoint::read_for(search_identity, &mut Cursor::new(bytes)).ok().map(Result::err)
     };
-    assert_eq!(read(identity, &file), Some(None));
-    for offset in 0..file.len() {
-        let mut flipped = file.clone();
-        flipped[offset] ^= 1 << (offset % 8);
-        assert_ne!(read(identity, &flipped), Some(None), "byte {offset}");
-        assert_ne!(read(identity, &file[..offset]), Some(None), "{offset} bytes");
+    assert_eq!(read_checkpoint(search_identity, &checkpoint_bytes), Some(None));
+    for offset in 0..checkpoint_bytes.len() {
+        let mut corrupted_bytes = checkpoint_bytes.clone();
+        corrupted_bytes[offset] ^= 1 << (offset % 8);
+        assert_ne!(read_checkpoint(search_identity, &corrupted_bytes), Some(None), "byte {offset}");
+        assert_ne!(
+            read_checkpoint(search_identity, &checkpoint_bytes[..offset]),
+            Some(None),
+            "{offset} bytes"
+        );
     }
-    assert_eq!(read(SearchIdentity::of(&search, 8), &file), Some(Some(CheckpointRejection::Code)));
-    let other = Search { runner: || Box::new(Simulation::<ToyNode>::new()), ..search };
-    assert_eq!(read(SearchIdentity::of(&other, 7), &file), Some(Some(CheckpointRejection::Behaviour)));
+    assert_eq!(
+        read_checkpoint(SearchIdentity::of(&search, 8), &checkpoint_bytes),
+        Some(Some(CheckpointRejection::Code))
+    );
+    let other_search = Search { runner: || Box::new(Simulation::<ToyNode>::new()), ..search };
+    assert_eq!(
+        read_checkpoint(SearchIdentity::of(&other_search, 7), &checkpoint_bytes),
+        Some(Some(CheckpointRejection::Behaviour))
+    );
 }

@@ -1,6 +1,6 @@
 //! Tests of fuzzing campaigns, using a mock runner whose result is determined by the seed.
 
-use crate::mock_runner::{MOCK_RUNNER, SCENARIO};
+use crate::mock_runner::{MOCK_RUNNER_FACTORY, MOCK_SCENARIO_JSON};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -16,18 +16,18 @@ use whitewater_scenario::plan::Plan;
 use whitewater_scenario::scenario::{Scenario, Seeds};
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Runner, Settings};
-use whitewater_sim::trace::Keep;
+use whitewater_sim::trace::TraceRetention;
 use whitewater_sim::verdict::Verdict;
 
-/// Stores capsules in memory. If `full` is set, storing fails.
+/// Stores capsules (saved failing runs) in memory. If `is_full` is set, storing fails.
 #[derive(Default)]
-struct MemoryStore {
+struct MemoryCapsuleStore {
     is_full: bool,
     capsules: Mutex<BTreeMap<String, String>>,
     failed_seeds: Mutex<BTreeSet<u64>>,
 }
 
-impl FuzzListener for MemoryStore {
+impl FuzzListener for MemoryCapsuleStore {
     fn capsule(&self, name: &str, text: &str) -> io::Result<String> {
         if self.is_full {
             return Err(io::Error::other("the shelf is full"));
@@ -45,23 +45,24 @@ impl FuzzListener for MemoryStore {
     }
 }
 
-/// Blocks each worker at the start of a run, from the n-th run on, until it is opened.
+/// A listener that blocks each worker at the start of a run, from run number `first_blocked_run` on, until
+/// `is_released` is set.
 #[derive(Default)]
-struct Gate {
-    store: MemoryStore,
-    block_from: u64,
+struct BlockingListener {
+    store: MemoryCapsuleStore,
+    first_blocked_run: u64,
     runs_started: AtomicU64,
-    is_open: AtomicBool,
+    is_released: AtomicBool,
 }
 
-impl FuzzListener for Gate {
+impl FuzzListener for BlockingListener {
     fn capsule(&self, name: &str, text: &str) -> io::Result<String> {
         self.store.capsule(name, text)
     }
 
     fn begins(&self, _: usize, _: &Job, _: u64) {
-        let nth = self.runs_started.fetch_add(1, Ordering::SeqCst) + 1;
-        while nth >= self.block_from && !self.is_open.load(Ordering::SeqCst) {
+        let run_number = self.runs_started.fetch_add(1, Ordering::SeqCst) + 1;
+        while run_number >= self.first_blocked_run && !self.is_released.load(Ordering::SeqCst) {
             thread::yield_now();
         }
     }
@@ -71,9 +72,9 @@ impl FuzzListener for Gate {
     }
 }
 
-fn job(seeds: &str, runner: RunnerFactory) -> Job {
-    // Capsules are named after their scenario, so give each job a distinct scenario name.
-    let text = SCENARIO.replacen("made-up", &format!("made-up-{}", seeds.replace("..", "-")), 1);
+fn new_job(seeds: &str, runner: RunnerFactory) -> Job {
+    // Saved failing runs are named after their scenario, so give each job a distinct scenario name.
+    let text = MOCK_SCENARIO_JSON.replacen("made-up", &format!("made-up-{}", seeds.replace("..", "-")), 1);
     let scenario = Scenario::parse("made-up.json", &text).expect("it is a scenario");
     let file = format!("{seeds}.json");
     let seeds = seeds.parse().expect("it is a range");
@@ -81,32 +82,33 @@ fn job(seeds: &str, runner: RunnerFactory) -> Job {
 }
 
 fn fuzz_options(threads: usize, shard: &str) -> FuzzOptions {
-    let settings = Settings { keep: Keep::Nothing, ..Settings::default() };
+    let settings = Settings { keep: TraceRetention::Nothing, ..Settings::default() };
     FuzzOptions { settings, threads, shard: shard.parse().expect("it is a shard"), named: 3 }
 }
 
-fn finish(fuzz: Fuzz) -> Results {
-    while !fuzz.is_finished() {
+fn wait_for_results(fuzz_campaign: Fuzz) -> Results {
+    while !fuzz_campaign.is_finished() {
         thread::park_timeout(Duration::from_secs(60));
     }
-    fuzz.results()
+    fuzz_campaign.results()
 }
 
-fn run_fuzz(ranges: &[&str], threads: usize, shard: &str) -> (Results, Arc<MemoryStore>) {
-    let store = Arc::new(MemoryStore::default());
-    let jobs = ranges.iter().map(|range| job(range, MOCK_RUNNER)).collect();
-    let fuzz = Fuzz::start(jobs, fuzz_options(threads, shard), Arc::clone(&store) as Arc<dyn FuzzListener>);
-    (finish(fuzz), store)
+fn run_fuzz(seed_ranges: &[&str], threads: usize, shard: &str) -> (Results, Arc<MemoryCapsuleStore>) {
+    let store = Arc::new(MemoryCapsuleStore::default());
+    let jobs = seed_ranges.iter().map(|range| new_job(range, MOCK_RUNNER_FACTORY)).collect();
+    let fuzz_campaign =
+        Fuzz::start(jobs, fuzz_options(threads, shard), Arc::clone(&store) as Arc<dyn FuzzListener>);
+    (wait_for_results(fuzz_campaign), store)
 }
 
 #[test]
 fn fuzz_results_do_not_depend_on_thread_count() {
-    let ranges = ["1..19", "21..95", "0..0", "18446744073709551600..18446744073709551615", "100..450"];
-    let (single_threaded, store) = run_fuzz(&ranges, 1, "1/1");
+    let seed_ranges = ["1..19", "21..95", "0..0", "18446744073709551600..18446744073709551615", "100..450"];
+    let (single_threaded_results, store) = run_fuzz(&seed_ranges, 1, "1/1");
     for threads in [2, 3, 8] {
-        let (multi_threaded, other_store) = run_fuzz(&ranges, threads, "1/1");
+        let (multi_threaded_results, other_store) = run_fuzz(&seed_ranges, threads, "1/1");
         assert!(
-            format!("{multi_threaded:?}") == format!("{single_threaded:?}"),
+            format!("{multi_threaded_results:?}") == format!("{single_threaded_results:?}"),
             "{threads} threads come to something else"
         );
         assert_eq!(*other_store.capsules.lock().unwrap(), *store.capsules.lock().unwrap());
@@ -115,97 +117,121 @@ fn fuzz_results_do_not_depend_on_thread_count() {
 
 #[test]
 fn merged_shards_equal_unsharded_campaign() {
-    let ranges = ["21..95", "100..300", "7..7"];
-    let (expected, _) = run_fuzz(&ranges, 2, "1/1");
-    let mut merged: Option<Results> = None;
+    let seed_ranges = ["21..95", "100..300", "7..7"];
+    let (expected, _) = run_fuzz(&seed_ranges, 2, "1/1");
+    let mut merged_results: Option<Results> = None;
     for shard in ["3/3", "1/3", "2/3"] {
-        let (shard_results, _) = run_fuzz(&ranges, 2, shard);
+        let (shard_results, _) = run_fuzz(&seed_ranges, 2, shard);
         assert!(shard_results.summaries.iter().any(|summary| !summary.is_complete()), "a shard is not all");
-        match &mut merged {
-            None => merged = Some(shard_results),
-            Some(merged) => {
-                merged
+        match &mut merged_results {
+            None => merged_results = Some(shard_results),
+            Some(merged_results) => {
+                merged_results
                     .summaries
                     .iter_mut()
                     .zip(&shard_results.summaries)
-                    .for_each(|(total, summary)| total.merge(summary, 3));
+                    .for_each(|(total_summary, summary)| total_summary.merge(summary, 3));
             }
         }
     }
-    let is_equal = format!("{:?}", merged.unwrap().summaries) == format!("{:?}", expected.summaries);
+    let is_equal = format!("{:?}", merged_results.unwrap().summaries) == format!("{:?}", expected.summaries);
     assert!(is_equal, "the sum of the shards differs from the whole");
     assert!(expected.summaries.iter().all(|summary| summary.is_complete()));
 }
 
-/// Stops at the n-th run, then resumes twice: in place, and from saved state like a new process.
+/// Stops a campaign at a given run, then resumes it in two ways: by restarting its workers, and from
+/// saved state, as a new process would.
 #[test]
 fn resumed_campaign_equals_uninterrupted_campaign() {
-    let ranges = ["1..19", "21..95", "100..450"];
-    let (expected, store) = run_fuzz(&ranges, 1, "1/1");
-    for nth in [1, 2, 18, 20, 60, 94, 200, 443] {
-        let jobs: Vec<Job> = ranges.iter().map(|range| job(range, MOCK_RUNNER)).collect();
-        let gate = Arc::new(Gate { block_from: nth, ..Gate::default() });
-        let listener = Arc::clone(&gate) as Arc<dyn FuzzListener>;
-        let mut fuzz = Fuzz::start(jobs.clone(), fuzz_options(3, "1/1"), listener);
-        while gate.runs_started.load(Ordering::SeqCst) < nth {
+    let seed_ranges = ["1..19", "21..95", "100..450"];
+    let (expected, store) = run_fuzz(&seed_ranges, 1, "1/1");
+    for stop_at_run in [1, 2, 18, 20, 60, 94, 200, 443] {
+        let jobs: Vec<Job> = seed_ranges.iter().map(|range| new_job(range, MOCK_RUNNER_FACTORY)).collect();
+        let blocking_listener =
+            Arc::new(BlockingListener { first_blocked_run: stop_at_run, ..BlockingListener::default() });
+        let listener = Arc::clone(&blocking_listener) as Arc<dyn FuzzListener>;
+        let mut fuzz_campaign = Fuzz::start(jobs.clone(), fuzz_options(3, "1/1"), listener);
+        while blocking_listener.runs_started.load(Ordering::SeqCst) < stop_at_run {
             thread::yield_now();
         }
-        fuzz.stop();
-        gate.is_open.store(true, Ordering::SeqCst);
-        while !fuzz.is_finished() {
+        fuzz_campaign.stop();
+        blocking_listener.is_released.store(true, Ordering::SeqCst);
+        while !fuzz_campaign.is_finished() {
             thread::park_timeout(Duration::from_secs(60));
         }
-        let Results { summaries, groups, .. } = fuzz.partial_results();
-        let done = fuzz.progress().done;
-        assert!((nth.into()..u128::from(nth) + 3).contains(&done), "{done} runs, not {nth} and up to 2 more");
-        fuzz.restart_workers();
-        assert!(format!("{:?}", finish(fuzz)) == format!("{expected:?}"), "the same process, after {done}");
+        let Results { summaries, groups, .. } = fuzz_campaign.partial_results();
+        let runs_done = fuzz_campaign.progress().done;
         assert!(
-            *gate.store.capsules.lock().unwrap() == *store.capsules.lock().unwrap(),
-            "its capsules, after {done}"
+            (stop_at_run.into()..u128::from(stop_at_run) + 3).contains(&runs_done),
+            "{runs_done} runs, not {stop_at_run} and up to 2 more"
         );
-        let new_store = Arc::new(MemoryStore::default());
+        fuzz_campaign.restart_workers();
+        assert!(
+            format!("{:?}", wait_for_results(fuzz_campaign)) == format!("{expected:?}"),
+            "the same process, after {runs_done}"
+        );
+        assert!(
+            *blocking_listener.store.capsules.lock().unwrap() == *store.capsules.lock().unwrap(),
+            "its capsules, after {runs_done}"
+        );
+        let new_store = Arc::new(MemoryCapsuleStore::default());
         let listener = Arc::clone(&new_store) as Arc<dyn FuzzListener>;
-        let results =
-            finish(Fuzz::resume(jobs, fuzz_options(2, "1/1"), listener, ResumeState { summaries, groups }));
-        assert!(format!("{results:?}") == format!("{expected:?}"), "another process, after {done}");
+        let results = wait_for_results(Fuzz::resume(
+            jobs,
+            fuzz_options(2, "1/1"),
+            listener,
+            ResumeState { summaries, groups },
+        ));
+        assert!(format!("{results:?}") == format!("{expected:?}"), "another process, after {runs_done}");
         assert!(
             *new_store.capsules.lock().unwrap() == *store.capsules.lock().unwrap(),
-            "other capsules, after {done}"
+            "other capsules, after {runs_done}"
         );
     }
 }
 
 #[test]
-fn failures_are_grouped_and_the_smallest_has_a_capsule() {
+fn fuzzing_saves_one_failing_run_per_failure_group() {
     let (results, store) = run_fuzz(&["1..90"], 4, "1/1");
     let summary = &results.summaries[0];
     assert_eq!((summary.violated, summary.unmet, summary.held), (9, 9, 72));
     assert_eq!(summary.failing, [3, 7, 13].into(), "the lowest three are named");
-    let [group, unmet] = &results.groups[..] else { panic!("two kinds: {:?}", results.groups) };
-    assert_eq!((unmet.is_unmet_expectation(), unmet.runs, unmet.seed), (true, 9, 7));
-    assert_eq!((group.property, group.runs, group.seed, group.step), (Property::LogMatching, 9, 3, 2));
-    assert_eq!((group.scenario.as_str(), group.bug.as_deref()), ("1..90.json", Some("a-bug")));
-    assert_eq!(group.facts, ["a fact"]);
+    let [violation_group, unmet_group] = &results.groups[..] else {
+        panic!("two kinds: {:?}", results.groups)
+    };
+    assert_eq!((unmet_group.is_unmet_expectation(), unmet_group.runs, unmet_group.seed), (true, 9, 7));
+    assert_eq!(
+        (violation_group.property, violation_group.runs, violation_group.seed, violation_group.step),
+        (Property::LogMatching, 9, 3, 2)
+    );
+    assert_eq!(
+        (violation_group.scenario.as_str(), violation_group.bug.as_deref()),
+        ("1..90.json", Some("a-bug"))
+    );
+    assert_eq!(violation_group.facts, ["a fact"]);
     assert_eq!(*store.failed_seeds.lock().unwrap(), (3..90).step_by(10).chain((7..90).step_by(10)).collect());
     let capsules = store.capsules.lock().unwrap();
     let [(name, text), _] = &capsules.iter().collect::<Vec<_>>()[..] else {
         panic!("two capsules: {capsules:?}")
     };
-    assert_eq!(group.capsule, Some(format!("shelf/{name}")));
-    let capsule = Scenario::parse(name, text).expect("a capsule is a scenario");
-    let found = capsule.recorded_failure().expect("and says what was found");
+    assert_eq!(violation_group.capsule, Some(format!("shelf/{name}")));
+    let capsule_scenario = Scenario::parse(name, text).expect("a capsule is a scenario");
+    let recorded_failure = capsule_scenario.recorded_failure().expect("and says what was found");
     assert_eq!(
-        (capsule.seeds(), found.property, found.step, found.digest),
+        (capsule_scenario.seeds(), recorded_failure.property, recorded_failure.step, recorded_failure.digest),
         (Seeds::Fixed(3), Property::LogMatching, 2, 21)
     );
-    assert!(found.ladder.is_some() && found.version.is_some());
+    assert!(recorded_failure.ladder.is_some() && recorded_failure.version.is_some());
 }
 
 #[test]
-fn capsule_write_error_is_reported_and_results_are_kept() {
-    let store = Arc::new(MemoryStore { is_full: true, ..MemoryStore::default() });
-    let results = finish(Fuzz::start(vec![job("1..30", MOCK_RUNNER)], fuzz_options(2, "1/1"), store));
+fn error_saving_failing_run_is_reported_without_losing_results() {
+    let store = Arc::new(MemoryCapsuleStore { is_full: true, ..MemoryCapsuleStore::default() });
+    let results = wait_for_results(Fuzz::start(
+        vec![new_job("1..30", MOCK_RUNNER_FACTORY)],
+        fuzz_options(2, "1/1"),
+        store,
+    ));
     assert_eq!(results.trouble.as_deref(), Some("the shelf is full"));
     assert_eq!((results.groups[0].runs, &results.groups[0].capsule), (3, &None));
 }
@@ -214,26 +240,26 @@ fn capsule_write_error_is_reported_and_results_are_kept() {
 fn determinism_check_repeats_first_run_and_one_percent_of_others() {
     let (results, _) = run_fuzz(&["1..1", "20..20"], 1, "1/1");
     assert_eq!(results.summaries[0].repeated, 1);
-    let difference = results.summaries[1].difference.expect("the digest of seed 20 hangs on the runs before");
-    assert_eq!((difference.seed, difference.step, results.summaries[1].differing), (20, Some(2), 1));
+    let divergence = results.summaries[1].difference.expect("the digest of seed 20 hangs on the runs before");
+    assert_eq!((divergence.seed, divergence.step, results.summaries[1].differing), (20, Some(2), 1));
     assert_eq!(results.summaries[1].failing, [20].into());
-    let (long_campaign, _) = run_fuzz(&["1000..3000"], 2, "1/1");
-    let repeated = long_campaign.summaries[0].repeated;
-    assert!((10..=40).contains(&repeated), "{repeated} of 2,001 is not about one of a hundred");
+    let (long_campaign_results, _) = run_fuzz(&["1000..3000"], 2, "1/1");
+    let repeated_runs = long_campaign_results.summaries[0].repeated;
+    assert!((10..=40).contains(&repeated_runs), "{repeated_runs} of 2,001 is not about one of a hundred");
 }
 
 #[test]
 fn stopped_campaign_has_run_a_prefix_of_the_seeds() {
-    let fuzz = Fuzz::start(
-        vec![job("100..18446744073709551615", MOCK_RUNNER)],
+    let fuzz_campaign = Fuzz::start(
+        vec![new_job("100..18446744073709551615", MOCK_RUNNER_FACTORY)],
         fuzz_options(3, "1/1"),
-        Arc::new(MemoryStore::default()),
+        Arc::new(MemoryCapsuleStore::default()),
     );
-    while fuzz.progress().done < 50 {
+    while fuzz_campaign.progress().done < 50 {
         thread::yield_now();
     }
-    fuzz.stop();
-    let results = finish(fuzz);
+    fuzz_campaign.stop();
+    let results = wait_for_results(fuzz_campaign);
     let runs = results.summaries[0].totals.runs;
     assert!(runs >= 50);
     assert_eq!(results.taken, [SeedRange::new(100, 99 + runs)], "all of them, and no other");
@@ -261,33 +287,33 @@ impl Runner for HangingRunner {
 
 #[test]
 fn hung_run_does_not_block_other_workers() {
-    let fuzz = Fuzz::start(
-        vec![job("1..60", || Box::new(HangingRunner(MOCK_RUNNER())))],
+    let fuzz_campaign = Fuzz::start(
+        vec![new_job("1..60", || Box::new(HangingRunner(MOCK_RUNNER_FACTORY())))],
         fuzz_options(2, "1/1"),
-        Arc::new(MemoryStore::default()),
+        Arc::new(MemoryCapsuleStore::default()),
     );
-    while fuzz.progress().done < 59 {
+    while fuzz_campaign.progress().done < 59 {
         thread::yield_now();
     }
-    while fuzz.worker_statuses().iter().flatten().count() > 1 {
+    while fuzz_campaign.worker_statuses().iter().flatten().count() > 1 {
         thread::yield_now();
     }
-    let worker = fuzz.worker_statuses().into_iter().flatten().next().expect("one is under way");
-    assert_eq!((worker.job, worker.seed, fuzz.is_finished()), (0, 7, false));
-    let results = fuzz.results();
+    let hung_worker = fuzz_campaign.worker_statuses().into_iter().flatten().next().expect("one is under way");
+    assert_eq!((hung_worker.job, hung_worker.seed, fuzz_campaign.is_finished()), (0, 7, false));
+    let results = fuzz_campaign.results();
     assert_eq!((results.summaries[0].totals.runs, results.summaries[0].is_complete()), (59, false));
 }
 
 #[test]
 fn progress_counts_each_failing_run_once() {
-    let fuzz = Fuzz::start(
-        vec![job("1..19", MOCK_RUNNER)],
+    let fuzz_campaign = Fuzz::start(
+        vec![new_job("1..19", MOCK_RUNNER_FACTORY)],
         fuzz_options(1, "1/1"),
-        Arc::new(MemoryStore::default()),
+        Arc::new(MemoryCapsuleStore::default()),
     );
-    while !fuzz.is_finished() {
+    while !fuzz_campaign.is_finished() {
         thread::yield_now();
     }
-    let progress = fuzz.progress();
+    let progress = fuzz_campaign.progress();
     assert_eq!((progress.unmet, progress.found), (2, [(Property::LogMatching, 2)].into()));
 }

@@ -10,14 +10,14 @@ use whitewater_scenario::measure::{Histogram, Measure};
 use whitewater_scenario::plan::Plan;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Runner, Settings};
-use whitewater_sim::trace::{Keep, Record, RecordKind};
+use whitewater_sim::trace::{Record, RecordKind, TraceRetention};
 use whitewater_sim::verdict::{ExpectationResult, RecoveryOutcome, StepDigest, Verdict};
 
 /// A minimal scenario for the mock runner.
-pub(crate) const SCENARIO: &str = r#"{ "version": 1, "name": "made-up", "about": "For tests.", "nodes": 3, "run_for": "1s",
+pub(crate) const MOCK_SCENARIO_JSON: &str = r#"{ "version": 1, "name": "made-up", "about": "For tests.", "nodes": 3, "run_for": "1s",
     "system": { "whitewater": { "entries_per_append": { "one_of": [1, 2] }, "bug": "a-bug" } } }"#;
 
-const RECORD: Record = Record {
+const MOCK_TRACE_RECORD: Record = Record {
     time: 1,
     step: 1,
     cause: 0,
@@ -36,7 +36,7 @@ const RECORD: Record = Record {
 /// impossible. Each run measures two values: its seed and 1,000. Seed 20 is nondeterministic: its
 /// digest depends on the number of earlier runs.
 pub(crate) struct MockRunner {
-    runs: u64,
+    run_count: u64,
 }
 
 impl Runner for MockRunner {
@@ -45,21 +45,22 @@ impl Runner for MockRunner {
         if plan.system.bug.as_deref() == Some("unknown") {
             return Err(Unsupported("no such bug".to_owned()));
         }
-        self.runs += 1;
+        self.run_count += 1;
         let location = At { time: 5, step: 2, ..At::default() };
-        let finding =
+        let violation_of =
             |property| Finding { property, at: location, facts: vec![Fact::new(location, "a fact")] };
-        let invariant_violation = InvariantViolation { finding: finding(Property::Monotonicity), count: 2 };
-        let violated = plan.seed % 10 == 3;
-        let expected = |description: &str, passed, over_seeds| ExpectationResult {
+        let invariant_violation =
+            InvariantViolation { finding: violation_of(Property::Monotonicity), count: 2 };
+        let is_violated = plan.seed % 10 == 3;
+        let expectation_result = |description: &str, passed, is_across_seeds| ExpectationResult {
             what: description.to_owned(),
             measured: String::new(),
             held: passed,
-            over_seeds,
+            over_seeds: is_across_seeds,
         };
-        let digest_offset = u64::from(plan.seed == 20) * self.runs;
-        let mut markers = Markers::default();
-        markers.add(Marker::Crashes);
+        let digest_offset = u64::from(plan.seed == 20) * self.run_count;
+        let mut coverage_markers = Markers::default();
+        coverage_markers.add(Marker::Crashes);
         Ok(Verdict {
             scenario: plan.name,
             seed: plan.seed,
@@ -71,22 +72,22 @@ impl Runner for MockRunner {
             time: 1_000,
             digest: plan.seed.wrapping_mul(7).wrapping_add(digest_offset),
             ladder: if settings.ladder {
-                vec![rung(1, 1), rung(2, 2 + digest_offset as u32), rung(3, 3)]
+                vec![step_digest(1, 1), step_digest(2, 2 + digest_offset as u32), step_digest(3, 3)]
             } else {
                 Vec::new()
             },
             faults: 1,
             commits: 2,
-            violation: violated.then(|| finding(Property::LogMatching)),
-            early: if violated { vec![invariant_violation] } else { Vec::new() },
+            violation: is_violated.then(|| violation_of(Property::LogMatching)),
+            early: if is_violated { vec![invariant_violation] } else { Vec::new() },
             expected: vec![
-                expected("sometimes five", plan.seed % 10 == 5, true),
-                expected("not seven", plan.seed % 10 != 7, false),
+                expectation_result("sometimes five", plan.seed % 10 == 5, true),
+                expectation_result("not seven", plan.seed % 10 != 7, false),
             ],
             not_observed: Vec::new(),
-            markers,
+            markers: coverage_markers,
             families: fault_counts(plan.seed as u32 % 3),
-            measures: vec![(Measure::ElectionTime, values([plan.seed, 1_000]))],
+            measures: vec![(Measure::ElectionTime, histogram_of([plan.seed, 1_000]))],
             settling: match plan.seed % 8 {
                 0 => RecoveryOutcome::Impossible,
                 4 => RecoveryOutcome::Stalled,
@@ -96,27 +97,27 @@ impl Runner for MockRunner {
             history: None,
             drawn: Vec::new(),
             story: None,
-            trace: if settings.keep == Keep::All { vec![RECORD] } else { Vec::new() },
+            trace: if settings.keep == TraceRetention::All { vec![MOCK_TRACE_RECORD] } else { Vec::new() },
         })
     }
 }
 
-fn fault_counts(ring_faults: u32) -> [u32; Family::COUNT] {
+fn fault_counts(ring_partition_count: u32) -> [u32; Family::COUNT] {
     let mut counts = [0; Family::COUNT];
-    (counts[Family::Crash as usize], counts[Family::Ring as usize]) = (1, ring_faults);
+    (counts[Family::Crash as usize], counts[Family::Ring as usize]) = (1, ring_partition_count);
     counts
 }
 
 /// A histogram of these values.
-pub(crate) fn values(values: impl IntoIterator<Item = u64>) -> Histogram {
+pub(crate) fn histogram_of(values: impl IntoIterator<Item = u64>) -> Histogram {
     let mut histogram = Histogram::default();
     values.into_iter().for_each(|value| histogram.add(value));
     histogram
 }
 
-/// Creates an `MockRunner`.
-pub(crate) const MOCK_RUNNER: RunnerFactory = || Box::new(MockRunner { runs: 0 });
+/// Creates a `MockRunner`.
+pub(crate) const MOCK_RUNNER_FACTORY: RunnerFactory = || Box::new(MockRunner { run_count: 0 });
 
-fn rung(step: u32, digest: u32) -> StepDigest {
+fn step_digest(step: u32, digest: u32) -> StepDigest {
     StepDigest { step, digest }
 }

@@ -1,7 +1,9 @@
-//! Test data for the planted bugs: a seed that triggers each, and what its explanation must blame.
+//! Test data for the planted bugs: a seed that triggers each bug, and the cause that the failure
+//! explanation must report.
 
-/// For each bug, a seed of its campaign at or shortly after which a run fails.
-pub(crate) const BUG_SEEDS: &[(&str, u64)] = &[
+/// For each planted bug, the seed from which to search the bug's campaign for a failing run. The
+/// failure occurs at that seed or shortly after it.
+pub(crate) const FAILING_SEED_BY_BUG: &[(&str, u64)] = &[
     ("accepts-torn-record", 10),
     ("acknowledges-log-end", 34),
     ("acknowledges-snapshot-before-sync", 1),
@@ -136,8 +138,8 @@ pub(crate) const BUG_SEEDS: &[(&str, u64)] = &[
 pub(crate) const PERFORMANCE_BUGS: [&str; 3] =
     ["redirects-to-itself", "resets-timer-on-any-rpc", "same-timeout-for-all"];
 
-/// Bugs whose explanation cites a different section than the bug's own, because the observed
-/// symptom breaks another rule. The symptoms are:
+/// Bugs whose failure explanation cites a different section of the Raft paper or thesis than the bug's
+/// definition does, because the observed symptom breaks another rule. The symptoms are:
 ///
 /// - a leader commits an entry that no majority acknowledged;
 /// - nextIndex is not above matchIndex;
@@ -147,7 +149,7 @@ pub(crate) const PERFORMANCE_BUGS: [&str; 3] =
 /// - a leader makes two membership changes at once;
 /// - a node acknowledges an entry that it does not have, votes for a less up-to-date log, or
 ///   ignores a higher term.
-pub(crate) const SECTION_OVERRIDES: &[(&str, &str)] = &[
+pub(crate) const CITED_SECTION_OVERRIDES: &[(&str, &str)] = &[
     ("confirms-alone", "§8"),
     ("confirms-anybody", "§5.1"),
     ("counts-both-halves-together", "§5.2"),
@@ -170,13 +172,13 @@ pub(crate) const SECTION_OVERRIDES: &[(&str, &str)] = &[
     ("trusts-its-lease", "thesis §6.4"),
 ];
 
-/// Bugs whose explanation blames no step, because each step is correct in isolation. What is
-/// missing is a message, enough time, or an earlier write of a sequence.
-pub(crate) const BUGS_WITHOUT_BLAME: [&str; 4] =
+/// Bugs whose failure explanation marks no step as faulty, because each step is correct in isolation.
+/// The failure comes from an omission: a missing message, too little time, or a lost earlier write.
+pub(crate) const BUGS_WITHOUT_FAULTY_STEP: [&str; 4] =
     ["cuts-tail-apart", "gives-up-on-followers", "heartbeats-too-slow", "writes-entries-apart"];
 
-/// Text with which the explanation of a bug must name its cause.
-pub(crate) const EXPECTED_CAUSES: &[(&str, &str)] = &[
+/// Pairs of a planted bug and a phrase that its failure explanation must contain to name the cause.
+pub(crate) const EXPECTED_CAUSE_TEXTS: &[(&str, &str)] = &[
     ("snapshot-without-members", "yields an empty configuration"),
     ("uses-members-when-applied", "is not using the latest configuration"),
     ("changes-twice-at-once", "before the previous configuration"),

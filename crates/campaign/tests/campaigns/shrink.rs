@@ -13,8 +13,9 @@ use whitewater_sim::run::{Runner, Settings, Simulation};
 use whitewater_sim::verdict::Verdict;
 use whitewater_systems::whitewater::Whitewater;
 
-/// Bugs that fail early in the small campaign, each with a safety property that it violates.
-const BUGS: [(&str, Property); 4] = [
+/// Planted bugs that fail within a few seeds of the `campaign/small` scenario, each with a safety
+/// property that it violates.
+const SAFETY_BUGS: [(&str, Property); 4] = [
     ("half-is-a-majority-of-copies", Property::LeaderCompleteness),
     ("restamps-entries", Property::LogMatching),
     ("commits-past-new-entries", Property::StateMachineSafety),
@@ -22,66 +23,71 @@ const BUGS: [(&str, Property); 4] = [
 ];
 
 /// A shrink budget that suffices for these tests.
-const BUDGET: u64 = 1_500_000;
+const SHRINK_BUDGET: u64 = 1_500_000;
 
-fn runner() -> Box<dyn Runner> {
+fn new_runner() -> Box<dyn Runner> {
     Box::new(Simulation::<Whitewater>::new())
 }
 
-fn run(plan: Plan) -> Verdict {
-    runner().run(plan, &Settings::default()).expect("the system knows its bugs")
+fn run_plan(plan: Plan) -> Verdict {
+    new_runner().run(plan, &Settings::default()).expect("the system knows its bugs")
 }
 
 fn violates(plan: &Plan, property: Property) -> bool {
-    run(plan.clone()).failure_of(property).is_some()
+    run_plan(plan.clone()).failure_of(property).is_some()
 }
 
-/// The first run of the small campaign with this bug that violates the property.
+/// Returns the plan of the first seed of `campaign/small` in which this bug violates the property.
 fn failing_plan(bug: &str, property: Property) -> Plan {
-    failing_plan_from(1, bug, property)
+    failing_plan_from_seed(1, bug, property)
 }
 
 /// Like `failing_plan`, but starts at the given seed.
-fn failing_plan_from(first_seed: u64, bug: &str, property: Property) -> Plan {
-    failing_plan_in("small", first_seed, bug, property)
+fn failing_plan_from_seed(first_seed: u64, bug: &str, property: Property) -> Plan {
+    failing_plan_in_campaign("small", first_seed, bug, property)
 }
 
-/// Like `failing_plan_from`, but in the given campaign.
-fn failing_plan_in(campaign: &str, first_seed: u64, bug: &str, property: Property) -> Plan {
+/// Like `failing_plan_from_seed`, but in the given campaign.
+fn failing_plan_in_campaign(campaign: &str, first_seed: u64, bug: &str, property: Property) -> Plan {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../scenarios/campaign");
     let text = std::fs::read_to_string(folder.join(campaign).with_extension("json"));
     let scenario = Scenario::parse(campaign, &text.expect("the campaign is there")).expect("it can be read");
-    let plan = |seed| {
+    let plan_for_seed = |seed| {
         let mut plan = scenario.plan(seed);
         plan.system.bug = Some(bug.to_owned());
         plan
     };
     (first_seed..first_seed + 100)
-        .map(plan)
+        .map(plan_for_seed)
         .find(|plan| violates(plan, property))
         .expect("the bug shows soon")
 }
 
 fn shrink_plan(plan: Plan, property: Property, threads: usize) -> ShrinkResult {
-    let case = FailingCase { plan, property, runner };
-    let options = ShrinkOptions { budget: BUDGET, threads };
-    shrink(&case, &options, &AtomicBool::new(false), &mut |_| ()).expect("the run fails")
+    let failing_case = FailingCase { plan, property, runner: new_runner };
+    let options = ShrinkOptions { budget: SHRINK_BUDGET, threads };
+    shrink(&failing_case, &options, &AtomicBool::new(false), &mut |_| ()).expect("the run fails")
 }
 
 #[test]
-fn shrunk_plan_is_short_and_needs_every_fault() {
-    for (bug, property) in BUGS {
-        let shrunk = shrink_plan(failing_plan(bug, property), property, 2);
-        assert!(violates(&shrunk.plan, property), "{bug}");
-        assert!(shrunk.to.steps <= 60 && shrunk.to.faults <= 3, "{bug}: {:?}", shrunk.to);
-        assert!(shrunk.plan.chaos.is_empty() && shrunk.plan.clients.is_empty(), "{bug}");
+fn shrinking_yields_short_run_with_no_removable_fault() {
+    for (bug, property) in SAFETY_BUGS {
+        let shrink_result = shrink_plan(failing_plan(bug, property), property, 2);
+        assert!(violates(&shrink_result.plan, property), "{bug}");
+        assert!(
+            shrink_result.to.steps <= 60 && shrink_result.to.faults <= 3,
+            "{bug}: {:?}",
+            shrink_result.to
+        );
+        assert!(shrink_result.plan.chaos.is_empty() && shrink_result.plan.clients.is_empty(), "{bug}");
         let is_fault = |action: &Action| action.is_fault() && !matches!(action, Action::Timeout(_));
-        let faults = (0..shrunk.plan.timeline.len()).filter(|&i| is_fault(&shrunk.plan.timeline[i].act));
-        assert_eq!(shrunk.needs, faults.collect::<Vec<_>>(), "{bug}");
-        for &index in &shrunk.needs {
-            let mut without = shrunk.plan.clone();
-            without.timeline.remove(index);
-            assert!(!violates(&without, property), "{bug} does not need act {}", index + 1);
+        let fault_positions =
+            (0..shrink_result.plan.timeline.len()).filter(|&i| is_fault(&shrink_result.plan.timeline[i].act));
+        assert_eq!(shrink_result.needs, fault_positions.collect::<Vec<_>>(), "{bug}");
+        for &timeline_position in &shrink_result.needs {
+            let mut reduced_plan = shrink_result.plan.clone();
+            reduced_plan.timeline.remove(timeline_position);
+            assert!(!violates(&reduced_plan, property), "{bug} does not need act {}", timeline_position + 1);
         }
     }
 }
@@ -92,102 +98,139 @@ fn initial_disk_state_is_kept_only_if_the_failure_needs_it() {
         [("half-is-a-majority-of-copies", false), ("compares-terms-by-a-byte", true)]
     {
         let property = Property::LeaderCompleteness;
-        let plan = failing_plan_in("aged", 1, bug, property);
+        let plan = failing_plan_in_campaign("aged", 1, bug, property);
         assert!(!plan.stored.is_empty());
-        let shrunk = shrink_plan(plan, property, 2);
-        assert_eq!(!shrunk.plan.stored.is_empty(), needs_disk_state, "{bug}: {:?}", shrunk.plan.stored);
+        let shrink_result = shrink_plan(plan, property, 2);
+        assert_eq!(
+            !shrink_result.plan.stored.is_empty(),
+            needs_disk_state,
+            "{bug}: {:?}",
+            shrink_result.plan.stored
+        );
     }
 }
 
-/// The budget is so small that removable faults remain for the final minimality check to find.
+/// The shrink budget is deliberately small, so that unnecessary faults survive the main passes and
+/// the final minimality check has to remove them.
 #[test]
-fn needed_faults_cannot_be_removed_singly_in_pairs_or_together() {
+fn removing_one_two_or_all_faults_from_shrunk_run_avoids_the_violation() {
     let property = Property::LogMatching;
-    let case = FailingCase { plan: failing_plan("keeps-conflicting-entries", property), property, runner };
-    let options = ShrinkOptions { budget: 25_000, threads: 2 };
-    let shrunk = shrink(&case, &options, &AtomicBool::new(false), &mut |_| ()).expect("the run fails");
-    assert!(shrunk.needs_every_fault() && shrunk.needs.len() > 2, "{:?}", shrunk.needs);
-    let is_removable = |indexes: &[usize]| {
-        let mut without = shrunk.plan.clone();
-        indexes.iter().rev().for_each(|&index| _ = without.timeline.remove(index));
-        violates(&without, property)
+    let failing_case = FailingCase {
+        plan: failing_plan("keeps-conflicting-entries", property),
+        property,
+        runner: new_runner,
     };
-    assert!(!is_removable(&shrunk.needs));
-    for (next, &a) in (1..).zip(&shrunk.needs) {
-        assert!(!is_removable(&[a]), "act {}", a + 1);
-        for &b in &shrunk.needs[next..] {
-            assert!(!is_removable(&[a, b]), "acts {} and {}", a + 1, b + 1);
+    let options = ShrinkOptions { budget: 25_000, threads: 2 };
+    let shrink_result =
+        shrink(&failing_case, &options, &AtomicBool::new(false), &mut |_| ()).expect("the run fails");
+    assert!(shrink_result.needs_every_fault() && shrink_result.needs.len() > 2, "{:?}", shrink_result.needs);
+    let is_removable = |timeline_positions: &[usize]| {
+        let mut reduced_plan = shrink_result.plan.clone();
+        timeline_positions
+            .iter()
+            .rev()
+            .for_each(|&timeline_position| _ = reduced_plan.timeline.remove(timeline_position));
+        violates(&reduced_plan, property)
+    };
+    assert!(!is_removable(&shrink_result.needs));
+    for (next_position, &first_fault) in (1..).zip(&shrink_result.needs) {
+        assert!(!is_removable(&[first_fault]), "act {}", first_fault + 1);
+        for &second_fault in &shrink_result.needs[next_position..] {
+            assert!(
+                !is_removable(&[first_fault, second_fault]),
+                "acts {} and {}",
+                first_fault + 1,
+                second_fault + 1
+            );
         }
     }
 }
 
-/// These runs are still long after the first shrinking pass.
+/// The seeds are chosen so that their failing runs are still long after the first shrinking pass.
 #[test]
 fn run_that_stays_long_after_first_pass_is_shrunk_again() {
     let (bug, property) = ("heartbeats-skip-the-check", Property::StateMachineSafety);
     for seed in [48, 123] {
-        let shrunk = shrink_plan(failing_plan_from(seed, bug, property), property, 2);
-        let is_small = shrunk.to.steps <= 60 && shrunk.to.faults <= 1;
-        assert!(is_small && shrunk.from.steps > 200, "seed {seed}: {:?} {:?}", shrunk.from, shrunk.to);
-        assert_eq!(shrunk.needs.len(), shrunk.to.faults, "seed {seed}");
+        let shrink_result = shrink_plan(failing_plan_from_seed(seed, bug, property), property, 2);
+        let is_small = shrink_result.to.steps <= 60 && shrink_result.to.faults <= 1;
+        assert!(
+            is_small && shrink_result.from.steps > 200,
+            "seed {seed}: {:?} {:?}",
+            shrink_result.from,
+            shrink_result.to
+        );
+        assert_eq!(shrink_result.needs.len(), shrink_result.to.faults, "seed {seed}");
     }
 }
 
-/// This run stops failing when its random choices are converted to a script, so the shrinker has
-/// no scripted schedule to reduce.
+/// With this seed, the failure disappears when the run's random choices are converted to a fixed
+/// script, so the shrinker has no scripted schedule to reduce.
 #[test]
-fn run_that_cannot_be_scripted_still_shrinks() {
+fn failure_that_only_reproduces_with_random_faults_still_shrinks() {
     let property = Property::Monotonicity;
-    let case = FailingCase { plan: failing_plan_from(53, "next-index-sinks", property), property, runner };
-    let options = ShrinkOptions { budget: 4 * BUDGET, threads: 2 };
-    let ShrinkResult { from, to, .. } =
-        shrink(&case, &options, &AtomicBool::new(false), &mut |_| ()).expect("the run fails");
-    assert!(to.steps <= 60 && to.faults <= 6, "{from:?} {to:?}");
+    let failing_case = FailingCase {
+        plan: failing_plan_from_seed(53, "next-index-sinks", property),
+        property,
+        runner: new_runner,
+    };
+    let options = ShrinkOptions { budget: 4 * SHRINK_BUDGET, threads: 2 };
+    let ShrinkResult { from: original_size, to: shrunk_size, .. } =
+        shrink(&failing_case, &options, &AtomicBool::new(false), &mut |_| ()).expect("the run fails");
+    assert!(shrunk_size.steps <= 60 && shrunk_size.faults <= 6, "{original_size:?} {shrunk_size:?}");
 }
 
-/// Durability of acknowledged writes is checked at crashes and at the end of a run, so the step
-/// before the violation is unrelated to its cause.
+/// The durability of acknowledged writes is checked only at crashes and at the end of a run, so the
+/// step at which the violation is detected is unrelated to the violation's cause.
 #[test]
 fn violation_detected_at_end_of_run_shrinks_to_few_steps() {
     let property = Property::AcknowledgedMeansKept;
     for (first_seed, bug) in [(1, "truncates-matching"), (148, "ignores-write-errors")] {
-        let shrunk = shrink_plan(failing_plan_from(first_seed, bug, property), property, 2);
-        let is_small = shrunk.to.steps <= 20 && shrunk.to.faults <= 1;
-        assert!(is_small && shrunk.from.steps > 300, "{bug}: {:?} {:?}", shrunk.from, shrunk.to);
+        let shrink_result = shrink_plan(failing_plan_from_seed(first_seed, bug, property), property, 2);
+        let is_small = shrink_result.to.steps <= 20 && shrink_result.to.faults <= 1;
+        assert!(
+            is_small && shrink_result.from.steps > 300,
+            "{bug}: {:?} {:?}",
+            shrink_result.from,
+            shrink_result.to
+        );
     }
 }
 
 #[test]
-fn figure_8_bug_is_found_shrunk_and_explained() {
+fn explanation_of_shrunk_figure_8_failure_blames_commit_of_older_term() {
     let property = Property::LeaderCompleteness;
-    let plan = failing_plan_from(101, "commits-older-term", property);
-    let ShrinkResult { plan, needs: needed, .. } = shrink_plan(plan, property, 2);
-    let case = FailingCase { plan: plan.clone(), property, runner };
-    assert_eq!(needed_faults(&case), needed, "what was proven can be proven again");
+    let plan = failing_plan_from_seed(101, "commits-older-term", property);
+    let ShrinkResult { plan, needs: needed_fault_positions, .. } = shrink_plan(plan, property, 2);
+    let failing_case = FailingCase { plan: plan.clone(), property, runner: new_runner };
+    assert_eq!(needed_faults(&failing_case), needed_fault_positions, "what was proven can be proven again");
     let (verdict, explanation) =
-        run_and_explain_plan(runner().as_mut(), plan, &Settings::default()).expect("it runs");
-    let text: Vec<&str> = explanation.lines.iter().map(|line| line.text.as_str()).collect();
-    let blamed = explanation.lines.iter().find(|line| line.broken).expect("a rule is broken");
-    assert!(blamed.section == "§5.4.2" && blamed.text.contains("by counting replicas"), "{text:#?}");
+        run_and_explain_plan(new_runner().as_mut(), plan, &Settings::default()).expect("it runs");
+    let line_texts: Vec<&str> = explanation.lines.iter().map(|line| line.text.as_str()).collect();
+    let blamed_line = explanation.lines.iter().find(|line| line.broken).expect("a rule is broken");
+    assert!(
+        blamed_line.section == "§5.4.2" && blamed_line.text.contains("by counting replicas"),
+        "{line_texts:#?}"
+    );
     let is_later_election =
-        |line: &&Line| line.at.step > blamed.at.step && line.text.contains("becomes leader");
-    let election = explanation
+        |line: &&Line| line.at.step > blamed_line.at.step && line.text.contains("becomes leader");
+    let election_line = explanation
         .lines
         .iter()
         .find(is_later_election)
-        .unwrap_or_else(|| panic!("nobody else leads: {text:#?}"));
-    assert_ne!(election.at.node, blamed.at.node, "{text:#?}");
-    let finding = verdict.violations().find(|finding| finding.property == property).expect("it is violated");
-    let ends_at_violation = explanation.lines.last().is_some_and(|line| line.at.step == finding.at.step);
+        .unwrap_or_else(|| panic!("nobody else leads: {line_texts:#?}"));
+    assert_ne!(election_line.at.node, blamed_line.at.node, "{line_texts:#?}");
+    let violation =
+        verdict.violations().find(|violation| violation.property == property).expect("it is violated");
+    let ends_at_violation = explanation.lines.last().is_some_and(|line| line.at.step == violation.at.step);
     assert!(
-        ends_at_violation && finding.facts.len() == 2,
-        "the story ends where it shows: {finding:?} {text:#?}"
+        ends_at_violation && violation.facts.len() == 2,
+        "the story ends where it shows: {violation:?} {line_texts:#?}"
     );
 }
 
 #[test]
 fn shrink_result_does_not_depend_on_thread_count() {
-    let (bug, property) = BUGS[2];
+    let (bug, property) = SAFETY_BUGS[2];
     let plan = failing_plan(bug, property);
     let results = [1, 4].map(|threads| shrink_plan(plan.clone(), property, threads));
     assert_eq!(results[0].plan, results[1].plan);
@@ -196,12 +239,14 @@ fn shrink_result_does_not_depend_on_thread_count() {
 
 #[test]
 fn larger_shrink_budget_never_gives_a_worse_result() {
-    for (bug, property) in [BUGS[1], ("truncates-matching", Property::AcknowledgedMeansKept)] {
-        let case = FailingCase { plan: failing_plan(bug, property), property, runner };
-        let cost = |budget| {
-            shrink(&case, &ShrinkOptions { budget, threads: 1 }, &false.into(), &mut |_| ()).unwrap().cost()
+    for (bug, property) in [SAFETY_BUGS[1], ("truncates-matching", Property::AcknowledgedMeansKept)] {
+        let failing_case = FailingCase { plan: failing_plan(bug, property), property, runner: new_runner };
+        let cost_with_budget = |budget| {
+            shrink(&failing_case, &ShrinkOptions { budget, threads: 1 }, &false.into(), &mut |_| ())
+                .unwrap()
+                .cost()
         };
-        let costs = [0, 16_000, 25_000, 40_000, 60_000, 120_000, 300_000].map(cost);
+        let costs = [0, 16_000, 25_000, 40_000, 60_000, 120_000, 300_000].map(cost_with_budget);
         assert!(costs.is_sorted_by(|a, b| a >= b) && costs[6] < costs[0], "{bug}: {costs:?}");
     }
 }
@@ -209,66 +254,103 @@ fn larger_shrink_budget_never_gives_a_worse_result() {
 #[test]
 fn shrinker_stops_early_once_result_is_short() {
     let property = Property::Linearizability;
-    let shrunk = shrink_plan(failing_plan("answers-before-commit", property), property, 1);
-    assert!(shrunk.to.steps <= 6 && shrunk.spent < BUDGET / 10, "{:?} {}", shrunk.to, shrunk.spent);
+    let shrink_result = shrink_plan(failing_plan("answers-before-commit", property), property, 1);
+    assert!(
+        shrink_result.to.steps <= 6 && shrink_result.spent < SHRINK_BUDGET / 10,
+        "{:?} {}",
+        shrink_result.to,
+        shrink_result.spent
+    );
 }
 
 #[test]
-fn an_abort_keeps_the_best_plan_so_far() {
-    let (bug, property) = BUGS[1];
-    let case = FailingCase { plan: failing_plan(bug, property), property, runner };
-    let (abort, mut saved_plans) = (AtomicBool::new(false), Vec::new());
+fn aborted_shrink_returns_smallest_failing_run_found_so_far() {
+    let (bug, property) = SAFETY_BUGS[1];
+    let failing_case = FailingCase { plan: failing_plan(bug, property), property, runner: new_runner };
+    let (abort_flag, mut saved_plans) = (AtomicBool::new(false), Vec::new());
     let mut save_plan = |plan: &Plan| {
         saved_plans.push(plan.clone());
-        abort.store(true, std::sync::atomic::Ordering::Relaxed);
+        abort_flag.store(true, std::sync::atomic::Ordering::Relaxed);
     };
-    let shrunk =
-        shrink(&case, &ShrinkOptions { budget: BUDGET, threads: 1 }, &abort, &mut save_plan).unwrap();
+    let shrink_result = shrink(
+        &failing_case,
+        &ShrinkOptions { budget: SHRINK_BUDGET, threads: 1 },
+        &abort_flag,
+        &mut save_plan,
+    )
+    .unwrap();
     assert!(
-        saved_plans.iter().all(|plan| violates(plan, property)) && saved_plans.last() == Some(&shrunk.plan)
+        saved_plans.iter().all(|plan| violates(plan, property))
+            && saved_plans.last() == Some(&shrink_result.plan)
     );
-    assert!(shrunk.spent < BUDGET / 10 && shrunk.to.steps <= shrunk.from.steps, "{shrunk:?}");
+    assert!(
+        shrink_result.spent < SHRINK_BUDGET / 10 && shrink_result.to.steps <= shrink_result.from.steps,
+        "{shrink_result:?}"
+    );
 }
 
 #[test]
-fn shrunk_capsule_parses_and_reproduces_the_failure() {
-    let (bug, property) = BUGS[2];
+fn scenario_file_saved_from_shrunk_run_reproduces_the_failure() {
+    let (bug, property) = SAFETY_BUGS[2];
     let plan = failing_plan(bug, property);
     let seed = plan.seed;
-    let shrunk = shrink_plan(plan, property, 2);
-    let origin = ShrunkFrom { scenario: "small".to_owned(), seed, steps: 9, faults: 2, nodes: 3 };
-    let capsule_text = |shrunk: &ShrinkResult| {
-        let text = shrunk_capsule(shrunk, property, runner, &origin, Some("../x/scenario.schema.json"));
+    let shrink_result = shrink_plan(plan, property, 2);
+    let original_run = ShrunkFrom { scenario: "small".to_owned(), seed, steps: 9, faults: 2, nodes: 3 };
+    let capsule_text = |shrink_result: &ShrinkResult| {
+        let text = shrunk_capsule(
+            shrink_result,
+            property,
+            new_runner,
+            &original_run,
+            Some("../x/scenario.schema.json"),
+        );
         text.expect("it violates the property")
     };
-    let unproven = ShrinkResult { needs: Vec::new(), ..shrunk.clone() };
+    let unminimized_result = ShrinkResult { needs: Vec::new(), ..shrink_result.clone() };
     assert!(
-        shrunk.to.faults > 0 && capsule_text(&unproven).contains("some remaining faults may be unnecessary")
+        shrink_result.to.faults > 0
+            && capsule_text(&unminimized_result).contains("some remaining faults may be unnecessary")
     );
-    let mut endless = shrunk.clone();
-    endless.plan.run_for = 100_000_000_000_000_000;
-    assert!(violates(&endless.plan, property));
-    assert_eq!(shrunk_capsule(&endless, property, runner, &origin, None), None, "no release could open it");
-    let text = capsule_text(&shrunk);
+    let mut overlong_result = shrink_result.clone();
+    overlong_result.plan.run_for = 100_000_000_000_000_000;
+    assert!(violates(&overlong_result.plan, property));
+    assert_eq!(
+        shrunk_capsule(&overlong_result, property, new_runner, &original_run, None),
+        None,
+        "no release could open it"
+    );
+    let text = capsule_text(&shrink_result);
     assert!(text.contains("Every remaining fault is needed."), "{text}");
     let scenario =
         Scenario::parse("small.json", &text).unwrap_or_else(|errors| panic!("{}\n{text}", errors[0]));
-    assert_eq!(scenario.plan(shrunk.plan.seed), Plan { drawn: Vec::new(), ..shrunk.plan.clone() }, "{text}");
-    let recorded = scenario.recorded_failure().expect("it is a capsule");
-    let verdict = run(scenario.plan(shrunk.plan.seed));
-    assert_eq!((recorded.property, recorded.digest), (property, verdict.digest));
-    assert_eq!((recorded.step, recorded.shrunk_from.as_ref()), (u64::from(shrunk.to.steps), Some(&origin)));
+    assert_eq!(
+        scenario.plan(shrink_result.plan.seed),
+        Plan { drawn: Vec::new(), ..shrink_result.plan.clone() },
+        "{text}"
+    );
+    let recorded_failure = scenario.recorded_failure().expect("it is a capsule");
+    let verdict = run_plan(scenario.plan(shrink_result.plan.seed));
+    assert_eq!((recorded_failure.property, recorded_failure.digest), (property, verdict.digest));
+    assert_eq!(
+        (recorded_failure.step, recorded_failure.shrunk_from.as_ref()),
+        (u64::from(shrink_result.to.steps), Some(&original_run))
+    );
 }
 
 #[test]
 fn shrinking_a_passing_run_returns_none() {
-    let (bug, property) = BUGS[0];
+    let (bug, property) = SAFETY_BUGS[0];
     let mut plan = failing_plan(bug, property);
     plan.system.bug = None;
-    let case = FailingCase { plan, property, runner };
+    let failing_case = FailingCase { plan, property, runner: new_runner };
     assert!(
-        shrink(&case, &ShrinkOptions { budget: BUDGET, threads: 1 }, &AtomicBool::new(false), &mut |_| ())
-            .is_none()
+        shrink(
+            &failing_case,
+            &ShrinkOptions { budget: SHRINK_BUDGET, threads: 1 },
+            &AtomicBool::new(false),
+            &mut |_| ()
+        )
+        .is_none()
     );
 }
 
@@ -276,31 +358,35 @@ fn shrinking_a_passing_run_returns_none() {
 const LIVENESS_BUGS: [(&str, u32, usize); 3] =
     [("candidate-waits-for-ever", 60, 2), ("gives-up-on-followers", 60, 2), ("next-index-stuck", 60, 2)];
 
-/// Shrinking a liveness failure keeps its cause, and keeps the timeouts, so that a correct cluster
-/// still recovers in the shrunk scenario.
+/// Shrinking a liveness failure must keep the Raft timeouts unchanged, so that the shrunk scenario
+/// stalls only because of the bug and a correct cluster still recovers.
 #[test]
 fn liveness_failure_shrinks_without_changing_timeouts() {
     for (bug, max_steps, max_faults) in LIVENESS_BUGS {
         let plan = failing_plan(bug, Property::Progress);
-        let shrunk = shrink_plan(plan.clone(), Property::Progress, 2);
-        assert!(shrunk.to.steps <= max_steps && shrunk.to.faults <= max_faults, "{bug}: {:?}", shrunk.to);
-        assert!(violates(&shrunk.plan, Property::Progress), "{bug}");
-        assert_eq!((shrunk.plan.timing, shrunk.plan.settles), (plan.timing, true), "{bug}");
-        assert!(shrunk.plan.chaos.is_empty(), "{bug}");
-        let mut fixed = shrunk.plan.clone();
-        fixed.system.bug = None;
-        let verdict = run(fixed);
+        let shrink_result = shrink_plan(plan.clone(), Property::Progress, 2);
+        assert!(
+            shrink_result.to.steps <= max_steps && shrink_result.to.faults <= max_faults,
+            "{bug}: {:?}",
+            shrink_result.to
+        );
+        assert!(violates(&shrink_result.plan, Property::Progress), "{bug}");
+        assert_eq!((shrink_result.plan.timing, shrink_result.plan.settles), (plan.timing, true), "{bug}");
+        assert!(shrink_result.plan.chaos.is_empty(), "{bug}");
+        let mut bug_free_plan = shrink_result.plan.clone();
+        bug_free_plan.system.bug = None;
+        let verdict = run_plan(bug_free_plan);
         assert_eq!(verdict.stalled, None, "{bug}: it stalls without the bug, too");
     }
 }
 
 #[test]
-fn a_shrunk_stall_is_the_same_for_any_number_of_threads() {
+fn shrunk_liveness_failure_does_not_depend_on_thread_count() {
     let plan = failing_plan("votes-once-and-for-all", Property::Progress);
-    let [one_thread, two_threads] =
+    let [one_thread_result, two_thread_result] =
         [1, 2].map(|threads| shrink_plan(plan.clone(), Property::Progress, threads));
     assert_eq!(
-        (one_thread.plan, one_thread.to, one_thread.spent),
-        (two_threads.plan, two_threads.to, two_threads.spent)
+        (one_thread_result.plan, one_thread_result.to, one_thread_result.spent),
+        (two_thread_result.plan, two_thread_result.to, two_thread_result.spent)
     );
 }

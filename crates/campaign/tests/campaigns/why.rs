@@ -2,7 +2,8 @@
 //! recordings that they are built from.
 
 use crate::planted_bugs::{
-    BUG_SEEDS, BUGS_WITHOUT_BLAME, EXPECTED_CAUSES, PERFORMANCE_BUGS, SECTION_OVERRIDES,
+    BUGS_WITHOUT_FAULTY_STEP, CITED_SECTION_OVERRIDES, EXPECTED_CAUSE_TEXTS, FAILING_SEED_BY_BUG,
+    PERFORMANCE_BUGS,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -19,14 +20,15 @@ use whitewater_check::types::{At, NodeId};
 use whitewater_scenario::scenario::{Scenario, Seeds};
 use whitewater_sim::run::Settings;
 use whitewater_sim::scene::ClusterState;
-use whitewater_sim::trace::{Keep, RecordKind};
+use whitewater_sim::trace::{RecordKind, TraceRetention};
 use whitewater_sim::verdict::{Outcome, Verdict};
 use whitewater_systems::SYSTEMS;
 use whitewater_systems::bugs::{BUGS, find};
 use whitewater_systems::whitewater::HONEST_AFTER;
 
-/// The expected explanation of the paper's figure 8, from (c) on. n1 to n5 are S1 to S5.
-const FIGURE_8: &[&str] = &[
+/// The expected explanation of the Raft paper's figure 8, from panel (c) on. Nodes n1 to n5 are the
+/// paper's servers S1 to S5.
+const FIGURE_8_EXPLANATION: &[&str] = &[
     "2 n2 starts in term 3 with entry 2 (term 2, no-op)",
     "5 n5 starts in term 3 with entry 2 (term 3, no-op)",
     "5 n5 crashes",
@@ -46,15 +48,20 @@ pub(crate) fn load_scenario(name: &str) -> Scenario {
 
 pub(crate) fn explain_seed(scenario: &Scenario, bug: Option<&str>, seed: u64) -> (Verdict, Explanation) {
     let overrides = Overrides { system: None, bug: bug.map(str::to_owned) };
-    let system = scenario.plan(seed).system.name;
-    let entry = SYSTEMS.iter().find(|entry| entry.name == system).expect("it is listed");
-    let batch =
-        Batch { scenario, seeds: SeedRange::single(seed), overrides: &overrides, runner: entry.runner };
+    let system_name = scenario.plan(seed).system.name;
+    let system_entry =
+        SYSTEMS.iter().find(|system_entry| system_entry.name == system_name).expect("it is listed");
+    let batch = Batch {
+        scenario,
+        seeds: SeedRange::single(seed),
+        overrides: &overrides,
+        runner: system_entry.runner,
+    };
     run_and_explain(&batch, seed, &Settings::default()).expect("it runs")
 }
 
-/// The first failing run of a bug's campaign from `seed` on, its explanation, and the steps that
-/// the bug changed.
+/// Finds the first failing run of the bug's campaign from `seed` on. Returns the run's verdict, its
+/// explanation, and the steps in which the bug changed a node's behaviour.
 fn first_failure(bug: &str, seed: u64) -> (Verdict, Explanation, Vec<At>) {
     let campaign = load_scenario(&format!("campaign/{}", find(bug).expect("it is planted").campaign()));
     let mut runner = (SYSTEMS[0].runner)();
@@ -64,10 +71,11 @@ fn first_failure(bug: &str, seed: u64) -> (Verdict, Explanation, Vec<At>) {
         plan
     });
     // Recording is much slower than running, so only the failing run is recorded.
-    let untraced = Settings { keep: Keep::Nothing, ..Settings::default() };
-    let failing =
-        plans.find(|plan| runner.run(plan.clone(), &untraced).expect("it runs").outcome() != Outcome::Held);
-    let mut plan = failing.unwrap_or_else(|| panic!("{bug} is not found"));
+    let untraced_settings = Settings { keep: TraceRetention::Nothing, ..Settings::default() };
+    let failing_plan = plans.find(|plan| {
+        runner.run(plan.clone(), &untraced_settings).expect("it runs").outcome() != Outcome::Held
+    });
+    let mut plan = failing_plan.unwrap_or_else(|| panic!("{bug} is not found"));
     plan.system.options.insert(HONEST_AFTER.to_owned(), u32::MAX.into());
     let settings = Settings { history: true, ..Settings::default() };
     let (verdict, recording) = record(runner.as_mut(), plan, &settings).expect("it runs");
@@ -77,54 +85,60 @@ fn first_failure(bug: &str, seed: u64) -> (Verdict, Explanation, Vec<At>) {
 
 /// Renders the lines of an explanation, without times.
 pub(crate) fn render_lines(explanation: &Explanation) -> Vec<String> {
-    let render = |render: &Line| {
-        let marker = if render.broken { " breaks" } else { "" };
-        let section = &render.section;
-        format!("{} {}{marker} {section}", render.at.step, render.text).trim_end().to_owned()
+    let render_line = |line: &Line| {
+        let blame_suffix = if line.broken { " breaks" } else { "" };
+        let section = &line.section;
+        format!("{} {}{blame_suffix} {section}", line.at.step, line.text).trim_end().to_owned()
     };
-    explanation.lines.iter().map(render).collect()
+    explanation.lines.iter().map(render_line).collect()
 }
 
-/// Whether the explanation blames a step for breaking the rule of this section.
+/// Returns true if the explanation marks a step as violating this section of the Raft paper or thesis.
 fn blames_section(explanation: &Explanation, section: &str) -> bool {
     explanation.lines.iter().any(|line| line.broken && line.section == section)
 }
 
-/// Asserts that every line agrees with the trace, and that none repeats another line or merely
-/// concatenates the violation's facts. Returns the number of verified claims.
-pub(crate) fn assert_consistent(name: &str, verdict: &Verdict, explanation: &Explanation) -> usize {
-    let context = format!("{name}, seed {}:\n{}", verdict.seed, render_lines(explanation).join("\n"));
-    let claims = crate::why_facts::verify(&verdict.trace, explanation)
-        .unwrap_or_else(|error| panic!("{error}: {context}"));
+/// Asserts that every line of the explanation agrees with the trace, and that no line repeats another
+/// or merely concatenates the violation's details. Returns the number of statements verified.
+pub(crate) fn assert_consistent_with_trace(
+    name: &str,
+    verdict: &Verdict,
+    explanation: &Explanation,
+) -> usize {
+    let failure_context = format!("{name}, seed {}:\n{}", verdict.seed, render_lines(explanation).join("\n"));
+    let verified_count = crate::why_trace_check::verify_against_trace(&verdict.trace, explanation)
+        .unwrap_or_else(|error| panic!("{error}: {failure_context}"));
     for (row, line) in explanation.lines.iter().enumerate() {
         let is_traced =
             verdict.trace.iter().any(|record| record.step == line.at.step && record.time <= line.at.time);
-        assert!(is_traced, "row {row} is not in the trace: {context}");
-        for other in explanation.lines[..row].iter().filter(|other| other.at == line.at) {
-            // The node, the verb and its object identify an event.
-            let is_duplicate = other.text.split(' ').take(4).eq(line.text.split(' ').take(4));
-            assert!(!is_duplicate, "row {row} restates `{}`: {context}", other.text);
+        assert!(is_traced, "row {row} is not in the trace: {failure_context}");
+        for earlier_line in explanation.lines[..row].iter().filter(|earlier_line| earlier_line.at == line.at)
+        {
+            // Lines that start with the same four words (node, verb and object) describe the same event.
+            let is_duplicate = earlier_line.text.split(' ').take(4).eq(line.text.split(' ').take(4));
+            assert!(!is_duplicate, "row {row} restates `{}`: {failure_context}", earlier_line.text);
         }
-        for finding in verdict.violations().filter(|finding| finding.facts.len() > 1) {
-            let only_joins_facts = finding.facts.iter().all(|fact| line.text.contains(&fact.text));
-            assert!(!only_joins_facts, "row {row} only joins the facts: {context}");
+        for violation in verdict.violations().filter(|violation| violation.facts.len() > 1) {
+            let only_repeats_violation_details =
+                violation.facts.iter().all(|violation_detail| line.text.contains(&violation_detail.text));
+            assert!(!only_repeats_violation_details, "row {row} only joins the facts: {failure_context}");
         }
     }
-    claims
+    verified_count
 }
 
 #[test]
-fn explanations_are_ordered_and_have_no_duplicate_lines() {
+fn failure_explanations_are_consistent_with_their_traces() {
     let small_campaign = load_scenario("campaign/small");
-    let mut failures = 0;
+    let mut failure_count = 0;
     for bug in BUGS.iter().filter(|bug| bug.campaign() == "small") {
         for seed in 1..=6 {
             let (verdict, explanation) = explain_seed(&small_campaign, Some(bug.name), seed);
-            assert_consistent(bug.name, &verdict, &explanation);
-            failures += usize::from(!explanation.lines.is_empty());
+            assert_consistent_with_trace(bug.name, &verdict, &explanation);
+            failure_count += usize::from(!explanation.lines.is_empty());
         }
     }
-    assert!(failures >= 50, "only {failures} failures");
+    assert!(failure_count >= 50, "only {failure_count} failures");
 }
 
 #[test]
@@ -145,74 +159,82 @@ fn explanation_lists_only_relevant_faults() {
 }
 
 #[test]
-fn explanation_of_every_bug_cites_the_rule_it_breaks() {
-    let names: Vec<&str> = BUG_SEEDS.iter().map(|(name, _)| *name).collect();
+fn explanation_of_every_planted_bug_cites_the_violated_paper_section() {
+    let names: Vec<&str> = FAILING_SEED_BY_BUG.iter().map(|(name, _)| *name).collect();
     assert_eq!(names, BUGS.iter().map(|bug| bug.name).collect::<Vec<_>>());
-    let check = |(name, seed): &(&str, u64)| {
+    let check_bug = |(name, seed): &(&str, u64)| {
         let (verdict, explanation, faulty_steps) = first_failure(name, *seed);
-        let rendered = render_lines(&explanation).join("\n");
+        let explanation_text = render_lines(&explanation).join("\n");
         for Line { at, .. } in explanation.lines.iter().filter(|line| line.broken) {
             let is_faulty = faulty_steps.iter().any(|step| (step.step, step.node) == (at.step, at.node));
-            assert!(is_faulty, "{name}: step {} is correct\n{rendered}", at.step);
+            assert!(is_faulty, "{name}: step {} is correct\n{explanation_text}", at.step);
         }
-        for (_, cause) in EXPECTED_CAUSES.iter().filter(|(bug, _)| bug == name) {
-            assert!(rendered.contains(cause), "{name}: no `{cause}`\n{rendered}");
+        for (_, cause) in EXPECTED_CAUSE_TEXTS.iter().filter(|(bug, _)| bug == name) {
+            assert!(explanation_text.contains(cause), "{name}: no `{cause}`\n{explanation_text}");
         }
         let line_count = explanation.lines.len();
         assert!(
             (2..=MAX_LINES).contains(&line_count),
-            "{name}, seed {}: {line_count} lines\n{rendered}",
+            "{name}, seed {}: {line_count} lines\n{explanation_text}",
             verdict.seed
         );
         let is_in_run = |line: &Line| line.at.step <= verdict.steps && line.at.node.0 < verdict.nodes;
-        assert!(explanation.lines.iter().all(is_in_run), "{name}: {rendered}");
-        assert_consistent(name, &verdict, &explanation);
-        let finding = verdict.violations().next();
-        // If a fact does not name its node, the violation was only detected there, and the
-        // explanation may omit that node.
-        for fact in finding.into_iter().flat_map(|finding| &finding.facts) {
-            let node = fact.at.node.to_string();
+        assert!(explanation.lines.iter().all(is_in_run), "{name}: {explanation_text}");
+        assert_consistent_with_trace(name, &verdict, &explanation);
+        let violation = verdict.violations().next();
+        // The explanation must mention each node that the violation's details name. A node where the
+        // violation was merely detected may be omitted.
+        for violation_detail in violation.into_iter().flat_map(|violation| &violation.facts) {
+            let node = violation_detail.at.node.to_string();
             assert!(
-                rendered.contains(&node) || !fact.text.contains(&node),
-                "{name}: nothing of {node}\n{rendered}"
+                explanation_text.contains(&node) || !violation_detail.text.contains(&node),
+                "{name}: nothing of {node}\n{explanation_text}"
             );
         }
         let section = find(name).expect("it is planted").section;
-        let section_override =
-            SECTION_OVERRIDES.iter().find(|(other, _)| other == name).map(|(_, section)| *section);
+        let section_override = CITED_SECTION_OVERRIDES
+            .iter()
+            .find(|(bug_name, _)| bug_name == name)
+            .map(|(_, section)| *section);
         assert!(
             blames_section(&explanation, section_override.unwrap_or(section))
-                || BUGS_WITHOUT_BLAME.contains(name),
-            "{name}, {section}:\n{rendered}"
+                || BUGS_WITHOUT_FAULTY_STEP.contains(name),
+            "{name}, {section}:\n{explanation_text}"
         );
     };
-    // A change to the node can move many seeds, so all failures are reported in one run.
-    let bugs = BUG_SEEDS.iter().filter(|(name, _)| !PERFORMANCE_BUGS.contains(name));
-    let failed: Vec<_> = bugs.filter(|bug| std::panic::catch_unwind(|| check(bug)).is_err()).collect();
-    assert!(failed.is_empty(), "{failed:?}");
+    // A change to the Raft implementation can invalidate many seeds at once, so check all bugs before
+    // failing.
+    let bugs = FAILING_SEED_BY_BUG.iter().filter(|(name, _)| !PERFORMANCE_BUGS.contains(name));
+    let failed_bugs: Vec<_> =
+        bugs.filter(|bug| std::panic::catch_unwind(|| check_bug(bug)).is_err()).collect();
+    assert!(failed_bugs.is_empty(), "{failed_bugs:?}");
 }
 
-/// In this run the node appends other entries after the faulty truncation, so the truncation is not
-/// its last log change before the crash.
+/// With this seed, the node appends more entries after the faulty log truncation, so the explanation
+/// must look further back than the last log change before the crash.
 #[test]
-fn resurrected_entry_is_blamed_on_earlier_truncation() {
+fn entry_reappearing_after_crash_is_blamed_on_unpersisted_truncation() {
     let (_, explanation) = explain_seed(&load_scenario("campaign/small"), Some("resurrects-truncated"), 16);
-    let truncation =
+    let truncation_line =
         explanation.lines.iter().find(|line| line.text.contains("in memory but leaves it on disk"));
     assert!(
-        truncation.is_some_and(|line| line.broken && line.section == "§5.3"),
+        truncation_line.is_some_and(|line| line.broken && line.section == "§5.3"),
         "{:#?}",
         render_lines(&explanation)
     );
 }
 
 #[test]
-fn commit_index_regression_shows_origin_of_higher_index() {
+fn commit_index_regression_explanation_shows_the_earlier_commit() {
     let text = render_lines(&explain_seed(&load_scenario("campaign/small"), Some("commit-goes-back"), 1).1);
     let find_line = |needle: &str| text.iter().position(|line| line.contains(needle));
-    let (commit_line, learn_line) = (find_line("n3 commits entry 5"), find_line("n2 learns from n3"));
+    let (commit_line, follower_commit_line) =
+        (find_line("n3 commits entry 5"), find_line("n2 learns from n3"));
     let regression_line = find_line("n2 lowers commitIndex from 5 to 2");
-    assert!(commit_line.is_some() && commit_line < learn_line && learn_line < regression_line, "{text:#?}");
+    assert!(
+        commit_line.is_some() && commit_line < follower_commit_line && follower_commit_line < regression_line,
+        "{text:#?}"
+    );
 }
 
 /// A node that restarts from a snapshot may treat the snapshot's entries as committed.
@@ -248,28 +270,33 @@ fn node_with_failing_pre_votes_is_not_reported_as_idle() {
     );
 }
 
-/// Each teaching scenario is small, and its explanation must cite the rule that its bug breaks.
+/// For each scenario in `scenarios/teaching`, the explanation must cite the section of the paper that
+/// the scenario's planted bug violates.
 #[test]
-fn teaching_scenario_explanation_cites_the_rule_of_its_bug() {
+fn tutorial_scenario_explanation_cites_paper_section_of_its_bug() {
     let folder = format!("{}/../../scenarios/teaching", env!("CARGO_MANIFEST_DIR"));
-    let mut files: Vec<String> = fs::read_dir(folder)
+    let mut scenario_names: Vec<String> = fs::read_dir(folder)
         .expect("there are stories")
         .map(|file| file.expect("it is listed").file_name().to_string_lossy().replace(".json", ""))
         .collect();
-    files.sort();
-    assert!(files.len() >= 20);
-    for file in files {
-        let scenario = load_scenario(&format!("teaching/{file}"));
+    scenario_names.sort();
+    assert!(scenario_names.len() >= 20);
+    for scenario_name in scenario_names {
+        let scenario = load_scenario(&format!("teaching/{scenario_name}"));
         let (Seeds::Fixed(seed) | Seeds::Free(Some(seed))) = scenario.seeds() else {
-            panic!("{file} has no seed of its own")
+            panic!("{scenario_name} has no seed of its own")
         };
         let (verdict, explanation) = explain_seed(&scenario, None, seed);
         let text = render_lines(&explanation).join("\n");
         match verdict.bug.as_deref().and_then(find) {
             Some(bug) => {
-                assert!(blames_section(&explanation, bug.section), "{file}, {}:\n{text}", bug.section)
+                assert!(
+                    blames_section(&explanation, bug.section),
+                    "{scenario_name}, {}:\n{text}",
+                    bug.section
+                )
             }
-            None => assert!(explanation.lines.is_empty(), "{file} holds:\n{text}"),
+            None => assert!(explanation.lines.is_empty(), "{scenario_name} holds:\n{text}"),
         }
     }
 }
@@ -279,31 +306,36 @@ fn figure_8_explanation_matches_the_paper() {
     let (verdict, explanation) =
         explain_seed(&load_scenario("paper/figure-8"), Some("commits-older-term"), 8);
     assert_eq!(verdict.violation.map(|violation| violation.property), Some(Property::LeaderCompleteness));
-    assert_eq!(render_lines(&explanation), FIGURE_8, "{}", render_lines(&explanation).join("\n"));
+    assert_eq!(render_lines(&explanation), FIGURE_8_EXPLANATION, "{}", render_lines(&explanation).join("\n"));
 }
 
-/// Compares recorded disks with what a live observer sees. The bug replaces earlier entries while
-/// leaving the log's length and last entry unchanged.
+/// Compares the disk contents in a recording with those seen during the run. The planted bug is a hard
+/// case: it replaces earlier entries without changing the log's length or last entry.
 #[test]
 fn recording_matches_live_disk_contents() {
     for seed in 1..=60 {
         let mut plan = load_scenario("campaign/small").plan(seed);
         plan.system.bug = Some("resurrects-truncated".to_owned());
-        let runner = || (SYSTEMS[0].runner)();
-        let (_, recording) = record(runner().as_mut(), plan.clone(), &Settings::default()).expect("it runs");
-        let stop_count = recording.moments().len();
-        let mut stop = 0;
+        let new_runner = || (SYSTEMS[0].runner)();
+        let (_, recording) =
+            record(new_runner().as_mut(), plan.clone(), &Settings::default()).expect("it runs");
+        let stop_point_count = recording.moments().len();
+        let mut stop_position = 0;
         let observer = move |cluster: &dyn ClusterState| {
             for node in (0..cluster.nodes()).map(NodeId) {
-                let recorded = recording.history(node).disk.entries_at(stop);
-                assert_eq!(recorded, cluster.stored(node).log, "seed {seed}, the disk of {node} at {stop}");
+                let recorded_log = recording.history(node).disk.entries_at(stop_position);
+                assert_eq!(
+                    recorded_log,
+                    cluster.stored(node).log,
+                    "seed {seed}, the disk of {node} at {stop_position}"
+                );
             }
-            stop += 1;
+            stop_position += 1;
             ControlFlow::Continue(())
         };
-        let settings = Settings { keep: Keep::All, ..Settings::default() };
-        runner().watched(plan, &settings, Box::new(observer)).expect("it runs");
-        assert!(stop_count > 10, "seed {seed}: {stop_count} moments");
+        let settings = Settings { keep: TraceRetention::All, ..Settings::default() };
+        new_runner().watched(plan, &settings, Box::new(observer)).expect("it runs");
+        assert!(stop_point_count > 10, "seed {seed}: {stop_point_count} moments");
     }
 }
 
@@ -311,52 +343,56 @@ fn recording_matches_live_disk_contents() {
 /// compaction.
 #[test]
 fn recording_retains_entries_covered_by_snapshots() {
-    let mut covered = 0;
+    let mut total_compacted_entries = 0;
     for seed in 1..=40 {
         let mut plan = load_scenario("campaign/small").plan(seed);
         plan.system.options.insert("snapshot_every".to_owned(), 3);
-        let runner = || (SYSTEMS[0].runner)();
-        let (_, recording) = record(runner().as_mut(), plan.clone(), &Settings::default()).expect("it runs");
-        let (mut stop, mut seen_entries) = (0, BTreeSet::new());
-        let covered_count = Arc::new(AtomicU64::new(0));
-        let counter = Arc::clone(&covered_count);
+        let new_runner = || (SYSTEMS[0].runner)();
+        let (_, recording) =
+            record(new_runner().as_mut(), plan.clone(), &Settings::default()).expect("it runs");
+        let (mut stop_position, mut seen_entries) = (0, BTreeSet::new());
+        let compacted_count = Arc::new(AtomicU64::new(0));
+        let observer_counter = Arc::clone(&compacted_count);
         let observer = move |cluster: &dyn ClusterState| {
             for node in (0..cluster.nodes()).map(NodeId) {
-                let (snapshot_index, stored) = (cluster.covered(node), cluster.stored(node));
+                let (snapshot_index, disk_state) = (cluster.covered(node), cluster.stored(node));
                 let history = recording.history(node);
-                let logs = [(&history.memory, snapshot_index), (&history.disk, stored.covered)];
-                assert_eq!(history.disk.entries_at(stop)[stored.covered as usize..], *stored.log);
+                let logs = [(&history.memory, snapshot_index), (&history.disk, disk_state.covered)];
+                assert_eq!(
+                    history.disk.entries_at(stop_position)[disk_state.covered as usize..],
+                    *disk_state.log
+                );
                 for (log, snapshot_index) in logs.into_iter().filter(|_| cluster.server(node).up) {
-                    let full_log = (1_u64..).zip(log.entries_at(stop));
+                    let full_log = (1_u64..).zip(log.entries_at(stop_position));
                     let full_log = full_log.map(|(index, entry)| (index, entry.term, entry.command));
-                    let (compacted, retained): (Vec<_>, Vec<_>) =
+                    let (compacted_entries, retained_entries): (Vec<_>, Vec<_>) =
                         full_log.partition(|(index, ..)| *index <= snapshot_index);
-                    seen_entries.extend(retained);
+                    seen_entries.extend(retained_entries);
                     assert!(
-                        compacted.iter().all(|entry| seen_entries.contains(entry)),
-                        "seed {seed}, {node} at {stop}"
+                        compacted_entries.iter().all(|entry| seen_entries.contains(entry)),
+                        "seed {seed}, {node} at {stop_position}"
                     );
-                    counter.fetch_add(compacted.len() as u64, Ordering::Relaxed);
+                    observer_counter.fetch_add(compacted_entries.len() as u64, Ordering::Relaxed);
                 }
             }
-            stop += 1;
+            stop_position += 1;
             ControlFlow::Continue(())
         };
-        let settings = Settings { keep: Keep::All, ..Settings::default() };
-        runner().watched(plan, &settings, Box::new(observer)).expect("it runs");
-        covered += covered_count.load(Ordering::Relaxed);
+        let settings = Settings { keep: TraceRetention::All, ..Settings::default() };
+        new_runner().watched(plan, &settings, Box::new(observer)).expect("it runs");
+        total_compacted_entries += compacted_count.load(Ordering::Relaxed);
     }
-    assert!(covered > 100_000, "snapshots stood for {covered} entries");
+    assert!(total_compacted_entries > 100_000, "snapshots stood for {total_compacted_entries} entries");
 }
 
 #[test]
-fn recorded_passing_run_has_same_digest_and_no_explanation() {
+fn recording_a_passing_run_does_not_change_its_digest() {
     let small_campaign = load_scenario("campaign/small");
     for seed in 1..=10 {
         let (verdict, explanation) = explain_seed(&small_campaign, None, seed);
-        let unrecorded =
+        let unrecorded_verdict =
             (SYSTEMS[0].runner)().run(small_campaign.plan(seed), &Settings::default()).expect("it runs");
-        assert_eq!((verdict.digest, verdict.history.is_none()), (unrecorded.digest, true));
+        assert_eq!((verdict.digest, verdict.history.is_none()), (unrecorded_verdict.digest, true));
         assert_eq!(explanation, Explanation::default(), "seed {seed}");
     }
 }
@@ -372,58 +408,68 @@ fn recording_agrees_with_trace() {
             &Settings::default(),
         )
         .expect("it runs");
-        let mut checked = 0;
-        for (index, record) in verdict.trace.iter().enumerate() {
-            let frame = recording.state(record.node, recording.moment_after(index));
+        let mut checked_records = 0;
+        for (trace_position, record) in verdict.trace.iter().enumerate() {
+            let node_state = recording.state(record.node, recording.moment_after(trace_position));
             match record.what {
                 RecordKind::Became(role) => {
-                    assert_eq!((frame.role, frame.term), (role, u64::from(record.term)))
+                    assert_eq!((node_state.role, node_state.term), (role, u64::from(record.term)))
                 }
-                RecordKind::Committed => assert_eq!(frame.commit_index, u64::from(record.b)),
+                RecordKind::Committed => assert_eq!(node_state.commit_index, u64::from(record.b)),
                 RecordKind::Crashed => {
                     assert!(
-                        !frame.up && recording.entry(record.node, 1, recording.moment_after(index)).is_none()
+                        !node_state.up
+                            && recording
+                                .entry(record.node, 1, recording.moment_after(trace_position))
+                                .is_none()
                     )
                 }
                 RecordKind::Received(_) => {
-                    assert!(recording.trace().send_pos(index).is_some_and(|sent| sent < index))
+                    assert!(
+                        recording
+                            .trace()
+                            .send_pos(trace_position)
+                            .is_some_and(|send_position| send_position < trace_position)
+                    )
                 }
                 _ => continue,
             }
-            checked += 1;
+            checked_records += 1;
         }
-        assert!(checked > 100, "seed {seed}: {checked} records checked");
-        let last = recording.moments().len() - 1;
+        assert!(checked_records > 100, "seed {seed}: {checked_records} records checked");
+        let last_stop = recording.moments().len() - 1;
         for node in (0..recording.nodes()).map(NodeId) {
-            let full_log = recording.history(node).memory.entries_at(last);
-            let entries = (1..=full_log.len() as u64).map(|index| recording.entry(node, index, last));
+            let full_log = recording.history(node).memory.entries_at(last_stop);
+            let entries = (1..=full_log.len() as u64).map(|index| recording.entry(node, index, last_stop));
             assert!(entries.eq(full_log.iter().map(|entry| Some(*entry))));
-            assert_eq!(full_log.len() as u64, recording.state(node, last).last_index);
+            assert_eq!(full_log.len() as u64, recording.state(node, last_stop).last_index);
         }
-        let arrived = recording.trace().message_paths().iter().filter(|path| path.arrived.is_some()).count();
-        let received =
+        let arrived_count =
+            recording.trace().message_paths().iter().filter(|path| path.arrived.is_some()).count();
+        let received_count =
             verdict.trace.iter().filter(|record| matches!(record.what, RecordKind::Received(_))).count();
-        assert_eq!(arrived, received, "seed {seed}");
+        assert_eq!(arrived_count, received_count, "seed {seed}");
     }
 }
 
-/// The indexed trace finds a step's event by search. It must return the step's first record,
-/// regardless of disk activity.
+/// The indexed trace finds the event that starts a simulation step by searching. The result must be
+/// the step's first trace record, regardless of disk activity.
 #[test]
-fn the_event_of_each_step_is_its_first_record() {
+fn step_lookup_returns_first_trace_record_of_each_step() {
     for seed in 1..=5 {
         let plan = load_scenario("campaign/default").plan(seed);
         let (verdict, recording) =
             record((SYSTEMS[0].runner)().as_mut(), plan, &Settings::default()).expect("it runs");
-        let mut first_records = BTreeMap::new();
-        for (index, record) in verdict.trace.iter().enumerate().filter(|(_, record)| record.step > 0) {
-            first_records.entry(record.step).or_insert(index);
+        let mut first_position_by_step = BTreeMap::new();
+        for (trace_position, record) in verdict.trace.iter().enumerate().filter(|(_, record)| record.step > 0)
+        {
+            first_position_by_step.entry(record.step).or_insert(trace_position);
         }
-        assert_eq!(first_records.len(), verdict.steps as usize, "seed {seed}");
-        for (step, index) in first_records {
+        assert_eq!(first_position_by_step.len(), verdict.steps as usize, "seed {seed}");
+        for (step, trace_position) in first_position_by_step {
             assert_eq!(
-                recording.trace().step_start(step).map(|(event, _)| event),
-                Some(index),
+                recording.trace().step_start(step).map(|(event_position, _)| event_position),
+                Some(trace_position),
                 "step {step}"
             );
         }
@@ -434,9 +480,9 @@ pub(crate) fn parse_scenario(text: &str) -> Scenario {
     Scenario::parse("made-up.json", text).unwrap_or_else(|errors| panic!("{}", errors[0]))
 }
 
-/// Long runs in which no leader is ever elected, each with its minimum number of steps. They expose
-/// any scan of the whole trace per step: the first has no acknowledgements to find, and in the
-/// second every refused vote needs a look-up of the vote that was granted instead.
+/// Scenarios in which no leader is ever elected, each with its minimum number of steps. They are long
+/// enough to expose explanation code that scans the whole trace per step. The first has no
+/// acknowledgements to find. In the second, each refused vote needs a look-up of the granted vote.
 const LEADERLESS_RUNS: [(&str, u32); 2] = [
     (
         r#"{ "version": 1, "name": "slow", "about": "Votes are durable too late.", "nodes": 5, "seed": 1,
@@ -461,7 +507,8 @@ fn long_leaderless_run_is_explained() {
     }
 }
 
-/// Recording a 20-minute failing run takes a gigabyte, so it is done only on request.
+/// Recording a failing run of 20 simulated minutes takes a gigabyte of memory, so a campaign does not
+/// record and explain such a run automatically.
 #[test]
 fn campaign_skips_automatic_explanation_of_very_long_run() {
     let long_scenario = parse_scenario(
@@ -474,9 +521,11 @@ fn campaign_skips_automatic_explanation_of_very_long_run() {
     let batch = Batch { scenario: &long_scenario, seeds, overrides: &overrides, runner: SYSTEMS[0].runner };
     let options = RunOptions { settings: Settings::default(), twice: false, tells_why: true, threads: 1 };
     let summaries = run(&[batch], &options, &AtomicBool::new(false), &mut |_| {});
-    let rendered = render_lines(&summaries[0].stories[&1]);
+    let explanation_text = render_lines(&summaries[0].stories[&1]);
     assert!(
-        rendered.len() == 1 && rendered[0].contains(" events") && rendered[0].contains("why`"),
-        "{rendered:#?}"
+        explanation_text.len() == 1
+            && explanation_text[0].contains(" events")
+            && explanation_text[0].contains("why`"),
+        "{explanation_text:#?}"
     );
 }

@@ -5,19 +5,19 @@ use crate::why::{explain_seed, load_scenario, parse_scenario, render_lines};
 use whitewater_sim::verdict::Outcome;
 
 /// A schedule, its planted bug, and the required and forbidden text of its explanation.
-struct Case {
+struct ExplanationCase {
     name: &'static str,
     bug: Option<&'static str>,
-    schedule: &'static str,
-    required: &'static [&'static str],
-    forbidden: &'static [&'static str],
+    schedule_json: &'static str,
+    required_phrases: &'static [&'static str],
+    forbidden_phrases: &'static [&'static str],
 }
 
-const CASES: &[Case] = &[
-    Case {
+const EXPLANATION_CASES: &[ExplanationCase] = &[
+    ExplanationCase {
         name: "an entry of an old leader arrives after the vote for a new one",
         bug: Some("heeds-old-leaders"),
-        schedule: r#""nodes": 3, "run_for": "1s", "timeline": [
+        schedule_json: r#""nodes": 3, "run_for": "1s", "timeline": [
             { "at": "10ms", "do": { "timeout": { "node": "n1" } } },
             { "when": "n1.commit >= 1", "after": "60ms", "do": { "isolate": { "node": "n1" } }, "for": "20ms" },
             { "when": "n1.commit >= 1", "after": "5ms", "do": { "request": { "node": "n1" } } },
@@ -27,88 +27,91 @@ const CASES: &[Case] = &[
             { "when": "n3.role == leader", "do": { "drop": { "from": "n3", "to": "n2", "kind": "append_entries" } }, "for": "50ms" },
             { "when": "n3.role == leader", "after": "5ms", "do": "release" } ],
             "expect": [{ "finally": "logs equal" }]"#,
-        required: &["n2 accepts n1's AppendEntries (term 1, entry 2), although it is in term 2 breaks §5.1"],
-        forbidden: &["n3 sends n2 prevLogIndex"],
+        required_phrases: &[
+            "n2 accepts n1's AppendEntries (term 1, entry 2), although it is in term 2 breaks §5.1",
+        ],
+        forbidden_phrases: &["n3 sends n2 prevLogIndex"],
     },
-    Case {
+    ExplanationCase {
         name: "a leader of an old term keeps a server from standing for election",
         bug: Some("resets-timer-on-any-rpc"),
-        schedule: r#""nodes": 3, "run_for": "1s", "timeline": [
+        schedule_json: r#""nodes": 3, "run_for": "1s", "timeline": [
             { "at": "10ms", "do": { "timeout": { "node": "n1" } } },
             { "when": "n1.commit >= 1", "after": "60ms", "do": { "isolate": { "node": "n1", "one_way": "in" } }, "standing": true },
             { "when": "n1.commit >= 1", "after": "70ms", "do": { "timeout": { "node": "n2" } } },
             { "when": "n2.role == leader", "after": "100ms", "do": { "crash": { "node": "n2" } }, "for": "500ms" } ]"#,
-        required: &[
+        required_phrases: &[
             "n2 has started no election since the faults ended §5.2",
             "n3 has started no election since the faults ended §5.2",
             "n3 resets its election timer on n1's heartbeat (term 1, prevLogIndex 1), although it is in term 2 breaks §5.2",
         ],
-        forbidden: &["commitIndex is 1 breaks"],
+        forbidden_phrases: &["commitIndex is 1 breaks"],
     },
-    Case {
+    ExplanationCase {
         name: "an entry stays where the leader sends another one",
         bug: Some("keeps-conflicting-entries"),
-        schedule: r#""nodes": 3, "run_for": "600ms", "timeline": [
+        schedule_json: r#""nodes": 3, "run_for": "600ms", "timeline": [
             { "at": "10ms", "do": { "timeout": { "node": "n1" } } },
             { "at": "30ms", "do": { "request": { "node": "n1", "count": 2 } } },
             { "at": "100ms", "do": { "isolate": { "node": "n1" } }, "for": "200ms" },
             { "at": "110ms", "do": { "request": { "node": "n1" } } },
             { "at": "120ms", "do": { "timeout": { "node": "n2" } } },
             { "at": "150ms", "do": { "request": { "node": "n2", "count": 2 } } } ]"#,
-        required: &[
+        required_phrases: &[
             "n1 accepts entry 4 (term 2) from n2 but keeps its conflicting entry 4 (term 1) breaks §5.3",
         ],
-        forbidden: &["beyond its commitIndex"],
+        forbidden_phrases: &["beyond its commitIndex"],
     },
-    Case {
+    ExplanationCase {
         name: "a message comes twice",
         bug: Some("appends-blindly"),
-        schedule: r#""nodes": 3, "run_for": "200ms", "timeline": [
+        schedule_json: r#""nodes": 3, "run_for": "200ms", "timeline": [
             { "at": "10ms", "do": { "timeout": { "node": "n1" } } },
             { "at": "10ms", "do": { "duplicate": { "kind": "append_entries", "to": "n2", "nth": 1, "takes": "5ms" } } },
             { "when": "n1.commit >= 1", "after": "20ms", "do": { "request": { "node": "n1", "count": 2 } } } ]"#,
-        required: &[
+        required_phrases: &[
             "n1's AppendEntries to n2 is duplicated",
             "n2 appends n1's entry 1 (term 1, no-op) at index 2, although it already has it breaks §5.3",
         ],
-        forbidden: &["but its own log has"],
+        forbidden_phrases: &["but its own log has"],
     },
-    Case {
+    ExplanationCase {
         name: "a leader hears nobody for good",
         bug: None,
-        schedule: r#""nodes": 3, "run_for": "1s", "timeline": [
+        schedule_json: r#""nodes": 3, "run_for": "1s", "timeline": [
             { "at": "10ms", "do": { "timeout": { "node": "n1" } } },
             { "at": "100ms", "do": { "isolate": { "node": "n1", "one_way": "in" } }, "standing": true } ],
             "expect": [{ "committed_at_least": 1000 }]"#,
-        required: &["a partition blocks messages to n1 from n2 and n3", "and it last acked index 2"],
-        forbidden: &[" breaks "],
+        required_phrases: &["a partition blocks messages to n1 from n2 and n3", "and it last acked index 2"],
+        forbidden_phrases: &[" breaks "],
     },
-    Case {
+    ExplanationCase {
         name: "acknowledged before the disk has it",
         bug: Some("forgets-log"),
-        schedule: r#""nodes": 3, "run_for": "1s", "disk": { "sync": "20ms", "crash_leaves": "nothing" }, "timeline": [
+        schedule_json: r#""nodes": 3, "run_for": "1s", "disk": { "sync": "20ms", "crash_leaves": "nothing" }, "timeline": [
             { "at": "10ms", "do": { "timeout": { "node": "n1" } } },
             { "at": "200ms", "do": { "request": { "node": "n1", "count": 4 } } },
             { "at": "206ms", "do": { "crash": { "node": "n3" } }, "for": "100ms" } ]"#,
-        required: &["n3 acks entry 2 to n1 before persisting it breaks figure 2"],
-        forbidden: &[],
+        required_phrases: &["n3 acks entry 2 to n1 before persisting it breaks figure 2"],
+        forbidden_phrases: &[],
     },
 ];
 
 #[test]
-fn explanation_blames_only_the_step_that_broke_the_rule() {
-    for Case { name, bug, schedule, required, forbidden } in CASES {
+fn explanations_of_reported_bugs_blame_only_the_faulty_step() {
+    for ExplanationCase { name, bug, schedule_json, required_phrases, forbidden_phrases } in EXPLANATION_CASES
+    {
         let scenario = parse_scenario(&format!(
-            r#"{{ "version": 1, "name": "case", "about": "{name}.", "seed": 1, "network": {{ "latency": "1ms" }}, {schedule} }}"#
+            r#"{{ "version": 1, "name": "case", "about": "{name}.", "seed": 1, "network": {{ "latency": "1ms" }}, {schedule_json} }}"#
         ));
         let (verdict, explanation) = explain_seed(&scenario, *bug, 1);
         assert_ne!(verdict.outcome(), Outcome::Held, "{name}");
-        let rendered = render_lines(&explanation).join("\n");
-        required.iter().for_each(|required| {
-            assert!(rendered.contains(required), "{name}: nobody says `{required}`\n{rendered}")
+        let explanation_text = render_lines(&explanation).join("\n");
+        required_phrases.iter().for_each(|phrase| {
+            assert!(explanation_text.contains(phrase), "{name}: nobody says `{phrase}`\n{explanation_text}")
         });
-        forbidden.iter().for_each(|forbidden| {
-            assert!(!rendered.contains(forbidden), "{name}: `{forbidden}` is false\n{rendered}")
+        forbidden_phrases.iter().for_each(|phrase| {
+            assert!(!explanation_text.contains(phrase), "{name}: `{phrase}` is false\n{explanation_text}")
         });
     }
 }
@@ -129,16 +132,17 @@ fn unmet_expectation_of_a_correct_cluster_blames_no_step() {
         ));
         let (verdict, explanation) = explain_seed(&scenario, None, 1);
         assert_eq!(verdict.outcome(), Outcome::Unmet);
-        let rendered = render_lines(&explanation).join("\n");
+        let explanation_text = render_lines(&explanation).join("\n");
         assert!(
-            rendered.ends_with("was not true at any time so far") && !rendered.contains(" breaks"),
-            "{rendered}"
+            explanation_text.ends_with("was not true at any time so far")
+                && !explanation_text.contains(" breaks"),
+            "{explanation_text}"
         );
     }
 }
 
-/// The lease holder's clock runs at half speed, and `lease_drift` allows no drift. The stale read
-/// is real, but the node broke no rule.
+/// The lease holder's clock runs at half speed, while the `lease_drift` setting allows no drift. The
+/// read is really stale, but the node followed the protocol, so no step may be marked as faulty.
 #[test]
 fn stale_read_from_excess_clock_drift_blames_no_step() {
     let (verdict, explanation) = explain_seed(&load_scenario("leadership/stale-lease"), None, 1);

@@ -15,9 +15,9 @@ use whitewater_sim::run::{Settings, Simulation};
 use whitewater_systems::SYSTEMS;
 use whitewater_systems::whitewater::{HONEST_AFTER, HONEST_IN};
 
-/// The time within which a leader without a quorum must step down, and its timer interval.
+/// The time within which a leader without a quorum must step down.
 const STEP_DOWN_LIMIT: Nanos = 100_000_000;
-const TICK: Nanos = 30_000_000;
+const TICK_INTERVAL: Nanos = 30_000_000;
 
 /// Three faulty nodes without a log. Either n1 stays leader forever, or n2 sends n3 a pre-vote
 /// request and n3 adopts its term.
@@ -26,39 +26,39 @@ struct FaultySystem {
 }
 
 #[derive(Default)]
-struct Node {
+struct FaultyNode {
     role: Role,
     term: Term,
 }
 
 impl System for FaultySystem {
-    type Replica = Node;
+    type Replica = FaultyNode;
 
     fn configure(config: &SystemConfig) -> Result<Self, Unsupported> {
         Ok(Self { stays_leader: config.options.contains_key("leads") })
     }
 
-    fn start(&self, start: StartState<'_>, effects: &mut Effects<'_, Node>) -> Node {
-        match (start.node.0, self.stays_leader) {
+    fn start(&self, start_state: StartState<'_>, effects: &mut Effects<'_, FaultyNode>) -> FaultyNode {
+        match (start_state.node.0, self.stays_leader) {
             (0, true) => {
-                effects.set_interval_timer(TICK);
-                return Node { role: Role::Leader, term: 1 };
+                effects.set_interval_timer(TICK_INTERVAL);
+                return FaultyNode { role: Role::Leader, term: 1 };
             }
             (1, false) => effects.send(NodeId(2), &1),
             _ => {}
         }
-        Node::default()
+        FaultyNode::default()
     }
 }
 
-impl Replica for Node {
+impl Replica for FaultyNode {
     type Message = Term;
 
     fn handle(&mut self, event: Event<'_, Term>, effects: &mut Effects<'_, Self>) {
         if let Event::Message { message, .. } = event {
             self.term = *message;
         } else {
-            effects.set_interval_timer(TICK);
+            effects.set_interval_timer(TICK_INTERVAL);
         }
     }
 
@@ -71,7 +71,7 @@ impl Replica for Node {
     }
 }
 
-impl Observe for Node {
+impl Observe for FaultyNode {
     fn look(&self) -> Observation {
         Observation { role: self.role, term: self.term, ..Observation::default() }
     }
@@ -88,21 +88,21 @@ impl Observe for Node {
 }
 
 /// Runs `FaultySystem` with these options. Returns the violated properties and the explanation lines.
-fn run_faulty_system(options: &str) -> (Vec<Property>, Vec<String>) {
+fn run_faulty_system(options_json: &str) -> (Vec<Property>, Vec<String>) {
     let scenario = format!(
         r#"{{ "version": 1, "name": "careless", "about": "Nobody writes.", "nodes": 3, "run_for": "200ms",
-              "settle": false, "network": {{ "latency": "5ms" }}, "system": {{ "careless": {{ {options} }} }} }}"#
+              "settle": false, "network": {{ "latency": "5ms" }}, "system": {{ "careless": {{ {options_json} }} }} }}"#
     );
     let plan = Scenario::parse("careless.json", &scenario).expect("it is a scenario").plan(1);
     let result = run_and_explain_plan(&mut Simulation::<FaultySystem>::new(), plan, &Settings::default());
     let (verdict, explanation) = result.expect("the system has its options");
-    (verdict.violations().map(|finding| finding.property).collect(), render_lines(&explanation))
+    (verdict.violations().map(|violation| violation.property).collect(), render_lines(&explanation))
 }
 
 #[test]
 fn node_that_adopts_a_pre_vote_term_is_blamed() {
-    let (violated, lines) = run_faulty_system("");
-    assert_eq!(violated, [Property::PreVoteChangesNothing]);
+    let (violated_properties, lines) = run_faulty_system("");
+    assert_eq!(violated_properties, [Property::PreVoteChangesNothing]);
     assert_eq!(
         lines,
         [
@@ -114,8 +114,8 @@ fn node_that_adopts_a_pre_vote_term_is_blamed() {
 
 #[test]
 fn leader_that_does_not_step_down_without_quorum_is_blamed() {
-    let (violated, lines) = run_faulty_system("\"leads\": 1");
-    assert_eq!(violated, [Property::StepsDownInTime]);
+    let (violated_properties, lines) = run_faulty_system("\"leads\": 1");
+    assert_eq!(violated_properties, [Property::StepsDownInTime]);
     assert_eq!(
         lines,
         [
@@ -126,25 +126,31 @@ fn leader_that_does_not_step_down_without_quorum_is_blamed() {
     );
 }
 
-/// A stale read is explained by how it was served, even before a client history can prove it.
+/// The explanation of a stale read must point to the step that served the read, even if the client
+/// history does not yet show a linearizability violation.
 #[test]
 fn stale_read_is_blamed_on_the_step_that_served_it() {
     let mut runner = (SYSTEMS[0].runner)();
-    let fix_options = BugFixOptions { after: HONEST_AFTER, at: HONEST_IN };
+    let bug_fix_options = BugFixOptions { after: HONEST_AFTER, at: HONEST_IN };
     let mut explained_count = 0;
     for seed in 1..=100 {
         let mut plan = load_scenario("campaign/small").plan(seed);
         plan.system.bug = Some("reads-locally".to_owned());
-        let check = check_blame(runner.as_mut(), &plan, fix_options).expect("it runs");
-        let first_violation = |check: &whitewater_campaign::blame_check::BlameCheck| {
-            check.verdict.violations().next().map(|finding| finding.property)
+        let blame_check = check_blame(runner.as_mut(), &plan, bug_fix_options).expect("it runs");
+        let first_violated_property = |blame_check: &whitewater_campaign::blame_check::BlameCheck| {
+            blame_check.verdict.violations().next().map(|violation| violation.property)
         };
-        let Some(check) = check.filter(|check| first_violation(check) == Some(Property::FreshReads)) else {
+        let Some(blame_check) = blame_check
+            .filter(|blame_check| first_violated_property(blame_check) == Some(Property::FreshReads))
+        else {
             continue;
         };
-        let lines = render_lines(&check.story).join("\n");
-        assert!(check.false_accusations.is_empty(), "seed {seed}:\n{lines}");
-        assert!(check.names_it && lines.contains(" serves read "), "seed {seed}:\n{lines}");
+        let explanation_text = render_lines(&blame_check.story).join("\n");
+        assert!(blame_check.false_accusations.is_empty(), "seed {seed}:\n{explanation_text}");
+        assert!(
+            blame_check.names_it && explanation_text.contains(" serves read "),
+            "seed {seed}:\n{explanation_text}"
+        );
         explained_count += 1;
     }
     assert!(explained_count > 0, "no run shows it first");

@@ -1,23 +1,23 @@
 //! `acknowledged_means_kept` (§5.3): an operation that was acknowledged to a client is, and stays,
 //! durable on a quorum of disks. The disks of crashed nodes count too.
 //!
-//! The checker tracks the highest acknowledged index. A prefix id identifies a whole log prefix, so
-//! this index covers everything below it. The disks are checked whenever entries may have been lost:
-//! at a crash, when a disk is wiped, and in the audit.
+//! The checker tracks only the highest acknowledged index, because the log prefix hash at that
+//! index covers all earlier entries. The disks are checked whenever entries may have been lost: at
+//! a crash, when a disk is wiped, and in the audit (the full comparison of all logs).
 
-use crate::checkers::commit_durability::durable_holders;
+use crate::checkers::commit_durability::nodes_with_durable_prefix;
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
 use crate::property::Property;
-use crate::state::commits::Commits;
-use crate::state::logs::Log;
-use crate::state::quorums::Quorums;
+use crate::state::commits::CommittedLog;
+use crate::state::logs::TrackedLog;
+use crate::state::quorums::QuorumTracker;
 use crate::types::{At, Command, Index};
 
-/// The highest index that was acknowledged to a client.
+/// Checks that the highest log index acknowledged to a client stays durable on a quorum.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Acknowledged {
-    highest: Option<ClientAck>,
+pub(crate) struct ClientAckChecker {
+    highest_ack: Option<ClientAck>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -27,16 +27,16 @@ struct ClientAck {
     at: At,
 }
 
-impl Acknowledged {
+impl ClientAckChecker {
     pub(crate) fn reset(&mut self) {
-        self.highest = None;
+        self.highest_ack = None;
     }
 
     /// Records a client response that confirms the log up to `index`.
     #[inline]
     pub(crate) fn on_response(&mut self, at: At, command: Command, index: Index) {
-        if self.highest.is_none_or(|ack| index > ack.index) {
-            self.highest = Some(ClientAck { index, command, at });
+        if self.highest_ack.is_none_or(|ack| index > ack.index) {
+            self.highest_ack = Some(ClientAck { index, command, at });
         }
     }
 
@@ -44,25 +44,26 @@ impl Acknowledged {
     pub(crate) fn check_durable(
         &self,
         at: At,
-        logs: &[Log],
-        commits: &Commits,
-        quorums: &Quorums,
+        logs: &[TrackedLog],
+        commits: &CommittedLog,
+        quorums: &QuorumTracker,
         findings: &mut Findings,
     ) {
         // A read of the initial state (index 0) depends on no entry.
-        let Some(ack) = self.highest.filter(|ack| ack.index > 0) else { return };
-        findings.observe(Property::AcknowledgedMeansKept);
-        let holder_bit = |(node, log): (usize, &Log)| u64::from(log.last_durable() >= ack.index) << node;
-        let (is_durable, holders) = match commits.id(ack.index) {
-            Some(id) => {
-                let holders = durable_holders(logs, ack.index, id);
-                (quorums.is_still_durable(holders), holders)
+        let Some(ack) = self.highest_ack.filter(|ack| ack.index > 0) else { return };
+        findings.mark_checked(Property::AcknowledgedMeansKept);
+        let durable_node_bit =
+            |(node, log): (usize, &TrackedLog)| u64::from(log.last_durable_index() >= ack.index) << node;
+        let (is_durable, durable_nodes) = match commits.hash_at(ack.index) {
+            Some(prefix_hash) => {
+                let durable_nodes = nodes_with_durable_prefix(logs, ack.index, prefix_hash);
+                (quorums.is_still_durable(durable_nodes), durable_nodes)
             }
-            // No node has reported this index as committed, so it has no prefix id yet. Only the
-            // length of each durable log can be checked.
+            // No node has reported this index as committed, so the expected prefix hash is unknown.
+            // Only the length of each durable log can be checked.
             None => {
-                let holders = logs.iter().enumerate().map(holder_bit).sum();
-                (quorums.is_any_quorum(holders), holders)
+                let durable_nodes = logs.iter().enumerate().map(durable_node_bit).sum();
+                (quorums.is_quorum_in_any_config(durable_nodes), durable_nodes)
             }
         };
         if is_durable {
@@ -70,10 +71,11 @@ impl Acknowledged {
         }
         findings.report(Property::AcknowledgedMeansKept, at, || {
             let ClientAck { index, command, at: acked_at } = ack;
-            let response = Statement::AnsweredAsOf { command, index };
-            let (disks, nodes) = quorums.tally(holders);
-            let durable_on = Statement::DurableOn { index, disks, nodes };
-            vec![Evidence::new(acked_at, response), Evidence::new(at, durable_on)]
+            let response_statement = Statement::AnsweredAsOf { command, index };
+            let (durable_count, voter_count) = quorums.count_voters(durable_nodes);
+            let durability_statement =
+                Statement::DurableOn { index, disks: durable_count, nodes: voter_count };
+            vec![Evidence::new(acked_at, response_statement), Evidence::new(at, durability_statement)]
         });
     }
 }

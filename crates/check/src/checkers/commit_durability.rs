@@ -1,29 +1,29 @@
 //! Commit durability (§5.3, thesis §10.2.1): a committed entry is durable on a quorum of disks, and stays there.
 //!
-//! The checker compares the prefix ids of the durable logs. An id identifies a whole prefix, so counting
-//! replicas of the last newly committed entry covers all earlier ones, and each index is counted once.
-//! The count is repeated only if a disk overwrites entries that were counted.
+//! The checker compares the prefix hashes of the durable logs. A hash identifies a whole log
+//! prefix, so counting the replicas of the last newly committed entry covers all earlier entries.
+//! Each index is counted once, unless a disk later overwrites entries that were counted.
 
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
 use crate::observe::Role;
 use crate::property::Property;
-use crate::state::commits::{CommitStatus, Commits};
-use crate::state::logs::Log;
+use crate::state::commits::{CommitStatus, CommittedLog};
+use crate::state::logs::TrackedLog;
 use crate::state::observations::ObservedStep;
-use crate::state::prefix_ids::PrefixId;
-use crate::state::quorums::Quorums;
+use crate::state::prefix_hashes::PrefixHash;
+use crate::state::quorums::QuorumTracker;
 use crate::types::{At, Index};
 
-/// The highest index up to which the committed log was found on a quorum of disks.
+/// Checks that committed entries are durable on a quorum, and tracks the highest verified index.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct CommitDurability {
-    verified_index: Index,
-    /// When `verified_index` was reached.
-    at: At,
+pub(crate) struct CommitDurabilityChecker {
+    verified_durable_index: Index,
+    /// The step in which `verified_durable_index` last advanced.
+    verified_at: At,
 }
 
-impl CommitDurability {
+impl CommitDurabilityChecker {
     pub(crate) fn reset(&mut self) {
         *self = Self::default();
     }
@@ -32,64 +32,81 @@ impl CommitDurability {
     pub(crate) fn on_step(
         &mut self,
         step: &ObservedStep,
-        logs: &[Log],
-        quorums: &mut Quorums,
+        logs: &[TrackedLog],
+        quorums: &mut QuorumTracker,
         findings: &mut Findings,
     ) {
-        // Replicas are counted when an index is first committed, not when other nodes learn of it.
-        let Some(commit) = step.commit.filter(|commit| commit.status != CommitStatus::Known) else { return };
-        findings.observe(Property::CommitDurability);
-        let holders = durable_holders(logs, commit.index, commit.id);
+        // Count an entry's replicas when it is first committed, not when other nodes learn of the commit.
+        let Some(commit) = step.commit.filter(|commit| commit.status != CommitStatus::AlreadyCommitted)
+        else {
+            return;
+        };
+        findings.mark_checked(Property::CommitDurability);
+        let durable_nodes = nodes_with_durable_prefix(logs, commit.index, commit.prefix_hash);
         // A leader that commits its own removal steps down in the same step.
         let was_leader =
             step.is_leader() || (step.before.role, step.before.term) == (Role::Leader, step.after.term);
-        if quorums.count_commit(step.at.node, was_leader, holders)
-            || quorums.count_sole_voter_commit(step.at.node, commit.index, holders)
+        if quorums.accept_commit_quorum(step.at.node, was_leader, durable_nodes)
+            || quorums.accept_sole_voter_commit(step.at.node, commit.index, durable_nodes)
         {
-            // A commit that contradicts the committed log has no prefix id there to recheck later.
+            // A commit that conflicts with the cluster's committed log is not stored in that log, so its
+            // durability cannot be rechecked later.
             if commit.status != CommitStatus::Conflicting {
-                (self.verified_index, self.at) = (commit.index, step.at);
+                (self.verified_durable_index, self.verified_at) = (commit.index, step.at);
             }
             return;
         }
         findings.report(Property::CommitDurability, step.at, || {
-            let (index, (disks, nodes)) = (commit.index, quorums.tally_at(step.at.node, was_leader, holders));
-            let durable = Statement::DurableOn { index, disks, nodes };
-            vec![Evidence::new(step.at, Statement::Committed { index }), Evidence::new(step.at, durable)]
+            let (index, (durable_count, voter_count)) =
+                (commit.index, quorums.count_voters_for_node(step.at.node, was_leader, durable_nodes));
+            let durability_statement =
+                Statement::DurableOn { index, disks: durable_count, nodes: voter_count };
+            vec![
+                Evidence::new(step.at, Statement::Committed { index }),
+                Evidence::new(step.at, durability_statement),
+            ]
         });
     }
 
-    /// Rechecks durability after a node has overwritten its durable entries from `from` on.
+    /// Rechecks durability after a node has overwritten its durable entries, starting at `from_index`.
     pub(crate) fn on_disk_overwrite(
         &mut self,
         at: At,
-        from: Index,
-        logs: &[Log],
-        commits: &Commits,
-        quorums: &Quorums,
+        from_index: Index,
+        logs: &[TrackedLog],
+        commits: &CommittedLog,
+        quorums: &QuorumTracker,
         findings: &mut Findings,
     ) {
         // Overwriting uncommitted entries is normal conflict resolution (§5.3).
-        if from > self.verified_index {
+        if from_index > self.verified_durable_index {
             return;
         }
-        let id = commits.id(self.verified_index).expect("what was counted is committed");
-        let holders = durable_holders(logs, self.verified_index, id);
+        let prefix_hash =
+            commits.hash_at(self.verified_durable_index).expect("what was counted is committed");
+        let durable_nodes = nodes_with_durable_prefix(logs, self.verified_durable_index, prefix_hash);
         // One disk may lose a committed entry, as long as a quorum still holds it.
-        if quorums.is_still_durable(holders) {
+        if quorums.is_still_durable(durable_nodes) {
             return;
         }
         findings.report(Property::CommitDurability, at, || {
-            let (index, (disks, nodes)) = (self.verified_index, quorums.tally(holders));
-            let lost = Statement::DiskReplaced { from, index, disks, nodes };
-            vec![Evidence::new(self.at, Statement::CommittedDurably { index }), Evidence::new(at, lost)]
+            let (index, (durable_count, voter_count)) =
+                (self.verified_durable_index, quorums.count_voters(durable_nodes));
+            let overwrite_statement =
+                Statement::DiskReplaced { from: from_index, index, disks: durable_count, nodes: voter_count };
+            vec![
+                Evidence::new(self.verified_at, Statement::CommittedDurably { index }),
+                Evidence::new(at, overwrite_statement),
+            ]
         });
     }
 }
 
-/// The set of nodes on which this log prefix is durable.
+/// Returns a bitmask of the nodes whose durable log has this prefix hash at `index`.
 #[inline]
-pub(crate) fn durable_holders(logs: &[Log], index: Index, id: PrefixId) -> u64 {
-    let holder_bit = |(node, log): (usize, &Log)| u64::from(log.durable(index) == Some(id)) << node;
-    logs.iter().enumerate().map(holder_bit).sum()
+pub(crate) fn nodes_with_durable_prefix(logs: &[TrackedLog], index: Index, prefix_hash: PrefixHash) -> u64 {
+    let durable_node_bit = |(node, log): (usize, &TrackedLog)| {
+        u64::from(log.durable_hash_at(index) == Some(prefix_hash)) << node
+    };
+    logs.iter().enumerate().map(durable_node_bit).sum()
 }

@@ -4,71 +4,75 @@
 //! So when a leader's commit index moves, the entry at the new index must be from its term. Two exceptions are
 //! safe: the entry was already committed, or every voter has stored it.
 
-use crate::checkers::commit_durability::durable_holders;
+use crate::checkers::commit_durability::nodes_with_durable_prefix;
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
 use crate::observe::Observe;
 use crate::property::Property;
-use crate::state::commits::{Commit, CommitStatus};
-use crate::state::logs::Log;
+use crate::state::commits::{CommitAdvance, CommitStatus};
+use crate::state::logs::TrackedLog;
 use crate::state::observations::ObservedStep;
-use crate::state::quorums::Quorums;
+use crate::state::quorums::QuorumTracker;
 use crate::types::{Index, NodeId};
 
-/// Checks a step in which a leader's commit index advanced. `holders_at_commit` returns the nodes that held
-/// an entry when the step first relied on its commit.
+/// Checks a step in which a leader's commit index advanced. `durable_nodes_at_commit` returns a bitmask
+/// of the nodes on which an entry was durable when the leader first treated the entry as committed.
 #[inline]
 pub(crate) fn on_step(
     step: &ObservedStep,
-    logs: &[Log],
-    quorums: &Quorums,
-    holders_at_commit: impl FnOnce(Index) -> u64,
+    logs: &[TrackedLog],
+    quorums: &QuorumTracker,
+    durable_nodes_at_commit: impl FnOnce(Index) -> u64,
     replica: &(impl Observe + ?Sized),
     findings: &mut Findings,
 ) {
     // The rule only restricts leaders. A follower adopts whatever commit index it is sent.
     let Some(commit) = step.commit.filter(|_| step.is_leader()) else { return };
-    findings.observe(Property::CommittedByTheRule);
+    findings.mark_checked(Property::CommittedByTheRule);
     let (term, index) = (step.after.term, commit.index);
     // An entry of the leader's own term may always be committed by counting replicas.
     let Some(entry_term) = replica.term(index).filter(|&entry_term| entry_term != term) else { return };
-    // Some systems start as leader. The entries in their snapshot were committed earlier.
+    // In some implementations a node starts as leader. The entries in its snapshot were committed
+    // earlier.
     if step.before.term == 0 && index <= replica.snapshot().0 {
         return;
     }
-    // A copy that became durable only after the step relied on the commit does not count.
-    let holders = durable_holders(logs, index, commit.id) & holders_at_commit(index);
-    // In both cases no later leader can lack the entry, so figure 8 cannot occur.
-    if commit.status == CommitStatus::Known
-        || is_on_every_voter(step.at.node, commit, holders, quorums, replica)
+    // Ignore copies that became durable only after the leader had treated the entry as committed.
+    let durable_nodes =
+        nodes_with_durable_prefix(logs, index, commit.prefix_hash) & durable_nodes_at_commit(index);
+    // If the entry was already committed or is on every voter, no later leader can lack it, so the
+    // scenario in figure 8 of the paper cannot occur.
+    if commit.status == CommitStatus::AlreadyCommitted
+        || is_on_every_voter(step.at.node, commit, durable_nodes, quorums, replica)
     {
         return;
     }
     findings.report(Property::CommittedByTheRule, step.at, || {
-        let before = Statement::HadCommitted { index: commit.previous_index };
-        let after = Statement::LeaderCommitted { term, index, of: entry_term };
-        vec![Evidence::new(step.before_at, before), Evidence::new(step.at, after)]
+        let previous_commit = Statement::HadCommitted { index: commit.previous_index };
+        let new_commit = Statement::LeaderCommitted { term, index, of: entry_term };
+        vec![Evidence::new(step.before_at, previous_commit), Evidence::new(step.at, new_commit)]
     });
 }
 
-/// Returns true if the entry is durable on every voter. A leader that exposes matchIndex must also
-/// know this: otherwise it counted only a majority, and was safe by accident.
+/// Returns true if the entry is durable on every voter. If the leader exposes matchIndex, every
+/// voter's matchIndex must cover the entry too. Otherwise the leader counted only a majority, and
+/// the commit was safe by accident.
 #[cold]
 fn is_on_every_voter(
     leader: NodeId,
-    commit: Commit,
-    holders: u64,
-    quorums: &Quorums,
+    commit: CommitAdvance,
+    durable_nodes: u64,
+    quorums: &QuorumTracker,
     replica: &(impl Observe + ?Sized),
 ) -> bool {
-    let leader_knows =
+    let leader_knows_match =
         |node| node == leader || replica.progress(node).is_none_or(|peer| peer.match_index >= commit.index);
-    // The step may also have changed the configuration, so either one counts.
-    quorums.around_step(leader).iter().any(|members| {
+    // The step may have changed the configuration, so accept either the old or the new configuration.
+    quorums.configs_around_step(leader).iter().any(|members| {
         let voters = members.voters | members.outgoing;
         let nodes = (0..NodeId::MAX as u8).map(NodeId);
         voters != 0
-            && voters & !holders == 0
-            && nodes.filter(|node| voters & node.bit() != 0).all(leader_knows)
+            && voters & !durable_nodes == 0
+            && nodes.filter(|node| voters & node.bit() != 0).all(leader_knows_match)
     })
 }

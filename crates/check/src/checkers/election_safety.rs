@@ -5,25 +5,25 @@
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
 use crate::property::Property;
-use crate::state::by_term::ByTerm;
+use crate::state::by_term::TermMap;
 use crate::state::observations::ObservedStep;
 use crate::types::{At, NodeId, Term};
 
-/// The leader of each term.
+/// Checks that each term has at most one leader.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct ElectionSafety {
-    /// The first observation of a leader in each term. Its `node` is the leader.
-    leader_of: ByTerm<At>,
+pub(crate) struct ElectionSafetyChecker {
+    /// For each term, when a leader was first observed, and which node it was.
+    first_leader_by_term: TermMap<At>,
 }
 
-impl ElectionSafety {
+impl ElectionSafetyChecker {
     pub(crate) fn reset(&mut self) {
-        self.leader_of.clear();
+        self.first_leader_by_term.clear();
     }
 
     /// The first node that was observed as leader of `term`.
     pub(crate) fn leader_of(&self, term: Term) -> Option<NodeId> {
-        self.leader_of.get(term).map(|at| at.node)
+        self.first_leader_by_term.get(term).map(|at| at.node)
     }
 
     #[inline]
@@ -31,14 +31,16 @@ impl ElectionSafety {
         if !step.became_leader() {
             return;
         }
-        findings.observe(Property::ElectionSafety);
+        findings.mark_checked(Property::ElectionSafety);
         let (term, at) = (step.after.term, step.at);
-        let first = *self.leader_of.get_or_insert_with(term, || at);
-        // The same node may become leader of a term again, if its system resumes after a restart.
-        if first.node != at.node {
+        let first_leader = *self.first_leader_by_term.get_or_insert_with(term, || at);
+        // The same node may become leader of a term twice, because some implementations resume
+        // leadership after a restart.
+        if first_leader.node != at.node {
             let leader_evidence = |at: At| Evidence::new(at, Statement::Leads { term });
-            findings
-                .report(Property::ElectionSafety, at, || vec![leader_evidence(first), leader_evidence(at)]);
+            findings.report(Property::ElectionSafety, at, || {
+                vec![leader_evidence(first_leader), leader_evidence(at)]
+            });
         }
     }
 }

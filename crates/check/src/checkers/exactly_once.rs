@@ -1,35 +1,40 @@
 //! Exactly once (thesis §6.3): a retried request may be in the log twice. The second entry must not
 //! change the state, and must return the same result as the first.
 //!
-//! The history holds the index at which each command was first applied, and the State Machine Safety checker holds the
-//! result and the state after each index. This checker only compares the two entries.
+//! The client history stores the index at which each command was first applied. The State Machine
+//! Safety checker stores the result and state hash of each index. This checker only compares the
+//! original entry with its duplicate.
 
-use crate::checkers::state_machine_safety::Application;
+use crate::checkers::state_machine_safety::AppliedEntry;
 use crate::finding::Findings;
 use crate::finding::statement::{Effect, Evidence, Statement};
 use crate::property::Property;
 use crate::types::Index;
 
-/// Checks the first application of a duplicate entry, whose command took effect at a lower index.
-/// `before` is the application of the preceding index. `is_latest` is false if the session has sent a newer
-/// command since: the state machine has then dropped the cached result, so the results may differ.
+/// Checks the application of a duplicate entry, whose command already took effect at a lower index.
+/// `preceding` is the application of the entry just before the duplicate. `is_latest_in_session` is false if the
+/// session has since sent a newer command. The state machine has then dropped its cached result, so
+/// the duplicate may return a different result.
 #[inline]
 pub(crate) fn check_duplicate(
-    (first_index, first): (Index, &Application),
-    before: &Application,
-    (index, duplicate): (Index, &Application),
-    is_latest: bool,
+    (first_index, original): (Index, &AppliedEntry),
+    preceding: &AppliedEntry,
+    (index, duplicate): (Index, &AppliedEntry),
+    is_latest_in_session: bool,
     findings: &mut Findings,
 ) {
-    findings.observe(Property::ExactlyOnce);
-    let state_changed = duplicate.state_hash != before.state_hash;
+    findings.mark_checked(Property::ExactlyOnce);
+    let state_changed = duplicate.state_hash != preceding.state_hash;
     // A session caches only its latest result, so an older duplicate may return a different one.
-    if !state_changed && (duplicate.result == first.result || !is_latest) {
+    if !state_changed && (duplicate.result == original.result || !is_latest_in_session) {
         return;
     }
     findings.report(Property::ExactlyOnce, duplicate.at, || {
-        let evidence = |index: Index, applied: &Application, effect| {
-            Evidence::new(applied.at, Statement::Applied { index, command: applied.command, then: effect })
+        let apply_evidence = |index: Index, application: &AppliedEntry, effect| {
+            Evidence::new(
+                application.at,
+                Statement::Applied { index, command: application.command, then: effect },
+            )
         };
         let duplicate_effect = if state_changed {
             Effect::ChangedAgain(duplicate.result)
@@ -37,8 +42,8 @@ pub(crate) fn check_duplicate(
             Effect::Result(duplicate.result)
         };
         vec![
-            evidence(first_index, first, Effect::Result(first.result)),
-            evidence(index, duplicate, duplicate_effect),
+            apply_evidence(first_index, original, Effect::Result(original.result)),
+            apply_evidence(index, duplicate, duplicate_effect),
         ]
     });
 }

@@ -1,7 +1,7 @@
 //! Leader Append-Only (§5.3): a leader never overwrites or deletes entries of its own log.
 //!
-//! The checker compares an observation with the one before. It uses the real change of the log, so a replica that
-//! reports too low an index costs time but does not violate the property.
+//! The checker compares a node's log before and after each step. It uses the actual difference, so
+//! a replica that reports too low a first changed index does not cause a false violation.
 
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
@@ -15,11 +15,12 @@ pub(crate) fn on_step(step: &ObservedStep, findings: &mut Findings) {
     if !step.stayed_leader() {
         return;
     }
-    findings.observe(Property::LeaderAppendOnly);
-    let Some(change) = step.change.filter(|change| change.removes_entries()) else { return };
+    findings.mark_checked(Property::LeaderAppendOnly);
+    let Some(log_change) = step.log_change.filter(|log_change| log_change.removes_entries()) else { return };
     findings.report(Property::LeaderAppendOnly, step.at, || {
-        let log_before = Statement::LeadsWithLog { term: step.after.term, last: change.last_before };
-        let changed = Statement::ChangedOwnLog { from: change.from };
-        vec![Evidence::new(step.before_at, log_before), Evidence::new(step.at, changed)]
+        let log_before =
+            Statement::LeadsWithLog { term: step.after.term, last: log_change.previous_last_index };
+        let overwrite_statement = Statement::ChangedOwnLog { from: log_change.from_index };
+        vec![Evidence::new(step.before_at, log_before), Evidence::new(step.at, overwrite_statement)]
     });
 }

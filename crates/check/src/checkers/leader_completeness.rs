@@ -1,51 +1,55 @@
 //! Leader Completeness (§5.4): a leader holds every entry that was committed in an earlier term.
 //!
-//! Each commit is stored under the current term of the node that first showed it. A new leader is compared with the
-//! commits of lower terms. A commit that is stored later under a lower term is compared with the leaders of higher
-//! terms.
+//! Each commit is stored under the current term of the node that first reported it. A new leader is
+//! compared with the commits of lower terms. A commit that arrives late, under a lower term, is
+//! compared with the leaders of higher terms.
 //!
-//! One maximum over all terms would be wrong. A candidate of term 5 may be paused while term 6 commits entries. If it
-//! then receives its votes, it leads term 5, and it correctly does not have those entries.
+//! A single highest commit index over all terms would give false violations. A candidate of term 5
+//! may be paused while term 6 commits entries. If the candidate then receives its votes, it leads
+//! term 5 and legitimately lacks those entries.
 //!
-//! A prefix id identifies a whole prefix, so the highest commit of the lower terms covers all of them.
+//! A prefix hash identifies a whole log prefix, so checking the highest commit of the lower terms
+//! covers all earlier commits.
 
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
 use crate::property::Property;
-use crate::state::by_term::ByTerm;
-use crate::state::commits::{Commit, CommitStatus};
-use crate::state::logs::Log;
-use crate::state::observations::{Nodes, ObservedStep};
-use crate::state::prefix_ids::PrefixId;
+use crate::state::by_term::TermMap;
+use crate::state::commits::{CommitAdvance, CommitStatus};
+use crate::state::logs::TrackedLog;
+use crate::state::observations::{ObservedNodes, ObservedStep};
+use crate::state::prefix_hashes::PrefixHash;
 use crate::types::{At, Index, Term};
 
-/// The max number of conflicting commits that are stored. A single one already means a broken cluster.
-const MAX_CONFLICTS: usize = 64;
+/// The max number of conflicting commits to store. Even one such commit is a safety violation.
+const MAX_CONFLICTING_COMMITS: usize = 64;
 
-/// The committed prefixes, by term.
+/// Checks that every leader has the log prefixes that were committed in lower terms.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct LeaderCompleteness {
-    /// For each term, the highest commit of this term or a lower one. The index never decreases by term.
-    highest_by_term: ByTerm<CommittedPrefix>,
-    /// Commits that contradict the committed log, and so cannot be compared by their index.
-    conflicts: Vec<CommittedPrefix>,
+pub(crate) struct LeaderCompletenessChecker {
+    /// For each term, the highest commit made in that term or a lower one. The commit indexes are
+    /// therefore non-decreasing as the term rises.
+    highest_commit_by_term: TermMap<CommittedPrefix>,
+    /// Commits that conflict with the cluster's committed log. A higher commit does not cover them,
+    /// so each is checked separately.
+    conflicting_commits: Vec<CommittedPrefix>,
 }
 
-/// A committed prefix.
+/// A committed log prefix, identified by its last index and its hash.
 #[derive(Clone, Copy, Debug)]
 struct CommittedPrefix {
     index: Index,
-    id: PrefixId,
-    /// The node that first showed the commit, and when.
+    prefix_hash: PrefixHash,
+    /// The node that first reported the commit, and when.
     at: At,
-    /// The term of that node at that time.
+    /// The current term of the node that first reported the commit.
     term: Term,
 }
 
-impl LeaderCompleteness {
+impl LeaderCompletenessChecker {
     pub(crate) fn reset(&mut self) {
-        self.highest_by_term.clear();
-        self.conflicts.clear();
+        self.highest_commit_by_term.clear();
+        self.conflicting_commits.clear();
     }
 
     /// Compares a new leader with old commits, and a new commit with the live leaders.
@@ -53,8 +57,8 @@ impl LeaderCompleteness {
     pub(crate) fn on_step(
         &mut self,
         step: &ObservedStep,
-        nodes: &Nodes,
-        logs: &[Log],
+        nodes: &ObservedNodes,
+        logs: &[TrackedLog],
         findings: &mut Findings,
     ) {
         if step.became_leader() {
@@ -65,87 +69,102 @@ impl LeaderCompleteness {
         }
     }
 
-    fn check_new_leader(&self, step: &ObservedStep, log: &Log, findings: &mut Findings) {
-        findings.observe(Property::LeaderCompleteness);
+    fn check_new_leader(&self, step: &ObservedStep, log: &TrackedLog, findings: &mut Findings) {
+        findings.mark_checked(Property::LeaderCompleteness);
         let term = step.after.term;
-        // Only commits of earlier terms bind this leader (§5.4). Later ones may have happened while its
-        // votes were in flight.
-        let highest = self.highest_by_term.below(term).map(|(_, prefix)| prefix);
-        let conflicts = self.conflicts.iter().filter(|conflict| conflict.term < term);
-        for prefix in highest.into_iter().chain(conflicts) {
-            check_leader_has(step.at, step.at, term, log, prefix, findings);
+        // A leader needs only the commits of earlier terms (§5.4). Later terms may have committed entries
+        // while this leader's votes were in flight.
+        let highest_commit = self.highest_commit_by_term.last_below(term).map(|(_, prefix)| prefix);
+        let conflicting_commits = self.conflicting_commits.iter().filter(|conflict| conflict.term < term);
+        for prefix in highest_commit.into_iter().chain(conflicting_commits) {
+            check_leader_has_prefix(step.at, step.at, term, log, prefix, findings);
         }
     }
 
     fn check_new_commit(
         &mut self,
         step: &ObservedStep,
-        commit: Commit,
-        nodes: &Nodes,
-        logs: &[Log],
+        commit: CommitAdvance,
+        nodes: &ObservedNodes,
+        logs: &[TrackedLog],
         findings: &mut Findings,
     ) {
         let term = step.after.term;
-        let prefix = CommittedPrefix { index: commit.index, id: commit.id, at: step.at, term };
+        let prefix =
+            CommittedPrefix { index: commit.index, prefix_hash: commit.prefix_hash, at: step.at, term };
         match commit.status {
-            // Leaders were checked against a known commit, or a stored conflict, when it was first seen.
-            CommitStatus::Known => return,
-            CommitStatus::New(_) => self.record_commit(prefix),
+            // A commit that was seen before, conflicting or not, was checked against the leaders at that time.
+            CommitStatus::AlreadyCommitted => return,
+            CommitStatus::NewlyCommitted(_) => self.record_commit(prefix),
             CommitStatus::Conflicting if self.record_conflict(prefix) => {}
             CommitStatus::Conflicting => return,
         }
         // A stale leader can commit late, after leaders of higher terms were elected and checked.
-        for leader in nodes.leaders_above(term).filter(|&leader| leader != step.at.node) {
-            let last = &nodes.last[leader.slot()];
-            let leader_at = At { node: leader, ..last.at };
-            check_leader_has(step.at, leader_at, last.state.term, &logs[leader.slot()], &prefix, findings);
+        for leader in nodes.leaders_above_term(term).filter(|&leader| leader != step.at.node) {
+            let last_observation = &nodes.last_observed[leader.slot()];
+            let leader_at = At { node: leader, ..last_observation.at };
+            check_leader_has_prefix(
+                step.at,
+                leader_at,
+                last_observation.state.term,
+                &logs[leader.slot()],
+                &prefix,
+                findings,
+            );
         }
     }
 
-    /// Stores a commit under its term, and under the higher terms whose highest commit is lower.
+    /// Records a commit as the highest of its own term and of every higher term, except where a
+    /// higher index is already recorded.
     fn record_commit(&mut self, prefix: CommittedPrefix) {
         // A new term starts with the highest commit of the terms below it.
-        let below = self.highest_by_term.below(prefix.term).map_or(prefix, |&(_, below)| below);
-        self.highest_by_term.get_or_insert_with(prefix.term, || below);
-        for highest in self.highest_by_term.at_least_mut(prefix.term) {
-            // The indexes never decrease by term, so all higher terms already cover this commit.
-            if highest.index >= prefix.index {
+        let lower_term_commit = self
+            .highest_commit_by_term
+            .last_below(prefix.term)
+            .map_or(prefix, |&(_, lower_term_commit)| lower_term_commit);
+        self.highest_commit_by_term.get_or_insert_with(prefix.term, || lower_term_commit);
+        for highest_commit in self.highest_commit_by_term.values_from_term_mut(prefix.term) {
+            // The recorded indexes are non-decreasing, so all higher terms already cover this commit.
+            if highest_commit.index >= prefix.index {
                 break;
             }
-            *highest = prefix;
+            *highest_commit = prefix;
         }
     }
 
-    /// Stores a contradicting commit. Returns false if it was stored before or if the list is full.
+    /// Stores a conflicting commit. Returns false if it is already stored or if the list is full.
     fn record_conflict(&mut self, prefix: CommittedPrefix) -> bool {
-        let is_new = self.conflicts.len() < MAX_CONFLICTS
-            && self.conflicts.iter().all(|conflict| conflict.id != prefix.id);
+        let is_new = self.conflicting_commits.len() < MAX_CONFLICTING_COMMITS
+            && self.conflicting_commits.iter().all(|conflict| conflict.prefix_hash != prefix.prefix_hash);
         if is_new {
-            self.conflicts.push(prefix);
+            self.conflicting_commits.push(prefix);
         }
         is_new
     }
 }
 
-/// Reports a violation if a leader lacks the committed prefix. `leader_at` gives the leader, and the time
-/// since which it has been in this state.
-fn check_leader_has(
+/// Reports a violation if a leader's log lacks the committed prefix. `leader_at` identifies the
+/// leader and the step in which its observed state last changed.
+fn check_leader_has_prefix(
     at: At,
     leader_at: At,
     term: Term,
-    log: &Log,
+    log: &TrackedLog,
     prefix: &CommittedPrefix,
     findings: &mut Findings,
 ) {
     let index = prefix.index;
-    let actual_id = log.memory.id(index);
-    if actual_id == Some(prefix.id) {
+    let leader_prefix_hash = log.in_memory.hash_at(index);
+    if leader_prefix_hash == Some(prefix.prefix_hash) {
         return;
     }
     findings.report(Property::LeaderCompleteness, at, || {
         vec![
             Evidence::new(prefix.at, Statement::CommittedIn { index, term: prefix.term }),
-            Evidence::new(leader_at, Statement::LeadsWithout { term, index, other: actual_id.is_some() }),
+            Evidence::new(
+                leader_at,
+                Statement::LeadsWithout { term, index, other: leader_prefix_hash.is_some() },
+            ),
         ]
     });
 }

@@ -1,112 +1,127 @@
 //! Log Matching (§5.3): entries with the same index and term are equal, and so are all entries before them.
 //!
-//! The checker remembers, for each index and term, the first entry that was observed there, with the id of the prefix
-//! that ends with it. Most indexes have entries of only one term. So the main table has one row per index, for the
-//! highest term, and the rows of lower terms are in a separate map.
+//! For each index and term, the checker remembers the first entry observed there and the hash of
+//! the log prefix that ends with it. Most indexes only ever have entries of one term. So a vector
+//! holds the entry with the highest term at each index, and a separate map holds the entries of
+//! lower terms.
 
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
 use crate::property::Property;
-use crate::state::prefix_ids::PrefixId;
+use crate::state::prefix_hashes::PrefixHash;
 use crate::types::{At, Command, Entry, Index, Term};
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
-/// The first observed entry of each index and term, with the id of its prefix.
+/// Checks Log Matching against the first entry that was observed at each index and term.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct LogMatching {
-    /// One row per index, starting with index 1.
-    rows: Vec<Row>,
-    /// The rows of lower terms.
-    older_rows: BTreeMap<(Index, Term), Row>,
-    /// The first conflict in the log that is being read: its index, the known row and the new row.
-    conflict: Option<(Index, Row, Row)>,
+pub(crate) struct LogMatchingChecker {
+    /// The observed entry with the highest term at each log index, starting at index 1.
+    entries: Vec<ObservedEntry>,
+    /// The observed entries whose term is lower than the highest term seen at their index.
+    older_term_entries: BTreeMap<(Index, Term), ObservedEntry>,
+    /// The first conflict found in the current step: its index, the known entry and the new entry.
+    first_conflict: Option<(Index, ObservedEntry, ObservedEntry)>,
 }
 
-/// An entry, and when it was first observed.
+/// A log entry, with the hash of its log prefix and the step in which it was first observed.
 #[derive(Clone, Copy, Debug)]
-struct Row {
+struct ObservedEntry {
     term: Term,
     command: Option<Command>,
-    id: PrefixId,
+    prefix_hash: PrefixHash,
     at: At,
 }
 
-impl LogMatching {
+impl LogMatchingChecker {
     pub(crate) fn reset(&mut self) {
-        self.rows.clear();
-        self.older_rows.clear();
-        self.conflict = None;
+        self.entries.clear();
+        self.older_term_entries.clear();
+        self.first_conflict = None;
     }
 
-    /// Records that the node's log has `entry` at `index`. The entries of a log are passed in order, so an
-    /// index is at most one past the longest log so far. The exception is an entry after a snapshot of an
-    /// unknown log, which is ignored.
+    /// Records that a node's log has `entry` at `index`. Entries are passed in log order, so `index` is
+    /// at most one past the longest log so far. The exception is an entry that follows a snapshot which
+    /// matches no observed log. Such an entry is ignored.
     #[inline]
-    pub(crate) fn on_entry(&mut self, at: At, index: Index, entry: Entry, id: PrefixId) {
-        let new = Row { term: entry.term, command: entry.command, id, at };
-        let known_len = self.rows.len();
-        let Some(row) = self.rows.get_mut(index as usize - 1) else {
-            // An entry after a snapshot of an unknown log would leave a gap in the table, so skip it.
+    pub(crate) fn on_entry(&mut self, at: At, index: Index, entry: Entry, prefix_hash: PrefixHash) {
+        let new_entry = ObservedEntry { term: entry.term, command: entry.command, prefix_hash, at };
+        let known_len = self.entries.len();
+        let Some(observed) = self.entries.get_mut(index as usize - 1) else {
+            // An entry that follows a snapshot matching no observed log would leave a gap, so skip it.
             if index as usize - 1 == known_len {
-                self.rows.push(new);
+                self.entries.push(new_entry);
             }
             return;
         };
-        let first = match new.term.cmp(&row.term) {
-            Ordering::Equal => *row,
-            Ordering::Less => *self.older_rows.entry((index, new.term)).or_insert(new),
+        let first_entry = match new_entry.term.cmp(&observed.term) {
+            Ordering::Equal => *observed,
+            Ordering::Less => *self.older_term_entries.entry((index, new_entry.term)).or_insert(new_entry),
             Ordering::Greater => {
-                // Keep the row of the lower term: other nodes may still hold that entry.
-                let lower = std::mem::replace(row, new);
-                self.older_rows.insert((index, lower.term), lower);
+                // Keep the entry of the lower term, because other nodes may still hold it.
+                let lower_term_entry = std::mem::replace(observed, new_entry);
+                self.older_term_entries.insert((index, lower_term_entry.term), lower_term_entry);
                 return;
             }
         };
         // Same index and term, so the whole prefixes must be identical (§5.3).
-        if first.id != id {
-            self.conflict.get_or_insert((index, first, new));
+        if first_entry.prefix_hash != prefix_hash {
+            self.first_conflict.get_or_insert((index, first_entry, new_entry));
         }
     }
 
     /// The highest index that was observed in any log.
     pub(crate) fn last_index(&self) -> Index {
-        self.rows.len() as Index
+        self.entries.len() as Index
     }
 
-    /// The id of the log that ends with the entry of this index and term; `None` if no log was observed with this
-    /// entry.
-    pub(crate) fn id(&self, index: Index, term: Term) -> Option<PrefixId> {
-        let row = self.rows.get(usize::try_from(index.checked_sub(1)?).ok()?)?;
-        if row.term == term { Some(row.id) } else { self.older_rows.get(&(index, term)).map(|row| row.id) }
+    /// The hash of the log prefix that ends at this index and term; `None` if no observed log has such
+    /// an entry.
+    pub(crate) fn prefix_hash_at(&self, index: Index, term: Term) -> Option<PrefixHash> {
+        let observed = self.entries.get(usize::try_from(index.checked_sub(1)?).ok()?)?;
+        if observed.term == term {
+            Some(observed.prefix_hash)
+        } else {
+            self.older_term_entries.get(&(index, term)).map(|observed| observed.prefix_hash)
+        }
     }
 
-    /// The last entry of the log that ends at this index and has this id; `None` if no such log was observed.
-    pub(crate) fn entry(&self, index: Index, id: PrefixId) -> Option<Entry> {
-        let row = self.rows.get(usize::try_from(index.checked_sub(1)?).ok()?)?;
-        let older = || self.older_rows.range((index, 0)..=(index, Term::MAX)).map(|(_, row)| row);
-        let row = if row.id == id { row } else { older().find(|row| row.id == id)? };
-        Some(Entry { term: row.term, command: row.command })
+    /// The last entry of the log prefix with this last index and hash; `None` if it was never observed.
+    pub(crate) fn entry(&self, index: Index, prefix_hash: PrefixHash) -> Option<Entry> {
+        let observed = self.entries.get(usize::try_from(index.checked_sub(1)?).ok()?)?;
+        let older_entries =
+            || self.older_term_entries.range((index, 0)..=(index, Term::MAX)).map(|(_, observed)| observed);
+        let observed = if observed.prefix_hash == prefix_hash {
+            observed
+        } else {
+            older_entries().find(|observed| observed.prefix_hash == prefix_hash)?
+        };
+        Some(Entry { term: observed.term, command: observed.command })
     }
 
     /// Reports the conflict, if any, found while reading the changed part of a log.
     #[inline]
     pub(crate) fn on_step(&mut self, at: At, findings: &mut Findings) {
-        // While all logs are empty, the property has not been tested.
-        if !self.rows.is_empty() {
-            findings.observe(Property::LogMatching);
+        // Count Log Matching as checked only once some log has an entry.
+        if !self.entries.is_empty() {
+            findings.mark_checked(Property::LogMatching);
         }
-        if let Some((index, first, second)) = self.conflict.take() {
-            findings.report(Property::LogMatching, at, || evidence(index, first, second));
+        if let Some((index, first_entry, second_entry)) = self.first_conflict.take() {
+            findings
+                .report(Property::LogMatching, at, || conflict_evidence(index, first_entry, second_entry));
         }
     }
 }
 
-/// The two entries. If they are equal, their prefixes differ.
-fn evidence(index: Index, first: Row, second: Row) -> Vec<Evidence> {
-    let entry_evidence = |row: Row, prefix_differs| {
-        let entry = Entry { term: row.term, command: row.command };
-        Evidence::new(row.at, Statement::Holds { index, entry, after_others: prefix_differs })
+/// Describes two conflicting entries for the violation report. If both have the same command, the
+/// conflict is in the entries before them.
+fn conflict_evidence(index: Index, first_entry: ObservedEntry, second_entry: ObservedEntry) -> Vec<Evidence> {
+    let entry_evidence = |observed: ObservedEntry, prefix_differs| {
+        let entry = Entry { term: observed.term, command: observed.command };
+        Evidence::new(observed.at, Statement::Holds { index, entry, after_others: prefix_differs })
     };
-    vec![entry_evidence(first, false), entry_evidence(second, first.command == second.command)]
+    vec![
+        entry_evidence(first_entry, false),
+        entry_evidence(second_entry, first_entry.command == second_entry.command),
+    ]
 }

@@ -1,7 +1,7 @@
 //! The checkers: one file for each property, and one folder for each feature that has several.
 //!
-//! Each checker has its own data, takes the changes of a step, and reports violations. A checker does not use the data
-//! of another one; shared data is passed to it.
+//! Each checker keeps its own state, examines what changed in a step, and reports violations. A
+//! checker does not read another checker's state; shared state is passed in as arguments.
 
 pub(crate) mod acknowledged;
 pub(crate) mod commit_durability;

@@ -2,71 +2,77 @@
 //! next crash. A matchIndex never decreases during a leader's term. Also, matchIndex < nextIndex and
 //! applied <= commit <= last.
 //!
-//! The checker compares an observation with the one before, and remembers the highest matchIndex for each leader and
-//! peer. After a step it checks only the peers that sent or received a message in this step. The audit checks all of
-//! them.
+//! The checker compares a node's state before and after each step, and remembers the highest
+//! matchIndex for each leader and peer. After a step it checks only the peers that the leader
+//! exchanged messages with in that step. The audit (the full comparison of all logs) checks every
+//! peer.
 
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
-use crate::internal::exercised::Check;
+use crate::internal::exercised::OptionalCheck;
 use crate::observe::{Observation, Observe, Role};
 use crate::property::Property;
 use crate::state::observations::ObservedStep;
 use crate::types::{At, Index, NodeId, Term};
 
-/// The matchIndex of each leader and peer, and which of them to check.
+/// Checks that commitIndex, lastApplied and matchIndex never decrease and stay within their bounds.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Monotonicity {
-    voters: usize,
-    /// One row for each leader, with one entry for each peer.
-    match_indexes: Vec<MatchRecord>,
-    /// For each node, the peers that it exchanged messages with in its current step, as a set.
-    active_peers: Vec<u64>,
+pub(crate) struct MonotonicityChecker {
+    node_count: usize,
+    /// The highest observed matchIndex, as a matrix with one row per leader and one column per peer.
+    match_indexes: Vec<ObservedMatchIndex>,
+    /// For each node, a bitmask of the peers that it exchanged messages with in its current step.
+    contacted_peers: Vec<u64>,
     /// The nodes whose disks were wiped, and their terms at the time.
-    wiped: Vec<(NodeId, Term)>,
+    wiped_nodes: Vec<(NodeId, Term)>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-struct MatchRecord {
+struct ObservedMatchIndex {
     index: Index,
     at: At,
 }
 
-impl Monotonicity {
-    pub(crate) fn reset(&mut self, voters: usize) {
-        self.voters = voters;
+impl MonotonicityChecker {
+    pub(crate) fn reset(&mut self, node_count: usize) {
+        self.node_count = node_count;
         self.match_indexes.clear();
-        self.match_indexes.resize(voters * voters, MatchRecord::default());
-        self.wiped.clear();
-        self.active_peers.clear();
-        self.active_peers.resize(voters, 0);
+        self.match_indexes.resize(node_count * node_count, ObservedMatchIndex::default());
+        self.wiped_nodes.clear();
+        self.contacted_peers.clear();
+        self.contacted_peers.resize(node_count, 0);
     }
 
     /// Records that the current step of `node` exchanges a message with `peer`.
     #[inline]
-    pub(crate) fn mark_peer(&mut self, node: NodeId, peer: NodeId) {
-        // The system chooses the peer, so it may be outside the cluster.
-        if peer.slot() < self.voters {
-            self.active_peers[node.slot()] |= peer.bit();
+    pub(crate) fn record_peer_contact(&mut self, node: NodeId, peer: NodeId) {
+        // The system under test supplies the peer's id, so the id may be outside the cluster.
+        if peer.slot() < self.node_count {
+            self.contacted_peers[node.slot()] |= peer.bit();
         }
     }
 
-    /// Forgets the matchIndex of nodes that have joined or left this leader's voters or learners, because
-    /// the leader may reset their progress.
-    pub(crate) fn reset_peers(&mut self, leader: NodeId, nodes: u64) {
-        let row = &mut self.match_indexes[leader.slot() * self.voters..][..self.voters];
-        let is_reset = |(node, _): &(usize, &mut MatchRecord)| nodes >> node & 1 == 1;
-        row.iter_mut().enumerate().filter(is_reset).for_each(|(_, record)| *record = MatchRecord::default());
+    /// Forgets the leader's matchIndex for the nodes in `nodes`. These nodes have joined or left its
+    /// voters or learners, so the leader may reset their replication progress.
+    pub(crate) fn reset_match_indexes(&mut self, leader: NodeId, node_mask: u64) {
+        let leader_row = &mut self.match_indexes[leader.slot() * self.node_count..][..self.node_count];
+        let is_reset = |(node, _): &(usize, &mut ObservedMatchIndex)| node_mask >> node & 1 == 1;
+        leader_row
+            .iter_mut()
+            .enumerate()
+            .filter(is_reset)
+            .for_each(|(_, record)| *record = ObservedMatchIndex::default());
     }
 
-    /// The node lost the entries that it acknowledged up to `term`. Leaders of those terms may lower its
-    /// matchIndex, and repeatedly, because acknowledgements from before the wipe can still be in flight.
+    /// Records that the node's disk was wiped in `term`, losing entries that it had acknowledged.
+    /// Leaders up to that term may lower the node's matchIndex, even repeatedly, because
+    /// acknowledgements from before the wipe can still be in flight.
     pub(crate) fn on_wipe(&mut self, node: NodeId, term: Term) {
-        self.wiped.push((node, term));
+        self.wiped_nodes.push((node, term));
     }
 
     pub(crate) fn on_crash(&mut self, node: NodeId) {
-        self.active_peers[node.slot()] = 0;
+        self.contacted_peers[node.slot()] = 0;
     }
 
     #[inline]
@@ -76,36 +82,39 @@ impl Monotonicity {
         replica: &(impl Observe + ?Sized),
         findings: &mut Findings,
     ) {
-        findings.observe(Property::Monotonicity);
+        findings.mark_checked(Property::Monotonicity);
         let (before, after) = (&step.before, &step.after);
-        let decreased = after.commit_index < before.commit_index || after.last_applied < before.last_applied;
+        let has_decreased =
+            after.commit_index < before.commit_index || after.last_applied < before.last_applied;
         // Entries that a snapshot covers are committed, even if the node restarted with a lower commit index.
-        let applied_ahead =
+        let applied_past_commit =
             after.last_applied > after.commit_index && after.last_applied > replica.snapshot().0;
-        let out_of_bounds = applied_ahead || after.commit_index > after.last_index;
-        if decreased || out_of_bounds {
-            report(step, findings);
+        let out_of_bounds = applied_past_commit || after.commit_index > after.last_index;
+        if has_decreased || out_of_bounds {
+            report_index_violation(step, findings);
         }
         // matchIndex is reinitialized after each election (figure 2).
         if step.became_leader() {
-            let row = step.at.node.slot() * self.voters;
-            self.match_indexes[row..row + self.voters].fill(MatchRecord::default());
+            let row_start = step.at.node.slot() * self.node_count;
+            self.match_indexes[row_start..row_start + self.node_count].fill(ObservedMatchIndex::default());
         }
     }
 
-    /// Checks the peers of this step, if the node is leader.
+    /// If the node is leader, checks matchIndex and nextIndex for the peers that it exchanged messages
+    /// with in this step.
     #[inline]
-    pub(crate) fn check_progress(
+    pub(crate) fn check_contacted_peers(
         &mut self,
         at: At,
-        after: &Observation,
+        state: &Observation,
         replica: &(impl Observe + ?Sized),
         findings: &mut Findings,
     ) {
-        let peers = std::mem::take(&mut self.active_peers[at.node.slot()]);
-        // Only peers that this step exchanged messages with are checked. The audit covers the rest.
-        if peers != 0 && after.role == Role::Leader {
-            self.check_peers(at, after.term, peers, replica, findings);
+        let peer_mask = std::mem::take(&mut self.contacted_peers[at.node.slot()]);
+        // Check only the peers that the leader exchanged messages with in this step. The full log audit
+        // checks the other peers.
+        if peer_mask != 0 && state.role == Role::Leader {
+            self.check_peers(at, state.term, peer_mask, replica, findings);
         }
     }
 
@@ -115,13 +124,13 @@ impl Monotonicity {
         &mut self,
         at: At,
         term: Term,
-        mut peers: u64,
+        mut peer_mask: u64,
         replica: &(impl Observe + ?Sized),
         findings: &mut Findings,
     ) {
-        while peers != 0 {
-            let peer = NodeId(peers.trailing_zeros() as u8);
-            peers &= peers - 1;
+        while peer_mask != 0 {
+            let peer = NodeId(peer_mask.trailing_zeros() as u8);
+            peer_mask &= peer_mask - 1;
             self.check_peer(at, term, peer, replica, findings);
         }
     }
@@ -136,57 +145,71 @@ impl Monotonicity {
         findings: &mut Findings,
     ) {
         let Some(progress) = replica.progress(peer) else { return };
-        findings.exercise(Check::MatchIndex);
-        let (index, next_index) = (progress.match_index, progress.next_index);
-        let highest = &mut self.match_indexes[at.node.slot() * self.voters + peer.slot()];
+        findings.mark_exercised(OptionalCheck::MatchIndex);
+        let (match_index, next_index) = (progress.match_index, progress.next_index);
+        let highest_match = &mut self.match_indexes[at.node.slot() * self.node_count + peer.slot()];
         // A leader may lower the matchIndex of a peer that has lost its disk.
-        if index < highest.index
-            && !self.wiped.iter().any(|&(node, wiped_term)| node == peer && term <= wiped_term)
+        if match_index < highest_match.index
+            && !self.wiped_nodes.iter().any(|&(node, wiped_term)| node == peer && term <= wiped_term)
         {
-            let before = *highest;
+            let previous_match = *highest_match;
             let match_evidence =
                 move |at, index| Evidence::new(at, Statement::MatchIndex { term, index, peer });
-            let evidence = move || vec![match_evidence(before.at, before.index), match_evidence(at, index)];
+            let evidence = move || {
+                vec![match_evidence(previous_match.at, previous_match.index), match_evidence(at, match_index)]
+            };
             findings.report(Property::Monotonicity, at, evidence);
-        } else if next_index <= index {
-            let match_statement = Statement::MatchIndex { term, index, peer };
+        } else if next_index <= match_index {
+            let match_statement = Statement::MatchIndex { term, index: match_index, peer };
             let next_statement = Statement::NextIndex { term, index: next_index, peer };
             let evidence =
                 move || vec![Evidence::new(at, match_statement), Evidence::new(at, next_statement)];
             findings.report(Property::Monotonicity, at, evidence);
         }
-        if index > highest.index {
-            *highest = MatchRecord { index, at };
+        if match_index > highest_match.index {
+            *highest_match = ObservedMatchIndex { index: match_index, at };
         }
     }
 
     /// Reports a log that changed by an implausibly large number of entries.
     #[cold]
-    pub(crate) fn report_implausible_log(at: At, last_before: Index, last: Index, findings: &mut Findings) {
-        let tracked = Statement::FollowedUpTo { index: last_before };
-        let reported = Statement::ReportedTooFar { last };
+    pub(crate) fn report_implausible_log(
+        at: At,
+        previous_last_index: Index,
+        last_index: Index,
+        findings: &mut Findings,
+    ) {
+        let tracked_statement = Statement::FollowedUpTo { index: previous_last_index };
+        let reported_statement = Statement::ReportedTooFar { last: last_index };
         findings.report(Property::Monotonicity, at, || {
-            vec![Evidence::new(at, tracked), Evidence::new(at, reported)]
+            vec![Evidence::new(at, tracked_statement), Evidence::new(at, reported_statement)]
         });
     }
 }
 
-/// Reports the first of the four rules that the observation violates.
+/// Reports the first rule that the node broke: commitIndex decreased, lastApplied decreased,
+/// lastApplied exceeds commitIndex, or commitIndex exceeds the last log index.
 #[cold]
-fn report(step: &ObservedStep, findings: &mut Findings) {
+fn report_index_violation(step: &ObservedStep, findings: &mut Findings) {
     let (before, after) = (&step.before, &step.after);
-    let commit = |index| Statement::CommitIndex { index };
-    let applied = |index| Statement::AppliedUpTo { index };
-    let last = |last| Statement::LogUpTo { last };
-    let facts = if after.commit_index < before.commit_index {
-        [(step.before_at, commit(before.commit_index)), (step.at, commit(after.commit_index))]
+    let commit_statement = |index| Statement::CommitIndex { index };
+    let applied_statement = |index| Statement::AppliedUpTo { index };
+    let log_end_statement = |last_index| Statement::LogUpTo { last: last_index };
+    let statements = if after.commit_index < before.commit_index {
+        [
+            (step.before_at, commit_statement(before.commit_index)),
+            (step.at, commit_statement(after.commit_index)),
+        ]
     } else if after.last_applied < before.last_applied {
-        [(step.before_at, applied(before.last_applied)), (step.at, applied(after.last_applied))]
+        [
+            (step.before_at, applied_statement(before.last_applied)),
+            (step.at, applied_statement(after.last_applied)),
+        ]
     } else if after.last_applied > after.commit_index {
-        [(step.at, commit(after.commit_index)), (step.at, applied(after.last_applied))]
+        [(step.at, commit_statement(after.commit_index)), (step.at, applied_statement(after.last_applied))]
     } else {
-        [(step.at, last(after.last_index)), (step.at, commit(after.commit_index))]
+        [(step.at, log_end_statement(after.last_index)), (step.at, commit_statement(after.commit_index))]
     };
-    let evidence = || facts.into_iter().map(|(at, statement)| Evidence::new(at, statement)).collect();
+    let evidence = || statements.into_iter().map(|(at, statement)| Evidence::new(at, statement)).collect();
     findings.report(Property::Monotonicity, step.at, evidence);
 }

@@ -1,8 +1,9 @@
 //! One vote per term (§5.2): a node votes for at most one candidate in a term, even across restarts.
 //!
-//! A vote is a granted reply, or a RequestVote that the node sends as candidate. The vote on a node's disk does not
-//! count, because some libraries store the leader there. Such a library may also grant a late request of the leader. So
-//! a vote for the node that already leads the term is not a violation: it elects no second leader.
+//! A vote is a granted reply, or a RequestVote that the node sends as candidate. The `votedFor` on
+//! a node's disk does not count, because some libraries store the current leader there. Such a
+//! library may also grant a delayed RequestVote from that leader. So a vote for the node that
+//! already leads the term is not a violation: it cannot elect a second leader.
 //!
 //! A candidate that is not a voter need not vote for itself.
 //!
@@ -12,14 +13,14 @@ use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
 use crate::observe::{Kind, MessageInfo};
 use crate::property::Property;
-use crate::state::by_term::ByTerm;
+use crate::state::by_term::TermMap;
 use crate::types::{At, NodeId, Term};
 
-/// The votes of all nodes.
+/// Records every node's votes, and checks that no node votes for two candidates in one term.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct OneVoteATerm {
+pub(crate) struct OneVotePerTermChecker {
     /// For each voter, its first vote in each term.
-    votes: Vec<ByTerm<Vote>>,
+    votes: Vec<TermMap<Vote>>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -39,31 +40,32 @@ pub(crate) fn voted_candidate(at: At, to: NodeId, info: &MessageInfo) -> Option<
     }
 }
 
-impl OneVoteATerm {
-    pub(crate) fn reset(&mut self, voters: usize) {
-        self.votes.resize_with(voters, ByTerm::default);
-        self.votes.iter_mut().for_each(ByTerm::clear);
+impl OneVotePerTermChecker {
+    pub(crate) fn reset(&mut self, node_count: usize) {
+        self.votes.resize_with(node_count, TermMap::default);
+        self.votes.iter_mut().for_each(TermMap::clear);
     }
 
-    /// Checks the vote in a sent message, if any. `leader` returns the known leader of the message's term.
+    /// Checks the vote in a sent message, if any. `term_leader` returns the known leader of the message's term.
     #[inline]
     pub(crate) fn on_send(
         &mut self,
         at: At,
         to: NodeId,
         info: &MessageInfo,
-        leader: impl FnOnce() -> Option<NodeId>,
+        term_leader: impl FnOnce() -> Option<NodeId>,
         findings: &mut Findings,
     ) {
         let Some(candidate) = voted_candidate(at, to, info) else { return };
-        findings.observe(Property::OneVoteATerm);
+        findings.mark_checked(Property::OneVoteATerm);
         let (voter, term, vote) = (at.node, info.term, Vote { candidate, at });
-        let first = *self.votes[voter.slot()].get_or_insert_with(term, || vote);
+        let first_vote = *self.votes[voter.slot()].get_or_insert_with(term, || vote);
         // A second vote for the term's established leader cannot elect another leader.
-        if first.candidate != candidate && leader() != Some(candidate) {
-            let evidence =
+        if first_vote.candidate != candidate && term_leader() != Some(candidate) {
+            let vote_evidence =
                 |vote: Vote| Evidence::new(vote.at, Statement::Voted { candidate: vote.candidate, term });
-            findings.report(Property::OneVoteATerm, at, || vec![evidence(first), evidence(vote)]);
+            findings
+                .report(Property::OneVoteATerm, at, || vec![vote_evidence(first_vote), vote_evidence(vote)]);
         }
     }
 
@@ -82,15 +84,16 @@ impl OneVoteATerm {
         let Some(vote) = self.votes[at.node.slot()].get(term) else { return };
         if vote.candidate == candidate && leader.map_or(candidate != at.node, |leader| leader == candidate) {
             findings.report(Property::OneVoteATerm, at, || {
-                let voted = Evidence::new(vote.at, Statement::Voted { candidate, term });
-                vec![voted, Evidence::new(at, Statement::DiskHolds { term, vote: None })]
+                let vote_evidence = Evidence::new(vote.at, Statement::Voted { candidate, term });
+                vec![vote_evidence, Evidence::new(at, Statement::DiskHolds { term, vote: None })]
             });
         }
     }
 
-    /// Forgets the node's votes for itself from term `first` on: it crashed before they were durable.
-    pub(crate) fn forget_own_votes(&mut self, node: NodeId, first: Term) {
-        self.votes[node.slot()].retain(|term, vote| term < first || vote.candidate != node);
+    /// Forgets the node's votes for itself in `first_term` and later terms, because the node crashed before
+    /// those votes were durable.
+    pub(crate) fn forget_self_votes(&mut self, node: NodeId, first_term: Term) {
+        self.votes[node.slot()].retain(|term, vote| term < first_term || vote.candidate != node);
     }
 
     /// Forgets all votes of a node, because a new node reuses its id.

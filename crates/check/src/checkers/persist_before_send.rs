@@ -1,26 +1,29 @@
-//! Persist before send (figure 2): a message never promises a term, a vote or an entry that is not durable.
+//! Persist before send (figure 2): a node sends no message that relies on a term, vote or entry
+//! that is not yet durable.
 //!
-//! Rejections, pre-votes and heartbeat replies promise nothing. Neither does a RequestVote: the candidate's own
-//! vote must be durable only when it counts that vote to become leader.
+//! Rejections, pre-votes and heartbeat replies rely on no durable state. Neither does a
+//! RequestVote: the candidate's own vote must be durable only when the candidate counts that vote
+//! to become leader.
 //!
 //! The checker tracks the term and vote on each disk, and checks them when a message is sent. An
-//! acknowledged entry can be checked only at the end of the step, when the in-memory log is known. So the
-//! checker stores the prefix id of the durable log at the send, and compares it at the end of the step.
+//! acknowledged entry can be checked only at the end of the step, when the in-memory log is known.
+//! So the checker saves the durable log's prefix hash at send time, and compares it at the end of
+//! the step.
 
 use crate::checkers::one_vote_a_term;
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
-use crate::internal::exercised::Check;
+use crate::internal::exercised::OptionalCheck;
 use crate::observe::{Kind, MessageInfo, Observe};
 use crate::property::Property;
-use crate::state::logs::Log;
-use crate::state::prefix_ids::PrefixId;
+use crate::state::logs::TrackedLog;
+use crate::state::prefix_hashes::PrefixHash;
 use crate::types::{At, Index, NodeId, Term};
 
 /// The term and vote on each disk, and the acknowledgements that remain to be checked.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct PersistBeforeSend {
-    nodes: Vec<SenderState>,
+pub(crate) struct PersistBeforeSendChecker {
+    senders: Vec<SenderState>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -28,10 +31,10 @@ struct SenderState {
     term: Term,
     vote: Option<NodeId>,
     /// When the term and the vote became durable.
-    at: At,
+    persisted_at: At,
     /// The last term in which the node requested votes, as long as its own vote is not durable.
-    unsynced_candidacy: Option<Term>,
-    /// The acknowledgements of the unfinished step.
+    unsynced_self_vote_term: Option<Term>,
+    /// The log acknowledgements that the node has sent in its current step, to be checked when it ends.
     pending_acks: Vec<PendingAck>,
 }
 
@@ -39,56 +42,57 @@ struct SenderState {
 struct PendingAck {
     term: Term,
     index: Index,
-    /// The id of the disk's log up to `index` when the message was sent.
-    durable_id: Option<PrefixId>,
+    /// The prefix hash of the durable log at `index` when the acknowledgement was sent.
+    durable_prefix_hash: Option<PrefixHash>,
     to: NodeId,
     at: At,
 }
 
-impl PersistBeforeSend {
-    pub(crate) fn reset(&mut self, voters: usize) {
-        self.nodes.resize_with(voters, SenderState::default);
-        for sender in &mut self.nodes {
-            (sender.term, sender.vote, sender.at) = (0, None, At::default());
-            sender.unsynced_candidacy = None;
+impl PersistBeforeSendChecker {
+    pub(crate) fn reset(&mut self, node_count: usize) {
+        self.senders.resize_with(node_count, SenderState::default);
+        for sender in &mut self.senders {
+            (sender.term, sender.vote, sender.persisted_at) = (0, None, At::default());
+            sender.unsynced_self_vote_term = None;
             sender.pending_acks.clear();
         }
     }
 
     pub(crate) fn on_durable(&mut self, at: At, term: Term, vote: Option<NodeId>) {
-        let sender = &mut self.nodes[at.node.slot()];
-        (sender.term, sender.vote, sender.at) = (term, vote, at);
-        // Once the self-vote or a later term is durable, a crash cannot free the node to vote again.
-        sender.unsynced_candidacy =
-            sender.unsynced_candidacy.filter(|&term| !sender.is_durable(term, Some(at.node)));
+        let sender = &mut self.senders[at.node.slot()];
+        (sender.term, sender.vote, sender.persisted_at) = (term, vote, at);
+        // Once the self-vote or a later term is durable, the node cannot vote again in the term of its
+        // candidacy, even after a crash.
+        sender.unsynced_self_vote_term =
+            sender.unsynced_self_vote_term.filter(|&term| !sender.is_durable(term, Some(at.node)));
     }
 
     /// The vote in `term` that is on the node's disk.
     pub(crate) fn durable_vote(&self, node: NodeId, term: Term) -> Option<NodeId> {
-        let sender = &self.nodes[node.slot()];
+        let sender = &self.senders[node.slot()];
         sender.vote.filter(|_| sender.term == term)
     }
 
-    /// Returns true if the message promises a term or a vote that is not durable.
+    /// Checks an outgoing message. Returns true if it relies on a term or vote that is not durable.
     #[inline]
     pub(crate) fn on_send(
         &mut self,
         at: At,
         to: NodeId,
         info: &MessageInfo,
-        log: &Log,
+        log: &TrackedLog,
         findings: &mut Findings,
     ) -> bool {
-        findings.observe(Property::PersistBeforeSend);
-        let sender = &mut self.nodes[at.node.slot()];
+        findings.mark_checked(Property::PersistBeforeSend);
+        let sender = &mut self.senders[at.node.slot()];
         // The acknowledged entries are known only at the end of the step, so record what the disk
         // holds now and compare it then.
         if let Some(index) = info.acknowledged.filter(|&index| index > 0) {
-            findings.exercise(Check::Acknowledgements);
+            findings.mark_exercised(OptionalCheck::Acknowledgements);
             sender.pending_acks.push(PendingAck {
                 term: info.term,
                 index,
-                durable_id: log.durable(index),
+                durable_prefix_hash: log.durable_hash_at(index),
                 to,
                 at,
             });
@@ -98,59 +102,64 @@ impl PersistBeforeSend {
         {
             return false;
         }
-        findings.report(Property::PersistBeforeSend, at, || sender.evidence(at, to, info));
+        findings.report(Property::PersistBeforeSend, at, || sender.violation_evidence(at, to, info));
         true
     }
 
     /// Returns true if the node requested votes in `term`, and its own vote is not durable yet.
     #[inline]
-    pub(crate) fn has_unsynced_vote(&self, node: NodeId, term: Term) -> bool {
-        self.nodes[node.slot()].unsynced_candidacy == Some(term)
+    pub(crate) fn has_unsynced_self_vote(&self, node: NodeId, term: Term) -> bool {
+        self.senders[node.slot()].unsynced_self_vote_term == Some(term)
     }
 
-    /// Reports a node that needed its own vote to become leader of `term`, if that vote is not durable.
+    /// Reports a violation if the node's vote for itself in `term` is not durable. Call this when the
+    /// node needed that vote to become leader.
     #[cold]
-    pub(crate) fn check_own_vote(&self, at: At, term: Term, findings: &mut Findings) {
-        let sender = &self.nodes[at.node.slot()];
-        if self.has_unsynced_vote(at.node, term) {
+    pub(crate) fn check_self_vote_durable(&self, at: At, term: Term, findings: &mut Findings) {
+        let sender = &self.senders[at.node.slot()];
+        if self.has_unsynced_self_vote(at.node, term) {
             let request = MessageInfo { kind: Kind::RequestVote, term, ..MessageInfo::default() };
-            findings.report(Property::PersistBeforeSend, at, || sender.evidence(at, at.node, &request));
+            findings
+                .report(Property::PersistBeforeSend, at, || sender.violation_evidence(at, at.node, &request));
         }
     }
 
     /// Returns true if the node has sent acknowledgements that have not been checked yet.
     #[inline]
     pub(crate) fn has_pending_acks(&self, node: NodeId) -> bool {
-        !self.nodes[node.slot()].pending_acks.is_empty()
+        !self.senders[node.slot()].pending_acks.is_empty()
     }
 
-    /// At the end of a step, checks that the entries it acknowledged were durable when it sent the reply.
+    /// At the end of a step, checks that each entry the node acknowledged was durable when the
+    /// acknowledgement was sent.
     #[inline(never)]
     pub(crate) fn on_step(
         &mut self,
         at: At,
-        log: &Log,
+        log: &TrackedLog,
         replica: &(impl Observe + ?Sized),
         findings: &mut Findings,
     ) {
-        let acks = &mut self.nodes[at.node.slot()].pending_acks;
+        let acks = &mut self.senders[at.node.slot()].pending_acks;
         for ack in &*acks {
             // The disk must have held these very entries, not older ones at the same indexes.
-            let is_durable = ack.durable_id.is_some() && ack.durable_id == log.memory.id(ack.index);
+            let is_durable = ack.durable_prefix_hash.is_some()
+                && ack.durable_prefix_hash == log.in_memory.hash_at(ack.index);
             if !is_durable && !ack.is_superseded(replica) {
-                findings.report(Property::PersistBeforeSend, at, || ack.evidence());
+                findings.report(Property::PersistBeforeSend, at, || ack.violation_evidence());
             }
         }
         acks.clear();
     }
 
-    /// Discards the crashed node's unfinished step. If it lost votes for itself that were never durable,
-    /// returns the first term that this can affect.
+    /// Discards the crashed node's pending acknowledgements. If the node had a vote for itself that was
+    /// not durable, returns the lowest term in which such a vote may have been lost.
     pub(crate) fn on_crash(&mut self, node: NodeId) -> Option<Term> {
-        let sender = &mut self.nodes[node.slot()];
+        let sender = &mut self.senders[node.slot()];
         sender.pending_acks.clear();
-        sender.unsynced_candidacy.take()?;
-        // If the disk has a self-vote for its term, that one survives and only later ones are lost.
+        sender.unsynced_self_vote_term.take()?;
+        // A self-vote that is already on disk survives the crash, so only self-votes in later terms are
+        // lost.
         Some(sender.term.saturating_add(Term::from(sender.vote == Some(node))))
     }
 }
@@ -163,49 +172,55 @@ impl SenderState {
         self.term >= term && (vote.is_none() || self.term > term || self.vote == vote)
     }
 
-    /// Records a message that is ahead of the disk. Returns true if that is safe.
+    /// Returns true if a message may be sent although its term or vote is not durable. For a
+    /// RequestVote, also records that the candidate's vote for itself is not durable.
     #[cold]
-    fn may_send_unsynced(&mut self, info: &MessageInfo, log: &Log) -> bool {
-        // Rejections, pre-votes and heartbeat replies promise nothing, so they need no fsync.
+    fn may_send_unsynced(&mut self, info: &MessageInfo, log: &TrackedLog) -> bool {
+        // Rejections, pre-votes and heartbeat replies rely on no durable state, so they need no fsync.
         if info.kind != Kind::RequestVote {
             return info.granted == Some(false)
                 || matches!(info.kind.standard_name(), "PreVote" | "PreVoteReply" | "HeartbeatReply");
         }
-        self.unsynced_candidacy = Some(info.term);
-        // After losing both the term and entries, the node could reuse the term, and win it with votes that
-        // were granted for a log that it no longer has.
-        let last = log.memory.last_index();
-        self.term == info.term || log.durable(last) == log.memory.id(last)
+        self.unsynced_self_vote_term = Some(info.term);
+        // A RequestVote needs either its term or the candidate's whole log to be durable. If a crash lost
+        // both, the node could reuse the term and win with votes granted for a log that it no longer has.
+        let last_index = log.in_memory.last_index();
+        self.term == info.term || log.durable_hash_at(last_index) == log.in_memory.hash_at(last_index)
     }
 
-    /// The content of the disk, and the message that contradicts it.
-    fn evidence(&self, at: At, to: NodeId, info: &MessageInfo) -> Vec<Evidence> {
+    /// Describes, for the violation report, the durable term and vote and the message that was ahead of
+    /// them.
+    fn violation_evidence(&self, at: At, to: NodeId, info: &MessageInfo) -> Vec<Evidence> {
         let term = info.term;
-        let disk = Statement::DiskHolds { term: self.term, vote: self.vote };
-        let message = match one_vote_a_term::voted_candidate(at, to, info) {
+        let disk_statement = Statement::DiskHolds { term: self.term, vote: self.vote };
+        let message_statement = match one_vote_a_term::voted_candidate(at, to, info) {
             Some(candidate) => Statement::Voted { candidate, term },
             None => Statement::Sent { kind: info.kind, term, to },
         };
-        vec![Evidence::about(at.node, self.at, disk), Evidence::new(at, message)]
+        vec![
+            Evidence::for_node(at.node, self.persisted_at, disk_statement),
+            Evidence::new(at, message_statement),
+        ]
     }
 }
 
 impl PendingAck {
-    /// Returns true if a later leader replaced the entry while the acknowledgement waited for the disk. That
-    /// leader was elected without the entry, so the earlier one cannot reach a quorum for it.
+    /// Returns true if a later leader replaced the entry while the acknowledgement waited for an fsync.
+    /// The later leader was elected without the entry, so the earlier leader can no longer commit it.
     #[cold]
     fn is_superseded(&self, replica: &(impl Observe + ?Sized)) -> bool {
         let state = replica.look();
         (1..state.term).contains(&self.term)
-            && (self.durable_id.is_some()
+            && (self.durable_prefix_hash.is_some()
                 || self.index > state.last_index
                 || replica.term(self.index).is_none_or(|term| term > self.term))
     }
 
-    /// The content of the disk, and the acknowledgement that contradicts it.
-    fn evidence(self) -> Vec<Evidence> {
-        let disk = Statement::DiskLacks { index: self.index, other: self.durable_id.is_some() };
-        let message = Statement::Acknowledged { index: self.index, to: self.to };
-        vec![Evidence::new(self.at, disk), Evidence::new(self.at, message)]
+    /// Describes, for the violation report, the acknowledgement and the entry that was missing on disk.
+    fn violation_evidence(self) -> Vec<Evidence> {
+        let disk_statement =
+            Statement::DiskLacks { index: self.index, other: self.durable_prefix_hash.is_some() };
+        let message_statement = Statement::Acknowledged { index: self.index, to: self.to };
+        vec![Evidence::new(self.at, disk_statement), Evidence::new(self.at, message_statement)]
     }
 }

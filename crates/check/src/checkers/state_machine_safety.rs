@@ -1,31 +1,31 @@
-//! State Machine Safety (§5.4.3): replicas apply the same command at the same index, in order and without gaps. After
-//! it, their state machines are equal, and their results are too.
+//! State Machine Safety (§5.4.3): replicas apply the same command at the same index, in order and
+//! without gaps. After each index, all replicas have the same state and the same result.
 //!
 //! The checker records the first application of each index, with its result and state hash. The
-//! simulator may reuse these instead of running the state machine again: equal commands then give equal
-//! results and states by definition, and only the commands are checked. Otherwise, a replica whose
-//! result or hash differs violates the property.
+//! simulator may reuse the recorded values instead of running the state machine again: equal
+//! commands then give equal results and states by definition, and only the commands are checked.
+//! Otherwise, a replica whose result or hash differs violates the property.
 
 use crate::finding::Findings;
 use crate::finding::statement::{Effect, Evidence, Statement};
 use crate::operation::Value;
 use crate::property::Property;
-use crate::types::State;
+use crate::types::StateMachineState;
 use crate::types::{At, Command, Index, Nanos, NodeId};
 use std::ops::RangeInclusive;
 
 /// The first application of each index, and how far each node has applied.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct StateMachineSafety {
-    /// One row per index, starting with index 1.
-    applied: Vec<Application>,
+pub(crate) struct StateMachineSafetyChecker {
+    /// The first application of each log index, starting at index 1.
+    first_applications: Vec<AppliedEntry>,
     /// How far each node has applied since its last start.
-    positions: Vec<AppliedPosition>,
+    applied_positions: Vec<AppliedPosition>,
 }
 
-/// The application of an entry by a node.
+/// The outcome of applying one log entry on one node.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Application {
+pub(crate) struct AppliedEntry {
     pub(crate) command: Option<Command>,
     /// The state machine's result; 0 without a command.
     pub(crate) result: Value,
@@ -34,7 +34,7 @@ pub(crate) struct Application {
     pub(crate) at: At,
 }
 
-impl Application {
+impl AppliedEntry {
     fn matches(&self, other: &Self) -> bool {
         (self.command, self.result, self.state_hash) == (other.command, other.result, other.state_hash)
     }
@@ -53,159 +53,199 @@ impl AppliedPosition {
         Self { index, time: at.time, step: at.step }
     }
 
-    fn at(self, node: NodeId) -> At {
+    fn applied_at(self, node: NodeId) -> At {
         At { time: self.time, step: self.step, node }
     }
 }
 
-impl StateMachineSafety {
-    pub(crate) fn reset(&mut self, voters: usize) {
-        self.applied.clear();
-        self.positions.clear();
-        self.positions.resize(voters, AppliedPosition::default());
+impl StateMachineSafetyChecker {
+    pub(crate) fn reset(&mut self, node_count: usize) {
+        self.first_applications.clear();
+        self.applied_positions.clear();
+        self.applied_positions.resize(node_count, AppliedPosition::default());
     }
 
-    /// Resets a crashed node's position: its state machine restarts from index 1 or from a snapshot.
+    /// Resets a crashed node's applied index, because its state machine restarts empty or from a
+    /// snapshot.
     pub(crate) fn on_crash(&mut self, at: At) {
-        self.positions[at.node.slot()] = AppliedPosition::new(0, at);
+        self.applied_positions[at.node.slot()] = AppliedPosition::new(0, at);
     }
 
     /// The highest index that any node has applied.
     #[inline]
-    pub(crate) fn last_index(&self) -> Index {
-        self.applied.len() as Index
+    pub(crate) fn last_applied_index(&self) -> Index {
+        self.first_applications.len() as Index
     }
 
     /// The first application of an index; `None` if no node has applied it.
     #[inline]
-    pub(crate) fn first(&self, index: Index) -> Option<&Application> {
-        self.applied.get(row_of(index))
+    pub(crate) fn first_application(&self, index: Index) -> Option<&AppliedEntry> {
+        self.first_applications.get(position_of_index(index))
     }
 
     /// Checks an applied entry. Returns true if no node has applied this index before.
     #[inline(always)]
-    pub(crate) fn on_apply(&mut self, index: Index, current: Application, findings: &mut Findings) -> bool {
-        self.advance(current.at, index..=index, current.command, findings);
-        match self.applied.get(row_of(index)) {
-            Some(first) if first.matches(&current) => {}
-            Some(first) => {
-                let first = *first;
-                let previous = self.first(index - 1).map_or(0, |previous| previous.state_hash);
-                findings.report(Property::StateMachineSafety, current.at, move || {
-                    divergence_evidence(index, previous, first, current)
+    pub(crate) fn on_apply(
+        &mut self,
+        index: Index,
+        application: AppliedEntry,
+        findings: &mut Findings,
+    ) -> bool {
+        self.advance_applied_index(application.at, index..=index, application.command, findings);
+        match self.first_applications.get(position_of_index(index)) {
+            Some(first_apply) if first_apply.matches(&application) => {}
+            Some(first_apply) => {
+                let first_apply = *first_apply;
+                let previous_hash =
+                    self.first_application(index - 1).map_or(0, |previous_apply| previous_apply.state_hash);
+                findings.report(Property::StateMachineSafety, application.at, move || {
+                    divergence_evidence(index, previous_hash, first_apply, application)
                 });
             }
-            None if row_of(index) == self.applied.len() => {
-                self.applied.push(current);
+            None if position_of_index(index) == self.first_applications.len() => {
+                self.first_applications.push(application);
                 return true;
             }
-            // The node skipped an index, which was reported above.
+            // The node skipped an index. `Self::advance_applied_index` has already reported the gap.
             None => {}
         }
         false
     }
 
-    /// Checks a node that applies indexes with the same results and states as another node did before.
+    /// Checks a node that applies a range of entries by reusing the results and states that were
+    /// recorded when they were first applied.
     pub(crate) fn on_reapply(&mut self, at: At, indexes: RangeInclusive<Index>, findings: &mut Findings) {
-        let command = self.first(*indexes.start()).and_then(|first| first.command);
-        self.advance(at, indexes, command, findings);
+        let command = self.first_application(*indexes.start()).and_then(|first_apply| first_apply.command);
+        self.advance_applied_index(at, indexes, command, findings);
     }
 
-    /// Checks a restored snapshot. `claimed` is the last index that the snapshot claims to cover.
-    pub(crate) fn on_restore(&mut self, at: At, claimed: Index, state: State, findings: &mut Findings) {
-        // Continue from the snapshot's actual state, so that a wrong claim is not also reported as a gap.
-        self.positions[at.node.slot()] = AppliedPosition::new(state.applied, at);
-        self.check_snapshot(at, Statement::RestoresSnapshot { index: claimed }, (claimed, state), findings);
+    /// Checks a restored snapshot. `snapshot_index` is the last included index in the snapshot's metadata.
+    pub(crate) fn on_restore(
+        &mut self,
+        at: At,
+        snapshot_index: Index,
+        state: StateMachineState,
+        findings: &mut Findings,
+    ) {
+        // Continue from the index of the snapshot's actual state, so that wrong snapshot metadata is not
+        // also reported as a gap in the applied entries.
+        self.applied_positions[at.node.slot()] = AppliedPosition::new(state.applied, at);
+        self.check_snapshot(
+            at,
+            Statement::RestoresSnapshot { index: snapshot_index },
+            (snapshot_index, state),
+            findings,
+        );
     }
 
-    /// Checks the state in a snapshot that a node writes or restores. `claimed` is the last index that the
-    /// snapshot claims to cover.
+    /// Checks the state in a snapshot that a node writes or restores. `snapshot_index` is the last included
+    /// index in the snapshot's metadata.
     pub(crate) fn check_snapshot(
         &self,
         at: At,
-        action: Statement,
-        (claimed, state): (Index, State),
+        snapshot_statement: Statement,
+        (snapshot_index, state): (Index, StateMachineState),
         findings: &mut Findings,
     ) {
-        findings.observe(Property::StateMachineSafety);
-        let first = self.first(state.applied).copied();
+        findings.mark_checked(Property::StateMachineSafety);
+        let first_apply = self.first_application(state.applied).copied();
         // A snapshot must hold exactly the state at its last index (§7).
-        if state.applied != claimed || first.is_some_and(|first| first.state_hash != state.hash) {
+        if state.applied != snapshot_index
+            || first_apply.is_some_and(|first_apply| first_apply.state_hash != state.hash)
+        {
             findings.report(Property::StateMachineSafety, at, || {
-                vec![Evidence::new(at, action), snapshot_mismatch(at, claimed, state, first)]
+                vec![
+                    Evidence::new(at, snapshot_statement),
+                    snapshot_mismatch_evidence(at, snapshot_index, state, first_apply),
+                ]
             });
         }
     }
 
-    /// Advances a node's applied position, and reports a gap or a repeat. `command` is that of the first index.
+    /// Advances a node's applied index, and reports a skipped or repeated index. `command` is the
+    /// command at the start of `indexes`.
     #[inline(always)]
-    fn advance(
+    fn advance_applied_index(
         &mut self,
         at: At,
         indexes: RangeInclusive<Index>,
         command: Option<Command>,
         findings: &mut Findings,
     ) {
-        findings.observe(Property::StateMachineSafety);
-        let (first, last) = indexes.into_inner();
-        let position = &mut self.positions[at.node.slot()];
-        if position.index.checked_add(1) != Some(first) {
-            report_gap(*position, at, first, command, findings);
+        findings.mark_checked(Property::StateMachineSafety);
+        let (first_index, last_index) = indexes.into_inner();
+        let position = &mut self.applied_positions[at.node.slot()];
+        if position.index.checked_add(1) != Some(first_index) {
+            report_out_of_order_apply(*position, at, first_index, command, findings);
         }
-        *position = AppliedPosition::new(last, at);
+        *position = AppliedPosition::new(last_index, at);
     }
 }
 
-/// The evidence that a snapshot's state differs from the state at its last index.
-fn snapshot_mismatch(at: At, claimed: Index, state: State, first: Option<Application>) -> Evidence {
-    match first.filter(|_| state.applied == claimed) {
+/// Describes, for the violation report, how a snapshot's state differs from the state at its last
+/// index.
+fn snapshot_mismatch_evidence(
+    at: At,
+    snapshot_index: Index,
+    state: StateMachineState,
+    first_apply: Option<AppliedEntry>,
+) -> Evidence {
+    match first_apply.filter(|_| state.applied == snapshot_index) {
         None => Evidence::new(at, Statement::SnapshotState { applied: state.applied }),
-        Some(Application { at, state_hash: was, .. }) => {
-            Evidence::new(at, Statement::OtherSnapshotState { index: claimed, was, is: state.hash })
-        }
+        Some(AppliedEntry { at, state_hash: expected_hash, .. }) => Evidence::new(
+            at,
+            Statement::OtherSnapshotState { index: snapshot_index, was: expected_hash, is: state.hash },
+        ),
     }
 }
 
-/// The table row of a log index. Index 0 has none, and maps to an out-of-range position.
-fn row_of(index: Index) -> usize {
-    index.checked_sub(1).and_then(|row| usize::try_from(row).ok()).unwrap_or(usize::MAX)
+/// Converts a log index to a vector position. Index 0 has no entry, and maps to an out-of-range
+/// position.
+fn position_of_index(index: Index) -> usize {
+    index.checked_sub(1).and_then(|position| usize::try_from(position).ok()).unwrap_or(usize::MAX)
 }
 
 /// Reports a node that skipped an index or applied one again.
 #[cold]
-fn report_gap(
-    before: AppliedPosition,
+fn report_out_of_order_apply(
+    previous_position: AppliedPosition,
     at: At,
     index: Index,
     command: Option<Command>,
     findings: &mut Findings,
 ) {
     findings.report(Property::StateMachineSafety, at, || {
-        let had_applied = Statement::HadApplied { index: before.index };
-        let applied = Statement::Applied { index, command, then: Effect::Untold };
-        vec![Evidence::new(before.at(at.node), had_applied), Evidence::new(at, applied)]
+        let previous_statement = Statement::HadApplied { index: previous_position.index };
+        let apply_statement = Statement::Applied { index, command, then: Effect::Untold };
+        vec![
+            Evidence::new(previous_position.applied_at(at.node), previous_statement),
+            Evidence::new(at, apply_statement),
+        ]
     });
 }
 
-/// The two different applications of an index. If the commands are equal, the states or the results
-/// differ. `previous_hash` is the hash of the state before the entry.
+/// Describes, for the violation report, two applications of one index that differ in their command,
+/// state or result. `previous_hash` is the hash of the state before the entry.
 fn divergence_evidence(
     index: Index,
     previous_hash: u64,
-    first: Application,
-    second: Application,
+    first: AppliedEntry,
+    second: AppliedEntry,
 ) -> Vec<Evidence> {
     let same_command = first.command == second.command;
     let same_state = first.state_hash == second.state_hash;
-    let evidence = |applied: Application| {
+    let apply_evidence = |application: AppliedEntry| {
         let effect = match (same_command, same_state) {
             // Different commands already explain the violation, so the result and state are omitted.
             (false, _) => Effect::Untold,
-            (true, true) => Effect::Result(applied.result),
-            (true, false) if applied.state_hash == previous_hash => Effect::SameState(previous_hash),
-            (true, false) => Effect::State(applied.state_hash),
+            (true, true) => Effect::Result(application.result),
+            (true, false) if application.state_hash == previous_hash => Effect::SameState(previous_hash),
+            (true, false) => Effect::State(application.state_hash),
         };
-        Evidence::new(applied.at, Statement::Applied { index, command: applied.command, then: effect })
+        Evidence::new(
+            application.at,
+            Statement::Applied { index, command: application.command, then: effect },
+        )
     };
-    vec![evidence(first), evidence(second)]
+    vec![apply_evidence(first), apply_evidence(second)]
 }

@@ -1,8 +1,8 @@
-//! Term monotonicity (§5.1): a running node's term never decreases. After a restart, it is not below
-//! any term that the node had persisted, or promised in a message. `persist_before_send` decides which
-//! messages are promises.
+//! Term monotonicity (§5.1): a running node's term never decreases. After a restart, its term is
+//! not below any term that the node had persisted, or had sent in a message that requires a durable
+//! term. `persist_before_send.rs` decides which messages require that.
 //!
-//! The checker remembers the highest term that each node has promised or stored.
+//! The checker remembers the highest term that each node has sent or persisted.
 
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
@@ -12,70 +12,77 @@ use crate::types::{At, NodeId, Term};
 
 /// For each node, the lowest term with which it may restart.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct TermsGoUp {
-    floors: Vec<TermFloor>,
+pub(crate) struct TermMonotonicityChecker {
+    term_floors: Vec<TermFloor>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
 struct TermFloor {
     term: Term,
     at: At,
-    /// Whether the term was sent; otherwise, it was stored.
+    /// True if the node sent this term in a message; false if the node persisted it.
     was_sent: bool,
 }
 
-impl TermsGoUp {
-    pub(crate) fn reset(&mut self, voters: usize) {
-        self.floors.clear();
-        self.floors.resize(voters, TermFloor::default());
+impl TermMonotonicityChecker {
+    pub(crate) fn reset(&mut self, node_count: usize) {
+        self.term_floors.clear();
+        self.term_floors.resize(node_count, TermFloor::default());
     }
 
     #[inline]
     pub(crate) fn on_send(&mut self, at: At, term: Term) {
-        self.raise(TermFloor { term, at, was_sent: true });
+        self.raise_term_floor(TermFloor { term, at, was_sent: true });
     }
 
     pub(crate) fn on_durable(&mut self, at: At, term: Term) {
-        self.raise(TermFloor { term, at, was_sent: false });
+        self.raise_term_floor(TermFloor { term, at, was_sent: false });
     }
 
     /// Allows a node whose disk was wiped to restart with any term. Returns the term that it lost.
     pub(crate) fn on_wipe(&mut self, node: NodeId) -> Term {
-        std::mem::take(&mut self.floors[node.slot()]).term
+        std::mem::take(&mut self.term_floors[node.slot()]).term
     }
 
     #[inline]
-    fn raise(&mut self, floor: TermFloor) {
-        let highest = &mut self.floors[floor.at.node.slot()];
-        if floor.term > highest.term {
-            *highest = floor;
+    fn raise_term_floor(&mut self, term_floor: TermFloor) {
+        let current_floor = &mut self.term_floors[term_floor.at.node.slot()];
+        if term_floor.term > current_floor.term {
+            *current_floor = term_floor;
         }
     }
 
     /// Checks that a node has not restarted below a term that it had sent or persisted.
     pub(crate) fn on_start(&self, step: &ObservedStep, findings: &mut Findings) {
-        findings.observe(Property::TermsGoUp);
-        let floor = self.floors[step.at.node.slot()];
-        if step.after.term < floor.term {
-            let term = floor.term;
-            let before =
-                if floor.was_sent { Statement::SentTerm { term } } else { Statement::StoredTerm { term } };
-            report(step, Evidence::new(floor.at, before), findings);
+        findings.mark_checked(Property::TermsGoUp);
+        let term_floor = self.term_floors[step.at.node.slot()];
+        if step.after.term < term_floor.term {
+            let term = term_floor.term;
+            let earlier_term_statement = if term_floor.was_sent {
+                Statement::SentTerm { term }
+            } else {
+                Statement::StoredTerm { term }
+            };
+            report_term_decrease(step, Evidence::new(term_floor.at, earlier_term_statement), findings);
         }
     }
 
     /// Checks that a running node's term has not decreased.
     #[inline]
     pub(crate) fn on_step(step: &ObservedStep, findings: &mut Findings) {
-        findings.observe(Property::TermsGoUp);
+        findings.mark_checked(Property::TermsGoUp);
         if step.after.term < step.before.term {
-            let before = Statement::InTerm { term: step.before.term };
-            report(step, Evidence::about(step.at.node, step.before_at, before), findings);
+            let earlier_term_statement = Statement::InTerm { term: step.before.term };
+            report_term_decrease(
+                step,
+                Evidence::for_node(step.at.node, step.before_at, earlier_term_statement),
+                findings,
+            );
         }
     }
 }
 
-fn report(step: &ObservedStep, before: Evidence, findings: &mut Findings) {
-    let after = Evidence::new(step.at, Statement::InTerm { term: step.after.term });
-    findings.report(Property::TermsGoUp, step.at, || vec![before, after]);
+fn report_term_decrease(step: &ObservedStep, earlier_evidence: Evidence, findings: &mut Findings) {
+    let current_evidence = Evidence::new(step.at, Statement::InTerm { term: step.after.term });
+    findings.report(Property::TermsGoUp, step.at, || vec![earlier_evidence, current_evidence]);
 }

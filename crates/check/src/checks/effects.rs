@@ -1,62 +1,71 @@
-//! Checks effects that rely on a commit against the state of the disks at the moment of the effect.
+//! Checks that an entry is durable on a quorum at the time when a node treats it as committed. A
+//! node does so through a *commit effect*: it applies the entry, replies to the client, or sends
+//! its commit index.
 //!
-//! A step may apply an entry, reply to its client or send its index as committed, and only then sync it. At the end
-//! of that step the disks look right, although a crash in between would have lost the entry.
+//! A step may perform such an effect and sync the entry only afterwards. At the end of that step
+//! the disks look correct, although a crash in between would have lost the entry.
 //!
-//! The configuration of that moment may be one that the step has just adopted. So if the disks are not a quorum
-//! of any known configuration, the verdict waits until the node can be observed. The disks are not counted again.
+//! The step may also have just adopted a new configuration. So if the nodes that hold the entry are
+//! not a quorum of any known configuration, the verdict waits until the node can be observed. The
+//! disks are not counted a second time.
 
-use crate::checkers::commit_durability::durable_holders;
+use crate::checkers::commit_durability::nodes_with_durable_prefix;
 use crate::checks::Checks;
 use crate::finding::statement::{Evidence, Statement};
-use crate::internal::exercised::Check;
+use crate::internal::exercised::OptionalCheck;
 use crate::membership::Membership;
 use crate::observe::{Kind, MessageInfo, Observe};
 use crate::property::Property;
-use crate::state::logs::MAX_CHANGE_LEN;
+use crate::state::logs::MAX_CHANGED_ENTRIES;
 use crate::types::{At, Command, Index, NodeId};
 
-/// The state of the checks on effects that rely on a commit.
+/// Checks that an entry is durable on a quorum before a node applies it, replies to its client or
+/// announces it as committed.
 #[derive(Clone, Debug, Default)]
-pub(super) struct CommitEffects {
+pub(super) struct CommitEffectChecker {
     /// The highest index that was found durable on a quorum. Later losses are reported by other checkers.
     durable_index: Index,
-    /// The effect that raised `durable_index` to its current value.
-    reached_by: Option<CountedEffect>,
-    /// The effects whose verdict waits for their node's configuration.
-    pending: Vec<(CountedEffect, EffectKind)>,
-    /// The replies that preceded both the entry's durability and its application, until a client receives them.
-    unapplied: Vec<(CountedEffect, Command)>,
+    /// The apply, reply or commit announcement that raised `durable_index` to its current value.
+    last_verified_effect: Option<CommitEffect>,
+    /// The applies, replies and commit announcements that can be checked only once their node's
+    /// configuration is known.
+    pending_effects: Vec<(CommitEffect, CommitEffectKind)>,
+    /// The replies that were sent before their entry was durable or applied. Each is reported when the
+    /// client receives it.
+    unapplied_replies: Vec<(CommitEffect, Command)>,
     /// Whether replies are checked only at crashes and at the end of the run.
     ignores_replies: bool,
 }
 
-/// An effect, and the set of nodes on which its entry was durable at that moment.
+/// An action that treats an entry as committed, with a bitmask of the nodes on which the entry was
+/// durable at the time.
 #[derive(Clone, Copy, Debug)]
-struct CountedEffect {
+struct CommitEffect {
     at: At,
     index: Index,
-    holders: u64,
+    durable_nodes: u64,
 }
 
-/// The kind of an effect that relies on a commit.
+/// How a node treated an entry as committed: by applying or announcing it, or by replying to a
+/// client.
 #[derive(Clone, Copy, Debug)]
-enum EffectKind {
+enum CommitEffectKind {
     Commit,
     Reply(Command),
 }
 
-impl CommitEffects {
+impl CommitEffectChecker {
     pub(super) fn reset(&mut self) {
-        (self.durable_index, self.reached_by, self.ignores_replies) = (0, None, false);
-        self.pending.clear();
-        self.unapplied.clear();
+        (self.durable_index, self.last_verified_effect, self.ignores_replies) = (0, None, false);
+        self.pending_effects.clear();
+        self.unapplied_replies.clear();
     }
 
-    /// The nodes that held the entry at `index` when this step first relied on its commit. All nodes if it did not.
-    pub(super) fn holders_in_step(&self, at: At, index: Index) -> u64 {
-        let is_same = |first: &CountedEffect| (first.at.step, first.index) == (at.step, index);
-        self.reached_by.filter(is_same).map_or(u64::MAX, |first| first.holders)
+    /// Returns a bitmask of the nodes on which the entry at `index` was durable when this step first
+    /// treated it as committed. If the step never did, all bits are set.
+    pub(super) fn durable_nodes_at_first_use(&self, at: At, index: Index) -> u64 {
+        let is_same_effect = |effect: &CommitEffect| (effect.at.step, effect.index) == (at.step, index);
+        self.last_verified_effect.filter(is_same_effect).map_or(u64::MAX, |effect| effect.durable_nodes)
     }
 }
 
@@ -64,41 +73,44 @@ impl CommitEffects {
 impl Checks {
     /// Disables the durability check of client replies at send time, until the next reset.
     pub fn ignore_replies(&mut self) {
-        self.effects.ignores_replies = true;
+        self.commit_effects.ignores_replies = true;
     }
 
-    /// The node applies the entry at `index`, and is the first to do so.
+    /// Checks durability when a node is the first in the cluster to apply the entry at `index`.
     #[inline]
     pub fn on_first_apply(&mut self, at: At, index: Index) {
         self.check_commit_effect(at, index);
     }
 
-    /// The node sends a message that may carry its commit index.
+    /// Checks that the commit index in an outgoing message, if there is one, is durable on a quorum.
     #[inline]
-    pub fn sends_commit_index(&mut self, at: At, message: &MessageInfo) {
+    pub fn on_send_commit_index(&mut self, at: At, message: &MessageInfo) {
         let Some(index) = message.commit_index.filter(|index| *index > 0) else { return };
-        // In other messages the field may mean something else, and no receiver commits because of it.
+        // Check only AppendEntries and heartbeats. In other messages the commit index field may mean
+        // something else, and does not make the receiver commit.
         if message.kind == Kind::AppendEntries || message.kind.standard_name() == "Heartbeat" {
-            self.findings.exercise(Check::SentCommitIndex);
+            self.findings.mark_exercised(OptionalCheck::SentCommitIndex);
             self.check_commit_effect(at, index);
         }
     }
 
-    /// The node sends a client the result of `command`, which confirms the log up to `index`.
+    /// Checks durability when a node sends a client the result of `command`. The reply implies that the
+    /// log is committed up to `index`.
     #[inline]
     pub fn on_reply(&mut self, at: At, command: Command, index: Index) {
-        self.findings.observe(Property::AcknowledgedMeansKept);
-        // Up to `durable_index`, the disks have already been counted.
-        if index > self.effects.durable_index && !self.effects.ignores_replies {
-            self.count_disks(at, index, EffectKind::Reply(command));
+        self.findings.mark_checked(Property::AcknowledgedMeansKept);
+        // Entries up to `durable_index` are already known to be durable on a quorum.
+        if index > self.commit_effects.durable_index && !self.commit_effects.ignores_replies {
+            self.check_durable_on_quorum(at, index, CommitEffectKind::Reply(command));
         }
     }
 
-    /// The node's step waits for a sync or ends in a crash. Its effects may reach other nodes before the step ends,
-    /// so the configurations that it has adopted count from now on.
+    /// Call this when a node's step blocks in an fsync or ends in a crash. The step's messages may
+    /// reach other nodes before the step ends, so the configurations that it has adopted are recorded
+    /// now.
     #[inline]
     pub fn on_suspend(&mut self, at: At, replica: &(impl Observe + ?Sized)) {
-        if self.quorums.is_dynamic {
+        if self.quorums.has_dynamic_membership {
             self.record_unobserved_configs(replica);
             self.check_pending_effects(at.node);
         }
@@ -108,118 +120,137 @@ impl Checks {
 impl Checks {
     #[inline]
     fn check_commit_effect(&mut self, at: At, index: Index) {
-        // An index that an earlier step reported as committed was checked then.
-        if index > self.effects.durable_index && index > self.commits.last_index() {
-            self.count_disks(at, index, EffectKind::Commit);
+        // An index that is already known to be committed was checked when it was first committed.
+        if index > self.commit_effects.durable_index && index > self.commits.last_index() {
+            self.check_durable_on_quorum(at, index, CommitEffectKind::Commit);
         }
     }
 
     #[inline(never)]
-    fn count_disks(&mut self, at: At, index: Index, kind: EffectKind) {
-        let effect = CountedEffect { at, index, holders: self.holders_now(at.node, index) };
-        if self.quorums.is_any_quorum(effect.holders) {
-            (self.effects.durable_index, self.effects.reached_by) = (index, Some(effect));
-        } else if self.quorums.is_dynamic {
-            // The step may have adopted a configuration in which these disks are a quorum.
-            self.effects.pending.push((effect, kind));
+    fn check_durable_on_quorum(&mut self, at: At, index: Index, kind: CommitEffectKind) {
+        let effect = CommitEffect { at, index, durable_nodes: self.current_durable_nodes(at.node, index) };
+        if self.quorums.is_quorum_in_any_config(effect.durable_nodes) {
+            (self.commit_effects.durable_index, self.commit_effects.last_verified_effect) =
+                (index, Some(effect));
+        } else if self.quorums.has_dynamic_membership {
+            // The step may have adopted a configuration in which these nodes are a quorum, so decide later.
+            self.commit_effects.pending_effects.push((effect, kind));
         } else {
             self.report_not_durable(effect, kind);
         }
     }
 
-    /// The nodes whose disks hold the entry that `node` has at `index`.
+    /// Returns a bitmask of the nodes whose disks hold the entry that `node` has at `index`.
     #[inline]
-    fn holders_now(&self, node: NodeId, index: Index) -> u64 {
-        let holders_of = |id| durable_holders(&self.logs, index, id);
-        // A committed entry is identified by the committed log, whatever this node holds.
-        if let Some(id) = self.commits.id(index) {
-            return holders_of(id);
+    fn current_durable_nodes(&self, node: NodeId, index: Index) -> u64 {
+        let durable_nodes_of = |prefix_hash| nodes_with_durable_prefix(&self.logs, index, prefix_hash);
+        // If the index is committed, look for the committed entry, even if this node holds another one.
+        if let Some(prefix_hash) = self.commits.hash_at(index) {
+            return durable_nodes_of(prefix_hash);
         }
-        let in_memory = self.logs[node.slot()].memory.id(index).map(holders_of);
-        if let Some(holders) = in_memory.filter(|holders| self.quorums.is_any_quorum(*holders)) {
-            return holders;
+        let nodes_with_memory_entry = self.logs[node.slot()].in_memory.hash_at(index).map(durable_nodes_of);
+        if let Some(durable_nodes) = nodes_with_memory_entry
+            .filter(|durable_nodes| self.quorums.is_quorum_in_any_config(*durable_nodes))
+        {
+            return durable_nodes;
         }
         // The node may have written the entry in this step, after its log was last observed.
-        let mut candidates = self.logs.iter().filter_map(|log| log.durable(index)).map(holders_of);
-        let written = || self.logs[node.slot()].durable(index).map(holders_of);
-        candidates
-            .find(|holders| self.quorums.is_any_quorum(*holders))
-            .or(in_memory)
-            .or_else(written)
+        let mut candidate_node_sets =
+            self.logs.iter().filter_map(|log| log.durable_hash_at(index)).map(durable_nodes_of);
+        let nodes_with_disk_entry = || self.logs[node.slot()].durable_hash_at(index).map(durable_nodes_of);
+        candidate_node_sets
+            .find(|durable_nodes| self.quorums.is_quorum_in_any_config(*durable_nodes))
+            .or(nodes_with_memory_entry)
+            .or_else(nodes_with_disk_entry)
             .unwrap_or(0)
     }
 
     #[inline(never)]
     fn record_unobserved_configs(&mut self, replica: &(impl Observe + ?Sized)) {
         let state = replica.look();
-        let first = state.changed_from.unwrap_or(Index::MAX).max(replica.snapshot().0.saturating_add(1));
+        let first_index =
+            state.changed_from.unwrap_or(Index::MAX).max(replica.snapshot().0.saturating_add(1));
         // Cap the scan, because a faulty replica may report a huge last index.
-        for index in (first..=state.last_index).take(MAX_CHANGE_LEN as usize) {
+        for index in (first_index..=state.last_index).take(MAX_CHANGED_ENTRIES as usize) {
             if let Some(members) = replica.entry(index).command.and_then(Membership::from_command) {
-                self.quorums.record(index, members);
+                self.quorums.record_config(index, members);
             }
         }
-        // A system that stores configurations in its own format shows only the one that it uses.
-        if let Some(members) = replica.membership().filter(|_| self.claim_checks.has_opaque_configurations())
-        {
-            self.quorums.record_used(state.last_index, members);
+        // If the system encodes configuration entries in its own format, only the node's active
+        // configuration is visible, so record that.
+        if let Some(members) = replica.membership().filter(|_| self.deferred.has_opaque_config_entries()) {
+            self.quorums.record_active_config(state.last_index, members);
         }
     }
 
-    /// Checks the deferred effects of a node whose configurations have become known.
+    /// Finishes the durability checks that were waiting for this node's configuration to become known.
     #[inline]
     pub(super) fn check_pending_effects(&mut self, node: NodeId) {
-        while let Some(position) = self.effects.pending.iter().position(|(effect, _)| effect.at.node == node)
+        while let Some(position) =
+            self.commit_effects.pending_effects.iter().position(|(effect, _)| effect.at.node == node)
         {
-            let (effect, kind) = self.effects.pending.remove(position);
-            // The leader's configuration at that moment is unknown, so any plausible one is accepted.
-            if !self.quorums.is_any_quorum(effect.holders) && !self.quorums.is_active_quorum(effect.holders) {
+            let (effect, kind) = self.commit_effects.pending_effects.remove(position);
+            // The leader's configuration at the time of the commit is unknown, so accept a quorum of any known
+            // or active configuration.
+            if !self.quorums.is_quorum_in_any_config(effect.durable_nodes)
+                && !self.quorums.is_quorum_in_active_config(effect.durable_nodes)
+            {
                 self.report_not_durable(effect, kind);
             }
         }
     }
 
     #[cold]
-    fn report_not_durable(&mut self, effect: CountedEffect, kind: EffectKind) {
+    fn report_not_durable(&mut self, effect: CommitEffect, kind: CommitEffectKind) {
         let index = effect.index;
         match kind {
-            EffectKind::Commit => {
-                self.report_effect(Property::CommitDurability, effect, Statement::Committed { index })
+            CommitEffectKind::Commit => self.report_premature_effect(
+                Property::CommitDurability,
+                effect,
+                Statement::Committed { index },
+            ),
+            // No node has applied the entry yet. Delay the report until the client receives the reply, because
+            // the linearizability checker gives a more precise report if the entry is still unapplied then.
+            CommitEffectKind::Reply(command) if index > self.state_machine_safety.last_applied_index() => {
+                self.commit_effects.unapplied_replies.push((effect, command));
             }
-            // The linearizability check describes this more precisely, unless the entry is applied in time.
-            EffectKind::Reply(command) if index > self.state_machine_safety.last_index() => {
-                self.effects.unapplied.push((effect, command));
-            }
-            EffectKind::Reply(command) => self.report_reply(effect, command),
+            CommitEffectKind::Reply(command) => self.report_premature_reply(effect, command),
         }
     }
 
-    /// Reports a reply that was sent before its entry was durable, once the client has received it.
+    /// When a client receives a reply that was sent before its entry was durable, reports the
+    /// violation.
     #[inline]
     pub(super) fn check_unapplied_reply(&mut self, command: Command) {
-        if let Some(position) = self.effects.unapplied.iter().position(|(_, pending)| *pending == command) {
-            let (effect, _) = self.effects.unapplied.swap_remove(position);
-            self.report_reply(effect, command);
+        if let Some(position) = self
+            .commit_effects
+            .unapplied_replies
+            .iter()
+            .position(|(_, replied_command)| *replied_command == command)
+        {
+            let (effect, _) = self.commit_effects.unapplied_replies.swap_remove(position);
+            self.report_premature_reply(effect, command);
         }
     }
 
-    fn report_reply(&mut self, effect: CountedEffect, command: Command) {
-        let reply = Statement::AnsweredAsOf { command, index: effect.index };
-        self.report_effect(Property::AcknowledgedMeansKept, effect, reply);
+    fn report_premature_reply(&mut self, effect: CommitEffect, command: Command) {
+        let reply_statement = Statement::AnsweredAsOf { command, index: effect.index };
+        self.report_premature_effect(Property::AcknowledgedMeansKept, effect, reply_statement);
     }
 
-    fn report_effect(
+    fn report_premature_effect(
         &mut self,
         property: Property,
-        CountedEffect { at, index, holders }: CountedEffect,
+        CommitEffect { at, index, durable_nodes }: CommitEffect,
         statement: Statement,
     ) {
-        let is_leader = self.nodes.leaders & at.node.bit() != 0;
-        let (disks, nodes) = self.quorums.tally_at(at.node, is_leader, holders);
+        let is_leader = self.nodes.leader_mask & at.node.bit() != 0;
+        let (durable_count, voter_count) =
+            self.quorums.count_voters_for_node(at.node, is_leader, durable_nodes);
         self.findings.report(property, at, || {
             vec![
                 Evidence::new(at, statement),
-                Evidence::new(at, Statement::DurableOn { index, disks, nodes }),
+                Evidence::new(at, Statement::DurableOn { index, disks: durable_count, nodes: voter_count }),
             ]
         });
     }

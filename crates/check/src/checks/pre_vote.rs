@@ -1,4 +1,4 @@
-//! PreVote (thesis §9.6): what a node does while it handles or awaits a pre-vote.
+//! PreVote (thesis §9.6): records a node's side effects while it handles or requests a pre-vote.
 
 use crate::checks::Checks;
 use crate::finding::statement::Changed;
@@ -7,24 +7,25 @@ use crate::types::NodeId;
 
 impl Checks {
     /// Returns true if the node's unfinished step may be handling a pre-vote request. The simulator must
-    /// then report disk writes and timer resets with [`Checks::changed_in_pre_vote`].
+    /// then report disk writes and timer resets with [`Checks::on_pre_vote_side_effect`].
     #[must_use]
     #[inline]
-    pub fn handles_pre_vote(&self, node: NodeId) -> bool {
-        self.features.has_pending(node)
+    pub fn may_be_handling_pre_vote(&self, node: NodeId) -> bool {
+        self.extensions.has_pending_checks(node)
     }
 
     /// Records that the node wrote a different term or vote, or reset its election timer, while handling a
     /// pre-vote request.
-    pub fn changed_in_pre_vote(&mut self, node: NodeId, changed: Changed) {
-        self.features.pre_vote.record_change(node, changed);
+    pub fn on_pre_vote_side_effect(&mut self, node: NodeId, side_effect: Changed) {
+        self.extensions.pre_vote_side_effects.record_side_effect(node, side_effect);
     }
 
-    /// The node starts a non-blocking fsync. A follower that does so may hold messages back until it ends.
+    /// Records that the node starts a non-blocking fsync. A follower may hold back its messages until
+    /// the fsync completes.
     #[inline]
-    pub fn syncs_in_background(&mut self, node: NodeId) {
-        if self.nodes.last[node.slot()].state.role == Role::Follower {
-            self.claim_checks.pre_votes.mark_deferring(node);
+    pub fn on_background_sync(&mut self, node: NodeId) {
+        if self.nodes.last_observed[node.slot()].state.role == Role::Follower {
+            self.deferred.pre_vote_quorum.mark_deferring_sends(node);
         }
     }
 }

@@ -1,11 +1,11 @@
 //! Accessors for the recorded history, violations and coverage.
 
 use crate::checkers::linearizability::to_call;
-use crate::checkers::state_machine_safety::Application;
+use crate::checkers::state_machine_safety::AppliedEntry;
 use crate::checks::{Checks, FirstApplied};
 use crate::finding::Findings;
 use crate::history::History;
-use crate::internal::exercised::{Check, Exercised};
+use crate::internal::exercised::{ExercisedChecks, OptionalCheck};
 use crate::linearize::{HistoryVerdict, check_history};
 use crate::markers::Markers;
 use crate::operation::Operation;
@@ -24,7 +24,8 @@ impl Checks {
     #[must_use]
     #[inline]
     pub fn first_applied(&self, index: Index) -> Option<FirstApplied> {
-        let &Application { command, result, state_hash, .. } = self.state_machine_safety.first(index)?;
+        let &AppliedEntry { command, result, state_hash, .. } =
+            self.state_machine_safety.first_application(index)?;
         Some(FirstApplied { command, result, state_hash })
     }
 
@@ -32,7 +33,7 @@ impl Checks {
     #[must_use]
     #[inline]
     pub fn last_applied(&self) -> Index {
-        self.state_machine_safety.last_index()
+        self.state_machine_safety.last_applied_index()
     }
 
     /// Every client operation, with its effect and its response.
@@ -41,12 +42,12 @@ impl Checks {
         &self.history
     }
 
-    /// Searches for a linearization of the history, without using the log. `budget` limits the search steps
+    /// Searches for a linearization of the history, without using the log. `step_budget` limits the search steps
     /// per key. The positions in the result refer to [`History::operations`].
     #[must_use]
-    pub fn check_history(&self, budget: u64) -> HistoryVerdict {
+    pub fn check_history(&self, step_budget: u64) -> HistoryVerdict {
         let calls: Vec<_> = self.history.operations().map(to_call).collect();
-        check_history(&calls, budget)
+        check_history(&calls, step_budget)
     }
 
     /// The violations found so far.
@@ -55,34 +56,36 @@ impl Checks {
         &self.findings
     }
 
-    /// Returns true if the run exercised this property at all. If not, it has not passed either.
+    /// Returns true if the run checked this property at least once. An unchecked property does not
+    /// count as passed.
     #[must_use]
-    pub fn observed(&self, property: Property) -> bool {
-        self.findings.observed(property)
+    pub fn was_checked(&self, property: Property) -> bool {
+        self.findings.was_checked(property)
     }
 
-    /// The optional checks that got their input in this run.
+    /// The optional checks that ran at least once in this run.
     #[doc(hidden)]
     #[must_use]
-    pub fn exercised(&self) -> Exercised {
-        use Check::{Configurations, LeaderStickiness, LocalReads, PreVoteRequests, StepDown};
-        let mut exercised = self.findings.exercised;
-        // Each of these runs whenever its property is observed.
-        let property_wide = [PreVoteRequests, StepDown, LeaderStickiness, LocalReads, Configurations];
-        property_wide
+    pub fn exercised_checks(&self) -> ExercisedChecks {
+        use OptionalCheck::{Configurations, LeaderStickiness, LocalReads, PreVoteRequests, StepDown};
+        let mut exercised_checks = self.findings.exercised_checks;
+        // These checks run whenever their property is checked, so they are not recorded separately.
+        let property_level_checks = [PreVoteRequests, StepDown, LeaderStickiness, LocalReads, Configurations];
+        property_level_checks
             .into_iter()
-            .filter(|check| self.observed(check.property()))
-            .for_each(|check| exercised.insert(check));
-        exercised
+            .filter(|check| self.was_checked(check.property()))
+            .for_each(|check| exercised_checks.insert(check));
+        exercised_checks
     }
 
-    /// The markers that were counted so far.
+    /// The counts of coverage markers (notable events, such as split votes) in the run so far.
     #[must_use]
     pub fn markers(&self) -> &Markers {
         &self.coverage.markers
     }
 
-    /// The markers, for counting the events that only the simulator sees. [`crate::markers`] lists them.
+    /// Mutable access to the coverage marker counts, for events that only the simulator sees.
+    /// [`crate::markers`] lists those events.
     pub fn markers_mut(&mut self) -> &mut Markers {
         &mut self.coverage.markers
     }

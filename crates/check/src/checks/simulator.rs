@@ -1,5 +1,5 @@
-//! Inputs that only the simulator has: the violations that it detects, the initial configuration, and
-//! what a node does with its disk and its timers.
+//! Inputs that only the simulator has: the violations that it detects itself, the initial
+//! configuration, and each node's election timer settings.
 
 use crate::checks::Checks;
 use crate::exemptions::Exemptions;
@@ -16,44 +16,49 @@ impl Checks {
     }
 
     /// Applies waivers and known failures until the next reset.
-    pub fn exempt(&mut self, exemptions: &Exemptions) {
-        exemptions.waived().for_each(|property| self.waive(&[property]));
-        self.findings.triage.accepts_all = exemptions.accepts_all();
+    pub fn apply_exemptions(&mut self, exemptions: &Exemptions) {
+        exemptions.waived_properties().for_each(|property| self.waive(&[property]));
+        self.findings.cause_tracker.accepts_all_causes = exemptions.accepts_all_causes();
         self.findings
-            .triage
-            .known
-            .extend(exemptions.known_failures().iter().map(|known| known.cause.clone()));
+            .cause_tracker
+            .known_causes
+            .extend(exemptions.known_failures().iter().map(|known_failure| known_failure.cause.clone()));
     }
 
-    /// Enables membership changes, starting from this configuration. Call this right after
-    /// [`Checks::reset`], which counts all nodes. Replicas expose theirs through [`Observe::membership`].
+    /// Enables membership changes, with `members` as the initial configuration. Call this right after
+    /// [`Checks::reset`], whose node count must include nodes that join later. Replicas expose their
+    /// own configuration through [`Observe::membership`].
     pub fn set_initial_members(&mut self, members: Membership) {
-        self.quorums.set_initial(members);
+        self.quorums.set_initial_config(members);
     }
 
-    /// Checks elections, commits and reads against these sizes instead of majorities, until the next reset.
+    /// Checks elections, commits and reads against these quorum sizes instead of majorities, until the
+    /// next reset.
     pub fn use_quorum_sizes(&mut self, sizes: &QuorumSizes) {
         self.quorums.sizes = *sizes;
     }
 
-    /// The sizes that [`Checks::use_quorum_sizes`] set.
+    /// The election and commit quorum sizes: majorities, unless [`Checks::use_quorum_sizes`] set
+    /// others.
     #[must_use]
     pub fn quorum_sizes(&self) -> &QuorumSizes {
         &self.quorums.sizes
     }
 
-    /// The configuration that a node used at the last observation. All nodes vote in a cluster that never changes.
+    /// The node's configuration at its last observation. Without membership changes, all nodes are
+    /// voters.
     #[must_use]
     pub fn membership(&self, node: NodeId) -> Membership {
         self.quorums.config_of(node)
     }
 
-    /// Adds a violation that the simulator detected: a panic, or a failed settle phase.
+    /// Adds a violation that the simulator detected itself: a panic, or a lack of progress after faults
+    /// ended.
     pub fn report(&mut self, finding: Finding) {
         self.findings.add(finding);
     }
 
-    /// Adds a violation with structured evidence.
+    /// Adds a violation, described by structured statements instead of text.
     pub fn report_evidence(&mut self, property: Property, at: At, evidence: Vec<Evidence>) {
         self.findings.report(property, at, || evidence);
     }
@@ -61,31 +66,31 @@ impl Checks {
     /// Returns true if the linearizability check reached its limits before it could decide on a response.
     #[must_use]
     pub fn is_history_undecided(&self) -> bool {
-        self.linearizability.undecided
+        self.linearizability.has_undecided_response
     }
 
-    /// Records that the simulator has checked this property, so that it counts as observed.
+    /// Records that the simulator has checked this property itself.
     pub fn mark_checked(&mut self, property: Property) {
-        self.findings.observe(property);
+        self.findings.mark_checked(property);
     }
 
     /// Sets the node's min election timeout in virtual time: how long a leader counts as active after a
     /// message. Call this when the node starts and when its clock rate changes.
-    pub fn set_min_election_timeout(&mut self, node: NodeId, time: Nanos) {
-        self.features.stays_with_leader.set_timeout(node, time);
-        self.claim_checks.reads.set_timeout(node, time);
+    pub fn set_min_election_timeout(&mut self, node: NodeId, election_timeout: Nanos) {
+        self.extensions.stickiness.set_election_timeout(node, election_timeout);
+        self.deferred.read_quorum.set_election_timeout(node, election_timeout);
     }
 
-    /// The node's election timer has fired, perhaps early because the simulator forced it. A node without
-    /// leases must then assume that it has no active leader.
+    /// Records that the node's election timer has fired, possibly early because the simulator forced
+    /// it. A node without leases then no longer has an active leader.
     #[inline]
     pub fn on_election_timeout(&mut self, node: NodeId) {
-        self.features.stays_with_leader.on_election_timeout(node);
+        self.extensions.stickiness.on_election_timeout(node);
     }
 
     /// Declares that a started node ignores candidates while it has an active leader (thesis §4.2.3).
-    /// `survives_restart` means that it does so after a restart too, because a lease may rely on it (§6.4.1).
-    pub fn enable_leader_stickiness(&mut self, node: NodeId, survives_restart: bool) {
-        self.features.stays_with_leader.set_sticky(node, survives_restart);
+    /// With `sticky_after_restart`, the node also ignores them after a restart, as leases require (§6.4.1).
+    pub fn enable_leader_stickiness(&mut self, node: NodeId, sticky_after_restart: bool) {
+        self.extensions.stickiness.set_sticky(node, sticky_after_restart);
     }
 }

@@ -1,61 +1,63 @@
-//! Snapshots (§7): they replace the first entries of a log, in memory and on disk.
+//! Snapshots (§7), which replace a prefix of the log, in memory and on disk.
 //!
-//! The checks keep the prefix ids of whole logs, including compacted entries. A snapshot's last index
-//! and term identify the log that it covers (§5.3), which the Log Matching checker knows. So a node with
-//! the snapshot counts as having that log. If no node ever had such a log, the audit reports the
-//! snapshot. State Machine Safety checks the state in the snapshot.
+//! The checks keep the prefix hashes of whole logs, including compacted entries. A snapshot's last
+//! index and term identify the log prefix that it covers (§5.3), and the Log Matching checker knows
+//! that prefix. So a node with the snapshot counts as having the prefix. If no node ever had such a
+//! prefix, the snapshot violates the `audit` invariant. State Machine Safety checks the state in
+//! the snapshot.
 
-use crate::checkers::snapshots::Chunk;
+use crate::checkers::snapshots::SnapshotChunk;
 use crate::checks::Checks;
 use crate::finding::statement::{Evidence, Statement};
-use crate::internal::exercised::Check;
+use crate::internal::exercised::OptionalCheck;
 use crate::observe::Observe;
 use crate::property::Property;
 use crate::state::logs::LogChange;
-use crate::state::prefix_ids::PrefixIds;
-use crate::types::State;
+use crate::state::prefix_hashes::PrefixHashes;
+use crate::types::StateMachineState;
 use crate::types::{At, Entry, Index, NodeId, Term};
 use std::hash::Hasher;
 
 impl Checks {
-    /// Records a durable snapshot with this last index and term. `suffix` has the entries written together
-    /// with it, if any, and the index from which they replace the log. `tail` has all durable entries after
-    /// the snapshot.
+    /// Records a durable snapshot with this last index and term. `written_suffix` holds the entries written
+    /// together with the snapshot, if any, and the index from which they replace the log. `entries_after_snapshot` holds
+    /// all durable entries after the snapshot.
     #[inline(never)]
-    pub fn durable_snapshot(
+    pub fn on_durable_snapshot(
         &mut self,
         at: At,
         (index, term): (Index, Term),
-        suffix: Option<(Index, &[Entry])>,
-        tail: &[Entry],
+        written_suffix: Option<(Index, &[Entry])>,
+        entries_after_snapshot: &[Entry],
     ) {
-        let Some(log) = self.log_with_entry(index, term) else {
-            // A single voter can write, apply and compact an entry in one step, before it is observed.
+        let Some(source_log) = self.log_with_entry(index, term) else {
+            // A sole voter can write, apply and compact an entry in one step, before the entry is observed.
             if !self.is_durable_but_unobserved(at.node, index) {
                 return self.report_unknown_snapshot(at, index, term);
             }
-            self.logs[at.node.slot()].write_durable(index + 1, tail);
+            self.logs[at.node.slot()].write_durable(index + 1, entries_after_snapshot);
             return;
         };
-        let disk = &self.logs[at.node.slot()];
+        let node_log = &self.logs[at.node.slot()];
         // The node compacted its own log, so the durable prefix is unchanged.
-        if disk.durable(index) == log.id(index)
-            && disk.ends_at_after_write(suffix, index + tail.len() as Index)
+        if node_log.durable_hash_at(index) == source_log.hash_at(index)
+            && node_log.ends_at_after_write(written_suffix, index + entries_after_snapshot.len() as Index)
         {
-            return self.durable(at, None, suffix);
+            return self.on_durable(at, None, written_suffix);
         }
         // The snapshot came from another log, and replaces this disk's log where the two diverge.
-        let from = disk.memory.common_index(log, index);
-        let ids = log.between(from, index).to_vec();
-        let disk = &mut self.logs[at.node.slot()];
-        disk.replace_disk(from, &ids);
-        disk.write_durable(index + 1, tail);
-        self.on_disk_overwrite(at, from + 1);
+        let common_index = node_log.in_memory.common_index(source_log, index);
+        let prefix_hashes = source_log.hashes_between(common_index, index).to_vec();
+        let node_log = &mut self.logs[at.node.slot()];
+        node_log.replace_disk_suffix(common_index, &prefix_hashes);
+        node_log.write_durable(index + 1, entries_after_snapshot);
+        self.on_disk_overwrite(at, common_index + 1);
     }
 
-    /// The node writes a snapshot with this state. `index` is the last index that the snapshot claims to cover.
-    pub fn wrote_snapshot(&mut self, at: At, index: Index, state: State) {
-        self.findings.exercise(Check::Snapshots);
+    /// Checks a snapshot that the node writes. `index` is the last included index in the snapshot's
+    /// metadata.
+    pub fn on_snapshot_write(&mut self, at: At, index: Index, state: StateMachineState) {
+        self.findings.mark_exercised(OptionalCheck::Snapshots);
         self.state_machine_safety.check_snapshot(
             at,
             Statement::WritesSnapshot { index },
@@ -64,113 +66,132 @@ impl Checks {
         );
     }
 
-    /// The node replaces the state of its state machine by the state of a snapshot. `index` is the last index that the
-    /// snapshot claims to cover.
-    pub fn restored(&mut self, at: At, index: Index, state: State) {
+    /// Checks a snapshot that the node restores into its state machine. `index` is the last included
+    /// index in the snapshot's metadata.
+    pub fn on_snapshot_restore(&mut self, at: At, index: Index, state: StateMachineState) {
         self.state_machine_safety.on_restore(at, index, state, &mut self.findings);
-        self.claim_checks.assemblies[at.node.slot()].on_restore(at, index, &mut self.findings);
+        self.deferred.snapshot_assemblies[at.node.slot()].on_restore(at, index, &mut self.findings);
     }
 
-    /// The node stores chunk `number` of `count` of the snapshot up to `index`. Chunk 1 starts a new file.
-    pub fn stored_chunk(&mut self, at: At, index: Index, number: u32, count: u32) {
-        self.findings.exercise(Check::SnapshotChunks);
-        self.claim_checks.assemblies[at.node.slot()].store(Chunk { at, index, number, count });
-        // From now on, a snapshot that arrives in one message must be told apart from a chunked one.
-        self.claim_checks.tracks_messages = true;
+    /// Records that the node stores one chunk of the snapshot up to `index`. Chunks are numbered from
+    /// 1, and chunk 1 starts a new file.
+    pub fn on_snapshot_chunk(&mut self, at: At, index: Index, chunk_number: u32, chunk_count: u32) {
+        self.findings.mark_exercised(OptionalCheck::SnapshotChunks);
+        self.deferred.snapshot_assemblies[at.node.slot()].store_chunk(SnapshotChunk {
+            at,
+            snapshot_index: index,
+            chunk_number,
+            chunk_count,
+        });
+        // Track deliveries from now on, to distinguish a snapshot sent in one message from a chunked
+        // snapshot.
+        self.deferred.tracks_deliveries = true;
     }
 
-    /// Hashes the chunks that the node has stored, which are part of its state in an exhaustive search.
+    /// Hashes the node's stored snapshot chunks, which are part of its state in exhaustive state
+    /// exploration.
     pub fn hash_chunks(&self, node: NodeId, hasher: &mut impl Hasher) {
-        self.claim_checks.assemblies[node.slot()].fingerprint(hasher);
+        self.deferred.snapshot_assemblies[node.slot()].hash_state(hasher);
     }
 
     /// The entry at an index of a node's log in memory, as of the last observation. Entries that a snapshot replaced
     /// are included. `None` if the log has no such entry or if it was never observed.
     #[must_use]
     pub fn entry_in_memory(&self, node: NodeId, index: Index) -> Option<Entry> {
-        self.log_matching.entry(index, self.logs[node.slot()].memory.id(index)?)
+        self.log_matching.entry(index, self.logs[node.slot()].in_memory.hash_at(index)?)
     }
 
     /// The entry at an index of the log on a node's disk; otherwise like [`Checks::entry_in_memory`].
     #[must_use]
     pub fn entry_on_disk(&self, node: NodeId, index: Index) -> Option<Entry> {
-        self.log_matching.entry(index, self.logs[node.slot()].durable(index)?)
+        self.log_matching.entry(index, self.logs[node.slot()].durable_hash_at(index)?)
     }
 
-    /// The last index of a node's log as tracked by the checks, which ignore implausibly high values.
+    /// The last index of a node's log as tracked by the checks. An implausibly high reported index is
+    /// ignored.
     #[must_use]
     pub fn tracked_last_index(&self, node: NodeId) -> Index {
-        self.logs[node.slot()].memory.last_index()
+        self.logs[node.slot()].in_memory.last_index()
     }
 
-    /// Updates the log in memory after its snapshot changed. Returns how the log changed, if it did.
+    /// Updates the tracked in-memory log after the node's snapshot changed. Returns the log change, if
+    /// any.
     #[inline(never)]
     pub(crate) fn track_snapshot(&mut self, at: At, replica: &(impl Observe + ?Sized)) -> Option<LogChange> {
         let (index, term) = replica.snapshot();
-        let memory = &self.logs[at.node.slot()].memory;
-        let Some(log) = self.log_with_entry(index, term) else {
-            // No observed log has this entry. That is valid only if the node wrote and compacted it
-            // within one step.
+        let memory_log = &self.logs[at.node.slot()].in_memory;
+        let Some(source_log) = self.log_with_entry(index, term) else {
+            // No observed log has the snapshot's last entry. That is valid only if the node wrote and compacted
+            // the entry within one step.
             if !self.is_durable_but_unobserved(at.node, index) {
                 self.report_unknown_snapshot(at, index, term);
                 return None;
             }
-            let last_before = memory.last_index();
-            self.logs[at.node.slot()].recover((index, term));
-            self.observe_compacted(at, index, term);
-            return Some(LogChange { from: last_before + 1, last_before });
+            let previous_last_index = memory_log.last_index();
+            self.logs[at.node.slot()].recover_from_disk((index, term));
+            self.record_compacted_entries(at, index, term);
+            return Some(LogChange { from_index: previous_last_index + 1, previous_last_index });
         };
         // The node compacted its own log, which changes no entry.
-        if memory.id(index) == log.id(index) {
+        if memory_log.hash_at(index) == source_log.hash_at(index) {
             return None;
         }
-        // The snapshot came from another log, and replaces this one from where the two diverge (§7).
-        let (from, last_before) = (memory.common_index(log, index), memory.last_index());
-        let ids = log.between(from, index).to_vec();
-        self.logs[at.node.slot()].replace_memory(from, &ids);
-        Some(LogChange { from: from + 1, last_before })
+        // The snapshot came from another node, and replaces this node's log from where the logs diverge
+        // (§7).
+        let (common_index, previous_last_index) =
+            (memory_log.common_index(source_log, index), memory_log.last_index());
+        let prefix_hashes = source_log.hashes_between(common_index, index).to_vec();
+        self.logs[at.node.slot()].replace_memory_suffix(common_index, &prefix_hashes);
+        Some(LogChange { from_index: common_index + 1, previous_last_index })
     }
 
-    /// Tells Log Matching about the entries up to `last` that a node appended and compacted in one step, so
-    /// that other nodes can install the snapshot and later entries are still checked. Only a leader creates
-    /// entries, so they are all from one term, and the node applied them before it compacted them.
-    fn observe_compacted(&mut self, at: At, last: Index, term: Term) {
-        let memory = &self.logs[at.node.slot()].memory;
-        let ids = (1..=last).rev().map_while(|index| Some((index, memory.id(index)?)));
-        let unobserved: Vec<_> =
-            ids.take_while(|&(index, id)| self.log_matching.entry(index, id).is_none()).collect();
-        for (index, id) in unobserved.into_iter().rev() {
-            let command = self.first_applied(index).and_then(|applied| applied.command);
-            self.log_matching.on_entry(at, index, Entry { term, command }, id);
+    /// Passes to the Log Matching checker the entries up to `last_index` that a node appended and compacted
+    /// in one step, so that other nodes can install the snapshot and later entries are still checked.
+    /// Only a leader creates entries, so they all have one term. Their commands are known because they
+    /// were applied.
+    fn record_compacted_entries(&mut self, at: At, last_index: Index, term: Term) {
+        let memory_log = &self.logs[at.node.slot()].in_memory;
+        let prefix_hashes =
+            (1..=last_index).rev().map_while(|index| Some((index, memory_log.hash_at(index)?)));
+        let unobserved_entries: Vec<_> = prefix_hashes
+            .take_while(|&(index, prefix_hash)| self.log_matching.entry(index, prefix_hash).is_none())
+            .collect();
+        for (index, prefix_hash) in unobserved_entries.into_iter().rev() {
+            let command = self.first_applied(index).and_then(|application| application.command);
+            self.log_matching.on_entry(at, index, Entry { term, command }, prefix_hash);
         }
     }
 
-    /// A log that has an entry of this term at this index: the committed log or the log of a node.
-    fn log_with_entry(&self, index: Index, term: Term) -> Option<&PrefixIds> {
-        let id = match index {
+    /// Finds a log with an entry of this term at this index, among the committed log and the nodes'
+    /// logs.
+    fn log_with_entry(&self, index: Index, term: Term) -> Option<&PrefixHashes> {
+        let prefix_hash = match index {
             // Index 0 has no entry, and every log starts with the same empty prefix.
-            0 => self.commits.log().id(0),
-            _ => self.log_matching.id(index, term),
+            0 => self.commits.prefix_hashes().hash_at(0),
+            _ => self.log_matching.prefix_hash_at(index, term),
         }?;
-        let logs = self.logs.iter().map(|log| &log.memory);
-        std::iter::once(self.commits.log()).chain(logs).find(|log| log.id(index) == Some(id))
+        let logs = self.logs.iter().map(|log| &log.in_memory);
+        std::iter::once(self.commits.prefix_hashes())
+            .chain(logs)
+            .find(|log| log.hash_at(index) == Some(prefix_hash))
     }
 
-    /// Returns true if the node's disk has an entry at this index that was never observed in any log. A node that forms
-    /// a quorum alone can write an entry, apply it and take a snapshot in one step. Then the disk tells which log the
-    /// snapshot covers.
+    /// Returns true if the node's disk has an entry at `index` that was never observed in any log. A
+    /// sole voter can write an entry, apply it and take a snapshot in one step. Only its disk then
+    /// shows which entries the snapshot covers.
     fn is_durable_but_unobserved(&self, node: NodeId, index: Index) -> bool {
-        let on_disk = self.logs[node.slot()].durable(index);
-        on_disk.is_some_and(|id| self.log_matching.entry(index, id).is_none())
+        let durable_hash = self.logs[node.slot()].durable_hash_at(index);
+        durable_hash.is_some_and(|prefix_hash| self.log_matching.entry(index, prefix_hash).is_none())
     }
 
-    /// Reports a live replica whose snapshot ends at an entry that no log ever had, even if it did not report
-    /// the snapshot. One beyond all observed logs is accepted, because the replica may be in mid-step.
+    /// Reports a live replica whose snapshot ends at an entry that no log ever had, even if the replica
+    /// never reported the snapshot. A snapshot beyond all observed logs is accepted, because the
+    /// replica may be in the middle of a step.
     pub(super) fn audit_snapshot(&mut self, at: At, replica: &(impl Observe + ?Sized)) {
         let (index, term) = replica.snapshot();
         let is_in_range = (1..=self.log_matching.last_index()).contains(&index);
         if is_in_range
-            && self.log_matching.id(index, term).is_none()
+            && self.log_matching.prefix_hash_at(index, term).is_none()
             && !self.is_durable_but_unobserved(at.node, index)
         {
             self.report_unknown_snapshot(at, index, term);

@@ -1,22 +1,27 @@
 //! Leadership transfer (thesis §3.10): the request, and the outcome that the node reports.
 
-use crate::checkers::transfer::completed_transfers::TransferClaim;
+use crate::checkers::transfer::completed_transfers::ReportedTransferOutcome;
 use crate::checks::Checks;
-use crate::checks::claims::Claim;
+use crate::checks::deferred::DeferredCheck;
 use crate::types::{At, NodeId};
 
 impl Checks {
     /// Records a request to the node to transfer leadership.
-    pub fn transfer_requested(&mut self, at: At, to: NodeId) {
-        self.claim_checks.transfers.on_request(at.node, to, self.nodes.last[at.node.slot()].state.term);
+    pub fn on_transfer_request(&mut self, at: At, target: NodeId) {
+        self.deferred.transfers.on_request(
+            at.node,
+            target,
+            self.nodes.last_observed[at.node.slot()].state.term,
+        );
         // The target starts its election without a pre-vote.
-        self.claim_checks.pre_votes.mark_transfer_target(to);
-        // The target's election may show only in the messages that it sends as leader.
-        self.claim_checks.tracks_messages = true;
+        self.deferred.pre_vote_quorum.mark_transfer_target(target);
+        // Track deliveries, because the target's messages as leader may be the only sign that it was
+        // elected.
+        self.deferred.tracks_deliveries = true;
     }
 
-    /// The node reports the outcome of a leadership transfer.
-    pub fn transfer_ended(&mut self, at: At, to: NodeId, claim: TransferClaim) {
-        self.defer_claim(at, Claim::Transfer(to, claim));
+    /// Records the outcome that the node reports for a leadership transfer.
+    pub fn on_transfer_end(&mut self, at: At, target: NodeId, outcome: ReportedTransferOutcome) {
+        self.defer_check(at, DeferredCheck::TransferOutcome(target, outcome));
     }
 }

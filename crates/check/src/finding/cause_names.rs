@@ -1,12 +1,13 @@
-//! The name of each statement in a [`Cause`](crate::cause::Cause).
+//! The name of each statement variant in a failure signature ([`Cause`](crate::cause::Cause)).
 //!
-//! Users list causes as known failures in their project files, so these strings must never change.
+//! Users list these signatures as known failures in their project files, so the strings must never
+//! change.
 
 use crate::finding::statement::Statement;
 
-/// The name of a statement, without its fields.
+/// The stable name of a statement's variant, as it appears in failure signatures.
 #[expect(clippy::too_many_lines, reason = "one line for each statement")]
-pub(super) fn cause_name(statement: &Statement) -> &'static str {
+pub(super) fn statement_name(statement: &Statement) -> &'static str {
     use Statement::*;
     match statement {
         Leads { .. } => "Leads",
@@ -117,11 +118,11 @@ mod tests {
 
     #[test]
     #[expect(clippy::too_many_lines, reason = "one line for each statement")]
-    fn every_statement_keeps_its_released_name() {
+    fn statement_names_in_failure_signatures_are_stable() {
         use Statement::*;
         let (command, operation) = (Command::new(0, 1), Operation::Get { key: 0 });
         let members = Membership::default();
-        let released = [
+        let released_names = [
             (Leads { term: 0 }, "Leads"),
             (LeadsWithLog { term: 0, last: 0 }, "LeadsWithLog"),
             (LeadsWithout { term: 0, index: 0, other: false }, "LeadsWithout"),
@@ -215,8 +216,8 @@ mod tests {
             (SentTimeoutNow { to: NODE }, "SentTimeoutNow"),
             (ServedAfterTimeoutNow { command }, "ServedAfterTimeoutNow"),
         ];
-        for (statement, name) in released {
-            assert_eq!(cause_name(&statement), name, "{statement:?}");
+        for (statement, name) in released_names {
+            assert_eq!(statement_name(&statement), name, "{statement:?}");
         }
     }
 }

@@ -1,7 +1,7 @@
-//! Violations: a violated property, with the two facts that contradict each other.
+//! Violations: a violated property, with the two observations that contradict each other.
 //!
-//! The facts are text, which is formatted only when a violation is found. [`Findings::evidence`] returns
-//! the same facts as structured values.
+//! The observations are text, which is formatted only when a violation is found.
+//! [`Findings::evidence`] returns the same observations as structured values.
 
 mod cause_names;
 mod sentence;
@@ -10,39 +10,39 @@ mod triage;
 
 use crate::cause::Cause;
 use crate::finding::statement::Evidence;
-use crate::finding::triage::Triage;
-use crate::internal::exercised::{Check, Exercised};
-use crate::property::{Class, Property};
+use crate::finding::triage::CauseTracker;
+use crate::internal::exercised::{ExercisedChecks, OptionalCheck};
+use crate::property::{Property, PropertyClass};
 use crate::types::At;
 
 #[doc(hidden)]
 pub use crate::compat::finding::*;
 
-/// A fact that became true at a step.
+/// One observation in a violation report: a sentence, and the step at which it became true.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fact {
-    /// Where and when it became true, as far as was observed.
+    /// The node, step and time at which the sentence was first observed to be true.
     pub at: At,
-    /// The fact as text, for example `n5 applied c1#3 at index 2`.
+    /// The observation as a sentence, for example `n5 applied c1#3 at index 2`.
     pub text: String,
 }
 
 impl Fact {
-    /// Creates a fact that became true at `at`.
+    /// Creates an observation for a violation report, which became true at `at`.
     #[must_use]
     pub fn new(at: At, text: impl Into<String>) -> Self {
         Self { at, text: text.into() }
     }
 }
 
-/// A violated property with the facts that show it.
+/// A violation: the violated property, and the observations that prove the violation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
     /// The violated property.
     pub property: Property,
-    /// The step that showed the violation.
+    /// The step in which the violation was detected.
     pub at: At,
-    /// The facts that contradict each other, at most two, the older one first.
+    /// The observations that contradict each other: at most two, the older one first.
     pub facts: Vec<Fact>,
 }
 
@@ -60,33 +60,33 @@ pub struct InvariantViolation {
 pub struct Findings {
     safety_violation: Option<Finding>,
     invariant_violations: Vec<InvariantViolation>,
-    /// The structured evidence of each violation, if the checker reported any.
-    evidence: Vec<(Property, Vec<Evidence>)>,
-    observed: u32,
-    pub(crate) exercised: Exercised,
-    /// The properties that are not checked.
-    waived: u32,
-    pub(crate) triage: Triage,
+    /// The structured observations that prove each violation, if its checker reported any.
+    evidence_by_property: Vec<(Property, Vec<Evidence>)>,
+    checked_properties: u32,
+    pub(crate) exercised_checks: ExercisedChecks,
+    /// A bitmask of the properties whose violations are ignored.
+    waived_properties: u32,
+    pub(crate) cause_tracker: CauseTracker,
 }
 
 impl Findings {
     /// The first violation of a safety or liveness property.
     #[must_use]
-    pub fn outcome(&self) -> Option<&Finding> {
+    pub fn safety_violation(&self) -> Option<&Finding> {
         self.safety_violation.as_ref()
     }
 
     /// The violated protocol invariants, in the order in which they were found.
     #[must_use]
-    pub fn early(&self) -> &[InvariantViolation] {
+    pub fn invariant_violations(&self) -> &[InvariantViolation] {
         &self.invariant_violations
     }
 
     /// The first violation of `property`. Of the safety properties, only the first violated one is kept.
     #[must_use]
-    pub fn of(&self, property: Property) -> Option<&Finding> {
-        let invariant = self.invariant_violations.iter().map(|invariant| &invariant.finding);
-        self.safety_violation.iter().chain(invariant).find(|finding| finding.property == property)
+    pub fn violation_of(&self, property: Property) -> Option<&Finding> {
+        let invariant_findings = self.invariant_violations.iter().map(|violation| &violation.finding);
+        self.safety_violation.iter().chain(invariant_findings).find(|finding| finding.property == property)
     }
 
     /// Returns true if there is no violation.
@@ -95,18 +95,20 @@ impl Findings {
         self.safety_violation.is_none() && self.invariant_violations.is_empty()
     }
 
-    /// The structured evidence for the first violation of `property`, in the order of its facts. Empty for a
-    /// violation that was added as text.
+    /// The structured observations that prove the first violation of `property`, oldest first. Empty if
+    /// the violation was added as text.
     #[must_use]
     pub fn evidence(&self, property: Property) -> &[Evidence] {
-        let found = self.evidence.iter().find(|(stored, _)| *stored == property);
-        found.map_or(&[], |(_, evidence)| evidence)
+        let matching_evidence =
+            self.evidence_by_property.iter().find(|(stored_property, _)| *stored_property == property);
+        matching_evidence.map_or(&[], |(_, evidence)| evidence)
     }
 
-    /// The causes of the violations that checkers reported, including known failures. A known violation of a
-    /// protocol invariant is not a finding. One of a safety property is, because it ends the run.
+    /// The failure signatures of all violations that checkers reported, including known failures. A
+    /// known violation of a protocol invariant appears only here. A known violation of a safety
+    /// property is also stored as a violation, because it ends the run.
     pub fn causes(&self) -> impl Iterator<Item = &Cause> {
-        self.triage.causes()
+        self.cause_tracker.causes()
     }
 
     /// Adds a violation. Only the first safety violation is kept, and the first of each protocol invariant.
@@ -114,83 +116,91 @@ impl Findings {
         let Finding { property, at, mut facts } = finding;
         facts.sort_by_key(|fact| fact.at.step);
         if self.count_violation(property) {
-            self.store(Finding { property, at, facts });
+            self.store_violation(Finding { property, at, facts });
         }
     }
 
-    /// Returns true if the property was checked at all. If not, it has not passed either. A waived property
-    /// does not count as checked.
-    pub(crate) fn observed(&self, property: Property) -> bool {
-        self.observed & !self.waived & property.bit() != 0
+    /// Returns true if the property was checked at least once and is not waived. An unchecked property
+    /// does not count as passed.
+    pub(crate) fn was_checked(&self, property: Property) -> bool {
+        self.checked_properties & !self.waived_properties & property.bit() != 0
     }
 
     /// Records that the property was checked.
     #[inline]
-    pub(crate) fn observe(&mut self, property: Property) {
-        self.observed |= property.bit();
+    pub(crate) fn mark_checked(&mut self, property: Property) {
+        self.checked_properties |= property.bit();
     }
 
-    /// Records that a check got its input.
+    /// Records that an optional check has run.
     #[inline]
-    pub(crate) fn exercise(&mut self, check: Check) {
-        self.exercised.insert(check);
+    pub(crate) fn mark_exercised(&mut self, check: OptionalCheck) {
+        self.exercised_checks.insert(check);
     }
 
     /// Ignores every violation of these properties from now on, until [`Findings::clear`].
     pub(crate) fn waive(&mut self, properties: &[Property]) {
-        self.waived = properties.iter().fold(self.waived, |waived, property| waived | property.bit());
+        self.waived_properties = properties
+            .iter()
+            .fold(self.waived_properties, |waived_mask, property| waived_mask | property.bit());
     }
 
     /// Removes all violations and keeps the allocations.
-    pub(crate) fn clear(&mut self, nodes: usize) {
-        self.triage.reset(nodes);
+    pub(crate) fn clear(&mut self, node_count: usize) {
+        self.cause_tracker.reset(node_count);
         self.safety_violation = None;
         self.invariant_violations.clear();
-        self.evidence.clear();
-        (self.observed, self.exercised) = (0, Exercised::default());
-        self.waived = 0;
+        self.evidence_by_property.clear();
+        (self.checked_properties, self.exercised_checks) = (0, ExercisedChecks::default());
+        self.waived_properties = 0;
     }
 
-    /// Reports a violation. `evidence` is not called for a waived property or a second safety violation.
+    /// Reports a violation. The `evidence` closure builds the observations that prove it, and is not
+    /// called for a waived property or a second safety violation.
     #[cold]
     #[inline(never)]
     pub fn report(&mut self, property: Property, at: At, evidence: impl FnOnce() -> Vec<Evidence>) {
-        let is_safety = property.class() == Class::Outcome;
-        self.observe(property);
+        let is_safety = property.class() == PropertyClass::Outcome;
+        self.mark_checked(property);
         // The first safety violation ends the run, so a second one is never shown.
-        if self.waived & property.bit() != 0 || is_safety && self.safety_violation.is_some() {
+        if self.waived_properties & property.bit() != 0 || is_safety && self.safety_violation.is_some() {
             return;
         }
         let mut evidence = evidence();
-        let is_known = self.triage.record(property, at, &evidence);
+        let is_known_failure = self.cause_tracker.record_violation(property, at, &evidence);
         // A known safety violation is still stored, because it ends the run.
-        if is_known && !is_safety || !self.count_violation(property) {
+        if is_known_failure && !is_safety || !self.count_violation(property) {
             return;
         }
-        // Reports show the older fact first.
+        // Violation reports show the older observation first.
         evidence.sort_by_key(|item| item.at.step);
-        self.store(Finding { property, at, facts: evidence.iter().copied().map(Fact::from).collect() });
-        self.evidence.push((property, evidence));
+        self.store_violation(Finding {
+            property,
+            at,
+            facts: evidence.iter().copied().map(Fact::from).collect(),
+        });
+        self.evidence_by_property.push((property, evidence));
     }
 
-    /// Counts a violation. Returns true if it is the first of its kind and must be stored.
+    /// Counts a violation. Returns true if it must be stored: it is the run's first safety violation,
+    /// or the first violation of its invariant.
     fn count_violation(&mut self, property: Property) -> bool {
-        if self.waived & property.bit() != 0 {
+        if self.waived_properties & property.bit() != 0 {
             return false;
         }
-        self.observe(property);
-        if property.class() == Class::Outcome {
+        self.mark_checked(property);
+        if property.class() == PropertyClass::Outcome {
             return self.safety_violation.is_none();
         }
-        let existing =
+        let existing_violation =
             self.invariant_violations.iter_mut().find(|violation| violation.finding.property == property);
-        existing.map(|violation| violation.count += 1).is_none()
+        existing_violation.map(|violation| violation.count += 1).is_none()
     }
 
-    fn store(&mut self, finding: Finding) {
+    fn store_violation(&mut self, finding: Finding) {
         match finding.property.class() {
-            Class::Outcome => self.safety_violation = Some(finding),
-            Class::Early => self.invariant_violations.push(InvariantViolation { finding, count: 1 }),
+            PropertyClass::Outcome => self.safety_violation = Some(finding),
+            PropertyClass::Early => self.invariant_violations.push(InvariantViolation { finding, count: 1 }),
         }
     }
 }
@@ -200,12 +210,12 @@ mod tests {
     use super::*;
     use crate::types::NodeId;
 
-    fn at(step: u32) -> At {
+    fn at_step(step: u32) -> At {
         At { time: 0, step, node: NodeId(0) }
     }
 
     #[test]
-    fn keeps_first_safety_violation_and_counts_invariant_violations() {
+    fn keeps_only_first_violation_and_counts_invariant_repeats() {
         let mut findings = Findings::default();
         for (step, property) in [
             (1, Property::Monotonicity),
@@ -213,32 +223,38 @@ mod tests {
             (3, Property::ElectionSafety),
             (4, Property::Monotonicity),
         ] {
-            findings.add(Finding { property, at: at(step), facts: vec![Fact::new(at(step), "x")] });
+            findings.add(Finding { property, at: at_step(step), facts: vec![Fact::new(at_step(step), "x")] });
         }
         assert_eq!(
-            findings.outcome().map(|finding| (finding.property, finding.at.step)),
+            findings.safety_violation().map(|finding| (finding.property, finding.at.step)),
             Some((Property::LogMatching, 2))
         );
-        assert_eq!(findings.early().len(), 1);
-        assert_eq!((findings.early()[0].count, findings.early()[0].finding.at.step), (2, 1));
-        assert!(findings.of(Property::ElectionSafety).is_none());
-        assert!(findings.of(Property::Monotonicity).is_some());
+        assert_eq!(findings.invariant_violations().len(), 1);
+        assert_eq!(
+            (findings.invariant_violations()[0].count, findings.invariant_violations()[0].finding.at.step),
+            (2, 1)
+        );
+        assert!(findings.violation_of(Property::ElectionSafety).is_none());
+        assert!(findings.violation_of(Property::Monotonicity).is_some());
     }
 
     #[test]
     fn violation_of_waived_property_is_ignored() {
         let mut findings = Findings::default();
         findings.waive(&[Property::CommittedByTheRule, Property::TermsGoUp]);
-        let add = |findings: &mut Findings, property| {
-            findings.add(Finding { property, at: at(1), facts: Vec::new() });
-            findings.report(property, at(2), Vec::new);
+        let add_violations = |findings: &mut Findings, property| {
+            findings.add(Finding { property, at: at_step(1), facts: Vec::new() });
+            findings.report(property, at_step(2), Vec::new);
         };
-        add(&mut findings, Property::CommittedByTheRule);
+        add_violations(&mut findings, Property::CommittedByTheRule);
         assert!(findings.is_empty());
-        add(&mut findings, Property::OneVoteATerm);
-        assert_eq!(findings.early().iter().map(|violation| violation.count).collect::<Vec<_>>(), [2]);
+        add_violations(&mut findings, Property::OneVoteATerm);
+        assert_eq!(
+            findings.invariant_violations().iter().map(|violation| violation.count).collect::<Vec<_>>(),
+            [2]
+        );
         findings.clear(1);
-        add(&mut findings, Property::CommittedByTheRule);
-        assert_eq!(findings.early().len(), 1, "the next run may be one of another system");
+        add_violations(&mut findings, Property::CommittedByTheRule);
+        assert_eq!(findings.invariant_violations().len(), 1, "the next run may be one of another system");
     }
 }

@@ -1,7 +1,7 @@
-//! Formats each statement as a sentence.
+//! Formats each structured statement in a violation report as an English sentence.
 
 use crate::finding::statement::{Changed, Effect, Evidence, Statement};
-use crate::membership::NodeList;
+use crate::membership::DisplayNodeSet;
 use crate::observe::Role;
 use crate::operation::{DisplayValue, Operation};
 use crate::types::{Command, Entry, Nanos};
@@ -38,7 +38,7 @@ impl fmt::Display for Evidence {
                 write!(f, "{node} became leader of term {term}, which requires {quorum} of {voters} votes")
             }
             GrantedBy { term, nodes } => {
-                write!(f, "{node} has votes for term {term} only from {}", NodeList(nodes))
+                write!(f, "{node} has votes for term {term} only from {}", DisplayNodeSet(nodes))
             }
             LastHeard { term, peer } => write!(f, "{node}, leader of term {term}, last heard from {peer}"),
             LeadsUnheard { term, since, waited, promised } => write!(
@@ -49,7 +49,7 @@ impl fmt::Display for Evidence {
                 if since == 0 {
                     "none of the voters it needs".to_owned()
                 } else {
-                    NodeList(since).to_string()
+                    DisplayNodeSet(since).to_string()
                 },
                 Milliseconds(promised)
             ),
@@ -61,8 +61,8 @@ impl fmt::Display for Evidence {
             Acknowledged { index, to } => write!(f, "{node} acknowledged entry {index} to {to}"),
 
             Holds { index, entry: Entry { term, command }, after_others } => {
-                let after = if after_others { ", but its earlier entries differ" } else { "" };
-                write!(f, "{node} has {} at index {index} (term {term}){after}", CommandName(command))
+                let prefix_note = if after_others { ", but its earlier entries differ" } else { "" };
+                write!(f, "{node} has {} at index {index} (term {term}){prefix_note}", CommandName(command))
             }
             Committed { index } => write!(f, "{node} committed index {index}"),
             CommittedDurably { index } => {
@@ -106,9 +106,9 @@ impl fmt::Display for Evidence {
                  {index} on {disks} of {nodes} voters"
             ),
 
-            Applied { index, command, then } => {
+            Applied { index, command, then: effect } => {
                 write!(f, "{node} applied {} at index {index}", CommandName(command))?;
-                match then {
+                match effect {
                     Effect::Untold => Ok(()),
                     Effect::Result(result) => write!(f, " with result {}", DisplayValue(result)),
                     Effect::ChangedAgain(result) => {
@@ -214,7 +214,7 @@ impl fmt::Display for Evidence {
             NoSuchEntry => f.write_str("no log contains that entry"),
 
             HandledPreVote { from } => write!(f, "{node} received a PreVote request from {from}"),
-            Changed(changed) => write!(f, "{node} {changed} while handling it"),
+            Changed(change) => write!(f, "{node} {change} while handling it"),
             AskedWithLog { index: 0, .. } => write!(f, "{node} requested a pre-vote with an empty log"),
             AskedWithLog { term, index } => {
                 write!(f, "{node} requested a pre-vote with last entry {index} (term {term})")
@@ -304,7 +304,11 @@ impl fmt::Display for Evidence {
             }
 
             PreVotesFrom { nodes, members } => {
-                write!(f, "{node} had pre-votes only from {}, not a quorum of {members}", NodeList(nodes))
+                write!(
+                    f,
+                    "{node} had pre-votes only from {}, not a quorum of {members}",
+                    DisplayNodeSet(nodes)
+                )
             }
             SkippedPreVote => write!(f, "{node} uses PreVote, but had not requested pre-votes for that term"),
             StoodOnStalePreVote { term, from } => write!(
@@ -322,12 +326,12 @@ impl fmt::Display for Evidence {
                 f,
                 "{node} served read {command}, but only {} had confirmed the leader since the read \
                  began, not a quorum of {members}",
-                NodeList(nodes)
+                DisplayNodeSet(nodes)
             ),
             ServedWithoutLease { command, nodes, members } => write!(
                 f,
                 "{node} served read {command}, but only {} still backed its lease, not a quorum of {members}",
-                NodeList(nodes)
+                DisplayNodeSet(nodes)
             ),
             SentTimeoutNow { to } => write!(f, "{node} sent TimeoutNow to {to}, which voids its lease"),
             ServedAfterTimeoutNow { command } => {
@@ -339,14 +343,16 @@ impl fmt::Display for Evidence {
 
 impl fmt::Display for Changed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let name = |role| match role {
+        let role_name = |role| match role {
             Role::Follower => "follower",
             Role::Candidate => "candidate",
             Role::Leader => "leader",
         };
         match *self {
             Self::Term { from, to } => write!(f, "went from term {from} to term {to}"),
-            Self::Role { from, to } => write!(f, "changed role from {} to {}", name(from), name(to)),
+            Self::Role { from, to } => {
+                write!(f, "changed role from {} to {}", role_name(from), role_name(to))
+            }
             Self::Log { last } => write!(f, "changed its log (last index now {last})"),
             Self::HardState { term, vote: Some(vote) } => {
                 write!(f, "wrote term {term} and a vote for {vote}")
@@ -367,7 +373,7 @@ impl fmt::Display for Milliseconds {
     }
 }
 
-/// The name of a command; `no-op` for an entry without one.
+/// Displays a log entry's command, or `no-op` if the entry has no command.
 struct CommandName(Option<Command>);
 
 impl fmt::Display for CommandName {

@@ -1,7 +1,8 @@
-//! Structured evidence for violations.
+//! The structured observations that prove a violation.
 //!
-//! A checker states a fact with a [`Statement`]. Programs read the value: an explanation, for example, needs the term
-//! of a leader or the committed index. People read the text that [`Evidence`] displays.
+//! A checker describes each observation with a [`Statement`]. Programs read its fields: a failure
+//! explanation, for example, needs a leader's term or the committed index. Users read the sentence
+//! that [`Evidence`] displays.
 
 use crate::finding::Fact;
 use crate::membership::Membership;
@@ -9,70 +10,75 @@ use crate::observe::{Kind, Role};
 use crate::operation::{Operation, Value};
 use crate::types::{At, Command, Entry, Index, Nanos, NodeId, Term};
 
-/// A statement, with the node and the time at which it became true.
+/// One observation that proves a violation: a statement, with the node and time at which it became
+/// true.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Evidence {
     /// The node that the statement is about, with the step and the time.
     pub at: At,
-    /// The statement.
+    /// What was observed about the node.
     pub says: Statement,
 }
 
-/// A fact about a node, its disk, or a client response. "The node" is the one in [`Evidence::at`].
+/// An observation about a node, its disk or a client response, used in violation reports. In the
+/// variants, "the node" is the node in [`Evidence::at`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 #[expect(missing_docs, reason = "the comment on each variant describes its fields")]
 pub enum Statement {
-    /// The node leads the term.
+    /// The node is leader of `term`.
     Leads { term: Term },
-    /// The node leads the term, and its log ends at this index.
+    /// The node is leader of `term`, and its log ends at index `last`.
     LeadsWithLog { term: Term, last: Index },
-    /// The node leads the term and does not hold the committed entry at this index. `other`: its log reaches the index
-    /// but differs from the committed log.
+    /// The node is leader of `term` and lacks the committed entry at `index`. `other` is true if its
+    /// log reaches that index but differs from the committed log.
     LeadsWithout { term: Term, index: Index, other: bool },
-    /// The node leads the term and committed an entry of another term.
+    /// The node, as leader of `term`, advanced its commit index to an entry from a different term,
+    /// `of`.
     LeaderCommitted { term: Term, index: Index, of: Term },
-    /// The node leads the term, and a leader needs this many votes.
+    /// The node became leader of `term`, which requires votes from `quorum` of the `voters` voters.
     NeedsVotes { term: Term, quorum: u32, voters: u32 },
-    /// The node received votes for the term from this set of nodes.
+    /// The node received votes for `term` from the nodes in the bitmask `nodes`.
     GrantedBy { term: Term, nodes: u64 },
-    /// The leader of the term last heard from a peer.
+    /// The node, as leader of `term`, received its most recent message from `peer`.
     LastHeard { term: Term, peer: NodeId },
-    /// The node is still leader after `waited` nanoseconds of its own clock without a quorum. It has heard
-    /// only from the set of nodes in `since`. Its declared CheckQuorum limit is `promised`.
+    /// The node is still leader after `waited` nanoseconds on its own clock without hearing from a
+    /// quorum. `since` is a bitmask of the nodes that it did hear from. `promised` is its declared
+    /// CheckQuorum limit.
     LeadsUnheard { term: Term, since: u64, waited: Nanos, promised: Nanos },
     /// The node voted for a candidate.
     Voted { candidate: NodeId, term: Term },
-    /// The node is in the term.
+    /// The node's current term is `term`.
     InTerm { term: Term },
-    /// The node sent a message of the term.
+    /// The node sent a message with `term` before it restarted.
     SentTerm { term: Term },
-    /// The node stored the term.
+    /// The node persisted `term` before it restarted.
     StoredTerm { term: Term },
-    /// The node sent a message.
+    /// The node sent a message of this kind and term to node `to`.
     Sent { kind: Kind, term: Term, to: NodeId },
-    /// The node acknowledged everything up to this index.
+    /// The node acknowledged its log up to `index` to node `to`.
     Acknowledged { index: Index, to: NodeId },
 
-    /// The node holds the entry. `after_others`: the entries before it differ from those of the node in the other fact.
+    /// The node has `entry` at `index`. `after_others` is true if its earlier entries differ from those
+    /// of the other node in the violation.
     Holds { index: Index, entry: Entry, after_others: bool },
-    /// The node knows the index to be committed.
+    /// The node committed the log up to `index`.
     Committed { index: Index },
-    /// The node knows the index to be committed, and a majority of disks held it.
+    /// The node committed `index` while the entry was durable on a quorum.
     CommittedDurably { index: Index },
-    /// The node knew, in this term, that the index was committed.
+    /// The node committed `index` while its current term was `term`.
     CommittedIn { index: Index, term: Term },
-    /// The node knew before that everything up to this index was committed; 0 for nothing.
+    /// The node's previous commit index was `index`; 0 if it had committed nothing.
     HadCommitted { index: Index },
-    /// Some node knew the index to be committed.
+    /// Some node had committed `index`.
     WasCommitted { index: Index },
-    /// The node is leader and changed its log from this index on.
+    /// The node removed or overwrote its entries from index `from` on, while it was leader.
     ChangedOwnLog { from: Index },
     /// The node's commit index.
     CommitIndex { index: Index },
     /// The node has applied everything up to this index.
     AppliedUpTo { index: Index },
-    /// The node had applied everything up to this index before.
+    /// The node's previous lastApplied was `index`.
     HadApplied { index: Index },
     /// The node's log ends at this index.
     LogUpTo { last: Index },
@@ -83,32 +89,34 @@ pub enum Statement {
 
     /// The node's disk holds this term and vote.
     DiskHolds { term: Term, vote: Option<NodeId> },
-    /// The node's in-memory log is not durable up to this index. `other`: the durable log differs there.
+    /// The node's in-memory log is not durable up to `index`. `other` is true if the durable log
+    /// reaches that index but differs from the in-memory log.
     DiskLacks { index: Index, other: bool },
-    /// This many disks hold the log up to this index.
+    /// The log up to `index` is durable on `disks` of the `nodes` voters.
     DurableOn { index: Index, disks: usize, nodes: usize },
-    /// The node's disk replaced its log from an index on. After that, this many disks hold the committed log up to
-    /// `index`.
+    /// The node overwrote its durable log from index `from` on. Afterwards, the committed log up to
+    /// `index` is durable on `disks` of the `nodes` voters.
     DiskReplaced { from: Index, index: Index, disks: usize, nodes: usize },
 
     /// The node applied an entry.
     Applied { index: Index, command: Option<Command>, then: Effect },
-    /// The node writes a snapshot that claims to cover the log up to this index.
+    /// The node wrote a snapshot whose metadata gives `index` as the last included index.
     WritesSnapshot { index: Index },
-    /// The node restores a snapshot that claims to cover the log up to this index.
+    /// The node restored a snapshot whose metadata gives `index` as the last included index.
     RestoresSnapshot { index: Index },
-    /// The state in that snapshot is the state after this index.
+    /// The snapshot actually contains the state as of index `applied`.
     SnapshotState { applied: Index },
-    /// The node's state after the index differs from the state in the snapshot of the other fact.
+    /// The node's state hash at `index` was `was`, but the snapshot for that index has the hash `is`.
     OtherSnapshotState { index: Index, was: u64, is: u64 },
 
-    /// The node replied to the client of a command. The response confirms the log up to this index.
+    /// The node replied to the client of `command`, which implies that the log is committed up to
+    /// `index`.
     AnsweredAsOf { command: Command, index: Index },
     /// The node replied to a client operation. `undecided`: the linearizability search ran out of steps.
     Answered { command: Command, operation: Operation, result: Value, undecided: bool },
     /// A client invoked an operation.
     Asked { command: Command, operation: Operation },
-    /// A client invoked an operation, and no node had applied it.
+    /// A client operation completed before any node had applied it.
     AskedOnly { command: Command, operation: Operation },
     /// No client has sent the command.
     NobodyAsked { command: Command },
@@ -120,7 +128,7 @@ pub enum Statement {
     ReadAhead { index: Index },
     /// An operation at this index had completed before the client invoked a read.
     DoneBefore { index: Index },
-    /// The node knew the index to be committed before a client invoked this read.
+    /// The node committed `index` before a client invoked the read `command`.
     CommittedBefore { index: Index, command: Command },
     /// The node served a read without the log, from its state at this index.
     ReadAsOf { command: Command, index: Index },
@@ -131,12 +139,13 @@ pub enum Statement {
     KeyIs { key: u32, value: Value, index: Index },
     /// The result of an operation at its index, according to the log.
     LogAnswers { command: Command, operation: Operation, result: Value, index: Index },
-    /// The responses have no linearization. The key had this value where the search ended.
+    /// The client responses on `key` have no linearization. The key had `value` where the search
+    /// stopped.
     NoOrder { key: u32, value: Value },
 
-    /// The node's actual log differs at this index from the changes that it reported.
+    /// The node's actual log differs at `index` from the log that its reported changes describe.
     ReportedOther { index: Index },
-    /// The changes that the node reported end at this index.
+    /// According to the log changes that the node reported, its log ends at `index`.
     ReportedUpTo { index: Index },
     /// The node's disk holds a log up to this index.
     DiskUpTo { index: Index },
@@ -148,52 +157,58 @@ pub enum Statement {
     ReportedTooFar { last: Index },
     /// The node has a snapshot that ends with the entry of this index and term.
     HasSnapshot { index: Index, term: Term },
-    /// No log ever had the last entry of that snapshot.
+    /// No node's log ever had the last included entry of the node's snapshot.
     NoSuchEntry,
 
     /// The node handled a request for a pre-vote.
     HandledPreVote { from: NodeId },
-    /// The node changed this while it handled the request of the other fact.
+    /// The node changed part of its state while it handled a pre-vote request.
     Changed(Changed),
     /// The node requested a pre-vote, with a log whose last entry has this term and index.
     AskedWithLog { term: Term, index: Index },
     /// The node granted a pre-vote. The last entry of its own log has this term and index.
     PreVotedWithLog { candidate: NodeId, term: Term, index: Index },
-    /// The node handled a message of the leader of the term.
+    /// The node handled a message from `leader`, the leader of `term`.
     Heard { leader: NodeId, term: Term },
-    /// The node granted a pre-vote this long, in virtual time, after the leader contact in the other fact.
+    /// The node granted `candidate` a pre-vote only `after` virtual nanoseconds after hearing from a
+    /// leader.
     PreVotedSoon { candidate: NodeId, after: Nanos },
-    /// The node granted a vote this long, in virtual time, after the leader contact in the other fact.
+    /// The node granted `candidate` a vote only `after` virtual nanoseconds after hearing from a
+    /// leader.
     VotedSoon { candidate: NodeId, after: Nanos },
     /// The leader sent TimeoutNow to a node whose matchIndex was only `matches`.
     HandsOver { to: NodeId, matches: Index },
     /// The node started an election for `term` on a stale TimeoutNow from the leader of term `of`.
     StandsForOldLeader { term: Term, leader: NodeId, of: Term },
 
-    /// The node led the term and added a configuration to its log.
+    /// The node, as leader of `term`, appended the configuration `members` at `index`.
     ChangedMembers { term: Term, index: Index, members: Membership },
     /// The node had committed the log only up to this index.
     HadCommittedOnly { index: Index },
     /// The leader had committed no entry of its own term. Its last committed entry has this index and term.
     HadNothingOfItsTerm { index: Index, of: Term },
-    /// The node knew this configuration to be committed.
+    /// The node knew that the configuration `members`, in which it is not a voter, was committed.
     KnewMembers { members: Membership },
-    /// The node uses this configuration, but its log, which ends at this index, does not contain it.
+    /// The node uses the configuration `members`, which is not in its log. The log ends at index
+    /// `last`.
     UsesMembers { members: Membership, last: Index },
-    /// The node reverted to this configuration, although its log still has the later one at this index.
+    /// The node reverted to the configuration `members`, although its log still has the later
+    /// configuration `from` at `index`.
     ReturnsToMembers { members: Membership, from: Membership, index: Index },
     /// The node started an election.
     Stood { term: Term },
-    /// The configuration before a new one, at this index (0 for the initial one). Their quorums need not overlap.
+    /// A new configuration's quorums can be disjoint from those of `previous`, the preceding
+    /// configuration. `index` is the log index of `previous`, or 0 for the initial configuration.
     DisjointQuorums { previous: Membership, index: Index },
-    /// The node uses this configuration, which is neither the one in the other fact nor a later one in its log.
+    /// The node uses the configuration `members`, which is neither the configuration as of its applied
+    /// index nor a later one in its log.
     UsesOtherMembers { members: Membership },
-    /// The node wrote a snapshot up to this index with this configuration.
+    /// The node wrote a snapshot up to `index` that stores the configuration `members`.
     SnapshotMembers { index: Index, members: Membership },
     /// The configuration as of this index of the node's log, including compacted entries.
     MembersAt { members: Membership, index: Index },
 
-    /// The node reported that the change to this configuration is complete.
+    /// The node acknowledged the membership change to `members` as complete.
     AcknowledgedMembers { members: Membership },
     /// The latest committed configuration and its index; 0 for the initial one.
     CommittedMembers { members: Membership, index: Index },
@@ -202,70 +217,74 @@ pub enum Statement {
     /// The target of a transfer has not been leader in this term or a later one.
     NotElected { target: NodeId, since: Term },
 
-    /// The node had pre-votes only from this set of nodes, which is not a quorum of its configuration.
+    /// The node had pre-votes only from the nodes in the bitmask `nodes`, which are not a quorum of
+    /// `members`.
     PreVotesFrom { nodes: u64, members: Membership },
-    /// The node uses PreVote, but did not request pre-votes for the election in the other fact.
+    /// The node uses PreVote, but started an election without requesting pre-votes.
     SkippedPreVote,
     /// The node started an election on a pre-vote that it requested before it heard from a leader.
     StoodOnStalePreVote { term: Term, from: NodeId },
 
-    /// The node had not stored this chunk of the snapshot in the other fact.
+    /// The node restored a snapshot without having stored chunk `number` of its `count` chunks.
     MissingChunk { number: u32, count: u32 },
-    /// The node stored a chunk of the snapshot up to this index.
+    /// The node's chunk `number` came from a different snapshot, which ends at `index`.
     StoredChunk { number: u32, index: Index },
 
-    /// The leader served a read, and only this set of nodes had confirmed its leadership since the read began.
+    /// The node served a read, but only the nodes in the bitmask `nodes` had confirmed the leader since
+    /// the read began.
     ServedUnconfirmed { command: Command, nodes: u64, members: Membership },
-    /// The leader served a read, and only this set of nodes backed its lease when the read began.
+    /// The leader served a read, but only the nodes in the bitmask `nodes` backed its lease when the
+    /// read began.
     ServedWithoutLease { command: Command, nodes: u64, members: Membership },
     /// The leader sent TimeoutNow.
     SentTimeoutNow { to: NodeId },
-    /// The leader served a read from its lease after the TimeoutNow in the other fact.
+    /// The leader served a read from its lease after it had sent TimeoutNow, which voids the lease.
     ServedAfterTimeoutNow { command: Command },
 }
 
-/// What a node changed in a step that must not change anything.
+/// The state that a node changed while handling a pre-vote request, which must change nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(missing_docs, reason = "the comment on each variant describes its fields")]
 pub enum Changed {
-    /// Its term.
+    /// The node changed its term.
     Term { from: Term, to: Term },
-    /// Its role.
+    /// The node changed its role.
     Role { from: Role, to: Role },
-    /// Its log, which ended at this index after the step.
+    /// The node changed its log, which ended at index `last` after the step.
     Log { last: Index },
-    /// It wrote another term or vote than it had written before.
+    /// The node wrote a term or vote that differs from what it had written before.
     HardState { term: Term, vote: Option<NodeId> },
-    /// It reset its election timer.
+    /// The node reset its election timer.
     ElectionTimer,
 }
 
-/// The additional detail in a statement about an applied entry.
+/// What a violation report says about the outcome of applying an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// No detail.
+    /// The report omits the result and the state.
     Untold,
     /// The result of the state machine.
     Result(Value),
-    /// The result. The command had taken effect before and changed the state again.
+    /// The result of a duplicate command that wrongly changed the state a second time.
     ChangedAgain(Value),
     /// The hash of the state after the entry.
     State(u64),
-    /// The hash of the state after the entry, which did not change the state.
+    /// The hash of the state after an entry that left the state unchanged.
     SameState(u64),
 }
 
 impl Evidence {
-    /// A statement that became true at `at`.
+    /// Pairs a statement with the node and step at which it became true.
     #[must_use]
     pub fn new(at: At, statement: Statement) -> Self {
         Self { at, says: statement }
     }
 
-    /// A statement about `node` that became true at `since`, perhaps because of a step of another node.
+    /// Creates an observation about `node`. The step in which it became true may belong to another
+    /// node.
     #[must_use]
-    pub fn about(node: NodeId, since: At, statement: Statement) -> Self {
-        Self::new(At { node, ..since }, statement)
+    pub fn for_node(node: NodeId, at: At, statement: Statement) -> Self {
+        Self::new(At { node, ..at }, statement)
     }
 }
 
@@ -276,7 +295,7 @@ impl From<Evidence> for Fact {
 }
 
 impl Statement {
-    /// The index in the statement, if it has one.
+    /// The log index that the statement mentions, if any.
     #[must_use]
     pub fn index(&self) -> Option<Index> {
         use Statement::*;
@@ -325,7 +344,7 @@ impl Statement {
         }
     }
 
-    /// The command in the statement, if it has one.
+    /// The client command that the statement mentions, if any.
     #[must_use]
     pub fn command(&self) -> Option<Command> {
         use Statement::*;

@@ -1,102 +1,114 @@
-//! Gives each violation a [`Cause`], and decides whether it is a known failure.
+//! Computes each violation's failure signature ([`Cause`]), and decides whether it is a known
+//! failure.
 //!
-//! Every violation of an invariant is examined, not only the first, so a known one cannot hide a later one.
+//! Every violation of an invariant is examined, not only the first, so that a known failure cannot
+//! hide a later, unknown one.
 
 use crate::cause::Cause;
-use crate::finding::cause_names::cause_name;
+use crate::finding::cause_names::statement_name;
 use crate::finding::statement::{Changed, Evidence, Statement};
 use crate::observe::Kind;
-use crate::property::{Class, Property};
+use crate::property::{Property, PropertyClass};
 use crate::types::At;
 use std::collections::BTreeSet;
 use std::mem::{Discriminant, discriminant};
 
-/// The distinct causes of a run.
+/// Collects the distinct failure signatures of a run, and matches them against the known failures.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Triage {
-    pub(crate) known: Vec<Cause>,
-    pub(crate) accepts_all: bool,
+pub(crate) struct CauseTracker {
+    pub(crate) known_causes: Vec<Cause>,
+    pub(crate) accepts_all_causes: bool,
     /// For each node, the step and the kind of the last message that it received.
-    last_received: Vec<Option<(u32, Kind)>>,
-    records: Vec<CauseRecord>,
+    last_received_messages: Vec<Option<(u32, Kind)>>,
+    cause_records: Vec<CauseRecord>,
 }
 
-/// A cause, with the values needed to recognise a repeat without formatting it again.
+/// A failure signature, with the values needed to recognise a repeated violation without formatting
+/// the signature again.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct CauseRecord {
     cause: Cause,
-    shapes: Vec<Shape>,
-    trigger: Option<Kind>,
-    is_known: bool,
+    statement_kinds: Vec<StatementKind>,
+    trigger_message: Option<Kind>,
+    is_known_failure: bool,
 }
 
-/// A statement without its numbers: the variant, and a qualifier that may be empty.
-type Shape = (Discriminant<Statement>, &'static str);
+/// The part of a violation's statement that is the same across seeds: its enum variant, and an
+/// optional qualifier such as the message name.
+type StatementKind = (Discriminant<Statement>, &'static str);
 
-impl Triage {
-    pub(crate) fn reset(&mut self, nodes: usize) {
-        self.known.clear();
-        self.accepts_all = false;
-        self.records.clear();
-        self.last_received.clear();
-        self.last_received.resize(nodes, None);
+impl CauseTracker {
+    pub(crate) fn reset(&mut self, node_count: usize) {
+        self.known_causes.clear();
+        self.accepts_all_causes = false;
+        self.cause_records.clear();
+        self.last_received_messages.clear();
+        self.last_received_messages.resize(node_count, None);
     }
 
     #[inline]
     pub(crate) fn on_receive(&mut self, at: At, kind: Kind) {
-        self.last_received[at.node.slot()] = Some((at.step, kind));
+        self.last_received_messages[at.node.slot()] = Some((at.step, kind));
     }
 
     pub(crate) fn causes(&self) -> impl Iterator<Item = &Cause> {
-        self.records.iter().map(|record| &record.cause)
+        self.cause_records.iter().map(|record| &record.cause)
     }
 
-    /// Records the cause of a violation. Returns true if it is known.
-    pub(crate) fn record(&mut self, property: Property, at: At, evidence: &[Evidence]) -> bool {
-        let (trigger, shapes) = (self.trigger(property, at, evidence), || evidence.iter().map(shape));
-        let is_same = |record: &&CauseRecord| {
-            (record.cause.property(), record.trigger) == (property, trigger)
-                && shapes().eq(record.shapes.iter().copied())
+    /// Records the failure signature of a violation. Returns true if it is a known failure.
+    pub(crate) fn record_violation(&mut self, property: Property, at: At, evidence: &[Evidence]) -> bool {
+        let (trigger_message, statement_kinds) =
+            (self.trigger_message(property, at, evidence), || evidence.iter().map(statement_kind));
+        let is_same_cause = |record: &&CauseRecord| {
+            (record.cause.property(), record.trigger_message) == (property, trigger_message)
+                && statement_kinds().eq(record.statement_kinds.iter().copied())
         };
-        // An invariant can be violated at every step, so avoid formatting the same cause again.
-        if let Some(record) = self.records.iter().find(is_same) {
-            return record.is_known;
+        // An invariant can be violated at every step, so avoid formatting the same signature again.
+        if let Some(record) = self.cause_records.iter().find(is_same_cause) {
+            return record.is_known_failure;
         }
-        // Sort and deduplicate the names, so that the cause does not depend on the order of the facts.
-        let names: BTreeSet<String> = evidence.iter().map(variant_name).collect();
-        let mut text = Vec::from_iter(names).join(" + ");
-        text.extend(trigger.map(|kind| format!(" on {}", kind.name())));
+        // Sort and deduplicate the statement names, so that the signature does not depend on their order.
+        let statement_names: BTreeSet<String> = evidence.iter().map(qualified_statement_name).collect();
+        let mut text = Vec::from_iter(statement_names).join(" + ");
+        text.extend(trigger_message.map(|kind| format!(" on {}", kind.name())));
         let cause = match property.class() {
-            Class::Outcome => self.safety_cause(property, &text),
+            PropertyClass::Outcome => self.safety_violation_cause(property, &text),
             _ => Cause::new(property, &text),
         };
-        let is_known = self.accepts_all || self.known.contains(&cause);
-        self.records.push(CauseRecord { cause, shapes: shapes().collect(), trigger, is_known });
-        is_known
+        let is_known_failure = self.accepts_all_causes || self.known_causes.contains(&cause);
+        self.cause_records.push(CauseRecord {
+            cause,
+            statement_kinds: statement_kinds().collect(),
+            trigger_message,
+            is_known_failure,
+        });
+        is_known_failure
     }
 
-    /// The cause of a safety violation, which names the invariant that the run violated first. Different bugs end
-    /// in the same violation, but usually break different invariants on the way.
-    fn safety_cause(&self, property: Property, text: &str) -> Cause {
-        let cause_after = |record: &CauseRecord| {
+    /// Builds the failure signature of a safety violation, which also names the first invariant that
+    /// the run violated. Different bugs lead to the same safety violation, but usually break different
+    /// invariants first.
+    fn safety_violation_cause(&self, property: Property, text: &str) -> Cause {
+        let cause_following = |record: &CauseRecord| {
             Cause::new(property, &format!("{text} after {}", record.cause.property().name()))
         };
         let plain_cause = Cause::new(property, text);
-        let Some(first) = self.records.first() else { return plain_cause };
-        // Two known bugs can meet in one run in any order, which is no sign of a third. The run then counts towards
-        // the entry that it would have matched without the unrelated violations.
-        let all_known = self.records.iter().all(|record| record.is_known);
-        let listed = self
-            .records
+        let Some(first_record) = self.cause_records.first() else { return plain_cause };
+        // Two known bugs can occur in one run in any order, which does not indicate a third bug. So if all
+        // earlier violations are known, use the known failure that the run would have matched without the
+        // unrelated violations.
+        let all_known = self.cause_records.iter().all(|record| record.is_known_failure);
+        let listed_cause = self
+            .cause_records
             .iter()
-            .map(cause_after)
+            .map(cause_following)
             .chain([plain_cause])
-            .find(|cause| self.known.contains(cause));
-        listed.filter(|_| all_known).unwrap_or_else(|| cause_after(first))
+            .find(|cause| self.known_causes.contains(cause));
+        listed_cause.filter(|_| all_known).unwrap_or_else(|| cause_following(first_record))
     }
 
     /// The message whose handler caused the violation. `None` for checks that run between steps.
-    fn trigger(&self, property: Property, at: At, evidence: &[Evidence]) -> Option<Kind> {
+    fn trigger_message(&self, property: Property, at: At, evidence: &[Evidence]) -> Option<Kind> {
         use Property::{
             AcknowledgedMeansKept, Audit, FreshReads, Linearizability, LogOrder, StepsDownInTime,
         };
@@ -112,16 +124,16 @@ impl Triage {
 
     /// The message that this step handled, if any.
     pub(crate) fn handled_message(&self, at: At) -> Option<Kind> {
-        let (step, kind) = (*self.last_received.get(at.node.slot())?)?;
+        let (step, kind) = (*self.last_received_messages.get(at.node.slot())?)?;
         (step == at.step).then_some(kind)
     }
 }
 
-fn shape(evidence: &Evidence) -> Shape {
+fn statement_kind(evidence: &Evidence) -> StatementKind {
     let qualifier = if let Statement::Sent { kind, .. } = evidence.says {
         kind.name()
-    } else if let Statement::Changed(changed) = evidence.says {
-        match changed {
+    } else if let Statement::Changed(change) = evidence.says {
+        match change {
             Changed::Term { .. } => "term",
             Changed::Role { .. } => "role",
             Changed::Log { .. } => "log",
@@ -134,12 +146,12 @@ fn shape(evidence: &Evidence) -> Shape {
     (discriminant(&evidence.says), qualifier)
 }
 
-/// The name of a statement in a cause, with its qualifier if it has one.
-fn variant_name(evidence: &Evidence) -> String {
-    let variant = cause_name(&evidence.says);
-    match shape(evidence) {
-        (_, "") => variant.to_owned(),
-        (_, qualifier) => format!("{variant}({qualifier})"),
+/// The name of a statement in a failure signature, with its qualifier if any: `Sent(RequestVote)`.
+fn qualified_statement_name(evidence: &Evidence) -> String {
+    let variant_name = statement_name(&evidence.says);
+    match statement_kind(evidence) {
+        (_, "") => variant_name.to_owned(),
+        (_, qualifier) => format!("{variant_name}({qualifier})"),
     }
 }
 
@@ -150,20 +162,21 @@ mod tests {
     use crate::types::NodeId;
     use Property::{LogMatching, Monotonicity, TermsGoUp};
 
-    /// Violates two invariants and then Log Matching. Returns the last cause, and whether it is known.
-    fn last_cause(known: &[(Property, &str)]) -> (String, bool) {
-        let known = known.iter().map(|(property, text)| Cause::new(*property, text)).collect();
-        let (mut triage, at) = (Triage { known, ..Triage::default() }, At::default());
+    /// Records violations of two invariants and then of Log Matching. Returns the signature of the last
+    /// violation, and whether it is a known failure.
+    fn last_cause(known_causes: &[(Property, &str)]) -> (String, bool) {
+        let known_causes = known_causes.iter().map(|(property, text)| Cause::new(*property, text)).collect();
+        let (mut tracker, at) = (CauseTracker { known_causes, ..CauseTracker::default() }, At::default());
         let evidence = [Evidence { at, says: Statement::InTerm { term: 1 } }];
-        let [.., is_known] =
-            [Monotonicity, TermsGoUp, LogMatching].map(|property| triage.record(property, at, &evidence));
-        (triage.causes().last().unwrap().text().to_owned(), is_known)
+        let [.., is_known_failure] = [Monotonicity, TermsGoUp, LogMatching]
+            .map(|property| tracker.record_violation(property, at, &evidence));
+        (tracker.causes().last().unwrap().text().to_owned(), is_known_failure)
     }
 
     #[test]
-    fn qualifiers_keep_their_released_spelling() {
+    fn failure_signature_names_the_message_kind_or_changed_state() {
         let (role, to) = (Role::Follower, NodeId(0));
-        for (says, expected) in [
+        for (statement, expected) in [
             (Statement::Sent { kind: Kind::RequestVote, term: 1, to }, "Sent(RequestVote)"),
             (Statement::Changed(Changed::Term { from: 1, to: 2 }), "Changed(term)"),
             (Statement::Changed(Changed::Role { from: role, to: role }), "Changed(role)"),
@@ -171,26 +184,29 @@ mod tests {
             (Statement::Changed(Changed::HardState { term: 1, vote: None }), "Changed(hard state)"),
             (Statement::Changed(Changed::ElectionTimer), "Changed(election timer)"),
         ] {
-            assert_eq!(variant_name(&Evidence::new(At::default(), says)), expected);
+            assert_eq!(qualified_statement_name(&Evidence::new(At::default(), statement)), expected);
         }
     }
 
     #[test]
-    fn safety_cause_ignores_unrelated_known_violations() {
-        let (first, second) = ((Monotonicity, "InTerm"), (TermsGoUp, "InTerm"));
-        let exact = "InTerm after monotonicity";
-        for listed in ["InTerm", "InTerm after terms_go_up", exact] {
-            assert_eq!(last_cause(&[first, second, (LogMatching, listed)]), (listed.to_owned(), true));
+    fn known_safety_failure_matches_despite_unrelated_known_violations() {
+        let (first_known, second_known) = ((Monotonicity, "InTerm"), (TermsGoUp, "InTerm"));
+        let exact_text = "InTerm after monotonicity";
+        for listed_text in ["InTerm", "InTerm after terms_go_up", exact_text] {
+            assert_eq!(
+                last_cause(&[first_known, second_known, (LogMatching, listed_text)]),
+                (listed_text.to_owned(), true)
+            );
         }
-        let both = [first, second, (LogMatching, "InTerm"), (LogMatching, exact)];
-        assert_eq!(last_cause(&both), (exact.to_owned(), true));
-        for known in [
-            &[first, second][..],
-            &[first, second, (LogMatching, "InTerm after fresh_reads")],
-            &[first, (LogMatching, "InTerm")],
-            &[second, (LogMatching, "InTerm")],
+        let both_listed = [first_known, second_known, (LogMatching, "InTerm"), (LogMatching, exact_text)];
+        assert_eq!(last_cause(&both_listed), (exact_text.to_owned(), true));
+        for known_causes in [
+            &[first_known, second_known][..],
+            &[first_known, second_known, (LogMatching, "InTerm after fresh_reads")],
+            &[first_known, (LogMatching, "InTerm")],
+            &[second_known, (LogMatching, "InTerm")],
         ] {
-            assert_eq!(last_cause(known), (exact.to_owned(), false), "{known:?}");
+            assert_eq!(last_cause(known_causes), (exact_text.to_owned(), false), "{known_causes:?}");
         }
     }
 }

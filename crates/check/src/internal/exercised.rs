@@ -1,14 +1,16 @@
-//! The optional checks, which run only if the system reports their input, and which ones a run exercised.
+//! The optional checks, which run only if the system under test exposes the data that they need,
+//! and the set of those checks that a run exercised.
 //!
-//! These are finer than properties: `persist_before_send` checks votes even if no message says which entries it
-//! acknowledges.
+//! A check is narrower than a property. For example, `persist_before_send` checks votes even if no
+//! message exposes which entries it acknowledges.
 
 use crate::property::Property;
 
-/// A check that depends on what the system reports, or on how far a run gets.
+/// A check that runs only if the system under test exposes the needed data and the run reaches the
+/// case.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Check {
+pub enum OptionalCheck {
     /// Granted votes are durable and unique, and elect by a quorum.
     Votes,
     /// Acknowledged entries are durable.
@@ -19,7 +21,7 @@ pub enum Check {
     MatchIndex,
     /// A PreVote request changes nothing.
     PreVoteRequests,
-    /// Pre-votes are granted and counted by the rules.
+    /// A pre-vote is granted only to an eligible candidate, as in thesis §9.6.
     PreVoteGrants,
     /// A leader without a quorum steps down.
     StepDown,
@@ -33,7 +35,7 @@ pub enum Check {
     ReadConfirmation,
     /// A quorum backs the lease of a lease read.
     LeaseExpiry,
-    /// The rules for configuration entries.
+    /// Configuration entries follow the membership change rules.
     Configurations,
     /// An acknowledged membership change is committed.
     AcknowledgedChanges,
@@ -41,13 +43,13 @@ pub enum Check {
     Snapshots,
     /// A restored snapshot has all of its chunks.
     SnapshotChunks,
-    /// The cluster passed every stage of the recovery check.
+    /// After faults ended, the cluster passed every stage of the liveness check.
     Recovery,
 }
 
-impl Check {
+impl OptionalCheck {
     /// Every check, with its identifier in JSON and the property that it belongs to.
-    const TABLE: [(Self, &str, Property); 17] = [
+    const NAMES_AND_PROPERTIES: [(Self, &str, Property); 17] = [
         (Self::Votes, "votes", Property::ElectedByAQuorum),
         (Self::Acknowledgements, "acknowledgements", Property::PersistBeforeSend),
         (Self::SentCommitIndex, "sent_commit_index", Property::CommitDurability),
@@ -70,44 +72,50 @@ impl Check {
     /// The property that a violation is reported under.
     #[must_use]
     pub fn property(self) -> Property {
-        Self::TABLE[self as usize].2
+        Self::NAMES_AND_PROPERTIES[self as usize].2
     }
 }
 
-/// The checks that got their input at least once.
+/// The set of optional checks that ran at least once.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Exercised(u32);
+pub struct ExercisedChecks(u32);
 
-impl Exercised {
+impl ExercisedChecks {
     /// Adds a check.
     #[inline]
-    pub fn insert(&mut self, check: Check) {
+    pub fn insert(&mut self, check: OptionalCheck) {
         self.0 |= 1 << check as u32;
     }
 
-    /// Returns true if the check got its input.
+    /// Returns true if the check ran at least once.
     #[must_use]
-    pub fn contains(self, check: Check) -> bool {
+    pub fn contains(self, check: OptionalCheck) -> bool {
         self.0 & 1 << check as u32 != 0
     }
 
-    /// Adds the checks of other runs.
+    /// Adds the checks that ran in other runs.
     pub fn merge(&mut self, other: Self) {
         self.0 |= other.0;
     }
 
-    /// The identifiers of the checks.
+    /// The JSON identifiers of the checks in this set.
     pub fn names(self) -> impl Iterator<Item = &'static str> {
-        Check::TABLE.into_iter().filter(move |row| self.contains(row.0)).map(|row| row.1)
+        OptionalCheck::NAMES_AND_PROPERTIES
+            .into_iter()
+            .filter(move |row| self.contains(row.0))
+            .map(|row| row.1)
     }
 
-    /// Reverses [`Exercised::names`]. Ignores the identifiers of later releases.
+    /// Parses the output of [`ExercisedChecks::names`]. Unknown names, such as those from later releases, are
+    /// ignored.
     #[must_use]
     pub fn from_names(names: &[String]) -> Self {
-        let mut set = Self::default();
-        let rows = Check::TABLE.into_iter().filter(|row| names.iter().any(|name| name == row.1));
-        rows.for_each(|row| set.insert(row.0));
-        set
+        let mut checks = Self::default();
+        let matching_rows = OptionalCheck::NAMES_AND_PROPERTIES
+            .into_iter()
+            .filter(|row| names.iter().any(|name| name == row.1));
+        matching_rows.for_each(|row| checks.insert(row.0));
+        checks
     }
 }
 
@@ -116,10 +124,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn table_is_in_enum_order_and_names_round_trip() {
-        for (position, (check, name, _)) in Check::TABLE.into_iter().enumerate() {
+    fn optional_check_names_round_trip_in_enum_order() {
+        for (position, (check, name, _)) in OptionalCheck::NAMES_AND_PROPERTIES.into_iter().enumerate() {
             assert_eq!(check as usize, position);
-            assert_eq!(Vec::from_iter(Exercised::from_names(&[name.to_owned()]).names()), [name]);
+            assert_eq!(Vec::from_iter(ExercisedChecks::from_names(&[name.to_owned()]).names()), [name]);
         }
     }
 }

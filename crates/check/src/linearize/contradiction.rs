@@ -1,98 +1,112 @@
 //! Shrinks a non-linearizable history to a few calls that contradict each other.
 //!
-//! A call is *weakened* by forgetting what its client saw: it may have taken effect at any time, or never. Every order
-//! that is legal for some calls is still legal after one of them is weakened. So if the history stays illegal, this call
-//! is not needed for the contradiction. What remains are calls of which none can be weakened.
+//! A call is *made optional* by forgetting what its client saw: it may then have taken effect at
+//! any time, or never. That only adds linearizations. So if the history is still not linearizable,
+//! the call is not needed for the contradiction. Shrinking ends when no remaining call can be made
+//! optional.
 
 use super::{Call, HistoryVerdict, check_history};
 use crate::operation::{Operation, undo_append};
 
-/// A few calls on one key that contradict each other, as positions in `calls`, in the order of their invocations.
+/// Finds a few calls on one key that contradict each other. Returns their positions in `calls`, in
+/// invocation order.
 ///
-/// These calls suffice to show the violation at the first response that cannot be linearized: all other
-/// calls invoked by then may have taken effect at any time, or never. Only an append keeps the value that
-/// it read. The result is empty if the key's history is linearizable, or if `budget` steps cannot show that
-/// it is not. If later searches run out of steps, the result has more calls than necessary.
+/// These calls suffice to show the violation at the first response that cannot be linearized: all
+/// other calls invoked by then may have taken effect at any time, or never, although an append
+/// keeps the value that it read. The result is empty if the key's history is linearizable, or if
+/// `step_budget` steps cannot show that it is not. If later searches run out of steps, the result has
+/// more calls than necessary.
 ///
 /// # Panics
 ///
 /// If a call completes before it is invoked.
 #[must_use]
-pub fn contradiction(calls: &[Call], key: u32, budget: u64) -> Vec<usize> {
-    let mut on_key: Vec<usize> = (0..calls.len()).filter(|&n| calls[n].operation.key() == key).collect();
-    on_key.sort_by_key(|&position| calls[position].invoked);
-    let key_calls: Vec<Call> = on_key.iter().map(|&position| calls[position]).collect();
-    if !is_illegal(&key_calls, budget) {
+pub fn minimal_contradiction(calls: &[Call], key: u32, step_budget: u64) -> Vec<usize> {
+    let mut key_positions: Vec<usize> =
+        (0..calls.len()).filter(|&position| calls[position].operation.key() == key).collect();
+    key_positions.sort_by_key(|&position| calls[position].invoked);
+    let key_calls: Vec<Call> = key_positions.iter().map(|&position| calls[position]).collect();
+    if !is_non_linearizable(&key_calls, step_budget) {
         return Vec::new();
     }
-    // Cut the history at the first illegal response, because later calls are not needed to show it.
-    let prefix = history_until(&key_calls, first_illegal_response(&key_calls, budget).0);
-    let required =
-        minimize((0..prefix.len()).collect(), |kept| Some(is_illegal(&weaken_except(&prefix, kept), budget)));
-    required.into_iter().map(|i| on_key[i]).collect()
+    // Cut the history at the first response that cannot be linearized. Later calls are not needed to
+    // show the violation.
+    let prefix = history_until(&key_calls, first_non_linearizable_response(&key_calls, step_budget).0);
+    let required_calls = shrink_required_calls((0..prefix.len()).collect(), |kept_positions| {
+        Some(is_non_linearizable(&make_optional_except(&prefix, kept_positions), step_budget))
+    });
+    required_calls.into_iter().map(|i| key_positions[i]).collect()
 }
 
 /// The time of the first response that makes the history non-linearizable, and the position of its call.
-pub(super) fn first_illegal_response(calls: &[Call], budget: u64) -> (u64, usize) {
+pub(super) fn first_non_linearizable_response(calls: &[Call], step_budget: u64) -> (u64, usize) {
     let response_of = |(position, call): (usize, &Call)| Some((call.answered?.0, position));
     let mut responses: Vec<(u64, usize)> = calls.iter().enumerate().filter_map(response_of).collect();
     responses.sort_unstable();
-    // Once a prefix of the history is illegal, so is every longer one: use a binary search.
-    let legal_count =
-        responses.partition_point(|&(time, _)| !is_illegal(&history_until(calls, time), budget));
-    *responses.get(legal_count).or(responses.last()).expect("an illegal history has an answer")
+    // Once a prefix of the history is not linearizable, neither is any longer prefix, so use a binary
+    // search.
+    let linearizable_count = responses
+        .partition_point(|&(time, _)| !is_non_linearizable(&history_until(calls, time), step_budget));
+    *responses.get(linearizable_count).or(responses.last()).expect("an illegal history has an answer")
 }
 
-pub(super) fn is_illegal(calls: &[Call], budget: u64) -> bool {
-    matches!(check_history(calls, budget), HistoryVerdict::Illegal { .. })
+pub(super) fn is_non_linearizable(calls: &[Call], step_budget: u64) -> bool {
+    matches!(check_history(calls, step_budget), HistoryVerdict::Illegal { .. })
 }
 
-/// The history as of time `last`, without later invocations and responses.
-pub(super) fn history_until(calls: &[Call], last: u64) -> Vec<Call> {
-    let invoked = calls.iter().filter(|call| call.invoked < last);
-    invoked
-        .map(|call| Call { answered: call.answered.filter(|&(order, _)| order <= last), ..*call })
+/// The history as of time `cutoff_time`, without later invocations and responses.
+pub(super) fn history_until(calls: &[Call], cutoff_time: u64) -> Vec<Call> {
+    let invoked_calls = calls.iter().filter(|call| call.invoked < cutoff_time);
+    invoked_calls
+        .map(|call| Call {
+            answered: call.answered.filter(|&(response_time, _)| response_time <= cutoff_time),
+            ..*call
+        })
         .collect()
 }
 
-/// The calls that cannot be weakened. Tries large groups first, because most calls are not needed.
-/// `is_sufficient` returns whether a subset still shows the contradiction, or `None` to stop early.
-pub(super) fn minimize(
-    mut required: Vec<usize>,
-    mut is_sufficient: impl FnMut(&[usize]) -> Option<bool>,
+/// Shrinks a set of calls to those needed for the violation. Tries to remove large groups first,
+/// because most calls are not needed. `still_fails` returns whether a subset still shows the
+/// violation, or `None` to stop early.
+pub(super) fn shrink_required_calls(
+    mut required_calls: Vec<usize>,
+    mut still_fails: impl FnMut(&[usize]) -> Option<bool>,
 ) -> Vec<usize> {
-    let mut group_size = required.len().next_power_of_two();
+    let mut group_size = required_calls.len().next_power_of_two();
     while group_size > 0 {
         let mut i = 0;
-        while i < required.len() {
-            let end = required.len().min(i + group_size);
-            let candidate = [&required[..i], &required[end..]].concat();
-            match is_sufficient(&candidate) {
+        while i < required_calls.len() {
+            let group_end = required_calls.len().min(i + group_size);
+            let remaining_calls = [&required_calls[..i], &required_calls[group_end..]].concat();
+            match still_fails(&remaining_calls) {
                 // The group is not needed. The next group has moved to position `i`, so do not advance.
-                Some(true) => required = candidate,
-                Some(false) => i = end,
-                None => return required,
+                Some(true) => required_calls = remaining_calls,
+                Some(false) => i = group_end,
+                None => return required_calls,
             }
         }
         group_size /= 2;
     }
-    required
+    required_calls
 }
 
-/// The calls, with all but the `kept` ones weakened. `kept` is sorted.
-pub(super) fn weaken_except(calls: &[Call], kept: &[usize]) -> Vec<Call> {
-    let keep_or_weaken = |(i, call): (usize, &Call)| match kept.binary_search(&i) {
+/// Returns the history with every call made optional, except those at the sorted positions in
+/// `kept_positions`.
+pub(super) fn make_optional_except(calls: &[Call], kept_positions: &[usize]) -> Vec<Call> {
+    let keep_or_make_optional = |(i, call): (usize, &Call)| match kept_positions.binary_search(&i) {
         Ok(_) => Some(*call),
-        Err(_) => weaken(call),
+        Err(_) => make_optional(call),
     };
-    calls.iter().enumerate().filter_map(keep_or_weaken).collect()
+    calls.iter().enumerate().filter_map(keep_or_make_optional).collect()
 }
 
-/// The same call without a response, invoked at time 0; `None` for a get, which then has no effect.
-fn weaken(call: &Call) -> Option<Call> {
+/// Makes a call optional: it loses its response and counts as invoked at time 0. Returns `None` for
+/// a get, which has no effect without its response.
+fn make_optional(call: &Call) -> Option<Call> {
     let operation = match (call.operation, call.answered) {
         (Operation::Get { .. }, _) => return None,
-        // An append can write any value, but its response shows which one it read.
+        // An append without a response could write any value. Its response shows which value it read, so
+        // convert it to the equivalent compare-and-set.
         (Operation::Append { key, value }, Some((_, result))) => {
             Operation::CompareAndSet { key, expected: undo_append(result, value), value: result }
         }

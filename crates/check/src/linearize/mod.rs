@@ -27,7 +27,7 @@ mod search;
 #[cfg(test)]
 mod tests;
 
-pub use contradiction::contradiction;
+pub use contradiction::minimal_contradiction;
 pub use registers::without_appends;
 
 use crate::operation::{Operation, Value};
@@ -36,8 +36,8 @@ use std::collections::BTreeMap;
 #[doc(hidden)]
 pub use crate::compat::linearize::*;
 
-/// The max length of `before` in [`HistoryVerdict::Illegal`].
-const CONTEXT_CALLS: usize = 4;
+/// The max number of already linearized calls that [`HistoryVerdict::Illegal`] reports as context.
+const MAX_PRECEDING_CALLS: usize = 4;
 
 /// An operation as its client saw it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -59,77 +59,90 @@ pub enum HistoryVerdict {
     Illegal {
         /// The key.
         key: u32,
-        /// The value of the key at the furthest point of the search.
+        /// The value of the key after the longest prefix of calls that could be linearized.
         stored: Value,
-        /// The last calls before that point, in order; at most four.
+        /// The last calls of the longest prefix that could be linearized, in order; at most four.
         before: Vec<usize>,
-        /// The completed calls that could be next at that point. None of their results matches.
+        /// The completed calls that could follow the longest linearizable prefix in real-time order. None
+        /// of them returned a result that fits there.
         stuck: Vec<usize>,
     },
-    /// The search of some key ran out of steps, and no other key is illegal.
+    /// The search ran out of steps on some key, and found no violation on any other key.
     Undecided,
 }
 
-/// Checks a history for linearizability, with at most `budget` steps for each key.
+/// Checks a history for linearizability, with at most `step_budget` steps for each key.
 ///
-/// One step tries one call at one position. If the responses identify the writer of every observed value,
-/// a key needs about one step per call. Otherwise all orders are searched, which is slow if many calls
-/// overlap.
+/// One step tries one call at one position. If the responses identify the writer of every observed
+/// value, a key needs about one step per call. Otherwise all orders are searched, which is slow if
+/// many calls overlap.
 ///
 /// # Panics
 ///
 /// If a call completes before it is invoked.
 #[must_use]
-pub fn check_history(calls: &[Call], budget: u64) -> HistoryVerdict {
+pub fn check_history(calls: &[Call], step_budget: u64) -> HistoryVerdict {
     // Linearizability is local (Herlihy and Wing), so each key is checked on its own.
-    let mut keys: BTreeMap<u32, Vec<usize>> = BTreeMap::new();
+    let mut positions_by_key: BTreeMap<u32, Vec<usize>> = BTreeMap::new();
     for (position, call) in calls.iter().enumerate() {
-        if let Call { invoked, answered: Some((answered, _)), .. } = *call {
-            assert!(answered > invoked, "a call completed at {answered} but was invoked at {invoked}");
+        if let Call { invoked: invoked_at, answered: Some((responded_at, _)), .. } = *call {
+            assert!(
+                responded_at > invoked_at,
+                "a call completed at {responded_at} but was invoked at {invoked_at}"
+            );
         }
-        keys.entry(call.operation.key()).or_default().push(position);
+        positions_by_key.entry(call.operation.key()).or_default().push(position);
     }
     let mut verdict = HistoryVerdict::Legal;
-    for (key, positions) in keys {
-        match check_key(calls, &positions, budget) {
-            KeyResult::Linearizable => {}
-            KeyResult::NotLinearizable(DeadEnd { stored, before, stuck }) => {
-                return HistoryVerdict::Illegal { key, stored, before, stuck };
+    for (key, positions) in positions_by_key {
+        match check_key(calls, &positions, step_budget) {
+            KeyVerdict::Linearizable => {}
+            KeyVerdict::NotLinearizable(SearchDeadEnd { stored_value, preceding_calls, blocked_calls }) => {
+                return HistoryVerdict::Illegal {
+                    key,
+                    stored: stored_value,
+                    before: preceding_calls,
+                    stuck: blocked_calls,
+                };
             }
             // Keep checking: another key may still prove a violation.
-            KeyResult::OutOfSteps => verdict = HistoryVerdict::Undecided,
+            KeyVerdict::OutOfSteps => verdict = HistoryVerdict::Undecided,
         }
     }
     verdict
 }
 
-fn check_key(calls: &[Call], positions: &[usize], budget: u64) -> KeyResult {
+fn check_key(calls: &[Call], positions: &[usize], step_budget: u64) -> KeyVerdict {
     // Every call costs at least one step, even without a search.
-    let Some(mut steps) = budget.checked_sub(positions.len() as u64) else { return KeyResult::OutOfSteps };
-    let Some(inferred) = observed_values::infer_accesses(calls, positions, &mut steps) else {
-        return KeyResult::OutOfSteps;
+    let Some(mut remaining_steps) = step_budget.checked_sub(positions.len() as u64) else {
+        return KeyVerdict::OutOfSteps;
     };
-    let result = chains::linearize(calls, &inferred.accesses);
-    // A failure based on guessed writers proves nothing, so fall back to the full search.
-    if inferred.is_certain || result == KeyResult::Linearizable {
+    let Some(inferred) = observed_values::infer_accesses(calls, positions, &mut remaining_steps) else {
+        return KeyVerdict::OutOfSteps;
+    };
+    let result = chains::linearize_by_chains(calls, &inferred.accesses);
+    // If the writer of some value was only guessed, a failure proves nothing, so fall back to the full
+    // search.
+    if inferred.is_unambiguous || result == KeyVerdict::Linearizable {
         result
     } else {
-        search::search(calls, positions, steps)
+        search::search_all_orders(calls, positions, remaining_steps)
     }
 }
 
-/// The result for one key.
+/// The result of the linearizability check for one key.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum KeyResult {
+enum KeyVerdict {
     Linearizable,
-    NotLinearizable(DeadEnd),
+    NotLinearizable(SearchDeadEnd),
     OutOfSteps,
 }
 
-/// The furthest point of a search that found no legal order. The fields are those of [`HistoryVerdict::Illegal`].
+/// The furthest point that a failed linearization search reached. The fields correspond to those of
+/// [`HistoryVerdict::Illegal`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct DeadEnd {
-    stored: Value,
-    before: Vec<usize>,
-    stuck: Vec<usize>,
+struct SearchDeadEnd {
+    stored_value: Value,
+    preceding_calls: Vec<usize>,
+    blocked_calls: Vec<usize>,
 }

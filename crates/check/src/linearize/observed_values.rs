@@ -4,11 +4,12 @@
 //! its result. These are the *observed* values. If a call without a response wrote an observed value, the
 //! value that it must have read is observed as well.
 //!
-//! If each observed value has exactly one possible writer, the result is certain, and no observed value
-//! recurs after a change. Then a call without a response either wrote an observed value and must have taken
-//! effect, or can be left out, because a put overwrote its value unobserved. If a value has several possible
-//! writers, this module picks one. An order that follows from this choice is legal, but failing to find one
-//! proves nothing. `chains.rs` builds the order.
+//! If each observed value has exactly one possible writer, the result is certain, and no observed
+//! value recurs after a change. Then a call without a response either wrote an observed value and
+//! must have taken effect, or can be left out, because a put overwrote its value unobserved. If a
+//! value has several possible writers, this module picks one. A linearization that follows from
+//! this guess is valid, but failing to find one proves nothing. `chains.rs` builds the
+//! linearization.
 
 use super::Call;
 use crate::operation::{Operation, Value, undo_append};
@@ -16,79 +17,85 @@ use std::collections::BTreeSet;
 
 /// The value that a call reads and the value that it writes, in every linearization.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Access {
+pub(super) struct ValueAccess {
     pub(super) position: usize,
-    /// The value before the call; `None` for a put, which fits any value.
-    pub(super) reads: Option<Value>,
+    /// The value of the key before the call; `None` for a put, which does not depend on that value.
+    pub(super) read_value: Option<Value>,
     /// The value after the call, if the call changes it.
-    pub(super) writes: Option<Value>,
+    pub(super) written_value: Option<Value>,
 }
 
-/// With at most this many appends without a response, all their sequences are tried for every value.
+/// If at most this many appends have no response, every sequence of those appends is tried for
+/// every value.
 const MAX_EXHAUSTIVE_APPENDS: usize = 4;
 
-/// The sequence length from which the results of the first append are looked up in a table.
-const LOOKUP_TABLE_MIN_LEN: usize = 3;
+/// Once sequences of this many appends are searched, a lookup table of single-append results is
+/// built.
+const MIN_APPENDS_FOR_LOOKUP_TABLE: usize = 3;
 
-/// The calls on a key that must take effect, with their values.
+/// The calls on a key that must take effect, with the values that they read and write.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct InferredAccesses {
-    pub(super) accesses: Vec<Access>,
-    /// Whether each observed value has only one derivation. Then every linearization agrees with `accesses`.
-    pub(super) is_certain: bool,
+    pub(super) accesses: Vec<ValueAccess>,
+    /// Whether each observed value can have been written in only one way. If so, every linearization
+    /// agrees with `accesses`.
+    pub(super) is_unambiguous: bool,
 }
 
 /// Infers the values that a key's calls read and write; `None` if the steps run out.
 pub(super) fn infer_accesses(
     calls: &[Call],
     positions: &[usize],
-    steps: &mut u64,
+    remaining_steps: &mut u64,
 ) -> Option<InferredAccesses> {
     let completed_access = |&position: &usize| {
         let (_, result) = calls[position].answered?;
         Some(access_of(position, calls[position].operation, result))
     };
-    let mut accesses: Vec<Access> = positions.iter().filter_map(completed_access).collect();
-    let mut writers = Writers::new(calls, positions, &accesses);
-    // Each observed value, with the time of a response that shows it. The latest time is taken first:
-    // the value's writer was invoked before it.
-    let observed = |access: &Access| Some((calls[access.position].answered?.0, access.reads?));
-    let mut unexplained: BTreeSet<(u64, Value)> = accesses.iter().filter_map(observed).collect();
-    let (mut explained, mut is_certain) = (BTreeSet::new(), true);
-    // Try short sequences first, so that fewer appends are left for the long ones.
-    for max_len in 1..=writers.appends.len().max(1) {
-        if max_len == LOOKUP_TABLE_MIN_LEN {
+    let mut accesses: Vec<ValueAccess> = positions.iter().filter_map(completed_access).collect();
+    let mut writers = ValueWriters::new(calls, positions, &accesses);
+    // Pair each observed value with the time of a response that shows it. The value's writer was
+    // invoked before that time. The latest observations are resolved first.
+    let observed_value =
+        |access: &ValueAccess| Some((calls[access.position].answered?.0, access.read_value?));
+    let mut unresolved_values: BTreeSet<(u64, Value)> = accesses.iter().filter_map(observed_value).collect();
+    let (mut resolved_values, mut is_unambiguous) = (BTreeSet::new(), true);
+    // Try short sequences of appends first, so that fewer appends remain for the search of long
+    // sequences.
+    for max_appends in 1..=writers.pending_appends.len().max(1) {
+        if max_appends == MIN_APPENDS_FOR_LOOKUP_TABLE {
             writers.build_lookup_table();
         }
-        let mut deferred = BTreeSet::new();
-        while let Some((until, value)) = unexplained.pop_last() {
-            if explained.contains(&value) {
+        let mut deferred_values = BTreeSet::new();
+        while let Some((observed_at, value)) = unresolved_values.pop_last() {
+            if resolved_values.contains(&value) {
                 continue;
             }
-            let Derivations { writer, is_exhaustive, count } =
-                writers.derivations(value, until, max_len, steps)?;
+            let WriterCandidates { writer, is_exhaustive, candidate_count } =
+                writers.find_writer_candidates(value, observed_at, max_appends, remaining_steps)?;
             // A longer sequence of appends may still explain this value, so retry it in the next pass.
-            if count == 0 && !is_exhaustive {
-                deferred.insert((until, value));
-                is_certain = false;
+            if candidate_count == 0 && !is_exhaustive {
+                deferred_values.insert((observed_at, value));
+                is_unambiguous = false;
                 continue;
             }
-            explained.insert(value);
-            is_certain &= is_exhaustive && count < 2;
+            resolved_values.insert(value);
+            is_unambiguous &= is_exhaustive && candidate_count < 2;
             // A writer without a response must have taken effect, so the value it read needs a writer too.
             if let Some(writer) = writer.filter(|writer| calls[writer.position].answered.is_none()) {
-                unexplained.extend(writer.reads.map(|before| (until, before)));
+                unresolved_values
+                    .extend(writer.read_value.map(|previous_value| (observed_at, previous_value)));
                 writers.mark_used(writer);
                 accesses.push(writer);
             }
         }
-        unexplained = deferred;
+        unresolved_values = deferred_values;
     }
-    Some(InferredAccesses { accesses, is_certain })
+    Some(InferredAccesses { accesses, is_unambiguous })
 }
 
-fn access_of(position: usize, operation: Operation, result: Value) -> Access {
-    let (reads, writes) = match operation {
+fn access_of(position: usize, operation: Operation, result: Value) -> ValueAccess {
+    let (read_value, written_value) = match operation {
         Operation::Get { .. } => (Some(result), None),
         Operation::Put { value, .. } => (None, Some(value)),
         Operation::Append { value, .. } => (Some(undo_append(result, value)), Some(result)),
@@ -97,163 +104,202 @@ fn access_of(position: usize, operation: Operation, result: Value) -> Access {
         }
     };
     // Writing the value that is already stored changes nothing, so it counts as a read.
-    Access { position, reads, writes: writes.filter(|_| reads != writes) }
+    ValueAccess { position, read_value, written_value: written_value.filter(|_| read_value != written_value) }
 }
 
-/// The possible derivations of a value: the call sequences that could have written it.
-struct Derivations {
-    /// The last call of one derivation; `None` if there is none, or if the value is the initial one.
-    writer: Option<Access>,
-    /// Whether the search was exhaustive. If so, `count` is the number of derivations.
+/// The result of searching for the calls that could have written a value.
+struct WriterCandidates {
+    /// One call that could have written the value; `None` if there is none, as for the initial value.
+    writer: Option<ValueAccess>,
+    /// Whether the search was exhaustive. If so, `candidate_count` includes every way to produce the
+    /// value.
     is_exhaustive: bool,
-    count: usize,
+    candidate_count: usize,
 }
 
 /// An append without a response.
 #[derive(Clone, Copy, Debug)]
-struct Append {
-    invoked: u64,
+struct PendingAppend {
+    invoked_at: u64,
     position: usize,
-    added: Value,
+    appended_value: Value,
 }
 
 /// The calls that can have written each value.
 #[derive(Default)]
-struct Writers {
+struct ValueWriters {
     /// The known written values with their writers, sorted by value. Excludes appends without a response.
-    known: Vec<(Value, Access)>,
+    known_writes: Vec<(Value, ValueAccess)>,
     /// The values that completed calls read, sorted.
-    observed: Vec<Value>,
-    /// The result of each append on each written or observed value, sorted by result. Empty until the
-    /// sequences are long enough to make the table worth its cost.
-    after_one_append: Vec<(Value, usize)>,
+    observed_values: Vec<Value>,
+    /// The result of applying each pending append to each written or observed value, sorted by result.
+    /// Empty until the search reaches append sequences long enough to justify the cost of the table.
+    append_results: Vec<(Value, usize)>,
     /// The appends without a response, which can write any value, in invocation order.
-    appends: Vec<Append>,
+    pending_appends: Vec<PendingAppend>,
 }
 
-impl Writers {
-    fn new(calls: &[Call], positions: &[usize], completed: &[Access]) -> Self {
-        let mut observed: Vec<Value> = completed.iter().filter_map(|access| access.reads).collect();
-        observed.sort_unstable();
-        let mut writers = Self { observed, ..Self::default() };
-        let known = |access: Access| access.writes.map(|value| (value, access));
-        writers.known.extend(completed.iter().copied().filter_map(known));
+impl ValueWriters {
+    fn new(calls: &[Call], positions: &[usize], completed_accesses: &[ValueAccess]) -> Self {
+        let mut observed_values: Vec<Value> =
+            completed_accesses.iter().filter_map(|access| access.read_value).collect();
+        observed_values.sort_unstable();
+        let mut writers = Self { observed_values, ..Self::default() };
+        let known_write = |access: ValueAccess| access.written_value.map(|value| (value, access));
+        writers.known_writes.extend(completed_accesses.iter().copied().filter_map(known_write));
         for &position in positions.iter().filter(|&&position| calls[position].answered.is_none()) {
-            let Call { operation, invoked, .. } = calls[position];
+            let Call { operation, invoked: invoked_at, .. } = calls[position];
             match operation {
                 Operation::Get { .. } => {}
-                Operation::Append { value: added, .. } => {
-                    writers.appends.push(Append { invoked, position, added });
+                Operation::Append { value: appended_value, .. } => {
+                    writers.pending_appends.push(PendingAppend { invoked_at, position, appended_value });
                 }
-                // If it stored its value, it must have read the expected one.
+                // A compare-and-set without a response wrote its value only if it read the expected value.
                 Operation::CompareAndSet { expected, .. } => {
-                    writers.known.extend(known(access_of(position, operation, expected)));
+                    writers.known_writes.extend(known_write(access_of(position, operation, expected)));
                 }
-                Operation::Put { .. } => writers.known.extend(known(access_of(position, operation, 0))),
+                Operation::Put { .. } => {
+                    writers.known_writes.extend(known_write(access_of(position, operation, 0)))
+                }
             }
         }
-        writers.known.sort_unstable_by_key(|&(value, access)| (value, access.position));
-        writers.appends.sort_unstable_by_key(|append| append.invoked);
+        writers.known_writes.sort_unstable_by_key(|&(value, access)| (value, access.position));
+        writers.pending_appends.sort_unstable_by_key(|append| append.invoked_at);
         writers
     }
 
-    fn writers_of(&self, value: Value) -> &[(Value, Access)] {
-        let from = self.known.partition_point(|&(known, _)| known < value);
-        let count = self.known[from..].iter().take_while(|&&(known, _)| known == value).count();
-        &self.known[from..from + count]
+    fn writers_of(&self, value: Value) -> &[(Value, ValueAccess)] {
+        let start = self.known_writes.partition_point(|&(written_value, _)| written_value < value);
+        let writer_count = self.known_writes[start..]
+            .iter()
+            .take_while(|&&(written_value, _)| written_value == value)
+            .count();
+        &self.known_writes[start..start + writer_count]
     }
 
     /// Fills the lookup table with the result of one append on every written or observed value.
     fn build_lookup_table(&mut self) {
-        let known = self.known.iter().map(|&(value, _)| value);
-        for value in known.chain(self.observed.iter().copied()).chain([0]) {
-            let result = |append: &Append| {
-                let operation = Operation::Append { key: 0, value: append.added };
+        let written_values = self.known_writes.iter().map(|&(value, _)| value);
+        for value in written_values.chain(self.observed_values.iter().copied()).chain([0]) {
+            let append_result = |append: &PendingAppend| {
+                let operation = Operation::Append { key: 0, value: append.appended_value };
                 (operation.apply(value).stored, append.position)
             };
-            self.after_one_append.extend(self.appends.iter().map(result));
+            self.append_results.extend(self.pending_appends.iter().map(append_result));
         }
-        self.after_one_append.sort_unstable();
-        self.after_one_append.dedup();
+        self.append_results.sort_unstable();
+        self.append_results.dedup();
     }
 
     /// Marks a call without a response as used: it wrote one value, so it cannot have written another.
-    fn mark_used(&mut self, writer: Access) {
-        self.appends.retain(|append| append.position != writer.position);
+    fn mark_used(&mut self, writer: ValueAccess) {
+        self.pending_appends.retain(|append| append.position != writer.position);
     }
 
-    /// Finds the derivations of `value`, which was last observed at time `until`. `None` if the steps run out.
+    /// Finds the calls that could have written `value`, which was last observed at time `observed_at`.
+    /// Returns `None` if the step budget runs out.
     ///
-    /// With more than a few pending appends, there are too many sequences to try them all. Then only the
-    /// shortest ones are used, of up to `max_len` appends, and none if another call wrote the value.
-    fn derivations(&self, value: Value, until: u64, max_len: usize, steps: &mut u64) -> Option<Derivations> {
-        let known = self.writers_of(value);
+    /// With more than a few pending appends, there are too many append sequences to try them all. Only
+    /// the shortest sequences, of up to `max_appends` appends, are then tried, and none if another call
+    /// wrote the value.
+    fn find_writer_candidates(
+        &self,
+        value: Value,
+        observed_at: u64,
+        max_appends: usize,
+        remaining_steps: &mut u64,
+    ) -> Option<WriterCandidates> {
+        let known_writes = self.writers_of(value);
         // 0 is the initial value, which needs no writer.
-        let mut count = known.len() + usize::from(value == 0);
-        let mut writer = known.first().map(|&(_, access)| access);
+        let mut candidate_count = known_writes.len() + usize::from(value == 0);
+        let mut writer = known_writes.first().map(|&(_, access)| access);
         // An append that was invoked after the observation cannot have contributed to the value.
-        let appends = &self.appends[..self.appends.partition_point(|append| append.invoked <= until)];
-        let is_exhaustive = appends.len() <= MAX_EXHAUSTIVE_APPENDS;
-        let max_len = if is_exhaustive { appends.len() } else { max_len };
-        for len in 0..max_len {
-            // Two derivations already make the writer uncertain, and a guess needs only one.
-            if !is_exhaustive && count > 0 || count > 1 {
+        let pending_appends = &self.pending_appends
+            [..self.pending_appends.partition_point(|append| append.invoked_at <= observed_at)];
+        let is_exhaustive = pending_appends.len() <= MAX_EXHAUSTIVE_APPENDS;
+        let max_appends = if is_exhaustive { pending_appends.len() } else { max_appends };
+        for append_count in 0..max_appends {
+            // Stop at two candidates, which already make the writer ambiguous. A non-exhaustive search only
+            // guesses, so it can stop at one.
+            if !is_exhaustive && candidate_count > 0 || candidate_count > 1 {
                 break;
             }
-            for &Append { position, added, .. } in appends {
-                let before = undo_append(value, added);
+            for &PendingAppend { position, appended_value, .. } in pending_appends {
+                let previous_value = undo_append(value, appended_value);
                 let is_counted = writer.is_some_and(|writer| writer.position == position);
-                let sequences = AppendSequences { writers: self, appends };
+                let append_search = AppendSequenceSearch { writers: self, pending_appends };
                 if !is_counted
-                    && before != value
-                    && sequences.can_reach(before, len, &mut vec![position], steps)?
+                    && previous_value != value
+                    && append_search.can_reach(
+                        previous_value,
+                        append_count,
+                        &mut vec![position],
+                        remaining_steps,
+                    )?
                 {
-                    writer = writer.or(Some(Access { position, reads: Some(before), writes: Some(value) }));
-                    count += 1;
+                    writer = writer.or(Some(ValueAccess {
+                        position,
+                        read_value: Some(previous_value),
+                        written_value: Some(value),
+                    }));
+                    candidate_count += 1;
                 }
             }
         }
-        Some(Derivations { writer, is_exhaustive, count })
+        Some(WriterCandidates { writer, is_exhaustive, candidate_count })
     }
 }
 
 /// A search over sequences of consecutive appends without a response.
-struct AppendSequences<'a> {
-    writers: &'a Writers,
-    appends: &'a [Append],
+struct AppendSequenceSearch<'a> {
+    writers: &'a ValueWriters,
+    pending_appends: &'a [PendingAppend],
 }
 
-impl AppendSequences<'_> {
-    /// Returns true if a sequence of `len` appends, none of them in `used`, can lead to this value.
-    fn can_reach(&self, value: Value, len: usize, used: &mut Vec<usize>, steps: &mut u64) -> Option<bool> {
-        *steps = steps.checked_sub(1)?;
-        if len == 0 {
-            let observed = || self.writers.observed.binary_search(&value).is_ok();
-            return Some(value == 0 || !self.writers.writers_of(value).is_empty() || observed());
+impl AppendSequenceSearch<'_> {
+    /// Returns true if a sequence of `append_count` appends, none of them in `used_appends`, can lead to this value.
+    fn can_reach(
+        &self,
+        value: Value,
+        append_count: usize,
+        used_appends: &mut Vec<usize>,
+        remaining_steps: &mut u64,
+    ) -> Option<bool> {
+        *remaining_steps = remaining_steps.checked_sub(1)?;
+        if append_count == 0 {
+            let is_observed = || self.writers.observed_values.binary_search(&value).is_ok();
+            return Some(value == 0 || !self.writers.writers_of(value).is_empty() || is_observed());
         }
-        if len == 1 && !self.writers.after_one_append.is_empty() {
-            return Some(self.is_one_append_away(value, used));
+        if append_count == 1 && !self.writers.append_results.is_empty() {
+            return Some(self.is_one_append_away(value, used_appends));
         }
-        for &Append { position, added, .. } in self.appends {
-            if used.contains(&position) {
+        for &PendingAppend { position, appended_value, .. } in self.pending_appends {
+            if used_appends.contains(&position) {
                 continue;
             }
-            used.push(position);
-            let reached = self.can_reach(undo_append(value, added), len - 1, used, steps)?;
-            used.pop();
-            if reached {
+            used_appends.push(position);
+            let is_reachable = self.can_reach(
+                undo_append(value, appended_value),
+                append_count - 1,
+                used_appends,
+                remaining_steps,
+            )?;
+            used_appends.pop();
+            if is_reachable {
                 return Some(true);
             }
         }
         Some(false)
     }
 
-    /// Returns true if one append, not in `used`, produces this value from a written or observed value.
-    fn is_one_append_away(&self, value: Value, used: &[usize]) -> bool {
-        let after_one_append = &self.writers.after_one_append;
-        let from = after_one_append.partition_point(|&(result, _)| result < value);
-        let candidates = after_one_append[from..].iter().take_while(|&&(result, _)| result == value);
-        let is_available = |position| self.appends.iter().any(|append| append.position == position);
-        candidates.into_iter().any(|&(_, position)| !used.contains(&position) && is_available(position))
+    /// Returns true if one append, not in `used_appends`, produces this value from a written or observed value.
+    fn is_one_append_away(&self, value: Value, used_appends: &[usize]) -> bool {
+        let append_results = &self.writers.append_results;
+        let start = append_results.partition_point(|&(result, _)| result < value);
+        let candidates = append_results[start..].iter().take_while(|&&(result, _)| result == value);
+        let is_available = |position| self.pending_appends.iter().any(|append| append.position == position);
+        candidates
+            .into_iter()
+            .any(|&(_, position)| !used_appends.contains(&position) && is_available(position))
     }
 }

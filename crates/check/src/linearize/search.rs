@@ -1,7 +1,7 @@
 //! The general search: tries all orders of the calls on one key (Wing and Gong), with memoization (Lowe).
 //!
-//! It works for any history of one key, and the tests compare `chains.rs` with it. If many calls overlap, it needs too
-//! many steps to finish.
+//! The search works for any history of one key, and the tests compare `chains.rs` with it. If many
+//! calls overlap, the search needs too many steps to finish.
 //!
 //! The completed calls are in a list of events, in time order. Any call invoked before the first response in
 //! the list may be next. The search removes one of them and continues with the rest; on failure, it restores
@@ -14,40 +14,40 @@
 //! - A pending call that changes nothing is left out.
 //! - A pending call is left out if a put immediately overwrites its value.
 
-use super::{CONTEXT_CALLS, Call, DeadEnd, KeyResult};
+use super::{Call, KeyVerdict, MAX_PRECEDING_CALLS, SearchDeadEnd};
 use crate::operation::{Operation, Value};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Searches the calls of one key for a legal order.
-pub(super) fn search(calls: &[Call], positions: &[usize], steps: u64) -> KeyResult {
-    Search::new(calls, positions).run(steps)
+pub(super) fn search_all_orders(calls: &[Call], positions: &[usize], remaining_steps: u64) -> KeyVerdict {
+    LinearizationSearch::new(calls, positions).run(remaining_steps)
 }
 
 /// The heads of the two circular lists: completed calls with their responses, and pending calls.
-const COMPLETED: usize = 0;
-const PENDING: usize = 1;
+const COMPLETED_LIST_HEAD: usize = 0;
+const PENDING_LIST_HEAD: usize = 1;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Event {
-    Head,
+enum HistoryEvent {
+    ListHead,
     /// The invocation of the call at this position, with the list node of its response.
-    Call {
+    CompletedInvocation {
         position: usize,
-        response: usize,
+        response_node: usize,
     },
     Response {
         position: usize,
     },
     /// The invocation of a call that never got a response.
-    Pending {
+    PendingInvocation {
         position: usize,
     },
 }
 
-/// A node of one of the two lists.
+/// A node in the linked list of completed calls or in the linked list of pending calls.
 #[derive(Clone, Copy, Debug)]
 struct ListNode {
-    event: Event,
+    event: HistoryEvent,
     time: u64,
     prev: usize,
     next: usize,
@@ -56,124 +56,137 @@ struct ListNode {
 /// A call that the search has linearized.
 #[derive(Clone, Copy, Debug)]
 struct LinearizedCall {
-    node: usize,
+    list_node: usize,
     position: usize,
-    /// The value before this call.
-    before: Value,
-    /// Whether no alternative needs to be tried here, because the call is read-only and its result matches.
-    forced: bool,
+    /// The value of the key before this call.
+    previous_value: Value,
+    /// Whether backtracking can skip the alternatives to this call, because it is read-only and its
+    /// result matches.
+    is_forced: bool,
     is_completed: bool,
-    /// The number of consecutive pending calls that end with this one; 0 if it completed.
-    pending_run: usize,
+    /// The number of consecutive calls without a response that end with this call; 0 if this call
+    /// completed.
+    pending_streak: usize,
 }
 
-/// The search of one key.
-struct Search<'a> {
+/// The state of a backtracking search for a linearization of the calls on one key.
+struct LinearizationSearch<'a> {
     calls: &'a [Call],
-    nodes: Vec<ListNode>,
-    /// The value of the key now.
-    stored: Value,
-    linearized: Vec<LinearizedCall>,
+    list_nodes: Vec<ListNode>,
+    /// The value of the key after the calls that have been linearized so far.
+    stored_value: Value,
+    linearized_calls: Vec<LinearizedCall>,
     /// The number of completed calls that have been linearized.
-    linearized_completed: usize,
-    total_completed: usize,
+    completed_calls_linearized: usize,
+    completed_call_count: usize,
     /// The hash of the set of linearized calls; see [`call_hash`].
-    set_hash: u128,
+    call_set_hash: u128,
     /// The visited states: the set of linearized calls, the value, and the number of trailing pending calls.
-    visited: BTreeSet<(u128, Value, usize)>,
+    visited_states: BTreeSet<(u128, Value, usize)>,
     /// The max number of consecutive pending calls in the current pass.
-    max_pending_run: usize,
-    /// Whether that limit excluded a call that could have been linearized.
-    hit_limit: bool,
-    /// The dead end with the most linearized completed calls, and their number.
-    furthest: Option<(usize, DeadEnd)>,
+    max_pending_streak: usize,
+    /// Whether the limit on consecutive pending calls excluded a call that could have been linearized.
+    hit_streak_limit: bool,
+    /// The dead end at which the most completed calls were linearized, with the number of those calls.
+    furthest_dead_end: Option<(usize, SearchDeadEnd)>,
 }
 
-impl<'a> Search<'a> {
+impl<'a> LinearizationSearch<'a> {
     fn new(calls: &'a [Call], positions: &[usize]) -> Self {
-        let head = |head| ListNode { event: Event::Head, time: u64::MAX, prev: head, next: head };
+        let head_node =
+            |head| ListNode { event: HistoryEvent::ListHead, time: u64::MAX, prev: head, next: head };
         let mut search = Self {
             calls,
-            nodes: vec![head(COMPLETED), head(PENDING)],
-            stored: 0,
-            linearized: Vec::new(),
-            linearized_completed: 0,
-            total_completed: 0,
-            set_hash: 0,
-            visited: BTreeSet::new(),
-            max_pending_run: 0,
-            hit_limit: true,
-            furthest: None,
+            list_nodes: vec![head_node(COMPLETED_LIST_HEAD), head_node(PENDING_LIST_HEAD)],
+            stored_value: 0,
+            linearized_calls: Vec::new(),
+            completed_calls_linearized: 0,
+            completed_call_count: 0,
+            call_set_hash: 0,
+            visited_states: BTreeSet::new(),
+            max_pending_streak: 0,
+            hit_streak_limit: true,
+            furthest_dead_end: None,
         };
         search.build_lists(positions);
         search
     }
 
-    /// Fills both lists with all events, in the order in which they happened.
+    /// Fills the lists of completed and pending calls with all invocations and responses, in time
+    /// order.
     fn build_lists(&mut self, positions: &[usize]) {
         let mut events: Vec<(u64, bool, usize)> = Vec::with_capacity(2 * positions.len());
         for &position in positions {
-            let Call { invoked, answered, .. } = self.calls[position];
-            events.push((invoked, false, position));
-            events.extend(answered.map(|(time, _)| (time, true, position)));
+            let Call { invoked: invoked_at, answered: response, .. } = self.calls[position];
+            events.push((invoked_at, false, position));
+            events.extend(response.map(|(time, _)| (time, true, position)));
         }
         events.sort_unstable();
         let mut call_nodes: BTreeMap<usize, usize> = BTreeMap::new();
         for (time, is_response, position) in events {
-            let node = self.nodes.len();
+            let list_node = self.list_nodes.len();
             if is_response {
-                let call = call_nodes.remove(&position).expect("a call comes before its answer");
-                self.nodes[call].event = Event::Call { position, response: node };
-                self.append(COMPLETED, time, Event::Response { position });
+                let call_node = call_nodes.remove(&position).expect("a call comes before its answer");
+                self.list_nodes[call_node].event =
+                    HistoryEvent::CompletedInvocation { position, response_node: list_node };
+                self.append_event(COMPLETED_LIST_HEAD, time, HistoryEvent::Response { position });
             } else if self.calls[position].answered.is_some() {
-                self.total_completed += 1;
-                call_nodes.insert(position, node);
-                self.append(COMPLETED, time, Event::Call { position, response: node });
+                self.completed_call_count += 1;
+                call_nodes.insert(position, list_node);
+                self.append_event(
+                    COMPLETED_LIST_HEAD,
+                    time,
+                    HistoryEvent::CompletedInvocation { position, response_node: list_node },
+                );
             } else {
-                self.append(PENDING, time, Event::Pending { position });
+                self.append_event(PENDING_LIST_HEAD, time, HistoryEvent::PendingInvocation { position });
             }
         }
     }
 
-    fn append(&mut self, head: usize, time: u64, event: Event) {
-        let (node, last) = (self.nodes.len(), self.nodes[head].prev);
-        self.nodes.push(ListNode { event, time, prev: last, next: head });
-        (self.nodes[last].next, self.nodes[head].prev) = (node, node);
+    fn append_event(&mut self, head: usize, time: u64, event: HistoryEvent) {
+        let (list_node, last_node) = (self.list_nodes.len(), self.list_nodes[head].prev);
+        self.list_nodes.push(ListNode { event, time, prev: last_node, next: head });
+        (self.list_nodes[last_node].next, self.list_nodes[head].prev) = (list_node, list_node);
     }
 
     /// Searches with an increasing limit on consecutive pending calls, until it finds an order or the limit
     /// excludes nothing.
-    fn run(mut self, mut steps: u64) -> KeyResult {
-        while std::mem::take(&mut self.hit_limit) {
-            self.max_pending_run += 1;
-            self.visited.clear();
-            match self.search_pass(&mut steps) {
-                Some(true) => return KeyResult::Linearizable,
+    fn run(mut self, mut remaining_steps: u64) -> KeyVerdict {
+        while std::mem::take(&mut self.hit_streak_limit) {
+            self.max_pending_streak += 1;
+            self.visited_states.clear();
+            match self.search_pass(&mut remaining_steps) {
+                Some(true) => return KeyVerdict::Linearizable,
                 Some(false) => {}
-                None => return KeyResult::OutOfSteps,
+                None => return KeyVerdict::OutOfSteps,
             }
         }
-        let (_, dead_end) = self.furthest.expect("it is noted before anything is taken back");
-        KeyResult::NotLinearizable(dead_end)
+        let (_, dead_end) = self.furthest_dead_end.expect("it is noted before anything is taken back");
+        KeyVerdict::NotLinearizable(dead_end)
     }
 
     /// Returns true if there is an order within the current limit on pending calls; `None` if the steps run out.
-    fn search_pass(&mut self, steps: &mut u64) -> Option<bool> {
-        let mut node = self.nodes[COMPLETED].next;
-        while self.linearized_completed < self.total_completed {
-            *steps = steps.checked_sub(1)?;
-            let next = match self.nodes[node].event {
-                Event::Call { position, .. } => Some(self.try_call(node, position)),
-                // No later completed call can be next, so try the pending ones.
-                Event::Response { .. } => Some(self.nodes[PENDING].next),
-                // A pending call can be next only if it was invoked before the first remaining response.
-                Event::Pending { position } if self.nodes[node].time < self.first_response() => {
-                    Some(self.try_call(node, position))
+    fn search_pass(&mut self, remaining_steps: &mut u64) -> Option<bool> {
+        let mut list_node = self.list_nodes[COMPLETED_LIST_HEAD].next;
+        while self.completed_calls_linearized < self.completed_call_count {
+            *remaining_steps = remaining_steps.checked_sub(1)?;
+            let next = match self.list_nodes[list_node].event {
+                HistoryEvent::CompletedInvocation { position, .. } => {
+                    Some(self.try_call(list_node, position))
                 }
-                Event::Pending { .. } | Event::Head => self.backtrack(),
+                // A call invoked after this response cannot be linearized next, so continue with the pending calls.
+                HistoryEvent::Response { .. } => Some(self.list_nodes[PENDING_LIST_HEAD].next),
+                // A pending call can be next only if it was invoked before the first remaining response.
+                HistoryEvent::PendingInvocation { position }
+                    if self.list_nodes[list_node].time < self.first_response_time() =>
+                {
+                    Some(self.try_call(list_node, position))
+                }
+                HistoryEvent::PendingInvocation { .. } | HistoryEvent::ListHead => self.backtrack(),
             };
             match next {
-                Some(next) => node = next,
+                Some(next) => list_node = next,
                 None => return Some(false),
             }
         }
@@ -181,103 +194,116 @@ impl<'a> Search<'a> {
     }
 
     /// Linearizes the call if its result matches and it leads to a new state. Returns the next list node to try.
-    fn try_call(&mut self, node: usize, position: usize) -> usize {
-        let Call { operation, answered, .. } = self.calls[position];
-        let (applied, before) = (operation.apply(self.stored), self.stored);
-        let changes_value = applied.stored != before;
-        let run_len = self.linearized.last().map_or(0, |call| call.pending_run);
+    fn try_call(&mut self, list_node: usize, position: usize) -> usize {
+        let Call { operation, answered: response, .. } = self.calls[position];
+        let (outcome, previous_value) = (operation.apply(self.stored_value), self.stored_value);
+        let changes_value = outcome.stored != previous_value;
+        let previous_streak = self.linearized_calls.last().map_or(0, |call| call.pending_streak);
         // A pending call may never have happened, so skip orders in which it changes nothing or a put
         // immediately overwrites it.
-        let overwrites_pending = run_len > 0 && matches!(operation, Operation::Put { .. });
+        let overwrites_pending = previous_streak > 0 && matches!(operation, Operation::Put { .. });
         let is_allowed =
-            answered.map_or(changes_value, |(_, result)| result == applied.result) && !overwrites_pending;
-        let is_completed = answered.is_some();
-        let pending_run = if is_completed { 0 } else { run_len + 1 };
-        // If the limit cut off a valid call, a failed pass is inconclusive and must be repeated.
-        self.hit_limit |= is_allowed && pending_run > self.max_pending_run;
-        let set_hash = self.set_hash ^ call_hash(position);
+            response.map_or(changes_value, |(_, result)| result == outcome.result) && !overwrites_pending;
+        let is_completed = response.is_some();
+        let pending_streak = if is_completed { 0 } else { previous_streak + 1 };
+        // If the limit on consecutive pending calls excludes a valid call, a failed pass is inconclusive
+        // and must be repeated with a higher limit.
+        self.hit_streak_limit |= is_allowed && pending_streak > self.max_pending_streak;
+        let call_set_hash = self.call_set_hash ^ call_hash(position);
         if !is_allowed
-            || pending_run > self.max_pending_run
-            || !self.visited.insert((set_hash, applied.stored, pending_run))
+            || pending_streak > self.max_pending_streak
+            || !self.visited_states.insert((call_set_hash, outcome.stored, pending_streak))
         {
-            return self.nodes[node].next;
+            return self.list_nodes[list_node].next;
         }
         let returns_value = matches!(operation, Operation::Get { .. } | Operation::CompareAndSet { .. });
         // A matching read changes nothing, so linearizing it now cannot rule out any order.
-        let forced = is_completed && returns_value && !changes_value;
-        self.linearized.push(LinearizedCall { node, position, before, forced, is_completed, pending_run });
-        self.linearized_completed += usize::from(is_completed);
-        (self.set_hash, self.stored) = (set_hash, applied.stored);
-        self.remove_call(node);
-        self.nodes[COMPLETED].next
+        let is_forced = is_completed && returns_value && !changes_value;
+        self.linearized_calls.push(LinearizedCall {
+            list_node,
+            position,
+            previous_value,
+            is_forced,
+            is_completed,
+            pending_streak,
+        });
+        self.completed_calls_linearized += usize::from(is_completed);
+        (self.call_set_hash, self.stored_value) = (call_set_hash, outcome.stored);
+        self.remove_call(list_node);
+        self.list_nodes[COMPLETED_LIST_HEAD].next
     }
 
     /// Undoes linearized calls up to the last one that has an alternative. Returns the next list node to try;
     /// `None` if the search is exhausted.
     fn backtrack(&mut self) -> Option<usize> {
-        self.update_furthest();
-        while let Some(call) = self.linearized.pop() {
-            self.restore_call(call.node);
-            self.linearized_completed -= usize::from(call.is_completed);
-            self.set_hash ^= call_hash(call.position);
-            self.stored = call.before;
-            if !call.forced {
-                return Some(self.nodes[call.node].next);
+        self.update_furthest_dead_end();
+        while let Some(call) = self.linearized_calls.pop() {
+            self.restore_call(call.list_node);
+            self.completed_calls_linearized -= usize::from(call.is_completed);
+            self.call_set_hash ^= call_hash(call.position);
+            self.stored_value = call.previous_value;
+            if !call.is_forced {
+                return Some(self.list_nodes[call.list_node].next);
             }
         }
         None
     }
 
     /// The time of the first response still in the list. The next call must have been invoked before it.
-    fn first_response(&self) -> u64 {
-        let mut node = self.nodes[COMPLETED].next;
-        while matches!(self.nodes[node].event, Event::Call { .. }) {
-            node = self.nodes[node].next;
+    fn first_response_time(&self) -> u64 {
+        let mut list_node = self.list_nodes[COMPLETED_LIST_HEAD].next;
+        while matches!(self.list_nodes[list_node].event, HistoryEvent::CompletedInvocation { .. }) {
+            list_node = self.list_nodes[list_node].next;
         }
-        self.nodes[node].time
+        self.list_nodes[list_node].time
     }
 
-    fn update_furthest(&mut self) {
+    fn update_furthest_dead_end(&mut self) {
         // Keep the deepest dead end, which is the one that is reported.
-        if self.furthest.as_ref().is_some_and(|&(count, _)| count >= self.linearized_completed) {
+        if self.furthest_dead_end.as_ref().is_some_and(|&(count, _)| count >= self.completed_calls_linearized)
+        {
             return;
         }
-        let first = self.linearized.len().saturating_sub(CONTEXT_CALLS);
-        let before = self.linearized[first..].iter().map(|call| call.position).collect();
-        let mut stuck = Vec::new();
-        let mut node = self.nodes[COMPLETED].next;
-        while let Event::Call { position, .. } = self.nodes[node].event {
-            stuck.push(position);
-            node = self.nodes[node].next;
+        let first_position = self.linearized_calls.len().saturating_sub(MAX_PRECEDING_CALLS);
+        let preceding_calls =
+            self.linearized_calls[first_position..].iter().map(|call| call.position).collect();
+        let mut blocked_calls = Vec::new();
+        let mut list_node = self.list_nodes[COMPLETED_LIST_HEAD].next;
+        while let HistoryEvent::CompletedInvocation { position, .. } = self.list_nodes[list_node].event {
+            blocked_calls.push(position);
+            list_node = self.list_nodes[list_node].next;
         }
-        self.furthest = Some((self.linearized_completed, DeadEnd { stored: self.stored, before, stuck }));
+        self.furthest_dead_end = Some((
+            self.completed_calls_linearized,
+            SearchDeadEnd { stored_value: self.stored_value, preceding_calls, blocked_calls },
+        ));
     }
 
     /// Removes a call and its response from their list.
-    fn remove_call(&mut self, node: usize) {
-        self.unlink(node);
-        if let Event::Call { response, .. } = self.nodes[node].event {
-            self.unlink(response);
+    fn remove_call(&mut self, list_node: usize) {
+        self.unlink(list_node);
+        if let HistoryEvent::CompletedInvocation { response_node, .. } = self.list_nodes[list_node].event {
+            self.unlink(response_node);
         }
     }
 
-    /// Puts back the call that was removed last.
-    fn restore_call(&mut self, node: usize) {
+    /// Reinserts the most recently removed call, and its response, into their list.
+    fn restore_call(&mut self, list_node: usize) {
         // Relink in the reverse order of removal, because each node keeps its old neighbours.
-        if let Event::Call { response, .. } = self.nodes[node].event {
-            self.link(response);
+        if let HistoryEvent::CompletedInvocation { response_node, .. } = self.list_nodes[list_node].event {
+            self.link(response_node);
         }
-        self.link(node);
+        self.link(list_node);
     }
 
-    fn unlink(&mut self, node: usize) {
-        let ListNode { prev, next, .. } = self.nodes[node];
-        (self.nodes[prev].next, self.nodes[next].prev) = (next, prev);
+    fn unlink(&mut self, list_node: usize) {
+        let ListNode { prev, next, .. } = self.list_nodes[list_node];
+        (self.list_nodes[prev].next, self.list_nodes[next].prev) = (next, prev);
     }
 
-    fn link(&mut self, node: usize) {
-        let ListNode { prev, next, .. } = self.nodes[node];
-        (self.nodes[prev].next, self.nodes[next].prev) = (node, node);
+    fn link(&mut self, list_node: usize) {
+        let ListNode { prev, next, .. } = self.list_nodes[list_node];
+        (self.list_nodes[prev].next, self.list_nodes[next].prev) = (list_node, list_node);
     }
 }
 

@@ -1,7 +1,7 @@
 //! Compares the chain algorithm, the general search and brute force, on random calls on one key.
 
-use super::contradiction::{contradiction, history_until, weaken_except};
-use super::{Call, KeyResult, chains, imported, observed_values, search, without_appends};
+use super::contradiction::{history_until, make_optional_except, minimal_contradiction};
+use super::{Call, KeyVerdict, chains, imported, observed_values, search, without_appends};
 use crate::operation::{Operation, Value};
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
@@ -9,95 +9,116 @@ use proptest::test_runner::RngSeed;
 #[path = "../../tests/clients/brute_force.rs"]
 mod brute_force;
 
-const STEPS: u64 = 1 << 20;
+const STEP_BUDGET: u64 = 1 << 20;
 
 /// Random parameters for one call: its kind, its value, the time from invocation to effect, the time from
 /// effect to response, and whether it gets a response and takes effect.
 type CallParams = (u8, u8, u8, u8, u8);
 
-/// Generates overlapping calls that take effect in sequence. `flaw_rate` of 256 calls are flawed: they get a
-/// wrong result or a shorter interval. The history is legal unless a result is changed. With `distinct`, no
-/// two calls write the same value.
-fn register_history(distinct: bool, flaw_rate: u8, params: &[CallParams]) -> Vec<Call> {
-    let (mut stored, mut results) = (0, vec![0]);
+/// Generates overlapping calls that take effect in sequence. On average, `corruption_rate` out of 256
+/// calls are corrupted: they get a wrong result or a shorter interval. The history is linearizable
+/// unless a result was changed. With `has_unique_values`, no two calls write the same value.
+fn generate_register_history(
+    has_unique_values: bool,
+    corruption_rate: u8,
+    params: &[CallParams],
+) -> Vec<Call> {
+    let (mut stored_value, mut past_values) = (0, vec![0]);
     let mut history = Vec::new();
-    for (n, &(kind, value, invoke_lead, response_lag, outcome)) in params.iter().enumerate() {
-        let at = 1_000 * (n as u64 + 1);
-        let earlier_value = results[usize::from(value) % results.len()];
-        let operation = operation(
-            kind,
-            if distinct { n as u64 + 1 } else { u64::from(value % 3) },
-            stored,
+    for (call_number, &(operation_kind, value, time_before_effect, time_after_effect, response_choice)) in
+        params.iter().enumerate()
+    {
+        let effect_time = 1_000 * (call_number as u64 + 1);
+        let earlier_value = past_values[usize::from(value) % past_values.len()];
+        let operation = make_operation(
+            operation_kind,
+            if has_unique_values { call_number as u64 + 1 } else { u64::from(value % 3) },
+            stored_value,
             earlier_value,
         );
-        let applied = operation.apply(stored);
+        let outcome = operation.apply(stored_value);
         // Half of the calls without a response never take effect.
-        let is_pending = outcome % 6 == 0;
-        stored = if is_pending && outcome % 4 == 0 { stored } else { applied.stored };
-        let is_flawed = response_lag.wrapping_mul(31) ^ invoke_lead < flaw_rate;
-        let (result, delay) = match (is_flawed, outcome % 3) {
-            (false, _) => (applied.result, u64::from(response_lag) * 20),
-            (true, 1) => (earlier_value, u64::from(response_lag) * 20),
-            (true, _) => (applied.result, 0),
+        let is_pending = response_choice % 6 == 0;
+        stored_value = if is_pending && response_choice % 4 == 0 { stored_value } else { outcome.stored };
+        let is_corrupted = time_after_effect.wrapping_mul(31) ^ time_before_effect < corruption_rate;
+        let (result, delay) = match (is_corrupted, response_choice % 3) {
+            (false, _) => (outcome.result, u64::from(time_after_effect) * 20),
+            (true, 1) => (earlier_value, u64::from(time_after_effect) * 20),
+            (true, _) => (outcome.result, 0),
         };
-        let invoked = at.saturating_sub(u64::from(invoke_lead) * if is_flawed { 3 } else { 20 }) + n as u64;
-        let answered = (at + delay + 500 + n as u64).max(invoked + 1);
-        history.push(Call { operation, invoked, answered: (!is_pending).then_some((answered, result)) });
-        results.extend([applied.result, applied.stored]);
+        let invoked_at = effect_time
+            .saturating_sub(u64::from(time_before_effect) * if is_corrupted { 3 } else { 20 })
+            + call_number as u64;
+        let responded_at = (effect_time + delay + 500 + call_number as u64).max(invoked_at + 1);
+        history.push(Call {
+            operation,
+            invoked: invoked_at,
+            answered: (!is_pending).then_some((responded_at, result)),
+        });
+        past_values.extend([outcome.result, outcome.stored]);
     }
     history
 }
 
-fn operation(kind: u8, value: Value, stored: Value, earlier_value: Value) -> Operation {
-    match kind % 8 {
+fn make_operation(operation_kind: u8, value: Value, stored_value: Value, earlier_value: Value) -> Operation {
+    match operation_kind % 8 {
         0..3 => Operation::Get { key: 1 },
         3..5 => Operation::Put { key: 1, value },
         5 => Operation::Append { key: 1, value },
-        6 => Operation::CompareAndSet { key: 1, expected: stored, value },
+        6 => Operation::CompareAndSet { key: 1, expected: stored_value, value },
         _ => Operation::CompareAndSet { key: 1, expected: earlier_value, value },
     }
 }
 
-/// The result of the chains for a history, and whether it is certain.
-fn check_by_chains(calls: &[Call]) -> (KeyResult, bool) {
+/// Runs the search-free algorithm of `chains.rs`. Returns its verdict, and whether the verdict is
+/// conclusive.
+fn check_by_chains(calls: &[Call]) -> (KeyVerdict, bool) {
     let positions: Vec<_> = (0..calls.len()).collect();
-    let inferred = observed_values::infer_accesses(calls, &positions, &mut STEPS.clone())
+    let inferred = observed_values::infer_accesses(calls, &positions, &mut STEP_BUDGET.clone())
         .expect("there are few unanswered appends");
-    let result = chains::linearize(calls, &inferred.accesses);
-    let is_certain = inferred.is_certain || result == KeyResult::Linearizable;
-    (result, is_certain)
+    let result = chains::linearize_by_chains(calls, &inferred.accesses);
+    let is_conclusive = inferred.is_unambiguous || result == KeyVerdict::Linearizable;
+    (result, is_conclusive)
 }
 
-fn check_by_search(calls: &[Call]) -> KeyResult {
-    search::search(calls, &(0..calls.len()).collect::<Vec<_>>(), STEPS)
+fn check_by_search(calls: &[Call]) -> KeyVerdict {
+    search::search_all_orders(calls, &(0..calls.len()).collect::<Vec<_>>(), STEP_BUDGET)
 }
 
-/// Returns whether the search finds an order, and whether the chains were certain. Fails if the chains are certain and
-/// the search disagrees.
+/// Runs both linearizability algorithms. Returns whether the full search finds a linearization, and
+/// whether the search-free algorithm was conclusive. Panics if a conclusive verdict disagrees with
+/// the full search.
 fn cross_check(calls: &[Call]) -> (bool, bool) {
-    let ((chains, is_certain), search) = (check_by_chains(calls), check_by_search(calls));
-    assert_ne!(search, KeyResult::OutOfSteps, "{calls:?}");
-    if is_certain {
+    let ((chain_verdict, is_conclusive), search_verdict) = (check_by_chains(calls), check_by_search(calls));
+    assert_ne!(search_verdict, KeyVerdict::OutOfSteps, "{calls:?}");
+    if is_conclusive {
         assert_eq!(
-            chains == KeyResult::Linearizable,
-            search == KeyResult::Linearizable,
-            "{chains:?} {search:?} {calls:?}"
+            chain_verdict == KeyVerdict::Linearizable,
+            search_verdict == KeyVerdict::Linearizable,
+            "{chain_verdict:?} {search_verdict:?} {calls:?}"
         );
     }
-    if let KeyResult::NotLinearizable(dead_end) = &chains {
-        let first = dead_end.stuck.iter().filter_map(|&call| calls[call].answered).min();
-        let (first, _) = first.expect("an answered call had to come next");
-        assert!(dead_end.stuck.iter().all(|&call| calls[call].invoked <= first), "{dead_end:?} {calls:?}");
-        assert!(dead_end.before.iter().all(|call| !dead_end.stuck.contains(call)), "{dead_end:?}");
+    if let KeyVerdict::NotLinearizable(dead_end) = &chain_verdict {
+        let first_response = dead_end.blocked_calls.iter().filter_map(|&call| calls[call].answered).min();
+        let (first_response, _) = first_response.expect("an answered call had to come next");
+        assert!(
+            dead_end.blocked_calls.iter().all(|&call| calls[call].invoked <= first_response),
+            "{dead_end:?} {calls:?}"
+        );
+        assert!(
+            dead_end.preceding_calls.iter().all(|call| !dead_end.blocked_calls.contains(call)),
+            "{dead_end:?}"
+        );
     }
-    (search == KeyResult::Linearizable, is_certain)
+    (search_verdict == KeyVerdict::Linearizable, is_conclusive)
 }
 
-fn calls(max_len: usize) -> impl Strategy<Value = Vec<Call>> {
+fn history_strategy(max_len: usize) -> impl Strategy<Value = Vec<Call>> {
     let params = prop::collection::vec(any::<CallParams>(), 0..max_len);
-    let flaw_rate = prop::sample::select(&[0u8, 30, 90][..]);
-    (any::<bool>(), flaw_rate, params)
-        .prop_map(|(distinct, flaw_rate, params)| register_history(distinct, flaw_rate, &params))
+    let corruption_rate = prop::sample::select(&[0u8, 30, 90][..]);
+    (any::<bool>(), corruption_rate, params).prop_map(|(has_unique_values, corruption_rate, params)| {
+        generate_register_history(has_unique_values, corruption_rate, &params)
+    })
 }
 
 proptest! {
@@ -106,78 +127,80 @@ proptest! {
     })]
 
     #[test]
-    fn chains_and_search_match_brute_force(calls in calls(7)) {
+    fn both_linearizability_algorithms_agree_with_brute_force(calls in history_strategy(7)) {
         prop_assert_eq!(cross_check(&calls).0, brute_force::has_legal_order(&calls), "{:?}", calls);
     }
 
     #[test]
-    fn weakening_calls_preserves_linearizability(calls in calls(7), kept: u8) {
+    fn making_calls_optional_preserves_linearizability(calls in history_strategy(7), kept_mask: u8) {
         if brute_force::has_legal_order(&calls) {
-            let kept: Vec<usize> = (0..calls.len()).filter(|call| kept >> call & 1 == 1).collect();
-            prop_assert!(brute_force::has_legal_order(&weaken_except(&calls, &kept)), "{:?} {:?}", kept, calls);
+            let kept: Vec<usize> = (0..calls.len()).filter(|call| kept_mask >> call & 1 == 1).collect();
+            prop_assert!(brute_force::has_legal_order(&make_optional_except(&calls, &kept)), "{:?} {:?}", kept, calls);
         }
     }
 
     #[test]
-    fn contradiction_is_sufficient_and_minimal(calls in calls(7)) {
-        let conflict = contradiction(&calls, 1, STEPS);
-        prop_assert_eq!(conflict.is_empty(), brute_force::has_legal_order(&calls), "{:?} {:?}", conflict, calls);
+    fn shrunk_history_is_minimal_and_still_not_linearizable(calls in history_strategy(7)) {
+        let conflicting_calls = minimal_contradiction(&calls, 1, STEP_BUDGET);
+        prop_assert_eq!(conflicting_calls.is_empty(), brute_force::has_legal_order(&calls), "{:?} {:?}", conflicting_calls, calls);
         let responses = calls.iter().filter_map(|call| Some(call.answered?.0));
-        let illegal = responses.filter(|&response| !brute_force::has_legal_order(&history_until(&calls, response)));
-        if let Some(first) = illegal.min() {
-            let known = history_until(&calls, first);
-            let invoked = (0..calls.len()).filter(|&call| calls[call].invoked < first);
-            let kept = invoked.enumerate().filter(|(_, call)| conflict.contains(call));
+        let illegal_responses = responses.filter(|&response| !brute_force::has_legal_order(&history_until(&calls, response)));
+        if let Some(first_response) = illegal_responses.min() {
+            let history_prefix = history_until(&calls, first_response);
+            let invoked_calls = (0..calls.len()).filter(|&call| calls[call].invoked < first_response);
+            let kept = invoked_calls.enumerate().filter(|(_, call)| conflicting_calls.contains(call));
             let kept: Vec<usize> = kept.map(|(i, _)| i).collect();
-            prop_assert_eq!(kept.len(), conflict.len());
-            prop_assert!(!brute_force::has_legal_order(&weaken_except(&known, &kept)), "{:?} {:?}", conflict, calls);
+            prop_assert_eq!(kept.len(), conflicting_calls.len());
+            prop_assert!(!brute_force::has_legal_order(&make_optional_except(&history_prefix, &kept)), "{:?} {:?}", conflicting_calls, calls);
             for call in &kept {
                 let subset: Vec<usize> = kept.iter().copied().filter(|other| other != call).collect();
-                prop_assert!(brute_force::has_legal_order(&weaken_except(&known, &subset)), "{} {:?} {:?}", call, conflict, calls);
+                prop_assert!(brute_force::has_legal_order(&make_optional_except(&history_prefix, &subset)), "{} {:?} {:?}", call, conflicting_calls, calls);
             }
         }
     }
 
     #[test]
-    fn rewriting_appends_preserves_the_verdict(calls in calls(7)) {
+    fn rewriting_appends_as_compare_and_set_preserves_linearizability(calls in history_strategy(7)) {
         // The rewrite fails if the responses match several sequences of appends.
-        let Ok(rewritten) = without_appends(&calls, STEPS) else { return Ok(()) };
+        let Ok(rewritten) = without_appends(&calls, STEP_BUDGET) else { return Ok(()) };
         let rewritten: Vec<Call> = rewritten.into_iter().flatten().collect();
         let appends = rewritten.iter().filter(|call| matches!(call.operation, Operation::Append { .. }));
         prop_assert_eq!(appends.count(), 0);
-        let legal = brute_force::has_legal_order(&calls);
-        prop_assert_eq!(brute_force::has_legal_order(&rewritten), legal, "{:?} {:?}", rewritten, calls);
+        let is_linearizable = brute_force::has_legal_order(&calls);
+        prop_assert_eq!(brute_force::has_legal_order(&rewritten), is_linearizable, "{:?} {:?}", rewritten, calls);
     }
 
     #[test]
-    fn chains_match_search_on_longer_histories(calls in calls(13)) {
+    fn fast_linearizability_check_matches_full_search_on_longer_histories(calls in history_strategy(13)) {
         let _ = cross_check(&calls);
     }
 }
 
-/// The comparisons above prove nothing about a case that never occurs. With a fixed seed, the generator must
-/// produce legal and illegal histories, both with and without a certain result from the chains.
+/// Guards the property tests against passing vacuously. The generator must produce linearizable and
+/// non-linearizable histories, each with and without a conclusive verdict from the search-free
+/// algorithm.
 #[test]
-fn generator_covers_legal_illegal_certain_and_uncertain_histories() {
+fn generator_produces_both_linearizable_and_non_linearizable_histories() {
     let mut rng_state = 1u64;
-    let mut next = || {
+    let mut next_byte = || {
         rng_state = rng_state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         (rng_state >> 33) as u8
     };
-    let (mut counts, mut rewritten) = ([[0; 2]; 2], 0);
+    let (mut verdict_counts, mut rewritten_count) = ([[0; 2]; 2], 0);
     for round in 0..4_000 {
-        let params: Vec<CallParams> = (0..10).map(|_| (next(), next(), next(), next(), next())).collect();
-        let history = register_history(round % 2 == 0, 30, &params);
-        let (legal, is_certain) = cross_check(&history);
-        counts[usize::from(legal)][usize::from(is_certain)] += 1;
-        let is_wrong_put =
+        let params: Vec<CallParams> =
+            (0..10).map(|_| (next_byte(), next_byte(), next_byte(), next_byte(), next_byte())).collect();
+        let history = generate_register_history(round % 2 == 0, 30, &params);
+        let (is_linearizable, is_conclusive) = cross_check(&history);
+        verdict_counts[usize::from(is_linearizable)][usize::from(is_conclusive)] += 1;
+        let is_put_with_nonzero_result =
             |call: &Call| matches!((call.operation, call.answered), (Operation::Put { .. }, Some((_, 1..))));
-        if !history.iter().any(is_wrong_put) {
-            let violation = imported::arithmetic_violation(&history, STEPS).unwrap();
-            assert_eq!(violation.is_none(), legal, "{history:?}");
+        if !history.iter().any(is_put_with_nonzero_result) {
+            let violation = imported::find_violation_in_calls(&history, STEP_BUDGET).unwrap();
+            assert_eq!(violation.is_none(), is_linearizable, "{history:?}");
         }
-        rewritten += usize::from(without_appends(&history, STEPS).is_ok());
+        rewritten_count += usize::from(without_appends(&history, STEP_BUDGET).is_ok());
     }
-    assert!(rewritten > 3_900, "{rewritten}");
-    assert!(counts.iter().flatten().all(|&count| count >= 200), "{counts:?}");
+    assert!(rewritten_count > 3_900, "{rewritten_count}");
+    assert!(verdict_counts.iter().flatten().all(|&count| count >= 200), "{verdict_counts:?}");
 }

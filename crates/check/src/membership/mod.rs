@@ -10,10 +10,10 @@ pub use quorum_sizes::{InvalidQuorumSizes, QuorumSizes};
 use crate::types::{Command, NodeId, majority};
 use std::fmt;
 
-/// A configuration of the cluster. The fields are sets of nodes, as bits.
+/// A cluster configuration. Each field is a bitmask of nodes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Membership {
-    /// The nodes that vote. In a joint configuration, the new ones.
+    /// The voting nodes. In a joint configuration, these are the new voters.
     pub voters: u64,
     /// In a joint configuration, the old voters. Otherwise empty.
     pub outgoing: u64,
@@ -28,19 +28,20 @@ impl Membership {
     /// The bit that marks a command as an encoded configuration.
     const CONFIG_FLAG: u64 = 1 << 63;
 
-    /// The first `count` nodes, all of which vote.
+    /// Creates a configuration in which the first `voter_count` nodes are voters.
     #[must_use]
-    pub fn of_first(count: u32) -> Self {
-        Self { voters: u64::MAX >> (u64::BITS - count), ..Self::default() }
+    pub fn with_first_voters(voter_count: u32) -> Self {
+        Self { voters: u64::MAX >> (u64::BITS - voter_count), ..Self::default() }
     }
 
-    /// Returns true if a majority of the old voters is needed as well.
+    /// Returns true for a joint configuration, in which a quorum also needs a majority of the old
+    /// voters.
     #[must_use]
     pub fn is_joint(self) -> bool {
         self.outgoing != 0
     }
 
-    /// The nodes that receive the log, as a set.
+    /// A bitmask of all nodes that receive the log: old and new voters, and learners.
     #[must_use]
     pub fn all_nodes(self) -> u64 {
         self.voters | self.outgoing | self.learners
@@ -49,15 +50,17 @@ impl Membership {
     /// Returns true if these nodes are a quorum.
     #[must_use]
     #[inline]
-    pub fn has_quorum(self, nodes: u64) -> bool {
-        let has_majority = |voters: u64| (nodes & voters).count_ones() >= majority(voters.count_ones());
+    pub fn has_quorum(self, node_mask: u64) -> bool {
+        let has_majority = |voters: u64| (node_mask & voters).count_ones() >= majority(voters.count_ones());
         has_majority(self.voters) && (self.outgoing == 0 || has_majority(self.outgoing))
     }
 
-    /// The voter set in which these nodes lack a majority. If there is none, the last one that is checked.
+    /// Returns the voter set, new or old, in which the given nodes are not a majority. If they are a
+    /// majority of both, returns the old voters of a joint configuration, and otherwise the only voter
+    /// set.
     #[must_use]
-    pub fn set_without_majority(self, nodes: u64) -> u64 {
-        let has_new_majority = Self { outgoing: 0, ..self }.has_quorum(nodes);
+    pub fn set_without_majority(self, node_mask: u64) -> u64 {
+        let has_new_majority = Self { outgoing: 0, ..self }.has_quorum(node_mask);
         if has_new_majority && self.is_joint() { self.outgoing } else { self.voters }
     }
 
@@ -65,11 +68,11 @@ impl Membership {
     /// there are no voters, or if a node is beyond [`Membership::MAX_NODES`].
     #[must_use]
     pub fn to_command(self) -> Option<Command> {
-        let Self { voters, outgoing, learners } = self;
-        let fits = voters != 0 && self.all_nodes() >> Self::MAX_NODES == 0;
+        let Self { voters, outgoing: old_voters, learners } = self;
+        let is_encodable = voters != 0 && self.all_nodes() >> Self::MAX_NODES == 0;
         let word =
-            Self::CONFIG_FLAG | learners << (2 * Self::MAX_NODES) | outgoing << Self::MAX_NODES | voters;
-        Command::from_word(word).filter(|_| fits)
+            Self::CONFIG_FLAG | learners << (2 * Self::MAX_NODES) | old_voters << Self::MAX_NODES | voters;
+        Command::from_word(word).filter(|_| is_encodable)
     }
 
     /// Decodes the configuration in a command; `None` for a client command.
@@ -86,7 +89,7 @@ impl Membership {
         self.to_command().map(|command| command.word().to_le_bytes())
     }
 
-    /// Reverses [`Membership::to_bytes`].
+    /// Decodes the output of [`Membership::to_bytes`]; `None` if the bytes are not a configuration.
     #[must_use]
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
         let word = u64::from_le_bytes(bytes.try_into().ok()?);
@@ -94,29 +97,30 @@ impl Membership {
     }
 
     fn decode(word: u64) -> Self {
-        let set = |position: usize| word >> (position * Self::MAX_NODES) & ((1 << Self::MAX_NODES) - 1);
-        Self { voters: set(0), outgoing: set(1), learners: set(2) }
+        let node_set_at =
+            |position: usize| word >> (position * Self::MAX_NODES) & ((1 << Self::MAX_NODES) - 1);
+        Self { voters: node_set_at(0), outgoing: node_set_at(1), learners: node_set_at(2) }
     }
 }
 
 impl fmt::Display for Membership {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.is_joint() {
-            write!(f, "joint voters {} -> {}", NodeList(self.outgoing), NodeList(self.voters))?;
+            write!(f, "joint voters {} -> {}", DisplayNodeSet(self.outgoing), DisplayNodeSet(self.voters))?;
         } else {
-            write!(f, "voters {}", NodeList(self.voters))?;
+            write!(f, "voters {}", DisplayNodeSet(self.voters))?;
         }
         if self.learners != 0 {
-            write!(f, ", learners {}", NodeList(self.learners))?;
+            write!(f, ", learners {}", DisplayNodeSet(self.learners))?;
         }
         Ok(())
     }
 }
 
 /// A set of nodes as text: `{n1, n3}`.
-pub(crate) struct NodeList(pub(crate) u64);
+pub(crate) struct DisplayNodeSet(pub(crate) u64);
 
-impl fmt::Display for NodeList {
+impl fmt::Display for DisplayNodeSet {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("{")?;
         let mut separator = "";
@@ -143,9 +147,9 @@ mod tests {
     use proptest::prelude::*;
     use proptest::test_runner::RngSeed;
 
-    fn membership() -> impl Strategy<Value = Membership> {
-        let set = || 0..1_u64 << Membership::MAX_NODES;
-        (set(), set(), set()).prop_map(|(voters, outgoing, learners)| Membership {
+    fn membership_strategy() -> impl Strategy<Value = Membership> {
+        let node_set = || 0..1_u64 << Membership::MAX_NODES;
+        (node_set(), node_set(), node_set()).prop_map(|(voters, outgoing, learners)| Membership {
             voters: voters | 1,
             outgoing,
             learners: learners & !voters & !1,
@@ -156,7 +160,7 @@ mod tests {
         #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
         #[test]
-        fn configuration_round_trips_through_command_and_bytes(members in membership()) {
+        fn configuration_round_trips_through_command_and_bytes(members in membership_strategy()) {
             let command = members.to_command().expect("it has voters");
             prop_assert_eq!(Membership::from_command(command), Some(members));
             prop_assert_eq!(members.to_bytes().and_then(|bytes| Membership::from_bytes(&bytes)), Some(members));
@@ -164,7 +168,7 @@ mod tests {
 
         /// Any two quorums of a configuration share a node, and swapping the two voter sets changes nothing.
         #[test]
-        fn any_two_quorums_overlap(members in membership(), a: u64, b: u64) {
+        fn any_two_quorums_overlap(members in membership_strategy(), a: u64, b: u64) {
             let swapped = Membership { voters: members.outgoing, outgoing: members.voters, ..members };
             if members.is_joint() {
                 prop_assert_eq!(members.has_quorum(a), swapped.has_quorum(a));
@@ -174,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn client_commands_and_invalid_configurations_do_not_convert() {
+    fn config_codec_rejects_client_commands_and_invalid_configurations() {
         assert_eq!(Membership::from_command(Command::new(7, 3)), None);
         assert_eq!(Membership::default().to_command(), None);
         assert_eq!(Membership { voters: 1 << 21, ..Membership::default() }.to_command(), None);
@@ -187,13 +191,13 @@ mod tests {
         assert!(!members.has_quorum(0b111100), "one of the old voters is not enough");
         assert_eq!(members.set_without_majority(0b111100), 0b00111);
         assert_eq!(members.to_string(), "joint voters {n1, n2, n3} -> {n3, n4, n5}, learners {n6}");
-        assert!(Membership::of_first(63).has_quorum(u64::MAX >> 1));
+        assert!(Membership::with_first_voters(63).has_quorum(u64::MAX >> 1));
     }
 
     #[test]
     fn node_set_displays_as_list() {
-        assert_eq!(NodeList(0).to_string(), "{}");
-        assert_eq!(NodeList(0b101).to_string(), "{n1, n3}");
-        assert_eq!(NodeList(1 << 63).to_string(), "{n64}");
+        assert_eq!(DisplayNodeSet(0).to_string(), "{}");
+        assert_eq!(DisplayNodeSet(0b101).to_string(), "{n1, n3}");
+        assert_eq!(DisplayNodeSet(1 << 63).to_string(), "{n64}");
     }
 }

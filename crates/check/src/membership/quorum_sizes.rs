@@ -1,4 +1,4 @@
-//! How many voters elect a leader, and how many commit an entry.
+//! The sizes of election quorums and commit quorums.
 //!
 //! Raft needs only that an election quorum overlaps every other quorum. Majorities are the usual choice, but half
 //! of an even number of voters may commit, for example.
@@ -16,31 +16,35 @@ use std::fmt;
 /// ```
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct QuorumSizes {
-    election: Table,
-    commit: Table,
+    election_sizes: SizeByVoterCount,
+    commit_sizes: SizeByVoterCount,
 }
 
-/// A size for each number of nodes that a set can hold.
-type Table = [u8; u64::BITS as usize + 1];
+/// A quorum size for each possible number of voters, indexed by that number.
+type SizeByVoterCount = [u8; u64::BITS as usize + 1];
 
 impl Default for QuorumSizes {
     fn default() -> Self {
-        let majorities = std::array::from_fn(|voters| majority(voters as u32) as u8);
-        Self { election: majorities, commit: majorities }
+        let majorities = std::array::from_fn(|voter_count| majority(voter_count as u32) as u8);
+        Self { election_sizes: majorities, commit_sizes: majorities }
     }
 }
 
 impl fmt::Debug for QuorumSizes {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let all = (1..=u64::BITS).map(|voters| (voters, (self.election(voters), self.commit(voters))));
+        let all_sizes = (1..=u64::BITS)
+            .map(|voter_count| (voter_count, (self.election(voter_count), self.commit(voter_count))));
         f.debug_map()
-            .entries(all.filter(|&(voters, sizes)| sizes != (majority(voters), majority(voters))))
+            .entries(
+                all_sizes
+                    .filter(|&(voter_count, sizes)| sizes != (majority(voter_count), majority(voter_count))),
+            )
             .finish()
     }
 }
 
 impl QuorumSizes {
-    /// Sets the sizes for configurations with this many voters.
+    /// Sets the election and commit quorum sizes for configurations with this many voters.
     ///
     /// # Errors
     ///
@@ -53,81 +57,86 @@ impl QuorumSizes {
         } else if 2 * election <= voters {
             format!("two leaders could be elected in one term; elect with at least {}", majority(voters))
         } else if election + commit <= voters {
-            let min = voters + 1 - election;
-            format!("a leader could be elected without a committed entry; commit with at least {min}")
+            let min_commit_size = voters + 1 - election;
+            format!(
+                "a leader could be elected without a committed entry; commit with at least {min_commit_size}"
+            )
         } else {
-            (self.election[voters as usize], self.commit[voters as usize]) = (election as u8, commit as u8);
+            (self.election_sizes[voters as usize], self.commit_sizes[voters as usize]) =
+                (election as u8, commit as u8);
             return Ok(self);
         };
         Err(InvalidQuorumSizes(format!("{election} of {voters} voters elect and {commit} commit: {problem}")))
     }
 
-    /// How many of this many voters elect a leader.
+    /// The election quorum size for a configuration with this many voters.
     #[must_use]
-    pub fn election(&self, voters: u32) -> u32 {
-        self.election.get(voters as usize).map_or(majority(voters), |size| (*size).into())
+    pub fn election(&self, voter_count: u32) -> u32 {
+        self.election_sizes.get(voter_count as usize).map_or(majority(voter_count), |size| (*size).into())
     }
 
-    /// How many of this many voters commit an entry.
+    /// The commit quorum size for a configuration with this many voters.
     #[must_use]
-    pub fn commit(&self, voters: u32) -> u32 {
-        self.commit.get(voters as usize).map_or(majority(voters), |size| (*size).into())
+    pub fn commit(&self, voter_count: u32) -> u32 {
+        self.commit_sizes.get(voter_count as usize).map_or(majority(voter_count), |size| (*size).into())
     }
 
     /// Returns true if the votes of this set of nodes elect a leader.
     #[must_use]
     #[inline]
-    pub fn elects(&self, members: Membership, nodes: u64) -> bool {
-        set_without_quorum(&self.election, members, nodes).is_none()
+    pub fn is_election_quorum(&self, members: Membership, node_mask: u64) -> bool {
+        voter_set_lacking_quorum(&self.election_sizes, members, node_mask).is_none()
     }
 
     /// Returns true if an entry that is durable on this set of nodes may be committed.
     #[must_use]
     #[inline]
-    pub fn commits(&self, members: Membership, nodes: u64) -> bool {
-        set_without_quorum(&self.commit, members, nodes).is_none()
+    pub fn is_commit_quorum(&self, members: Membership, node_mask: u64) -> bool {
+        voter_set_lacking_quorum(&self.commit_sizes, members, node_mask).is_none()
     }
 
     /// Returns true if this set of nodes can both elect a leader and commit.
     #[doc(hidden)]
     #[must_use]
-    pub fn makes_progress(&self, members: Membership, nodes: u64) -> bool {
-        self.elects(members, nodes) && self.commits(members, nodes)
+    pub fn can_elect_and_commit(&self, members: Membership, node_mask: u64) -> bool {
+        self.is_election_quorum(members, node_mask) && self.is_commit_quorum(members, node_mask)
     }
 
-    /// Returns true if no leader can be elected without one of `nodes`, by either voter set of a joint
-    /// configuration.
+    /// Returns true if every election quorum includes one of the given nodes. In a joint configuration,
+    /// that must hold for both voter sets.
     #[doc(hidden)]
     #[must_use]
-    pub fn blocks_elections(&self, members: Membership, nodes: u64) -> bool {
-        let blocks = |voters: u64| (voters & !nodes).count_ones() < self.election(voters.count_ones());
-        // Without a joint configuration `outgoing` is empty, which always counts as blocked.
-        blocks(members.voters) && blocks(members.outgoing)
+    pub fn blocks_elections(&self, members: Membership, node_mask: u64) -> bool {
+        let blocks_voter_set =
+            |voters: u64| (voters & !node_mask).count_ones() < self.election(voters.count_ones());
+        // Outside joint consensus there are no old voters, and the empty voter set always passes this test.
+        blocks_voter_set(members.voters) && blocks_voter_set(members.outgoing)
     }
 
     /// The voter set in which these nodes lack an election quorum; the new voters if there is none.
-    pub(crate) fn set_without_election(&self, members: Membership, nodes: u64) -> u64 {
-        set_without_quorum(&self.election, members, nodes).unwrap_or(members.voters)
+    pub(crate) fn voter_set_lacking_election_quorum(&self, members: Membership, node_mask: u64) -> u64 {
+        voter_set_lacking_quorum(&self.election_sizes, members, node_mask).unwrap_or(members.voters)
     }
 
     /// The voter set in which these nodes lack a commit quorum; the new voters if there is none.
-    pub(crate) fn set_without_commit(&self, members: Membership, nodes: u64) -> u64 {
-        set_without_quorum(&self.commit, members, nodes).unwrap_or(members.voters)
+    pub(crate) fn voter_set_lacking_commit_quorum(&self, members: Membership, node_mask: u64) -> u64 {
+        voter_set_lacking_quorum(&self.commit_sizes, members, node_mask).unwrap_or(members.voters)
     }
 }
 
 /// The first voter set of a configuration in which `nodes` are not a quorum.
 #[inline]
-fn set_without_quorum(sizes: &Table, members: Membership, nodes: u64) -> Option<u64> {
-    let lacks = |voters: u64| (nodes & voters).count_ones() < sizes[voters.count_ones() as usize].into();
-    if lacks(members.voters) {
+fn voter_set_lacking_quorum(sizes: &SizeByVoterCount, members: Membership, node_mask: u64) -> Option<u64> {
+    let lacks_quorum =
+        |voters: u64| (node_mask & voters).count_ones() < sizes[voters.count_ones() as usize].into();
+    if lacks_quorum(members.voters) {
         Some(members.voters)
     } else {
-        (members.is_joint() && lacks(members.outgoing)).then_some(members.outgoing)
+        (members.is_joint() && lacks_quorum(members.outgoing)).then_some(members.outgoing)
     }
 }
 
-/// Why [`QuorumSizes::with`] rejected a declaration.
+/// The error that [`QuorumSizes::with`] returns for invalid or unsafe quorum sizes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InvalidQuorumSizes(String);
 
@@ -145,16 +154,26 @@ mod tests {
 
     #[test]
     fn sizes_are_accepted_only_if_quorums_always_overlap() {
-        for voters in 1..=6_u32 {
-            for (election, commit) in (1..=voters).flat_map(|a| (1..=voters).map(move |b| (a, b))) {
-                let can_split =
-                    (0..=voters).any(|side| side >= election && voters - side >= election.min(commit));
-                let sizes = QuorumSizes::default().with(voters, election, commit);
-                assert_eq!(sizes.is_err(), can_split, "{election} and {commit} of {voters}");
+        for voter_count in 1..=6_u32 {
+            for (election_size, commit_size) in
+                (1..=voter_count).flat_map(|a| (1..=voter_count).map(move |b| (a, b)))
+            {
+                let can_be_disjoint = (0..=voter_count).any(|partition_size| {
+                    partition_size >= election_size
+                        && voter_count - partition_size >= election_size.min(commit_size)
+                });
+                let sizes = QuorumSizes::default().with(voter_count, election_size, commit_size);
+                assert_eq!(
+                    sizes.is_err(),
+                    can_be_disjoint,
+                    "{election_size} and {commit_size} of {voter_count}"
+                );
             }
         }
-        for (voters, election, commit) in [(0, 1, 1), (65, 40, 40), (3, 4, 2), (3, 3, 0), (3, u32::MAX, 2)] {
-            assert!(QuorumSizes::default().with(voters, election, commit).is_err());
+        for (voter_count, election_size, commit_size) in
+            [(0, 1, 1), (65, 40, 40), (3, 4, 2), (3, 3, 0), (3, u32::MAX, 2)]
+        {
+            assert!(QuorumSizes::default().with(voter_count, election_size, commit_size).is_err());
         }
     }
 
@@ -162,17 +181,17 @@ mod tests {
     fn default_quorum_is_majority_of_both_voter_sets() {
         let (sizes, members) =
             (QuorumSizes::default(), Membership { voters: 0b11110, outgoing: 0b111, learners: 0 });
-        for nodes in 0..32 {
-            assert_eq!(sizes.elects(members, nodes), members.has_quorum(nodes));
-            assert_eq!(sizes.commits(members, nodes), members.has_quorum(nodes));
+        for node_mask in 0..32 {
+            assert_eq!(sizes.is_election_quorum(members, node_mask), members.has_quorum(node_mask));
+            assert_eq!(sizes.is_commit_quorum(members, node_mask), members.has_quorum(node_mask));
         }
     }
 
     #[test]
     fn larger_election_quorum_is_blocked_by_fewer_nodes() {
-        let five = Membership::of_first(5);
-        assert!(!QuorumSizes::default().blocks_elections(five, 0b11));
-        assert!(QuorumSizes::default().with(5, 4, 2).unwrap().blocks_elections(five, 0b11));
-        assert!(QuorumSizes::default().blocks_elections(Membership::of_first(4), 0b11));
+        let five_voters = Membership::with_first_voters(5);
+        assert!(!QuorumSizes::default().blocks_elections(five_voters, 0b11));
+        assert!(QuorumSizes::default().with(5, 4, 2).unwrap().blocks_elections(five_voters, 0b11));
+        assert!(QuorumSizes::default().blocks_elections(Membership::with_first_voters(4), 0b11));
     }
 }

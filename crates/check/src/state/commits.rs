@@ -1,71 +1,73 @@
-//! The committed log of the cluster: every entry that some node showed as committed.
+//! The cluster's committed log: every entry that some node has reported as committed.
 //!
-//! Several checkers use it. It tells whether a node's commit index shows new entries, known entries or a contradiction.
+//! Several checkers use it to tell whether a node commits new entries, already committed entries,
+//! or entries that conflict with the committed log.
 
-use crate::state::prefix_ids::{PrefixId, PrefixIds};
+use crate::state::prefix_hashes::{PrefixHash, PrefixHashes};
 use crate::types::Index;
 
 /// How a node's committed prefix relates to the cluster's committed log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum CommitStatus {
-    /// All these entries were known to be committed.
-    Known,
+    /// All entries that the node committed were already in the cluster's committed log.
+    AlreadyCommitted,
     /// The committed log became longer by this many entries.
-    New(u64),
+    NewlyCommitted(u64),
     /// The node's log differs from the committed log.
     Conflicting,
 }
 
 /// An advance of a node's commit index, to an entry that is in its log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Commit {
-    /// The node's commit index before, since its last start.
+pub(crate) struct CommitAdvance {
+    /// The node's previous commit index since its last start.
     pub(crate) previous_index: Index,
-    /// The node's commit index now.
+    /// The node's new commit index.
     pub(crate) index: Index,
-    /// The id of the node's log up to `index`.
-    pub(crate) id: PrefixId,
+    /// The hash of the node's log prefix up to `index`.
+    pub(crate) prefix_hash: PrefixHash,
     /// How this commit relates to the cluster's committed log.
     pub(crate) status: CommitStatus,
 }
 
-/// The committed log.
+/// The cluster's committed log, stored as prefix hashes.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Commits(PrefixIds);
+pub(crate) struct CommittedLog(PrefixHashes);
 
-impl Commits {
+impl CommittedLog {
     /// Removes all entries and keeps the allocation.
     pub(crate) fn clear(&mut self) {
         self.0.truncate(0);
     }
 
-    /// The highest index that any node showed as committed.
+    /// The highest index that any node has reported as committed.
     pub(crate) fn last_index(&self) -> Index {
         self.0.last_index()
     }
 
-    /// The ids of the whole committed log.
-    pub(crate) fn log(&self) -> &PrefixIds {
+    /// The prefix hashes of the whole committed log.
+    pub(crate) fn prefix_hashes(&self) -> &PrefixHashes {
         &self.0
     }
 
-    /// The id of the committed log up to `index`; `None` after its end.
-    pub(crate) fn id(&self, index: Index) -> Option<PrefixId> {
-        self.0.id(index)
+    /// The hash of the committed log up to `index`; `None` if `index` is not committed.
+    pub(crate) fn hash_at(&self, index: Index) -> Option<PrefixHash> {
+        self.0.hash_at(index)
     }
 
     /// Records that a node has committed its log up to `index`, which must not be past the end of the log.
-    pub(crate) fn record(&mut self, log: &PrefixIds, index: Index) -> CommitStatus {
-        let last = self.last_index();
-        // A prefix id covers all earlier entries, so one comparison checks the whole overlap.
-        let common = index.min(last);
-        if log.id(common) != self.id(common) {
+    pub(crate) fn record(&mut self, log: &PrefixHashes, index: Index) -> CommitStatus {
+        let last_index = self.last_index();
+        // A prefix hash covers all earlier entries, so one comparison checks every index that both logs
+        // have.
+        let common_index = index.min(last_index);
+        if log.hash_at(common_index) != self.hash_at(common_index) {
             return CommitStatus::Conflicting;
         }
-        if index <= last {
-            return CommitStatus::Known;
+        if index <= last_index {
+            return CommitStatus::AlreadyCommitted;
         }
         self.0.copy_up_to(log, index);
-        CommitStatus::New(index - last)
+        CommitStatus::NewlyCommitted(index - last_index)
     }
 }

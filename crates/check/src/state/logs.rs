@@ -1,113 +1,120 @@
-//! One node's log as prefix ids: the in-memory log as of the last observation, and the durable log.
+//! One node's log as prefix hashes: the in-memory log as of the last observation, and the durable
+//! log.
 //!
-//! The checkers need both to answer two questions: is an acknowledged entry durable, and did a node recover the log
-//! that it had? The part that both logs have in common is stored once, so a restart reads only the entries that were
-//! not synced and never the whole log again.
+//! The checkers need both to answer two questions: is an acknowledged entry durable, and did a node
+//! recover the log that it had? The prefix that both logs share is stored once, so after a restart
+//! only the entries beyond it are read again, never the whole log.
 
 use crate::observe::{Observation, Observe};
-use crate::state::prefix_ids::{PrefixId, PrefixIds, extend_id};
+use crate::state::prefix_hashes::{PrefixHash, PrefixHashes, extend_prefix_hash};
 use crate::types::{Entry, Index, Term};
 use std::collections::VecDeque;
 
 /// The max number of entries that may change between two observations. A larger change is not read, because
 /// a bogus index must not allocate gigabytes.
-pub(crate) const MAX_CHANGE_LEN: u64 = 1 << 22;
+pub(crate) const MAX_CHANGED_ENTRIES: u64 = 1 << 22;
 
-/// How a log in memory really changed between two observations, whatever the replica reported.
+/// How a node's in-memory log actually changed between two observations, regardless of what the
+/// node reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct LogChange {
     /// The first index that was added, replaced or removed.
-    pub(crate) from: Index,
+    pub(crate) from_index: Index,
     /// The index of the last entry before the change.
-    pub(crate) last_before: Index,
+    pub(crate) previous_last_index: Index,
 }
 
 impl LogChange {
     /// Returns true if entries were removed or replaced.
     pub(crate) fn removes_entries(self) -> bool {
-        self.from <= self.last_before
+        self.from_index <= self.previous_last_index
     }
 }
 
 /// A node's log in memory and on disk.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Log {
+pub(crate) struct TrackedLog {
     /// The log in memory as of the last observation. After a crash: as of the last observation before the crash.
-    pub(crate) memory: PrefixIds,
-    /// Memory and disk hold the same entries up to this index, and each of them was observed in memory.
+    pub(crate) in_memory: PrefixHashes,
+    /// The index up to which the in-memory log and the durable log are known to be identical.
     common_index: Index,
-    /// The ids of the durable entries after `common_index`.
-    disk_only: VecDeque<PrefixId>,
+    /// The prefix hashes of the durable entries after `common_index`.
+    disk_only_hashes: VecDeque<PrefixHash>,
     /// The snapshot in memory at the last observation: the last index that it covers, and the term of that entry.
     snapshot: (Index, Term),
 }
 
-impl Log {
+impl TrackedLog {
     /// Removes all entries and keeps the allocations.
     pub(crate) fn clear(&mut self) {
-        self.memory.truncate(0);
-        self.disk_only.clear();
+        self.in_memory.truncate(0);
+        self.disk_only_hashes.clear();
         (self.common_index, self.snapshot) = (0, (0, 0));
     }
 
     /// The index of the last durable entry.
     #[inline]
-    pub(crate) fn last_durable(&self) -> Index {
-        self.common_index + self.disk_only.len() as Index
+    pub(crate) fn last_durable_index(&self) -> Index {
+        self.common_index + self.disk_only_hashes.len() as Index
     }
 
-    /// The id of the durable log up to `index`; `None` after its end.
+    /// The prefix hash of the durable log at `index`; `None` if the durable log is shorter.
     #[inline]
-    pub(crate) fn durable(&self, index: Index) -> Option<PrefixId> {
+    pub(crate) fn durable_hash_at(&self, index: Index) -> Option<PrefixHash> {
         match index.checked_sub(self.common_index + 1) {
-            None => self.memory.id(index),
-            Some(offset) => self.disk_only.get(usize::try_from(offset).ok()?).copied(),
+            None => self.in_memory.hash_at(index),
+            Some(offset) => self.disk_only_hashes.get(usize::try_from(offset).ok()?).copied(),
         }
     }
 
-    /// Replaces the durable log from index `from` on. Returns true if durable entries were replaced or removed.
+    /// Replaces the durable log, starting at `from_index`. Returns true if durable entries were replaced or
+    /// removed.
     ///
-    /// Entries that would leave a gap in the log change nothing.
+    /// A write that would leave a gap in the log is ignored.
     #[inline]
-    pub(crate) fn write_durable(&mut self, from: Index, entries: &[Entry]) -> bool {
-        let last_before = self.last_durable();
-        if from == 0 || from > last_before + 1 {
+    pub(crate) fn write_durable(&mut self, from_index: Index, entries: &[Entry]) -> bool {
+        let previous_last_index = self.last_durable_index();
+        if from_index == 0 || from_index > previous_last_index + 1 {
             return false;
         }
-        self.common_index = self.common_index.min(from - 1);
-        self.disk_only.truncate((from - 1 - self.common_index) as usize);
-        let mut id = self.durable(from - 1).expect("the disk reaches up to there");
+        self.common_index = self.common_index.min(from_index - 1);
+        self.disk_only_hashes.truncate((from_index - 1 - self.common_index) as usize);
+        let mut prefix_hash = self.durable_hash_at(from_index - 1).expect("the disk reaches up to there");
         for &entry in entries {
-            id = extend_id(id, entry);
-            // While the disk agrees with memory, extend the shared prefix instead of storing the id twice.
-            if self.disk_only.is_empty() && self.memory.id(self.common_index + 1) == Some(id) {
+            prefix_hash = extend_prefix_hash(prefix_hash, entry);
+            // While the disk agrees with memory, extend the shared prefix instead of storing the hash twice.
+            if self.disk_only_hashes.is_empty()
+                && self.in_memory.hash_at(self.common_index + 1) == Some(prefix_hash)
+            {
                 self.common_index += 1;
             } else {
-                self.disk_only.push_back(id);
+                self.disk_only_hashes.push_back(prefix_hash);
             }
         }
-        from <= last_before
+        from_index <= previous_last_index
     }
 
-    /// Returns true if the disk's log ends at `last` after `suffix` is written. False if `suffix` would leave a gap.
-    pub(crate) fn ends_at_after_write(&self, suffix: Option<(Index, &[Entry])>, last: Index) -> bool {
+    /// Returns true if the disk's log ends at `last_index` after `suffix` is written. False if `suffix` would leave a gap.
+    pub(crate) fn ends_at_after_write(&self, suffix: Option<(Index, &[Entry])>, last_index: Index) -> bool {
         match suffix {
-            None => self.last_durable() == last,
-            Some((from, entries)) => {
-                (1..=self.last_durable() + 1).contains(&from) && from - 1 + entries.len() as Index == last
+            None => self.last_durable_index() == last_index,
+            Some((from_index, entries)) => {
+                (1..=self.last_durable_index() + 1).contains(&from_index)
+                    && from_index - 1 + entries.len() as Index == last_index
             }
         }
     }
 
-    /// Resets the in-memory log to the durable log after a restart. The ids up to `common_index` and up
-    /// to the snapshot come from the disk; later entries are read from the replica again.
-    pub(crate) fn recover(&mut self, snapshot: (Index, Term)) {
-        self.memory.truncate(self.common_index);
-        // Compacted entries cannot be read from the replica, so take their ids from the disk.
+    /// Resets the in-memory log to the durable log after a restart. The prefix hashes up to
+    /// `common_index` and up to the snapshot come from the disk. Later entries are read from the
+    /// replica again.
+    pub(crate) fn recover_from_disk(&mut self, snapshot: (Index, Term)) {
+        self.in_memory.truncate(self.common_index);
+        // Compacted entries cannot be read from the replica, so take their prefix hashes from the disk.
         while self.common_index < snapshot.0
-            && let Some(id) = self.disk_only.pop_front()
+            && let Some(prefix_hash) = self.disk_only_hashes.pop_front()
         {
-            self.memory.extend([id]);
+            self.in_memory.extend([prefix_hash]);
             self.common_index += 1;
         }
         self.snapshot = snapshot;
@@ -118,108 +125,119 @@ impl Log {
         std::mem::replace(&mut self.snapshot, snapshot) != snapshot
     }
 
-    /// Replaces the in-memory log after `from` with these ids. Both the old and the new log contain `from`.
-    pub(crate) fn replace_memory(&mut self, from: Index, ids: &[PrefixId]) {
-        self.split_after(from);
-        self.memory.truncate(from);
-        self.memory.extend(ids.iter().copied());
-        self.merge_common();
+    /// Replaces the in-memory log after `from_index` with these prefix hashes. The entries up to `from_index` are
+    /// kept.
+    pub(crate) fn replace_memory_suffix(&mut self, from_index: Index, prefix_hashes: &[PrefixHash]) {
+        self.unshare_after(from_index);
+        self.in_memory.truncate(from_index);
+        self.in_memory.extend(prefix_hashes.iter().copied());
+        self.extend_shared_prefix();
     }
 
-    /// Sets the durable log to the in-memory log up to `from`, followed by these ids, which differ from memory.
-    pub(crate) fn replace_disk(&mut self, from: Index, ids: &[PrefixId]) {
-        self.common_index = from;
-        self.disk_only.clear();
-        self.disk_only.extend(ids);
+    /// Sets the durable log to the in-memory log up to `from_index`, followed by these prefix hashes, which
+    /// must differ from those in memory.
+    pub(crate) fn replace_disk_suffix(&mut self, from_index: Index, prefix_hashes: &[PrefixHash]) {
+        self.common_index = from_index;
+        self.disk_only_hashes.clear();
+        self.disk_only_hashes.extend(prefix_hashes);
     }
 
-    /// Reads the changed part of a replica's log, from `from` to `last`. `from` is at most one past the end of the
+    /// Reads the changed part of a replica's log, from `from_index` to `last_index`. `from_index` is at most one past the end of the
     /// known log.
     ///
-    /// `on_entry` is called for every index from the first real difference on, with the entry and its id.
+    /// `on_entry` is called with each entry and its prefix hash, starting at the first entry that
+    /// really differs.
     pub(crate) fn read_changes(
         &mut self,
         replica: &(impl Observe + ?Sized),
-        from: Index,
-        last: Index,
-        mut on_entry: impl FnMut(Index, Entry, PrefixId),
+        from_index: Index,
+        last_index: Index,
+        mut on_entry: impl FnMut(Index, Entry, PrefixHash),
     ) -> Option<LogChange> {
         let snapshot_index = replica.snapshot().0;
-        self.pad_to(snapshot_index.min(last));
-        let last_before = self.memory.last_index();
-        let mut index = from.max(snapshot_index.saturating_add(1));
+        self.pad_to(snapshot_index.min(last_index));
+        let previous_last_index = self.in_memory.last_index();
+        let mut index = from_index.max(snapshot_index.saturating_add(1));
         // A replica may report too low an index, so skip the entries that did not really change.
-        while index <= last.min(last_before) {
-            let id = self.memory.id_after(index - 1, replica.entry(index));
-            if Some(id) != self.memory.id(index) {
+        while index <= last_index.min(previous_last_index) {
+            let prefix_hash = self.in_memory.hash_with_next_entry(index - 1, replica.entry(index));
+            if Some(prefix_hash) != self.in_memory.hash_at(index) {
                 break;
             }
             index += 1;
         }
-        if index > last && last == last_before {
+        if index > last_index && last_index == previous_last_index {
             return None;
         }
-        let change = LogChange { from: index, last_before };
-        // The disk keeps the old entries until it is written too, so save their ids first.
-        self.split_after(index - 1);
-        self.memory.truncate(index - 1);
-        while index <= last {
+        let log_change = LogChange { from_index: index, previous_last_index };
+        // The disk keeps the old entries until it is overwritten too, so save their prefix hashes first.
+        self.unshare_after(index - 1);
+        self.in_memory.truncate(index - 1);
+        while index <= last_index {
             let entry = replica.entry(index);
-            on_entry(index, entry, self.memory.push(entry));
+            on_entry(index, entry, self.in_memory.push(entry));
             index += 1;
         }
-        self.merge_common();
-        Some(change)
+        self.extend_shared_prefix();
+        Some(log_change)
     }
 
-    /// Validates the change that an observation reports, and returns the index from which to read the log.
-    pub(crate) fn reported_change(&self, state: &Observation) -> ReportedChange {
-        let last = self.memory.last_index();
-        // A change of length implies a change just after the shorter log, whatever was reported.
-        let implied_from = last.min(state.last_index) + 1;
+    /// Checks the first changed index that a node reports against the length of its log, and determines
+    /// the index from which the log must be read.
+    pub(crate) fn validate_reported_change(&self, state: &Observation) -> ReportedLogChange {
+        let last_index = self.in_memory.last_index();
+        // If the log's length changed, the index just past the shorter length changed, whatever the node
+        // reports.
+        let implied_from = last_index.min(state.last_index) + 1;
         let reported_from = state.changed_from.unwrap_or(Index::MAX).max(1);
-        ReportedChange {
-            from: reported_from.min(implied_from),
-            is_consistent: reported_from <= implied_from || state.last_index == last,
-            is_plausible: state.last_index.saturating_sub(reported_from.min(implied_from)) < MAX_CHANGE_LEN,
+        ReportedLogChange {
+            from_index: reported_from.min(implied_from),
+            is_consistent: reported_from <= implied_from || state.last_index == last_index,
+            is_plausible: state.last_index.saturating_sub(reported_from.min(implied_from))
+                < MAX_CHANGED_ENTRIES,
         }
     }
 
-    /// Pads the log up to `last` with placeholder entries that no other log has. This is needed if a replica has
-    /// a snapshot of an unknown log.
-    fn pad_to(&mut self, last: Index) {
-        while self.memory.last_index() < last {
-            self.memory.push(Entry { term: 0, command: None });
+    /// Pads the log up to `last_index` with placeholder entries that no other log has. This is needed if a
+    /// replica has a snapshot that matches no observed log.
+    fn pad_to(&mut self, last_index: Index) {
+        while self.in_memory.last_index() < last_index {
+            self.in_memory.push(Entry { term: 0, command: None });
         }
     }
 
-    /// Copies the shared ids after `last` to the disk-only part. Call this before the in-memory log changes there.
-    fn split_after(&mut self, last: Index) {
-        while self.common_index > last {
-            self.disk_only.push_front(
-                self.memory.id(self.common_index).expect("memory reaches up to where both agree"),
+    /// Moves the shared prefix hashes after `last_index` to the disk-only part. Call this before changing the
+    /// in-memory log after that index.
+    fn unshare_after(&mut self, last_index: Index) {
+        while self.common_index > last_index {
+            self.disk_only_hashes.push_front(
+                self.in_memory.hash_at(self.common_index).expect("memory reaches up to where both agree"),
             );
             self.common_index -= 1;
         }
     }
 
     /// Extends the shared prefix over entries that memory and disk have in common. Call this after memory changes.
-    fn merge_common(&mut self) {
-        while self.disk_only.front().is_some_and(|id| self.memory.id(self.common_index + 1) == Some(*id)) {
-            self.disk_only.pop_front();
+    fn extend_shared_prefix(&mut self) {
+        while self
+            .disk_only_hashes
+            .front()
+            .is_some_and(|prefix_hash| self.in_memory.hash_at(self.common_index + 1) == Some(*prefix_hash))
+        {
+            self.disk_only_hashes.pop_front();
             self.common_index += 1;
         }
     }
 }
 
-/// The reported change of a log, compared with the length of the log.
+/// A log change that a node reported, validated against the length of its log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct ReportedChange {
+pub(crate) struct ReportedLogChange {
     /// The lowest index that must be read.
-    pub(crate) from: Index,
+    pub(crate) from_index: Index,
     /// False if the length of the log proves a change below the reported index.
     pub(crate) is_consistent: bool,
-    /// False if the change is too large to be read.
+    /// False if implausibly many entries changed, so that reading them could exhaust memory.
     pub(crate) is_plausible: bool,
 }
 
@@ -231,135 +249,152 @@ mod tests {
 
     /// A log that is stored in full, and the number of its entries that a snapshot covers.
     #[derive(Clone, Debug, Default)]
-    struct FullLog {
-        log: Vec<Entry>,
-        compacted: usize,
+    struct ReferenceLog {
+        entries: Vec<Entry>,
+        compacted_count: usize,
     }
 
-    impl Observe for FullLog {
+    impl Observe for ReferenceLog {
         fn look(&self) -> Observation {
             unreachable!("the log is told what has changed")
         }
 
         fn entry(&self, index: Index) -> Entry {
-            assert!(index as usize > self.compacted, "nobody has [{index}] any more");
-            self.log[index as usize - 1]
+            assert!(index as usize > self.compacted_count, "nobody has [{index}] any more");
+            self.entries[index as usize - 1]
         }
 
         fn snapshot(&self) -> (Index, Term) {
-            (self.compacted as Index, self.compacted.checked_sub(1).map_or(0, |last| self.log[last].term))
+            (
+                self.compacted_count as Index,
+                self.compacted_count
+                    .checked_sub(1)
+                    .map_or(0, |last_position| self.entries[last_position].term),
+            )
         }
 
         fn seen(&mut self) {}
     }
 
-    impl FullLog {
-        /// Replaces the log after `from`, but no entries that a snapshot covers. Returns the index after which it
-        /// changed.
-        fn replace(&mut self, from: usize, terms: &[u64]) -> usize {
-            let keep = from.min(self.log.len()).max(self.compacted);
-            self.log.truncate(keep);
-            self.log.extend(entries(terms));
-            keep
+    impl ReferenceLog {
+        /// Replaces the entries after `from_index`, except for compacted entries. Returns the index of the last
+        /// entry that was kept.
+        fn replace_suffix(&mut self, from_index: usize, terms: &[u64]) -> usize {
+            let kept_count = from_index.min(self.entries.len()).max(self.compacted_count);
+            self.entries.truncate(kept_count);
+            self.entries.extend(entries_with_terms(terms));
+            kept_count
         }
 
-        /// Replaces the whole log by a snapshot of another log, followed by the entries of `tail`.
-        fn install(&mut self, terms: &[u64], tail: &[u64]) {
-            self.log = entries(terms).chain(entries(tail)).collect();
-            self.compacted = terms.len();
+        /// Replaces the whole log by a snapshot of another log, followed by the entries of `tail_terms`.
+        fn install_snapshot(&mut self, terms: &[u64], tail_terms: &[u64]) {
+            self.entries = entries_with_terms(terms).chain(entries_with_terms(tail_terms)).collect();
+            self.compacted_count = terms.len();
         }
     }
 
-    fn entries(terms: &[u64]) -> impl Iterator<Item = Entry> {
+    fn entries_with_terms(terms: &[u64]) -> impl Iterator<Item = Entry> {
         terms.iter().map(|&term| Entry { term, command: None })
     }
 
-    fn ids(log: &[Entry]) -> PrefixIds {
-        let mut prefixes = PrefixIds::default();
+    fn prefix_hashes_of(log: &[Entry]) -> PrefixHashes {
+        let mut hashes = PrefixHashes::default();
         for entry in log {
-            prefixes.push(*entry);
+            hashes.push(*entry);
         }
-        prefixes
+        hashes
     }
 
     /// A log event: the in-memory or durable log changes from an index on, a snapshot replaces a prefix or the
     /// whole log, or the node restarts from its disk.
     #[derive(Clone, Debug)]
     enum LogEvent {
-        Memory(usize, Vec<u64>),
-        Disk(usize, Vec<u64>),
-        Synced(usize),
-        Compacted(usize),
-        Snapshot(Vec<u64>, Vec<u64>),
-        Installed(Vec<u64>, Vec<u64>),
+        WriteMemory(usize, Vec<u64>),
+        WriteDisk(usize, Vec<u64>),
+        SyncToDisk(usize),
+        CompactMemory(usize),
+        PersistSnapshot(Vec<u64>, Vec<u64>),
+        InstallSnapshot(Vec<u64>, Vec<u64>),
         Restart,
     }
 
-    fn log_event() -> impl Strategy<Value = LogEvent> {
+    fn log_event_strategy() -> impl Strategy<Value = LogEvent> {
         let terms = || prop::collection::vec(1..3_u64, 0..5);
         prop_oneof![
-            3 => (0..9_usize, terms()).prop_map(|(from, terms)| LogEvent::Memory(from, terms)),
-            1 => (0..9_usize, terms()).prop_map(|(from, terms)| LogEvent::Disk(from, terms)),
-            3 => (0..9_usize).prop_map(LogEvent::Synced),
-            1 => (0..9_usize).prop_map(LogEvent::Compacted),
-            1 => (terms(), terms()).prop_map(|(terms, tail)| LogEvent::Snapshot(terms, tail)),
-            1 => (terms(), terms()).prop_map(|(terms, tail)| LogEvent::Installed(terms, tail)),
+            3 => (0..9_usize, terms()).prop_map(|(from_index, terms)| LogEvent::WriteMemory(from_index, terms)),
+            1 => (0..9_usize, terms()).prop_map(|(from_index, terms)| LogEvent::WriteDisk(from_index, terms)),
+            3 => (0..9_usize).prop_map(LogEvent::SyncToDisk),
+            1 => (0..9_usize).prop_map(LogEvent::CompactMemory),
+            1 => (terms(), terms()).prop_map(|(terms, tail_terms)| LogEvent::PersistSnapshot(terms, tail_terms)),
+            1 => (terms(), terms()).prop_map(|(terms, tail_terms)| LogEvent::InstallSnapshot(terms, tail_terms)),
             1 => Just(LogEvent::Restart),
         ]
     }
 
-    /// A [`Log`] under test, and full copies of the in-memory and durable logs as the reference.
+    /// A [`TrackedLog`] under test, and full copies of the in-memory and durable logs as the reference.
     #[derive(Debug, Default)]
-    struct Fixture {
-        log: Log,
-        memory: FullLog,
-        disk: FullLog,
+    struct LogFixture {
+        log: TrackedLog,
+        memory: ReferenceLog,
+        disk: ReferenceLog,
     }
 
-    impl Fixture {
+    impl LogFixture {
         /// Applies an event to the log and the reference. Returns the index from which to read the in-memory log.
         fn apply(&mut self, event: LogEvent) -> usize {
             let Self { log, memory, disk } = self;
             match event {
-                LogEvent::Memory(from, terms) => return memory.replace(from, &terms) + 1,
-                LogEvent::Disk(from, terms) => {
-                    let from = disk.replace(from, &terms);
-                    log.write_durable(from as Index + 1, &disk.log[from..]);
+                LogEvent::WriteMemory(from_index, terms) => {
+                    return memory.replace_suffix(from_index, &terms) + 1;
                 }
-                LogEvent::Synced(from) => {
-                    let from = from.min(disk.log.len()).min(memory.log.len()).max(disk.compacted);
-                    let rest = memory.log.get(from..).unwrap_or_default();
-                    disk.log.truncate(from);
-                    disk.log.extend_from_slice(rest);
-                    log.write_durable(from as Index + 1, rest);
+                LogEvent::WriteDisk(from_index, terms) => {
+                    let from_index = disk.replace_suffix(from_index, &terms);
+                    log.write_durable(from_index as Index + 1, &disk.entries[from_index..]);
                 }
-                LogEvent::Compacted(last) => {
-                    memory.compacted = last.min(memory.log.len()).max(memory.compacted)
+                LogEvent::SyncToDisk(from_index) => {
+                    let from_index = from_index
+                        .min(disk.entries.len())
+                        .min(memory.entries.len())
+                        .max(disk.compacted_count);
+                    let synced_entries = memory.entries.get(from_index..).unwrap_or_default();
+                    disk.entries.truncate(from_index);
+                    disk.entries.extend_from_slice(synced_entries);
+                    log.write_durable(from_index as Index + 1, synced_entries);
                 }
-                LogEvent::Snapshot(terms, tail) => self.write_snapshot(&terms, &tail),
-                LogEvent::Installed(terms, tail) => {
-                    let snapshot_ids = ids(&entries(&terms).collect::<Vec<_>>());
-                    let from = log.memory.common_index(&snapshot_ids, snapshot_ids.last_index());
-                    log.replace_memory(from, snapshot_ids.between(from, snapshot_ids.last_index()));
-                    memory.install(&terms, &tail);
-                    return memory.compacted + 1;
+                LogEvent::CompactMemory(last_index) => {
+                    memory.compacted_count = last_index.min(memory.entries.len()).max(memory.compacted_count)
+                }
+                LogEvent::PersistSnapshot(terms, tail_terms) => self.write_snapshot(&terms, &tail_terms),
+                LogEvent::InstallSnapshot(terms, tail_terms) => {
+                    let snapshot_hashes = prefix_hashes_of(&entries_with_terms(&terms).collect::<Vec<_>>());
+                    let from_index =
+                        log.in_memory.common_index(&snapshot_hashes, snapshot_hashes.last_index());
+                    log.replace_memory_suffix(
+                        from_index,
+                        snapshot_hashes.hashes_between(from_index, snapshot_hashes.last_index()),
+                    );
+                    memory.install_snapshot(&terms, &tail_terms);
+                    return memory.compacted_count + 1;
                 }
                 LogEvent::Restart => {
                     memory.clone_from(disk);
-                    log.recover(disk.snapshot());
-                    return log.memory.last_index() as usize + 1;
+                    log.recover_from_disk(disk.snapshot());
+                    return log.in_memory.last_index() as usize + 1;
                 }
             }
-            self.memory.log.len() + 1
+            self.memory.entries.len() + 1
         }
 
-        /// Puts a snapshot on the disk in the way the checks do.
-        fn write_snapshot(&mut self, terms: &[u64], tail: &[u64]) {
-            let snapshot_ids = ids(&entries(terms).collect::<Vec<_>>());
-            let from = self.log.memory.common_index(&snapshot_ids, snapshot_ids.last_index());
-            self.log.replace_disk(from, snapshot_ids.between(from, snapshot_ids.last_index()));
-            self.disk.install(terms, tail);
-            self.log.write_durable(snapshot_ids.last_index() + 1, &self.disk.log[terms.len()..]);
+        /// Persists a snapshot in the same way as `Checks::on_durable_snapshot`.
+        fn write_snapshot(&mut self, terms: &[u64], tail_terms: &[u64]) {
+            let snapshot_hashes = prefix_hashes_of(&entries_with_terms(terms).collect::<Vec<_>>());
+            let from_index = self.log.in_memory.common_index(&snapshot_hashes, snapshot_hashes.last_index());
+            self.log.replace_disk_suffix(
+                from_index,
+                snapshot_hashes.hashes_between(from_index, snapshot_hashes.last_index()),
+            );
+            self.disk.install_snapshot(terms, tail_terms);
+            self.log.write_durable(snapshot_hashes.last_index() + 1, &self.disk.entries[terms.len()..]);
         }
     }
 
@@ -368,25 +403,26 @@ mod tests {
             cases: 1_000, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default()
         })]
 
-        /// A [`Log`] gives the same answers as two complete logs, and it never reads an entry that a snapshot covers.
+        /// A [`TrackedLog`] must agree with full copies of the in-memory and durable logs, and must never read a
+        /// compacted entry.
         #[test]
-        fn shared_prefix_log_matches_separate_memory_and_disk_logs(events in prop::collection::vec(log_event(), 1..40)) {
-            let mut fixture = Fixture::default();
+        fn tracked_log_matches_full_copies_of_memory_and_disk_logs(events in prop::collection::vec(log_event_strategy(), 1..40)) {
+            let mut fixture = LogFixture::default();
             for event in events {
                 let changed_from = fixture.apply(event);
-                let Fixture { log, memory, disk } = &mut fixture;
+                let LogFixture { log, memory, disk } = &mut fixture;
                 let snapshot_changed = log.snapshot != memory.snapshot();
                 prop_assert_eq!(log.update_snapshot(memory.snapshot()), snapshot_changed);
                 prop_assert!(!log.update_snapshot(memory.snapshot()), "it is taken note of");
-                log.read_changes(&*memory, changed_from as Index, memory.log.len() as Index, |_, _, _| ());
-                let (in_memory, on_disk) = (ids(&memory.log), ids(&disk.log));
-                prop_assert_eq!(log.memory.last_index(), in_memory.last_index());
-                prop_assert_eq!(log.last_durable(), on_disk.last_index());
-                let common = memory.log.iter().zip(&disk.log).take_while(|(a, b)| a == b).count();
-                prop_assert_eq!(log.common_index, common as Index);
+                log.read_changes(&*memory, changed_from as Index, memory.entries.len() as Index, |_, _, _| ());
+                let (memory_hashes, disk_hashes) = (prefix_hashes_of(&memory.entries), prefix_hashes_of(&disk.entries));
+                prop_assert_eq!(log.in_memory.last_index(), memory_hashes.last_index());
+                prop_assert_eq!(log.last_durable_index(), disk_hashes.last_index());
+                let common_len = memory.entries.iter().zip(&disk.entries).take_while(|(a, b)| a == b).count();
+                prop_assert_eq!(log.common_index, common_len as Index);
                 for index in 0..=12 {
-                    prop_assert_eq!(log.memory.id(index), in_memory.id(index), "memory at {}", index);
-                    prop_assert_eq!(log.durable(index), on_disk.id(index), "disk at {}", index);
+                    prop_assert_eq!(log.in_memory.hash_at(index), memory_hashes.hash_at(index), "memory at {}", index);
+                    prop_assert_eq!(log.durable_hash_at(index), disk_hashes.hash_at(index), "disk at {}", index);
                 }
             }
         }

@@ -5,5 +5,5 @@ pub(crate) mod commits;
 pub(crate) mod logs;
 pub(crate) mod model;
 pub(crate) mod observations;
-pub(crate) mod prefix_ids;
+pub(crate) mod prefix_hashes;
 pub(crate) mod quorums;

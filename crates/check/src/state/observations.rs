@@ -1,9 +1,9 @@
-//! An observation of a node together with the one before it: the input of the checkers after each step.
+//! A node's observed state before and after a step, which is the input of the checkers.
 //!
-//! It holds only the difference between the two, never a whole log.
+//! An observed step holds only the change to the log, never a whole log.
 
 use crate::observe::{Observation, Role};
-use crate::state::commits::Commit;
+use crate::state::commits::CommitAdvance;
 use crate::state::logs::LogChange;
 use crate::types::{At, NodeId, Term};
 
@@ -14,59 +14,62 @@ pub(crate) struct LastObservation {
     pub(crate) state: Observation,
     /// When the node first had this state.
     pub(crate) at: At,
-    /// The highest commit index that was accepted: the node's log reached that far.
-    pub(crate) committed: u64,
+    /// The node's highest commit index that was within its log. A commit index beyond the log is
+    /// ignored.
+    pub(crate) valid_commit_index: u64,
 }
 
 /// The last observation of every node, and the set of leaders.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Nodes {
-    pub(crate) last: Vec<LastObservation>,
-    /// The nodes that are up and whose role is leader, as a set.
-    pub(crate) leaders: u64,
-    /// The nodes that are up and have been observed, as a set.
-    pub(crate) up: u64,
-    /// The nodes that have started at least once, as a set.
-    pub(crate) started: u64,
+pub(crate) struct ObservedNodes {
+    pub(crate) last_observed: Vec<LastObservation>,
+    /// A bitmask of the running nodes whose role is leader.
+    pub(crate) leader_mask: u64,
+    /// A bitmask of the running nodes that have been observed since they started.
+    pub(crate) running_mask: u64,
+    /// A bitmask of the nodes that have started at least once.
+    pub(crate) started_mask: u64,
 }
 
-impl Nodes {
+impl ObservedNodes {
     /// Resets everything for a new run with this many nodes.
-    pub(crate) fn reset(&mut self, voters: usize) {
-        self.last.clear();
-        self.last.resize(voters, LastObservation::default());
-        (self.leaders, self.up, self.started) = (0, 0, 0);
+    pub(crate) fn reset(&mut self, node_count: usize) {
+        self.last_observed.clear();
+        self.last_observed.resize(node_count, LastObservation::default());
+        (self.leader_mask, self.running_mask, self.started_mask) = (0, 0, 0);
     }
 
     /// Forgets a node's last observation, because the node crashed or starts again.
-    pub(crate) fn forget(&mut self, node: NodeId) {
-        self.last[node.slot()] = LastObservation::default();
-        self.leaders &= !node.bit();
-        self.up &= !node.bit();
+    pub(crate) fn forget_node(&mut self, node: NodeId) {
+        self.last_observed[node.slot()] = LastObservation::default();
+        self.leader_mask &= !node.bit();
+        self.running_mask &= !node.bit();
     }
 
-    /// Stores this observation as the node's last one.
+    /// Stores the state after `step` as the node's last observation.
     #[inline]
-    pub(crate) fn record(&mut self, step: &ObservedStep) {
-        let last = &mut self.last[step.at.node.slot()];
-        last.state = Observation { changed_from: None, ..step.after };
-        last.at = step.at;
-        last.committed = step.commit.map_or(last.committed, |commit| commit.index);
-        let bit = step.at.node.bit();
-        self.up |= bit;
-        self.started |= bit;
-        self.leaders = if step.is_leader() { self.leaders | bit } else { self.leaders & !bit };
+    pub(crate) fn record_step(&mut self, step: &ObservedStep) {
+        let last_observed = &mut self.last_observed[step.at.node.slot()];
+        last_observed.state = Observation { changed_from: None, ..step.after };
+        last_observed.at = step.at;
+        last_observed.valid_commit_index =
+            step.commit.map_or(last_observed.valid_commit_index, |commit| commit.index);
+        let node_bit = step.at.node.bit();
+        self.running_mask |= node_bit;
+        self.started_mask |= node_bit;
+        self.leader_mask =
+            if step.is_leader() { self.leader_mask | node_bit } else { self.leader_mask & !node_bit };
     }
 
     /// The live leaders of terms higher than `term`.
-    pub(crate) fn leaders_above(&self, term: Term) -> impl Iterator<Item = NodeId> {
-        let mut remaining = self.leaders;
+    pub(crate) fn leaders_above_term(&self, term: Term) -> impl Iterator<Item = NodeId> {
+        let mut remaining_leaders = self.leader_mask;
         std::iter::from_fn(move || {
-            let node = NodeId(remaining.trailing_zeros() as u8);
-            remaining &= remaining.checked_sub(1)?;
+            let node = NodeId(remaining_leaders.trailing_zeros() as u8);
+            remaining_leaders &= remaining_leaders.checked_sub(1)?;
             Some(node)
         })
-        .filter(move |node| self.last[node.slot()].state.term > term)
+        .filter(move |node| self.last_observed[node.slot()].state.term > term)
     }
 }
 
@@ -75,16 +78,16 @@ impl Nodes {
 pub(crate) struct ObservedStep {
     /// The step that was observed.
     pub(crate) at: At,
-    /// The observation before; the default at the first observation after a start.
+    /// The node's state before the step; the default state in its first step after a start.
     pub(crate) before: Observation,
     /// When the node first had the state `before`.
     pub(crate) before_at: At,
     /// The observation after the step.
     pub(crate) after: Observation,
     /// How the log really changed, which may differ from what the replica reported.
-    pub(crate) change: Option<LogChange>,
+    pub(crate) log_change: Option<LogChange>,
     /// The advance of the commit index, if it advanced to an entry that is in the log.
-    pub(crate) commit: Option<Commit>,
+    pub(crate) commit: Option<CommitAdvance>,
 }
 
 impl ObservedStep {

@@ -4,42 +4,44 @@
 use super::Call;
 use std::collections::BTreeMap;
 
-/// Whether any order of the calls is legal, all keys together.
+/// Whether the calls have a linearizable order. All keys are checked together, not one by one.
 pub(crate) fn has_legal_order(calls: &[Call]) -> bool {
-    can_complete(calls, &mut Vec::new())
+    can_extend_to_legal_order(calls, &mut Vec::new())
 }
 
-/// Whether the partial order is legal, and is complete or can be extended to a complete one.
-fn can_complete(calls: &[Call], order: &mut Vec<usize>) -> bool {
-    if !is_legal(calls, order) {
+/// Whether `order`, a sequence of indexes into `calls`, is a prefix of a valid linearization.
+fn can_extend_to_legal_order(calls: &[Call], order: &mut Vec<usize>) -> bool {
+    if !is_legal_order(calls, order) {
         return false;
     }
-    let is_remaining = |call: &usize| !order.contains(call);
-    let remaining: Vec<_> = (0..calls.len()).filter(is_remaining).collect();
-    if remaining.iter().all(|&call| calls[call].answered.is_none()) {
+    let is_unplaced = |call_index: &usize| !order.contains(call_index);
+    let unplaced_calls: Vec<_> = (0..calls.len()).filter(is_unplaced).collect();
+    if unplaced_calls.iter().all(|&call_index| calls[call_index].answered.is_none()) {
         return true;
     }
-    remaining.into_iter().any(|call| {
-        order.push(call);
-        let is_linearizable = can_complete(calls, order);
+    unplaced_calls.into_iter().any(|call_index| {
+        order.push(call_index);
+        let is_linearizable = can_extend_to_legal_order(calls, order);
         order.pop();
         is_linearizable
     })
 }
 
-/// Whether each call in the order returns its recorded result, and comes after every call that
-/// completed before it was invoked.
-fn is_legal(calls: &[Call], order: &[usize]) -> bool {
-    let mut store = BTreeMap::new();
-    for (position, &call) in order.iter().enumerate() {
-        let Call { operation, invoked, answered } = calls[call];
-        let applied = operation.apply(store.get(&operation.key()).copied().unwrap_or(0));
-        store.insert(operation.key(), applied.stored);
-        let earlier = &order[..position];
-        let completed_earlier = |other: &Call| other.answered.is_some_and(|(answered, _)| answered < invoked);
-        let violates_real_time =
-            (0..calls.len()).any(|other| completed_earlier(&calls[other]) && !earlier.contains(&other));
-        if violates_real_time || answered.is_some_and(|(_, result)| result != applied.result) {
+/// Whether executing the calls in `order` reproduces every recorded result and respects real time:
+/// a call must follow all calls that completed before its invocation.
+fn is_legal_order(calls: &[Call], order: &[usize]) -> bool {
+    let mut kv_store = BTreeMap::new();
+    for (position, &call_index) in order.iter().enumerate() {
+        let Call { operation, invoked, answered } = calls[call_index];
+        let outcome = operation.apply(kv_store.get(&operation.key()).copied().unwrap_or(0));
+        kv_store.insert(operation.key(), outcome.stored);
+        let preceding_calls = &order[..position];
+        let completed_before_invocation =
+            |other_call: &Call| other_call.answered.is_some_and(|(completed_at, _)| completed_at < invoked);
+        let violates_real_time = (0..calls.len()).any(|other_index| {
+            completed_before_invocation(&calls[other_index]) && !preceding_calls.contains(&other_index)
+        });
+        if violates_real_time || answered.is_some_and(|(_, result)| result != outcome.result) {
             return false;
         }
     }

@@ -1,7 +1,7 @@
-//! The audit detects log changes that a node does not report, and a restarted node's log is
-//! compared with its disk.
+//! Tests the audit, which rereads each node's whole log to find changes that the node did not
+//! report. Also tests that a restarted node's log is compared with the node's disk.
 
-use crate::harness::{Harness, entries, entry, fact_texts};
+use crate::harness::{Harness, entries, entry, violation_lines};
 use whitewater_check::property::Property;
 
 /// Three nodes with the same two durable entries.
@@ -15,11 +15,11 @@ fn replicated_cluster() -> Harness {
 }
 
 #[test]
-fn audit_passes_for_correct_cluster() {
+fn log_audit_passes_for_correct_cluster() {
     let mut harness = replicated_cluster();
     harness.set_log(2, 3, &[(2, 3)]);
     harness.set_log(3, 3, &[(3, 4)]);
-    assert!(harness.checks.observed(Property::Audit));
+    assert!(harness.checks.was_checked(Property::Audit));
     harness.audit();
     harness.assert_no_violation();
 }
@@ -28,12 +28,12 @@ fn audit_passes_for_correct_cluster() {
 fn audit_detects_unreported_log_change() {
     let mut harness = replicated_cluster();
     harness.node(2).log[1] = entry(2, 9);
-    harness.step(2);
+    harness.finish_step(2);
     harness.assert_no_violation();
     harness.audit();
-    let finding = harness.assert_only(Property::Audit);
+    let finding = harness.assert_only_violation(Property::Audit);
     assert_eq!(
-        fact_texts(finding),
+        violation_lines(finding),
         [
             "n2 did not report a change to its log at index 2 (check changed_from)",
             "n2 has c1#9 at index 2 (term 2)"
@@ -42,23 +42,23 @@ fn audit_detects_unreported_log_change() {
 }
 
 #[test]
-fn audit_detects_change_reported_at_too_high_an_index() {
+fn audit_detects_log_change_below_the_reported_first_changed_index() {
     let mut harness = replicated_cluster();
     harness.node(2).log = entries(&[(1, 1), (2, 7), (2, 8)]);
-    harness.node(2).changed_from = Some(3);
-    harness.step(2);
+    harness.node(2).first_changed_index = Some(3);
+    harness.finish_step(2);
     harness.audit();
-    harness.assert_only(Property::Audit);
+    harness.assert_only_violation(Property::Audit);
 }
 
 #[test]
-fn audit_detects_log_mismatch_from_unreported_change() {
+fn audit_detects_log_matching_violation_from_unreported_overwrite() {
     let mut harness = replicated_cluster();
     harness.node(2).log[1] = entry(1, 9);
     harness.audit();
     harness.assert_violated(Property::Audit);
     assert_eq!(
-        fact_texts(harness.assert_violated(Property::LogMatching)),
+        violation_lines(harness.assert_violated(Property::LogMatching)),
         ["n2 has c1#9 at index 2 (term 1)", "n1 has c1#2 at index 2 (term 1)"]
     );
 }
@@ -76,23 +76,23 @@ fn unreported_log_length_change_is_detected_in_same_step() {
     for log in [&[(1, 1)][..], &[(1, 1), (1, 2), (1, 3)]] {
         let mut harness = replicated_cluster();
         harness.node(2).log = entries(log);
-        harness.step(2);
-        harness.assert_only(Property::Audit);
+        harness.finish_step(2);
+        harness.assert_only_violation(Property::Audit);
     }
 }
 
 #[test]
-fn audit_of_node_in_mid_step_stops_at_first_changed_index() {
+fn audit_skips_entries_that_a_node_is_still_changing() {
     let mut harness = replicated_cluster();
-    let fake = harness.node(2);
-    (fake.log[1], fake.changed_from) = (entry(2, 9), Some(2));
-    fake.log.push(entry(2, 10));
+    let fake_node = harness.node(2);
+    (fake_node.log[1], fake_node.first_changed_index) = (entry(2, 9), Some(2));
+    fake_node.log.push(entry(2, 10));
     harness.audit();
     harness.assert_no_violation();
 }
 
 #[test]
-fn a_crashed_node_is_not_audited() {
+fn log_of_crashed_node_is_not_audited() {
     let mut harness = replicated_cluster();
     harness.crash(2);
     harness.node(2).log.clear();
@@ -106,7 +106,7 @@ fn audit_rechecks_durability_of_committed_entries() {
     harness.set_log(1, 1, &[(1, 1)]);
     harness.commit(1, 1);
     harness.audit();
-    let violations = harness.checks.findings().early();
+    let violations = harness.checks.findings().invariant_violations();
     assert_eq!((violations[0].finding.property, violations[0].count), (Property::CommitDurability, 2));
 }
 
@@ -134,23 +134,24 @@ fn restart_with_log_that_differs_from_disk_fails_audit() {
 }
 
 #[test]
-fn node_may_change_log_at_start_if_it_reports_the_change() {
+fn node_may_modify_log_at_startup_if_it_reports_the_modification() {
     let mut harness = replicated_cluster();
     harness.crash(2);
     harness.node(2).log = entries(&[(1, 1), (2, 7)]);
-    harness.node(2).changed_from = Some(2);
+    harness.node(2).first_changed_index = Some(2);
     harness.start(2);
     harness.assert_no_violation();
 }
 
-/// A run may end while a new leader waits for its disk, before it has been observed as leader.
+/// A run may end while a newly elected leader is blocked on its disk. The audit then sees the reset
+/// match indexes before the checker has observed the new term.
 #[test]
-fn audit_allows_match_index_reset_in_unobserved_new_term() {
+fn audit_allows_match_index_to_decrease_only_in_a_new_term() {
     let mut harness = replicated_cluster();
     harness.elect(1, 2, &[2]);
-    harness.node(1).progress = vec![None, Some((2, 3)), None];
+    harness.node(1).peer_progress = vec![None, Some((2, 3)), None];
     harness.audit();
-    (harness.node(1).term, harness.node(1).progress) = (3, vec![None, Some((0, 3)), None]);
+    (harness.node(1).term, harness.node(1).peer_progress) = (3, vec![None, Some((0, 3)), None]);
     harness.audit();
     harness.assert_no_violation();
     harness.node(1).term = 2;

@@ -1,8 +1,10 @@
-//! Each effect is checked against the disks and the configuration at the time it happens.
+//! Tests that each effect of a node (such as a client reply or an applied entry) is checked against
+//! the disk contents and the cluster configuration at the time of that effect.
 
-use crate::harness::{Harness, append, entries, fact_texts, granted, request_vote};
+use crate::harness::{Harness, append_entries, entries, request_vote, violation_lines, vote_reply};
 use crate::members::{
-    append_config, append_entry, joint, led_by_n1, replicate, voters, with_initial_config, with_learners,
+    append_config, append_entry, cluster_led_by_n1, joint_config, replicate_log, voter_config,
+    with_initial_config, with_learners,
 };
 use whitewater_check::checks::Checks;
 use whitewater_check::membership::QuorumSizes;
@@ -11,127 +13,133 @@ use whitewater_check::operation::Operation;
 use whitewater_check::property::Property;
 use whitewater_check::types::{At, Command, Entry, NodeId};
 
-const PUT: Operation = Operation::Put { key: 1, value: 1 };
+const PUT_OPERATION: Operation = Operation::Put { key: 1, value: 1 };
 
-/// In a three-node cluster, n1 has entry 1 in memory and n2 has it on disk. n1 commits it in one
-/// step, which has the effect and n1's fsync in either order.
-fn commit_with(effect: impl Fn(&mut Checks, At, Command), syncs_first: bool) -> Harness {
+/// Makes n1 commit entry 1 in a three-node cluster, with the entry in n1's memory and on n2's disk.
+/// In that same step n1 fsyncs the entry and runs `emit_effect`, in the order that `fsyncs_first`
+/// selects.
+fn commit_step_with_effect(emit_effect: impl Fn(&mut Checks, At, Command), fsyncs_first: bool) -> Harness {
     let mut harness = Harness::new(3);
     harness.elect(1, 1, &[2]);
-    let command = harness.invoke(1, PUT);
+    let command = harness.invoke(1, PUT_OPERATION);
     harness.set_log(1, 1, &[(1, 1)]);
     harness.set_durable_log(2, 1, &[(1, 1)]);
     let at = harness.next_step(1);
-    for is_sync in [syncs_first, !syncs_first] {
-        match is_sync {
-            true => harness.checks.durable(at, None, Some((1, &entries(&[(1, 1)])))),
-            false => effect(&mut harness.checks, at, command),
+    for is_fsync in [fsyncs_first, !fsyncs_first] {
+        match is_fsync {
+            true => harness.checks.on_durable(at, None, Some((1, &entries(&[(1, 1)])))),
+            false => emit_effect(&mut harness.checks, at, command),
         }
     }
-    harness.node(1).commit = 1;
-    harness.checks.stepped(at, &harness.nodes[0]);
+    harness.node(1).commit_index = 1;
+    harness.checks.on_step(at, &harness.nodes[0]);
     harness
 }
 
 #[track_caller]
-fn assert_needs_sync(property: Property, effect: impl Fn(&mut Checks, At, Command)) {
-    commit_with(&effect, true).assert_no_violation();
-    let effect_before_sync = commit_with(&effect, false);
+fn assert_requires_fsync(property: Property, emit_effect: impl Fn(&mut Checks, At, Command)) {
+    commit_step_with_effect(&emit_effect, true).assert_no_violation();
+    let early_effect_run = commit_step_with_effect(&emit_effect, false);
     assert_eq!(
-        fact_texts(effect_before_sync.assert_only(property))[1],
+        violation_lines(early_effect_run.assert_only_violation(property))[1],
         "entry 1 is durable on 1 of 3 voters"
     );
 }
 
 #[test]
 fn client_reply_requires_entry_durable_on_quorum() {
-    assert_needs_sync(Property::AcknowledgedMeansKept, |checks, at, command| {
-        checks.applied(at, 1, Some(command), 0, 7);
+    assert_requires_fsync(Property::AcknowledgedMeansKept, |checks, at, command| {
+        checks.on_apply(at, 1, Some(command), 0, 7);
         checks.on_reply(at, command, 1);
     });
 }
 
 #[test]
-fn premature_reply_sent_before_apply_is_reported_on_arrival() {
-    assert_needs_sync(Property::AcknowledgedMeansKept, |checks, at, command| {
+fn client_reply_sent_before_apply_requires_entry_durable_on_quorum() {
+    assert_requires_fsync(Property::AcknowledgedMeansKept, |checks, at, command| {
         checks.on_reply(at, command, 1);
-        checks.applied(at, 1, Some(command), 0, 7);
-        checks.answered(at, command, 0, None);
+        checks.on_apply(at, 1, Some(command), 0, 7);
+        checks.on_response(at, command, 0, None);
     });
 }
 
 #[test]
 fn applying_or_announcing_commit_requires_entry_durable_on_quorum() {
-    assert_needs_sync(Property::CommitDurability, |checks, at, _| checks.on_first_apply(at, 1));
+    assert_requires_fsync(Property::CommitDurability, |checks, at, _| checks.on_first_apply(at, 1));
     for kind in [Kind::AppendEntries, Kind::Named(MessageName::new("MsgHeartbeat").unwrap())] {
-        let message = MessageInfo { kind, commit_index: Some(1), ..append(1, 1, 0) };
-        assert_needs_sync(Property::CommitDurability, |checks, at, _| {
-            checks.sends_commit_index(at, &message)
+        let message = MessageInfo { kind, commit_index: Some(1), ..append_entries(1, 1, 0) };
+        assert_requires_fsync(Property::CommitDurability, |checks, at, _| {
+            checks.on_send_commit_index(at, &message)
         });
     }
 }
 
 #[test]
-fn commit_may_use_configuration_appended_in_unfinished_step() {
-    let commit = |is_promoted: bool| {
-        let mut harness = with_initial_config(with_learners(voters(&[1, 2]), &[3, 4]));
+fn commit_quorum_may_use_configuration_appended_but_not_yet_persisted() {
+    let run_commit = |promotes_learner: bool| {
+        let mut harness = with_initial_config(with_learners(voter_config(&[1, 2]), &[3, 4]));
         harness.elect(1, 1, &[2]);
         append_entry(&mut harness, 1, None);
-        replicate(&mut harness, 1, &[3, 4]);
-        let members = with_learners(voters(&[1, 2, 3]), &[4]);
-        if is_promoted {
+        replicate_log(&mut harness, 1, &[3, 4]);
+        let members = with_learners(voter_config(&[1, 2, 3]), &[4]);
+        if promotes_learner {
             let leader = harness.node(1);
             leader.log.push(Entry { term: 1, command: members.to_command() });
-            (leader.members, leader.changed_from) = (Some(members), Some(2));
+            (leader.members, leader.first_changed_index) = (Some(members), Some(2));
         }
         let at = harness.next_step(1);
         harness.checks.on_first_apply(at, 1);
         harness.checks.on_suspend(at, &harness.nodes[0]);
-        // The learner reports the commit while the leader still waits for its disk.
+        // Learner n4 advances its commit index while the leader is still blocked on its disk.
         harness.commit(4, 1);
         harness
     };
-    commit(true).assert_no_violation();
-    commit(false).assert_only(Property::CommitDurability);
+    run_commit(true).assert_no_violation();
+    run_commit(false).assert_only_violation(Property::CommitDurability);
 }
 
 #[test]
-fn commit_may_use_configuration_compacted_before_observation() {
-    let mut harness = led_by_n1();
-    append_config(&mut harness, 1, joint(&[1, 2, 3], &[1]));
-    replicate(&mut harness, 1, &[2, 3]);
+fn commit_quorum_may_use_configuration_that_was_compacted_immediately() {
+    let mut harness = cluster_led_by_n1();
+    append_config(&mut harness, 1, joint_config(&[1, 2, 3], &[1]));
+    replicate_log(&mut harness, 1, &[2, 3]);
     harness.commit(1, 2);
-    let (at, only_n1) = (harness.next_step(1), voters(&[1]));
-    harness.checks.durable(at, None, Some((3, &[Entry { term: 1, command: only_n1.to_command() }])));
+    let (at, only_n1_config) = (harness.next_step(1), voter_config(&[1]));
+    harness.checks.on_durable(
+        at,
+        None,
+        Some((3, &[Entry { term: 1, command: only_n1_config.to_command() }])),
+    );
     harness.checks.on_first_apply(at, 3);
     let leader = harness.node(1);
-    leader.log.push(Entry { term: 1, command: only_n1.to_command() });
-    (leader.snapshot, leader.changed_from, leader.members) = ((3, 1), Some(4), Some(only_n1));
+    leader.log.push(Entry { term: 1, command: only_n1_config.to_command() });
+    (leader.snapshot_last, leader.first_changed_index, leader.members) =
+        ((3, 1), Some(4), Some(only_n1_config));
     harness.checks.on_suspend(at, &harness.nodes[0]);
     harness.assert_no_violation();
 }
 
 #[test]
 fn a_membership_change_is_acknowledged_only_after_its_fsync() {
-    let acknowledge = |syncs_first: bool| {
-        let mut harness = led_by_n1();
-        let members = voters(&[1, 2]);
+    let run_acknowledgement = |fsyncs_first: bool| {
+        let mut harness = cluster_led_by_n1();
+        let members = voter_config(&[1, 2]);
         append_config(&mut harness, 1, members);
         let log = harness.node(1).log.clone();
         harness.persist_log(2, 2, &log[1..]);
         let at = harness.next_step(1);
-        for is_sync in [syncs_first, !syncs_first] {
-            match is_sync {
-                true => harness.checks.durable(at, None, Some((2, &log[1..]))),
-                false => harness.checks.change_acknowledged(at, members),
+        for is_fsync in [fsyncs_first, !fsyncs_first] {
+            match is_fsync {
+                true => harness.checks.on_durable(at, None, Some((2, &log[1..]))),
+                false => harness.checks.on_membership_ack(at, members),
             }
         }
-        harness.node(1).commit = 2;
-        harness.checks.stepped(at, &harness.nodes[0]);
+        harness.node(1).commit_index = 2;
+        harness.checks.on_step(at, &harness.nodes[0]);
         harness
     };
-    acknowledge(true).assert_no_violation();
-    acknowledge(false).assert_only(Property::AcknowledgedMeansKept);
+    run_acknowledgement(true).assert_no_violation();
+    run_acknowledgement(false).assert_only_violation(Property::AcknowledgedMeansKept);
 }
 
 #[test]
@@ -140,70 +148,74 @@ fn vote_sent_during_leader_fsync_does_not_count_for_election() {
     harness.gather_votes(1, 1, &[2]);
     let at = harness.next_step(1);
     harness.persist_term(3, 1, Some(1));
-    harness.send(3, 1, granted(1, true));
+    harness.send(3, 1, vote_reply(1, true));
     harness.node(1).role = Role::Leader;
-    harness.checks.stepped(at, &harness.nodes[0]);
-    harness.assert_only(Property::ElectedByAQuorum);
+    harness.checks.on_step(at, &harness.nodes[0]);
+    harness.assert_only_violation(Property::ElectedByAQuorum);
 }
 
 #[test]
-fn a_leader_syncs_its_own_vote_before_it_sends_entries() {
-    let become_leader = |syncs_first: bool| {
+fn leader_must_fsync_its_own_vote_before_sending_entries() {
+    let run_election = |fsyncs_first: bool| {
         let mut harness = Harness::new(3);
         harness.persist_term(1, 1, None);
         harness.send(1, 2, request_vote(1));
         harness.set_role(1, Role::Candidate, 1);
         harness.persist_term(2, 1, Some(1));
-        harness.send(2, 1, granted(1, true));
-        for is_sync in [syncs_first, !syncs_first] {
-            if is_sync { harness.persist_term(1, 1, Some(1)) } else { harness.send(1, 2, append(1, 0, 0)) }
+        harness.send(2, 1, vote_reply(1, true));
+        for is_fsync in [fsyncs_first, !fsyncs_first] {
+            if is_fsync {
+                harness.persist_term(1, 1, Some(1))
+            } else {
+                harness.send(1, 2, append_entries(1, 0, 0))
+            }
         }
         harness.set_role(1, Role::Leader, 1);
         harness
     };
-    become_leader(true).assert_no_violation();
-    become_leader(false).assert_only(Property::PersistBeforeSend);
+    run_election(true).assert_no_violation();
+    run_election(false).assert_only_violation(Property::PersistBeforeSend);
 }
 
 #[test]
-fn declared_quorum_sizes_replace_majorities() {
-    let run = |electors: &[u8], replica_count: u8| {
+fn flexible_quorum_sizes_override_majority_quorums() {
+    let elect_and_commit = |voting_nodes: &[u8], replica_count: u8| {
         let mut harness = Harness::new(5);
         harness.checks.use_quorum_sizes(&QuorumSizes::default().with(5, 4, 2).unwrap());
-        harness.elect(1, 1, electors);
+        harness.elect(1, 1, voting_nodes);
         (1..=replica_count).for_each(|n| harness.set_durable_log(n, 1, &[(1, 0)]));
         harness.commit(1, 1);
         harness.audit();
         harness
     };
-    run(&[2, 3, 4], 2).assert_no_violation();
-    run(&[2, 3, 4], 1).assert_only(Property::CommitDurability);
+    elect_and_commit(&[2, 3, 4], 2).assert_no_violation();
+    elect_and_commit(&[2, 3, 4], 1).assert_only_violation(Property::CommitDurability);
     assert!(
-        fact_texts(run(&[2, 3], 2).assert_only(Property::ElectedByAQuorum))[1]
+        violation_lines(elect_and_commit(&[2, 3], 2).assert_only_violation(Property::ElectedByAQuorum))[1]
             .ends_with("requires 4 of 5 votes")
     );
 }
 
 #[test]
 fn pre_vote_is_checked_when_granted_not_after_fsync() {
-    let grant = |leader_timeout| {
+    let grant_pre_vote = |min_election_timeout| {
         let mut harness = Harness::new(3);
-        let named_message = |name, granted| MessageInfo {
+        let message_named = |name, granted| MessageInfo {
             kind: Kind::Named(MessageName::new(name).unwrap()),
             granted,
             ..request_vote(1)
         };
         harness.elect(1, 1, &[2, 3]);
-        harness.checks.set_min_election_timeout(NodeId(1), leader_timeout);
-        harness.send(3, 2, named_message("RequestPreVote", None));
-        harness.step(3);
-        harness.receive(2, 1, append(1, 0, 0));
+        harness.checks.set_min_election_timeout(NodeId(1), min_election_timeout);
+        harness.send(3, 2, message_named("RequestPreVote", None));
+        harness.finish_step(3);
+        harness.receive(2, 1, append_entries(1, 0, 0));
         let at = harness.next_step(2);
-        harness.checks.received(at, NodeId(2), &named_message("RequestPreVote", None));
-        harness.checks.sent(at, NodeId(2), &named_message("RequestPreVoteResponse", Some(true)));
-        harness.checks.stepped(At { time: at.time + 1_000_000, ..at }, &harness.nodes[1]);
+        harness.checks.on_receive(at, NodeId(2), &message_named("RequestPreVote", None));
+        harness.checks.on_send(at, NodeId(2), &message_named("RequestPreVoteResponse", Some(true)));
+        harness.checks.on_step(At { time: at.time + 1_000_000, ..at }, &harness.nodes[1]);
         harness
     };
-    grant(500).assert_no_violation();
-    grant(5_000).assert_only(Property::PreVoteByTheRule);
+    grant_pre_vote(500).assert_no_violation();
+    grant_pre_vote(5_000).assert_only_violation(Property::PreVoteByTheRule);
 }

@@ -1,6 +1,6 @@
-//! A harness for forged traces: fake nodes whose state the test sets, observed by the checks.
+//! A harness that feeds handwritten traces to `Checks`, using fake nodes whose state the test sets.
 
-use whitewater_check::checks::{Checks, State};
+use whitewater_check::checks::{Checks, StateMachineState};
 use whitewater_check::finding::Finding;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Kind, MessageInfo, Observation, Observe, Progress, Role};
@@ -8,23 +8,23 @@ use whitewater_check::operation::{Operation, Value};
 use whitewater_check::property::Property;
 use whitewater_check::types::{At, Command, Entry, Index, NodeId, Term};
 
-/// A node without logic. The test sets its state directly.
+/// A fake Raft node with no protocol logic. Tests set its fields directly.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct FakeNode {
     pub(crate) role: Role,
     pub(crate) term: Term,
-    pub(crate) commit: Index,
-    pub(crate) applied: Index,
-    /// The whole log. The checks must not read the entries that the snapshot covers.
+    pub(crate) commit_index: Index,
+    pub(crate) last_applied: Index,
+    /// The whole log, including compacted entries. Reading a compacted entry panics.
     pub(crate) log: Vec<Entry>,
     /// The index and term of the last entry that the snapshot covers.
-    pub(crate) snapshot: (Index, Term),
-    /// If set, reported as the last log index instead of the log's length.
-    pub(crate) claimed_last: Option<Index>,
-    /// The lowest index that changed since the node was last observed.
-    pub(crate) changed_from: Option<Index>,
+    pub(crate) snapshot_last: (Index, Term),
+    /// If set, the node reports this value as its last log index instead of the real one.
+    pub(crate) last_index_override: Option<Index>,
+    /// The lowest log index that changed since the checker last observed the node.
+    pub(crate) first_changed_index: Option<Index>,
     /// The match index and next index of each peer.
-    pub(crate) progress: Vec<Option<(Index, Index)>>,
+    pub(crate) peer_progress: Vec<Option<(Index, Index)>>,
     /// The active configuration, if the cluster supports membership changes.
     pub(crate) members: Option<Membership>,
     pub(crate) has_strict_lease: bool,
@@ -35,28 +35,28 @@ impl Observe for FakeNode {
         Observation {
             role: self.role,
             term: self.term,
-            commit_index: self.commit,
-            last_applied: self.applied,
-            last_index: self.claimed_last.unwrap_or(self.log.len() as Index),
-            changed_from: self.changed_from,
+            commit_index: self.commit_index,
+            last_applied: self.last_applied,
+            last_index: self.last_index_override.unwrap_or(self.log.len() as Index),
+            changed_from: self.first_changed_index,
         }
     }
 
     fn entry(&self, index: Index) -> Entry {
-        assert!(index > self.snapshot.0, "nobody has [{index}] any more");
+        assert!(index > self.snapshot_last.0, "nobody has [{index}] any more");
         self.log[index as usize - 1]
     }
 
     fn snapshot(&self) -> (Index, Term) {
-        self.snapshot
+        self.snapshot_last
     }
 
     fn seen(&mut self) {
-        self.changed_from = None;
+        self.first_changed_index = None;
     }
 
     fn progress(&self, peer: NodeId) -> Option<Progress> {
-        let (match_index, next_index) = self.progress.get(peer.slot()).copied().flatten()?;
+        let (match_index, next_index) = self.peer_progress.get(peer.slot()).copied().flatten()?;
         Some(Progress { match_index, next_index })
     }
 
@@ -69,38 +69,43 @@ impl Observe for FakeNode {
     }
 }
 
-/// An entry with command number `serial` of the first client, or a no-op if `serial` is 0.
+/// A log entry holding client 1's command with sequence number `serial`, or a no-op if that is 0.
 pub(crate) fn entry(term: Term, serial: u64) -> Entry {
     Entry { term, command: (serial > 0).then(|| Command::new(0, serial)) }
 }
 
-/// Entries of (term, serial) pairs.
-pub(crate) fn entries(pairs: &[(Term, u64)]) -> Vec<Entry> {
-    pairs.iter().map(|&(term, serial)| entry(term, serial)).collect()
+/// Builds log entries from (term, command sequence number) pairs.
+pub(crate) fn entries(term_serial_pairs: &[(Term, u64)]) -> Vec<Entry> {
+    term_serial_pairs.iter().map(|&(term, serial)| entry(term, serial)).collect()
 }
 
-/// A cluster of fake nodes observed by the checks. Nodes are numbered from 1, as in the output.
+/// A cluster of fake nodes, observed by `Checks`. Node numbers start at 1, matching names like n1.
 #[derive(Debug)]
 pub(crate) struct Harness {
     pub(crate) checks: Checks,
     pub(crate) nodes: Vec<FakeNode>,
-    step: u32,
+    current_step: u32,
     /// The number of operations that each client has invoked.
-    invoked: Vec<u64>,
+    invocation_counts: Vec<u64>,
 }
 
 impl Harness {
     /// A cluster that has not started.
-    pub(crate) fn unstarted(voters: u32) -> Self {
+    pub(crate) fn with_unstarted_nodes(voter_count: u32) -> Self {
         let mut checks = Checks::new();
-        checks.reset(voters);
-        Self { checks, nodes: vec![FakeNode::default(); voters as usize], step: 0, invoked: vec![] }
+        checks.reset(voter_count);
+        Self {
+            checks,
+            nodes: vec![FakeNode::default(); voter_count as usize],
+            current_step: 0,
+            invocation_counts: vec![],
+        }
     }
 
     /// A cluster in which every node has started with an empty disk.
-    pub(crate) fn new(voters: u32) -> Self {
-        let mut harness = Self::unstarted(voters);
-        (1..=voters as u8).for_each(|n| harness.start(n));
+    pub(crate) fn new(voter_count: u32) -> Self {
+        let mut harness = Self::with_unstarted_nodes(voter_count);
+        (1..=voter_count as u8).for_each(|n| harness.start(n));
         harness
     }
 
@@ -108,27 +113,27 @@ impl Harness {
         &mut self.nodes[usize::from(n) - 1]
     }
 
-    /// Advances to the next step, and returns its location on node `n`.
+    /// Advances the step counter, and returns the time and step number for an event on node `n`.
     pub(crate) fn next_step(&mut self, n: u8) -> At {
-        self.step += 1;
-        At { time: u64::from(self.step) * 1000, step: self.step, node: NodeId(n - 1) }
+        self.current_step += 1;
+        At { time: u64::from(self.current_step) * 1000, step: self.current_step, node: NodeId(n - 1) }
     }
 
     pub(crate) fn start(&mut self, n: u8) {
         let at = self.next_step(n);
-        self.checks.started(at, &self.nodes[usize::from(n) - 1]);
+        self.checks.on_start(at, &self.nodes[usize::from(n) - 1]);
         self.node(n).seen();
     }
 
-    pub(crate) fn step(&mut self, n: u8) {
+    pub(crate) fn finish_step(&mut self, n: u8) {
         let at = self.next_step(n);
-        self.checks.stepped(at, &self.nodes[usize::from(n) - 1]);
+        self.checks.on_step(at, &self.nodes[usize::from(n) - 1]);
         self.node(n).seen();
     }
 
     pub(crate) fn crash(&mut self, n: u8) {
         let at = self.next_step(n);
-        self.checks.crashed(at);
+        self.checks.on_crash(at);
     }
 
     /// Restarts node `n` with this term and log, which should match its disk.
@@ -139,87 +144,111 @@ impl Harness {
 
     pub(crate) fn persist_term(&mut self, n: u8, term: Term, vote: Option<u8>) {
         let at = self.next_step(n);
-        self.checks.durable(at, Some((term, vote.map(|vote| NodeId(vote - 1)))), None);
+        self.checks.on_durable(at, Some((term, vote.map(|vote| NodeId(vote - 1)))), None);
     }
 
-    pub(crate) fn persist_log(&mut self, n: u8, from: Index, entries: &[Entry]) {
+    pub(crate) fn persist_log(&mut self, n: u8, first_index: Index, entries: &[Entry]) {
         let at = self.next_step(n);
-        self.checks.durable(at, None, Some((from, entries)));
+        self.checks.on_durable(at, None, Some((first_index, entries)));
     }
 
-    /// Persists on node `n` a snapshot with this last index and term, followed by these entries.
-    pub(crate) fn persist_snapshot(&mut self, n: u8, last: (Index, Term), tail: &[(Term, u64)]) {
+    /// Persists on node `n` a snapshot that ends at `last_included` (index and term), followed by the log
+    /// entries in `log_suffix`.
+    pub(crate) fn persist_snapshot(
+        &mut self,
+        n: u8,
+        last_included: (Index, Term),
+        log_suffix: &[(Term, u64)],
+    ) {
         let at = self.next_step(n);
-        let tail = entries(tail);
-        self.checks.durable_snapshot(at, last, Some((last.0.saturating_add(1), &tail)), &tail);
+        let log_suffix = entries(log_suffix);
+        self.checks.on_durable_snapshot(
+            at,
+            last_included,
+            Some((last_included.0.saturating_add(1), &log_suffix)),
+            &log_suffix,
+        );
     }
 
-    /// Node `n` restores a snapshot up to `index`, whose state has this applied index and hash.
-    pub(crate) fn restore(&mut self, n: u8, index: Index, applied: Index, hash: u64) {
+    /// Node `n` restores a snapshot that covers the log up to `index`. The restored state machine has
+    /// the given applied index and state hash.
+    pub(crate) fn restore_snapshot(&mut self, n: u8, index: Index, applied_index: Index, state_hash: u64) {
         let at = self.next_step(n);
-        self.checks.restored(at, index, State { applied, hash });
+        self.checks.on_snapshot_restore(
+            at,
+            index,
+            StateMachineState { applied: applied_index, hash: state_hash },
+        );
     }
 
     pub(crate) fn send(&mut self, n: u8, to: u8, message: MessageInfo) {
         let at = self.next_step(n);
-        self.checks.sent(at, NodeId(to - 1), &message);
+        self.checks.on_send(at, NodeId(to - 1), &message);
     }
 
     pub(crate) fn receive(&mut self, n: u8, from: u8, message: MessageInfo) {
         let at = self.next_step(n);
-        self.checks.received(at, NodeId(from - 1), &message);
+        self.checks.on_receive(at, NodeId(from - 1), &message);
     }
 
-    /// Applies command number `serial` of the first client, invoking it first if necessary.
-    pub(crate) fn apply(&mut self, n: u8, index: Index, serial: u64, hash: u64) {
-        while self.invoked.first().is_none_or(|&invoked| invoked < serial) {
+    /// Node `n` applies client 1's command with sequence number `serial`. The command is invoked first
+    /// if the client has not sent it yet.
+    pub(crate) fn apply(&mut self, n: u8, index: Index, serial: u64, state_hash: u64) {
+        while self.invocation_counts.first().is_none_or(|&invocation_count| invocation_count < serial) {
             self.invoke(1, Operation::Put { key: 1, value: serial });
         }
         let at = self.next_step(n);
-        self.checks.applied(at, index, entry(0, serial).command, 0, hash);
+        self.checks.on_apply(at, index, entry(0, serial).command, 0, state_hash);
     }
 
-    /// Invokes the next operation of a client. Clients are numbered from 1, as in the output.
+    /// Invokes a client's next operation. Client numbers start at 1, matching names like c1.
     pub(crate) fn invoke(&mut self, client_number: u32, operation: Operation) -> Command {
         let client = client_number as usize - 1;
-        self.invoked.resize(self.invoked.len().max(client + 1), 0);
-        self.invoked[client] += 1;
-        let command = Command::new(client_number - 1, self.invoked[client]);
+        self.invocation_counts.resize(self.invocation_counts.len().max(client + 1), 0);
+        self.invocation_counts[client] += 1;
+        let command = Command::new(client_number - 1, self.invocation_counts[client]);
         let at = self.next_step(1);
-        self.checks.invoked(at, command, operation);
+        self.checks.on_invoke(at, command, operation);
         command
     }
 
-    /// Node `n` applies a command with this result, and its state is then `hash`.
-    pub(crate) fn apply_with(&mut self, n: u8, index: Index, command: Command, result: Value, hash: u64) {
+    /// Node `n` applies `command` at `index`, producing `result` and a state with hash `state_hash`.
+    pub(crate) fn apply_with_result(
+        &mut self,
+        n: u8,
+        index: Index,
+        command: Command,
+        result: Value,
+        state_hash: u64,
+    ) {
         let at = self.next_step(n);
-        self.checks.applied(at, index, Some(command), result, hash);
+        self.checks.on_apply(at, index, Some(command), result, state_hash);
     }
 
     /// Node `n` answers a client.
     pub(crate) fn reply(&mut self, n: u8, command: Command, result: Value) {
         let at = self.next_step(n);
-        self.checks.answered(at, command, result, None);
+        self.checks.on_response(at, command, result, None);
     }
 
-    /// Node `n` serves a read from its local state at an index, bypassing the log.
-    pub(crate) fn reply_at(&mut self, n: u8, command: Command, result: Value, read_at: Index) {
+    /// Node `n` serves a read from its state machine as of log index `read_index`, bypassing the log.
+    pub(crate) fn reply_to_local_read(&mut self, n: u8, command: Command, result: Value, read_index: Index) {
         let at = self.next_step(n);
-        self.checks.answered(at, command, result, Some(read_at));
+        self.checks.on_response(at, command, result, Some(read_index));
     }
 
-    pub(crate) fn wipe(&mut self, n: u8) {
+    pub(crate) fn wipe_disk(&mut self, n: u8) {
         let at = self.next_step(n);
-        self.checks.wiped(at);
+        self.checks.on_wipe(at);
     }
 
-    /// Node `n` replaces its in-memory log from index `from` on, and ends its step.
-    pub(crate) fn set_log(&mut self, n: u8, from: Index, new_entries: &[(Term, u64)]) {
+    /// Node `n` replaces its in-memory log from index `first_index` onwards. The checker then observes it.
+    pub(crate) fn set_log(&mut self, n: u8, first_index: Index, new_entries: &[(Term, u64)]) {
         let node = self.node(n);
-        node.log.truncate(from as usize - 1);
+        node.log.truncate(first_index as usize - 1);
         node.log.extend(entries(new_entries));
-        node.changed_from = Some(from);
-        self.step(n);
+        node.first_changed_index = Some(first_index);
+        self.finish_step(n);
     }
 
     /// Like `set_log`, but the entries are persisted before the step ends.
@@ -228,27 +257,28 @@ impl Harness {
         self.set_log(n, from, new_entries);
     }
 
-    /// Node `n` compacts its log up to `index`, and ends its step.
+    /// Node `n` compacts its log up to `index`. The checker then observes the node.
     pub(crate) fn compact(&mut self, n: u8, index: Index) {
         let node = self.node(n);
-        (node.snapshot, node.changed_from) = ((index, node.log[index as usize - 1].term), Some(index + 1));
-        self.step(n);
+        (node.snapshot_last, node.first_changed_index) =
+            ((index, node.log[index as usize - 1].term), Some(index + 1));
+        self.finish_step(n);
     }
 
-    /// Node `n` replaces its log with a snapshot that covers these entries, and ends its step.
-    pub(crate) fn install(&mut self, n: u8, log: &[(Term, u64)]) {
+    /// Node `n` replaces its log with a snapshot that covers all the entries in `log`.
+    pub(crate) fn install_snapshot(&mut self, n: u8, log: &[(Term, u64)]) {
         self.node(n).log = entries(log);
         self.compact(n, log.len() as Index);
     }
 
     pub(crate) fn commit(&mut self, n: u8, index: Index) {
-        self.node(n).commit = index;
-        self.step(n);
+        self.node(n).commit_index = index;
+        self.finish_step(n);
     }
 
-    pub(crate) fn set_role(&mut self, n: u8, set_role: Role, term: Term) {
-        (self.node(n).role, self.node(n).term) = (set_role, term);
-        self.step(n);
+    pub(crate) fn set_role(&mut self, n: u8, role: Role, term: Term) {
+        (self.node(n).role, self.node(n).term) = (role, term);
+        self.finish_step(n);
     }
 
     /// Node `n` starts an election in `term` and receives valid votes from `voters`, but does not
@@ -261,7 +291,7 @@ impl Harness {
         self.set_role(n, Role::Candidate, term);
         for &voter in voters {
             self.persist_term(voter, term, Some(n));
-            self.send(voter, n, granted(term, true));
+            self.send(voter, n, vote_reply(term, true));
             self.set_role(voter, Role::Follower, term);
         }
     }
@@ -285,27 +315,27 @@ impl Harness {
         assert!(self.checks.findings().is_empty(), "{:#?}", self.checks.findings());
     }
 
-    /// Asserts that this property was violated, and no other.
+    /// Asserts that `property` is the only violated property, and returns the violation.
     #[track_caller]
-    pub(crate) fn assert_only(&self, property: Property) -> &Finding {
+    pub(crate) fn assert_only_violation(&self, property: Property) -> &Finding {
         let findings = self.checks.findings();
-        let mut violated: Vec<_> =
-            findings.early().iter().map(|invariant| invariant.finding.property).collect();
-        violated.extend(findings.outcome().map(|finding| finding.property));
-        assert_eq!(violated, [property], "{findings:#?}");
-        findings.of(property).expect("it is among them")
+        let mut violated_properties: Vec<_> =
+            findings.invariant_violations().iter().map(|violation| violation.finding.property).collect();
+        violated_properties.extend(findings.safety_violation().map(|finding| finding.property));
+        assert_eq!(violated_properties, [property], "{findings:#?}");
+        findings.violation_of(property).expect("it is among them")
     }
 
-    /// Asserts that this property was violated, possibly with others.
+    /// Asserts that `property` is among the violated properties, and returns the violation.
     #[track_caller]
     pub(crate) fn assert_violated(&self, property: Property) -> &Finding {
         let findings = self.checks.findings();
-        findings.of(property).unwrap_or_else(|| panic!("{property} is not among {findings:#?}"))
+        findings.violation_of(property).unwrap_or_else(|| panic!("{property} is not among {findings:#?}"))
     }
 }
 
-/// The text of each fact of a violation.
-pub(crate) fn fact_texts(finding: &Finding) -> Vec<&str> {
+/// The lines of text that describe a violation.
+pub(crate) fn violation_lines(finding: &Finding) -> Vec<&str> {
     finding.facts.iter().map(|fact| fact.text.as_str()).collect()
 }
 
@@ -313,12 +343,18 @@ pub(crate) fn request_vote(term: Term) -> MessageInfo {
     MessageInfo { kind: Kind::RequestVote, term, ..MessageInfo::default() }
 }
 
-pub(crate) fn granted(term: Term, granted: bool) -> MessageInfo {
+pub(crate) fn vote_reply(term: Term, granted: bool) -> MessageInfo {
     MessageInfo { kind: Kind::RequestVoteReply, term, granted: Some(granted), ..MessageInfo::default() }
 }
 
-pub(crate) fn append(term: Term, prev_log_index: Index, entries: u32) -> MessageInfo {
-    MessageInfo { kind: Kind::AppendEntries, term, prev_log_index, entries, ..MessageInfo::default() }
+pub(crate) fn append_entries(term: Term, prev_log_index: Index, entry_count: u32) -> MessageInfo {
+    MessageInfo {
+        kind: Kind::AppendEntries,
+        term,
+        prev_log_index,
+        entries: entry_count,
+        ..MessageInfo::default()
+    }
 }
 
 pub(crate) fn append_ack(term: Term, index: Index) -> MessageInfo {

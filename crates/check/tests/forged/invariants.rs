@@ -1,6 +1,9 @@
-//! Each protocol invariant's checker rejects a forged trace and accepts a similar valid one.
+//! Tests the checkers of Raft's protocol invariants. Each checker must reject a handwritten faulty
+//! trace and accept a similar valid trace.
 
-use crate::harness::{FakeNode, Harness, append, append_ack, entries, fact_texts, granted, request_vote};
+use crate::harness::{
+    FakeNode, Harness, append_ack, append_entries, entries, request_vote, violation_lines, vote_reply,
+};
 use whitewater_check::observe::{Kind, MessageInfo, Role};
 use whitewater_check::property::Property;
 
@@ -8,11 +11,11 @@ use whitewater_check::property::Property;
 fn election_quorum_check_rejects_vote_counted_twice() {
     let mut harness = Harness::new(5);
     harness.gather_votes(1, 2, &[2]);
-    harness.send(2, 1, granted(2, true));
+    harness.send(2, 1, vote_reply(2, true));
     harness.set_role(1, Role::Leader, 2);
-    let finding = harness.assert_only(Property::ElectedByAQuorum);
+    let finding = harness.assert_only_violation(Property::ElectedByAQuorum);
     assert_eq!(
-        fact_texts(finding),
+        violation_lines(finding),
         [
             "n1 has votes for term 2 only from {n1, n2}",
             "n1 became leader of term 2, which requires 3 of 5 votes"
@@ -27,14 +30,14 @@ fn election_quorum_check_rejects_votes_from_earlier_term() {
     harness.persist_term(1, 2, Some(1));
     harness.set_role(1, Role::Candidate, 2);
     harness.set_role(1, Role::Leader, 2);
-    harness.assert_only(Property::ElectedByAQuorum);
+    harness.assert_only_violation(Property::ElectedByAQuorum);
 }
 
 #[test]
 fn election_quorum_check_rejects_half_of_even_cluster() {
     let mut harness = Harness::new(4);
     harness.elect(1, 1, &[2]);
-    harness.assert_only(Property::ElectedByAQuorum);
+    harness.assert_only_violation(Property::ElectedByAQuorum);
 }
 
 #[test]
@@ -42,21 +45,21 @@ fn election_quorum_check_does_not_count_refused_votes() {
     let mut harness = Harness::new(3);
     harness.gather_votes(1, 1, &[]);
     harness.persist_term(2, 1, None);
-    harness.send(2, 1, granted(1, false));
+    harness.send(2, 1, vote_reply(1, false));
     harness.set_role(1, Role::Leader, 1);
-    harness.assert_only(Property::ElectedByAQuorum);
+    harness.assert_only_violation(Property::ElectedByAQuorum);
 }
 
 #[test]
-fn election_quorum_check_accepts_majority_and_single_node() {
+fn election_by_majority_is_accepted_including_in_single_node_cluster() {
     let mut harness = Harness::new(5);
     harness.elect(1, 1, &[2, 3]);
     harness.assert_no_violation();
-    assert!(harness.checks.observed(Property::ElectedByAQuorum));
+    assert!(harness.checks.was_checked(Property::ElectedByAQuorum));
     let mut single_node = Harness::new(1);
     single_node.elect(1, 1, &[]);
     single_node.assert_no_violation();
-    assert!(single_node.checks.observed(Property::ElectedByAQuorum));
+    assert!(single_node.checks.was_checked(Property::ElectedByAQuorum));
 }
 
 #[test]
@@ -66,29 +69,29 @@ fn election_quorum_check_is_skipped_if_votes_are_not_reported() {
     harness.send(2, 1, MessageInfo { kind: Kind::Other, term: 1, ..MessageInfo::default() });
     harness.set_role(1, Role::Leader, 1);
     harness.assert_no_violation();
-    assert!(!harness.checks.observed(Property::ElectedByAQuorum));
-    assert!(harness.checks.observed(Property::ElectionSafety));
+    assert!(!harness.checks.was_checked(Property::ElectedByAQuorum));
+    assert!(harness.checks.was_checked(Property::ElectionSafety));
 }
 
 #[test]
-fn commit_durability_rejects_counting_an_unsynced_entry() {
+fn commit_that_counts_an_unsynced_entry_is_rejected() {
     let mut harness = Harness::new(3);
     harness.elect(1, 1, &[2]);
     harness.set_durable_log(2, 1, &[(1, 0)]);
     harness.set_log(1, 1, &[(1, 0)]);
     harness.commit(1, 1);
-    let finding = harness.assert_only(Property::CommitDurability);
-    assert_eq!(fact_texts(finding), ["n1 committed index 1", "entry 1 is durable on 1 of 3 voters"]);
+    let finding = harness.assert_only_violation(Property::CommitDurability);
+    assert_eq!(violation_lines(finding), ["n1 committed index 1", "entry 1 is durable on 1 of 3 voters"]);
 }
 
 #[test]
-fn commit_durability_does_not_count_conflicting_entries() {
+fn conflicting_entries_do_not_count_towards_commit_quorum() {
     let mut harness = Harness::new(3);
     harness.elect(1, 2, &[2]);
     harness.set_durable_log(2, 1, &[(1, 5), (1, 6)]);
     harness.set_durable_log(1, 1, &[(2, 0), (2, 1)]);
     harness.commit(1, 2);
-    harness.assert_only(Property::CommitDurability);
+    harness.assert_only_violation(Property::CommitDurability);
 }
 
 #[test]
@@ -101,7 +104,7 @@ fn commit_durability_rejects_follower_committing_unreplicated_entry() {
     harness.commit(1, 1);
     harness.assert_no_violation();
     harness.commit(3, 1);
-    harness.assert_only(Property::CommitDurability);
+    harness.assert_only_violation(Property::CommitDurability);
 }
 
 #[test]
@@ -116,7 +119,7 @@ fn commit_durability_rejects_truncating_a_committed_entry() {
     harness.assert_no_violation();
     harness.persist_log(2, 2, &[]);
     assert_eq!(
-        fact_texts(harness.assert_only(Property::CommitDurability)),
+        violation_lines(harness.assert_only_violation(Property::CommitDurability)),
         [
             "n1 committed index 2 while it was durable on a quorum",
             "n2's durable log was truncated or overwritten from index 2, leaving entry 2 on 1 of 3 voters"
@@ -125,7 +128,7 @@ fn commit_durability_rejects_truncating_a_committed_entry() {
 }
 
 #[test]
-fn commit_durability_accepts_a_majority_and_late_followers() {
+fn follower_may_commit_unsynced_entries_that_are_durable_on_a_majority() {
     let mut harness = Harness::new(5);
     harness.elect(1, 1, &[2, 3]);
     for n in [1, 2, 3] {
@@ -136,26 +139,26 @@ fn commit_durability_accepts_a_majority_and_late_followers() {
     harness.set_log(4, 1, &[(1, 0), (1, 1)]);
     harness.commit(4, 2);
     harness.assert_no_violation();
-    assert!(harness.checks.observed(Property::CommitDurability));
+    assert!(harness.checks.was_checked(Property::CommitDurability));
 }
 
 #[test]
-fn commit_rule_rejects_committing_old_term_entry_by_counting() {
+fn committing_old_term_entry_by_counting_replicas_is_rejected() {
     let mut harness = Harness::new(3);
     for n in [1, 2] {
         harness.set_durable_log(n, 1, &[(1, 1)]);
     }
     harness.elect(1, 3, &[2]);
     harness.commit(1, 1);
-    let finding = harness.assert_only(Property::CommittedByTheRule);
+    let finding = harness.assert_only_violation(Property::CommittedByTheRule);
     assert_eq!(
-        fact_texts(finding),
+        violation_lines(finding),
         ["n1's commitIndex was 0", "n1, leader of term 3, advanced commitIndex to entry 1 (term 1)"]
     );
 }
 
 #[test]
-fn commit_rule_accepts_indirect_and_follower_commits() {
+fn old_term_entry_may_commit_together_with_current_term_entry() {
     let mut harness = Harness::new(3);
     for n in [1, 2] {
         harness.set_durable_log(n, 1, &[(1, 1)]);
@@ -167,57 +170,58 @@ fn commit_rule_accepts_indirect_and_follower_commits() {
     harness.commit(1, 2);
     harness.commit(2, 1);
     harness.assert_no_violation();
-    assert!(harness.checks.observed(Property::CommittedByTheRule));
+    assert!(harness.checks.was_checked(Property::CommittedByTheRule));
 }
 
 #[test]
-fn one_vote_a_term_rejects_votes_for_two_candidates() {
+fn voting_for_two_candidates_in_one_term_is_rejected() {
     let mut harness = Harness::new(3);
     harness.persist_term(3, 2, Some(1));
-    harness.send(3, 1, granted(2, true));
+    harness.send(3, 1, vote_reply(2, true));
     harness.persist_term(3, 2, Some(2));
-    harness.send(3, 2, granted(2, true));
-    let finding = harness.assert_only(Property::OneVoteATerm);
-    assert_eq!(fact_texts(finding), ["n3 voted for n1 in term 2", "n3 voted for n2 in term 2"]);
+    harness.send(3, 2, vote_reply(2, true));
+    let finding = harness.assert_only_violation(Property::OneVoteATerm);
+    assert_eq!(violation_lines(finding), ["n3 voted for n1 in term 2", "n3 voted for n2 in term 2"]);
 }
 
-/// noraft stores the leader in its vote field, and then grants that leader's late vote request.
+/// The noraft library stores the current leader in `votedFor`, and so grants a delayed RequestVote
+/// from that leader even after voting for another candidate.
 #[test]
-fn one_vote_a_term_accepts_a_late_grant_to_the_leader_of_the_term() {
+fn second_vote_in_a_term_is_accepted_only_for_the_elected_leader() {
     let mut harness = Harness::new(5);
     harness.persist_term(5, 2, Some(4));
-    harness.send(5, 4, granted(2, true));
+    harness.send(5, 4, vote_reply(2, true));
     harness.elect(1, 2, &[2, 3]);
     harness.persist_term(5, 2, Some(1));
-    harness.send(5, 1, granted(2, true));
+    harness.send(5, 1, vote_reply(2, true));
     harness.assert_no_violation();
-    harness.send(5, 3, granted(2, true));
+    harness.send(5, 3, vote_reply(2, true));
     harness.assert_violated(Property::OneVoteATerm);
 }
 
 #[test]
-fn one_vote_a_term_rejects_candidate_voting_again_after_restart() {
+fn candidate_voting_again_in_same_term_after_restart_is_rejected() {
     let mut harness = Harness::new(3);
     harness.persist_term(1, 2, Some(1));
     harness.send(1, 2, request_vote(2));
     harness.crash(1);
     harness.persist_term(1, 2, Some(3));
     harness.restart(1, 2, vec![]);
-    harness.send(1, 3, granted(2, true));
-    harness.assert_only(Property::OneVoteATerm);
+    harness.send(1, 3, vote_reply(2, true));
+    harness.assert_only_violation(Property::OneVoteATerm);
 }
 
 #[test]
-fn one_vote_a_term_accepts_repeats_refusals_and_new_terms() {
+fn repeated_refused_and_next_term_votes_are_not_double_votes() {
     let mut harness = Harness::new(3);
     harness.persist_term(3, 2, Some(1));
-    harness.send(3, 1, granted(2, true));
-    harness.send(3, 1, granted(2, true));
-    harness.send(3, 2, granted(2, false));
+    harness.send(3, 1, vote_reply(2, true));
+    harness.send(3, 1, vote_reply(2, true));
+    harness.send(3, 2, vote_reply(2, false));
     harness.persist_term(3, 3, Some(2));
-    harness.send(3, 2, granted(3, true));
+    harness.send(3, 2, vote_reply(3, true));
     harness.assert_no_violation();
-    assert!(harness.checks.observed(Property::OneVoteATerm));
+    assert!(harness.checks.was_checked(Property::OneVoteATerm));
 }
 
 #[test]
@@ -225,7 +229,10 @@ fn term_decrease_without_restart_is_rejected() {
     let mut harness = Harness::new(3);
     harness.set_role(1, Role::Follower, 4);
     harness.set_role(1, Role::Follower, 3);
-    assert_eq!(fact_texts(harness.assert_only(Property::TermsGoUp)), ["n1 is in term 4", "n1 is in term 3"]);
+    assert_eq!(
+        violation_lines(harness.assert_only_violation(Property::TermsGoUp)),
+        ["n1 is in term 4", "n1 is in term 3"]
+    );
 }
 
 #[test]
@@ -235,7 +242,7 @@ fn restart_below_persisted_term_is_rejected() {
     harness.crash(1);
     harness.restart(1, 3, vec![]);
     assert_eq!(
-        fact_texts(harness.assert_only(Property::TermsGoUp)),
+        violation_lines(harness.assert_only_violation(Property::TermsGoUp)),
         ["n1 persisted term 4 before it restarted", "n1 is in term 3"]
     );
 }
@@ -243,11 +250,11 @@ fn restart_below_persisted_term_is_rejected() {
 #[test]
 fn restart_below_previously_sent_term_is_rejected() {
     let mut harness = Harness::new(3);
-    harness.send(1, 2, append(4, 0, 0));
+    harness.send(1, 2, append_entries(4, 0, 0));
     harness.crash(1);
     harness.restart(1, 0, vec![]);
     assert_eq!(
-        fact_texts(harness.assert_violated(Property::TermsGoUp))[0],
+        violation_lines(harness.assert_violated(Property::TermsGoUp))[0],
         "n1 sent a message with term 4 before it restarted"
     );
 }
@@ -260,73 +267,73 @@ fn restart_may_lose_unsynced_term_that_was_never_sent() {
     harness.crash(1);
     harness.restart(1, 4, vec![]);
     harness.assert_no_violation();
-    assert!(harness.checks.observed(Property::TermsGoUp));
+    assert!(harness.checks.was_checked(Property::TermsGoUp));
 }
 
 #[test]
-fn persist_before_send_rejects_unpersisted_term() {
+fn sending_message_before_persisting_its_term_is_rejected() {
     let mut harness = Harness::new(3);
     harness.persist_term(1, 2, None);
-    harness.send(1, 2, append(3, 0, 0));
-    let finding = harness.assert_only(Property::PersistBeforeSend);
+    harness.send(1, 2, append_entries(3, 0, 0));
+    let finding = harness.assert_only_violation(Property::PersistBeforeSend);
     assert_eq!(
-        fact_texts(finding),
+        violation_lines(finding),
         ["n1 has persisted term 2 and no vote", "n1 sent AppendEntries with term 3 to n2"]
     );
 }
 
 #[test]
-fn persist_before_send_rejects_unpersisted_vote_and_counted_self_vote() {
-    for message in [granted(2, true), request_vote(2)] {
+fn using_a_vote_before_persisting_it_is_rejected() {
+    for message in [vote_reply(2, true), request_vote(2)] {
         let mut harness = Harness::new(3);
         harness.persist_term(1, 2, None);
         harness.send(1, 2, message);
         if message.kind == Kind::RequestVote {
             harness.set_role(1, Role::Leader, 2);
         }
-        harness.assert_only(Property::PersistBeforeSend);
+        harness.assert_only_violation(Property::PersistBeforeSend);
     }
 }
 
 #[test]
-fn persist_before_send_rejects_ack_before_sync() {
+fn acknowledging_entry_before_fsync_is_rejected() {
     let mut harness = Harness::new(3);
     harness.persist_term(2, 1, None);
     harness.send(2, 1, append_ack(1, 1));
     harness.set_durable_log(2, 1, &[(1, 0)]);
-    let finding = harness.assert_only(Property::PersistBeforeSend);
-    assert_eq!(fact_texts(finding), ["n2 has not persisted entry 1", "n2 acknowledged entry 1 to n1"]);
+    let finding = harness.assert_only_violation(Property::PersistBeforeSend);
+    assert_eq!(violation_lines(finding), ["n2 has not persisted entry 1", "n2 acknowledged entry 1 to n1"]);
 }
 
 #[test]
-fn persist_before_send_rejects_ack_of_entry_that_differs_on_disk() {
+fn acknowledging_entry_that_differs_on_disk_is_rejected() {
     let mut harness = Harness::new(3);
     harness.persist_term(2, 2, None);
     harness.set_durable_log(2, 1, &[(1, 0), (1, 1)]);
     harness.send(2, 1, append_ack(2, 2));
     harness.set_log(2, 2, &[(2, 5)]);
-    harness.assert_only(Property::PersistBeforeSend);
+    harness.assert_only_violation(Property::PersistBeforeSend);
 }
 
 #[test]
-fn persist_before_send_accepts_sync_then_send_in_one_step() {
+fn sending_replies_after_fsync_is_accepted() {
     let mut harness = Harness::new(3);
     harness.persist_term(2, 3, Some(1));
-    harness.send(2, 1, granted(3, true));
+    harness.send(2, 1, vote_reply(3, true));
     harness.persist_log(2, 1, &entries(&[(1, 0), (3, 1)]));
     harness.send(2, 1, append_ack(3, 2));
     harness.send(2, 1, append_ack(3, 0));
     harness.set_log(2, 1, &[(1, 0), (3, 1)]);
     harness.send(2, 1, append_ack(2, 1));
     harness.persist_term(2, 4, None);
-    harness.send(2, 1, granted(3, true));
-    harness.step(2);
+    harness.send(2, 1, vote_reply(3, true));
+    harness.finish_step(2);
     harness.assert_no_violation();
-    assert!(harness.checks.observed(Property::PersistBeforeSend));
+    assert!(harness.checks.was_checked(Property::PersistBeforeSend));
 }
 
 #[test]
-fn persist_before_send_ignores_ack_in_step_interrupted_by_crash() {
+fn append_ack_is_not_checked_if_node_crashes_before_being_observed() {
     let mut harness = Harness::new(3);
     harness.persist_term(2, 1, None);
     harness.send(2, 1, append_ack(1, 1));
@@ -336,50 +343,50 @@ fn persist_before_send_ignores_ack_in_step_interrupted_by_crash() {
 }
 
 #[test]
-fn monotonicity_rejects_decreasing_commit_or_applied_index() {
+fn decreasing_commit_or_applied_index_is_rejected() {
     let mut harness = Harness::new(1);
     harness.set_durable_log(1, 1, &[(0, 1), (0, 2)]);
-    (harness.node(1).commit, harness.node(1).applied) = (2, 2);
-    harness.step(1);
+    (harness.node(1).commit_index, harness.node(1).last_applied) = (2, 2);
+    harness.finish_step(1);
     harness.assert_no_violation();
-    harness.node(1).applied = 1;
-    harness.step(1);
+    harness.node(1).last_applied = 1;
+    harness.finish_step(1);
     assert_eq!(
-        fact_texts(harness.assert_only(Property::Monotonicity)),
+        violation_lines(harness.assert_only_violation(Property::Monotonicity)),
         ["n1's lastApplied is 2", "n1's lastApplied is 1"]
     );
     harness.commit(1, 1);
-    assert_eq!(harness.checks.findings().early()[0].count, 2);
+    assert_eq!(harness.checks.findings().invariant_violations()[0].count, 2);
 }
 
 #[test]
-fn monotonicity_rejects_applied_past_commit_and_commit_past_log() {
+fn applied_commit_and_last_log_indexes_must_be_in_order() {
     let mut harness = Harness::new(1);
     harness.set_durable_log(1, 1, &[(0, 1), (0, 2)]);
-    harness.node(1).applied = 1;
-    harness.step(1);
-    let finding = harness.assert_only(Property::Monotonicity);
-    assert_eq!(fact_texts(finding), ["n1's commitIndex is 0", "n1's lastApplied is 1"]);
+    harness.node(1).last_applied = 1;
+    harness.finish_step(1);
+    let finding = harness.assert_only_violation(Property::Monotonicity);
+    assert_eq!(violation_lines(finding), ["n1's commitIndex is 0", "n1's lastApplied is 1"]);
 
     let mut harness = Harness::new(1);
     harness.commit(1, 1);
-    let finding = harness.assert_only(Property::Monotonicity);
-    assert_eq!(fact_texts(finding), ["n1's last log index is 0", "n1's commitIndex is 1"]);
+    let finding = harness.assert_only_violation(Property::Monotonicity);
+    assert_eq!(violation_lines(finding), ["n1's last log index is 0", "n1's commitIndex is 1"]);
 }
 
 #[test]
-fn monotonicity_rejects_match_index_decreasing_or_reaching_next_index() {
-    let leader_with_progress = |progress| {
+fn match_index_must_not_decrease_or_reach_next_index() {
+    let leader_with_progress = |match_and_next_index| {
         let mut harness = Harness::new(3);
         harness.elect(1, 1, &[2]);
-        harness.node(1).progress = vec![None, Some((3, 4)), None];
+        harness.node(1).peer_progress = vec![None, Some((3, 4)), None];
         harness.receive(1, 2, append_ack(1, 3));
-        harness.step(1);
+        harness.finish_step(1);
         harness.assert_no_violation();
-        harness.node(1).progress[1] = Some(progress);
+        harness.node(1).peer_progress[1] = Some(match_and_next_index);
         harness
     };
-    for (progress, expected_facts) in [
+    for (match_and_next_index, expected_lines) in [
         (
             (2, 4),
             [
@@ -395,30 +402,33 @@ fn monotonicity_rejects_match_index_decreasing_or_reaching_next_index() {
             ],
         ),
     ] {
-        let mut harness = leader_with_progress(progress);
-        harness.step(1);
+        let mut harness = leader_with_progress(match_and_next_index);
+        harness.finish_step(1);
         harness.assert_no_violation();
-        harness.send(1, 2, append(1, 0, 0));
-        harness.step(1);
-        assert_eq!(fact_texts(harness.assert_only(Property::Monotonicity)), expected_facts);
-        let mut audited = leader_with_progress(progress);
-        audited.audit();
-        assert_eq!(fact_texts(audited.assert_only(Property::Monotonicity)), expected_facts);
+        harness.send(1, 2, append_entries(1, 0, 0));
+        harness.finish_step(1);
+        assert_eq!(violation_lines(harness.assert_only_violation(Property::Monotonicity)), expected_lines);
+        let mut audited_harness = leader_with_progress(match_and_next_index);
+        audited_harness.audit();
+        assert_eq!(
+            violation_lines(audited_harness.assert_only_violation(Property::Monotonicity)),
+            expected_lines
+        );
     }
 }
 
 #[test]
-fn monotonicity_allows_reset_on_reelection_and_restart() {
+fn volatile_indexes_may_reset_on_reelection_or_restart() {
     let mut harness = Harness::new(3);
     harness.elect(1, 1, &[2]);
-    harness.node(1).progress = vec![None, Some((3, 4)), None];
+    harness.node(1).peer_progress = vec![None, Some((3, 4)), None];
     harness.receive(1, 2, append_ack(1, 3));
-    harness.step(1);
+    harness.finish_step(1);
     harness.set_role(1, Role::Follower, 2);
-    harness.node(1).progress[1] = Some((0, 9));
+    harness.node(1).peer_progress[1] = Some((0, 9));
     harness.elect(1, 3, &[2]);
     harness.receive(1, 2, append_ack(3, 0));
-    harness.step(1);
+    harness.finish_step(1);
     for n in [1, 2] {
         harness.set_durable_log(n, 1, &[(3, 0)]);
     }
@@ -426,13 +436,13 @@ fn monotonicity_allows_reset_on_reelection_and_restart() {
     harness.crash(1);
     harness.restart(1, 3, entries(&[(3, 0)]));
     harness.assert_no_violation();
-    assert!(harness.checks.observed(Property::Monotonicity));
+    assert!(harness.checks.was_checked(Property::Monotonicity));
 }
 
-/// A single node can become leader in the step in which it starts, with a snapshot that covers
-/// entries of earlier terms.
+/// In a single-node cluster, the node can become leader immediately at startup, with a snapshot
+/// that covers entries of earlier terms.
 #[test]
-fn commit_rule_accepts_snapshot_entries_when_node_starts_as_leader() {
+fn node_starting_as_leader_may_treat_old_term_snapshot_as_committed() {
     let mut harness = Harness::new(1);
     harness.set_durable_log(1, 1, &[(1, 1), (1, 2)]);
     harness.commit(1, 2);
@@ -441,20 +451,20 @@ fn commit_rule_accepts_snapshot_entries_when_node_starts_as_leader() {
     *harness.node(1) = FakeNode {
         role: Role::Leader,
         term: 2,
-        commit: 2,
-        applied: 2,
-        snapshot: (2, 1),
+        commit_index: 2,
+        last_applied: 2,
+        snapshot_last: (2, 1),
         log,
         ..FakeNode::default()
     };
     harness.start(1);
-    harness.step(1);
+    harness.finish_step(1);
     assert!(
         harness
             .checks
             .findings()
-            .early()
+            .invariant_violations()
             .iter()
-            .all(|invariant| invariant.finding.property != Property::CommittedByTheRule)
+            .all(|violation| violation.finding.property != Property::CommittedByTheRule)
     );
 }

@@ -1,4 +1,5 @@
-//! Forged traces: each checker must reject a violating trace and accept a similar valid one.
+//! Tests the property checkers with handwritten event traces. Each checker must reject a trace
+//! that violates its property, and accept a similar valid trace.
 
 mod audits;
 mod clients;

@@ -1,30 +1,36 @@
-//! The manual's page on properties lists every property and marker as the code defines it.
+//! Tests that the manual's `properties.md` lists every checked property and coverage marker, with
+//! the same text as the code.
 
 use whitewater_check::markers::Marker;
-use whitewater_check::property::{Class, Property};
+use whitewater_check::property::{Property, PropertyClass};
 
-fn assert_listed(heading: &str, row: &str) {
-    let page = include_str!("../../../whitewater/docs/reference/properties.md");
-    let section = page.split("\n## ").find(|section| section.starts_with(heading)).unwrap_or_default();
+fn assert_manual_has_row(heading: &str, row: &str) {
+    let properties_page = include_str!("../../../whitewater/docs/reference/properties.md");
+    let section =
+        properties_page.split("\n## ").find(|section| section.starts_with(heading)).unwrap_or_default();
     assert!(section.lines().any(|line| line == row), "properties.md, `{heading}`, lacks:\n{row}");
 }
 
 #[test]
-fn every_property_is_documented_under_its_class() {
+fn manual_lists_every_checked_property_under_the_right_heading() {
     for property in Property::ALL {
         let heading = match property.class() {
-            Class::Outcome if property == Property::Progress => "Liveness",
-            Class::Outcome => "Safety properties",
-            Class::Early => "Protocol invariants",
+            PropertyClass::Outcome if property == Property::Progress => "Liveness",
+            PropertyClass::Outcome => "Safety properties",
+            PropertyClass::Early => "Protocol invariants",
         };
-        let cells = [property.heading(), property.description(), property.section()].join(" | ");
-        assert_listed(heading, &format!("| `{}` | {cells} |", property.name()));
+        let table_cells =
+            [property.violation_heading(), property.description(), property.paper_section()].join(" | ");
+        assert_manual_has_row(heading, &format!("| `{}` | {table_cells} |", property.name()));
     }
 }
 
 #[test]
-fn every_marker_is_documented() {
+fn manual_lists_every_coverage_marker() {
     for marker in Marker::ALL {
-        assert_listed("Coverage markers", &format!("| `{}` | {} |", marker.name(), marker.description()));
+        assert_manual_has_row(
+            "Coverage markers",
+            &format!("| `{}` | {} |", marker.name(), marker.description()),
+        );
     }
 }

@@ -1,21 +1,22 @@
-//! Which nodes count towards a quorum during membership changes.
+//! Tests which nodes count towards a quorum during membership changes.
 
-use crate::harness::{FakeNode, Harness, append_ack, fact_texts};
+use crate::harness::{FakeNode, Harness, append_ack, violation_lines};
 use crate::members::{
-    append_config, append_entry, joint, led_by_n1, replicate, voters, with_initial_config, with_learners,
+    append_config, append_entry, cluster_led_by_n1, joint_config, replicate_log, voter_config,
+    with_initial_config, with_learners,
 };
 use whitewater_check::observe::Role;
 use whitewater_check::operation::Operation;
 use whitewater_check::property::Property;
 use whitewater_check::types::{Entry, Index};
 
-/// The old and new voters of a joint configuration. n3 is in both, and counts itself.
-const OLD_AND_NEW: [&[u8]; 2] = [&[1, 2, 3], &[3, 4, 5]];
+/// The old and new voters of a joint configuration. n3 is the only node in both sets.
+const OLD_AND_NEW_VOTERS: [&[u8]; 2] = [&[1, 2, 3], &[3, 4, 5]];
 
 #[test]
 fn election_with_one_majority_of_joint_configuration_is_rejected() {
-    let [old, new] = OLD_AND_NEW;
-    for (supporters, expected_facts) in [
+    let [old_voters, new_voters] = OLD_AND_NEW_VOTERS;
+    for (voting_nodes, expected_lines) in [
         (
             &[1, 2][..],
             Some([
@@ -32,11 +33,14 @@ fn election_with_one_majority_of_joint_configuration_is_rejected() {
         ),
         (&[2, 4], None),
     ] {
-        let mut harness = with_initial_config(joint(old, new));
-        harness.elect(3, 1, supporters);
-        match expected_facts {
+        let mut harness = with_initial_config(joint_config(old_voters, new_voters));
+        harness.elect(3, 1, voting_nodes);
+        match expected_lines {
             Some(expected) => {
-                assert_eq!(fact_texts(harness.assert_only(Property::ElectedByAQuorum)), expected)
+                assert_eq!(
+                    violation_lines(harness.assert_only_violation(Property::ElectedByAQuorum)),
+                    expected
+                )
             }
             None => harness.assert_no_violation(),
         }
@@ -45,74 +49,79 @@ fn election_with_one_majority_of_joint_configuration_is_rejected() {
 
 #[test]
 fn commit_with_one_majority_of_joint_configuration_is_rejected() {
-    let [old, new] = OLD_AND_NEW;
-    for (replicas, is_enough) in [(&[1, 2][..], false), (&[4, 5], false), (&[2, 4], true)] {
-        let mut harness = with_initial_config(joint(old, new));
+    let [old_voters, new_voters] = OLD_AND_NEW_VOTERS;
+    for (replicas, is_quorum) in [(&[1, 2][..], false), (&[4, 5], false), (&[2, 4], true)] {
+        let mut harness = with_initial_config(joint_config(old_voters, new_voters));
         harness.elect(3, 1, &[1, 2, 4, 5]);
         append_entry(&mut harness, 3, None);
-        replicate(&mut harness, 3, replicas);
+        replicate_log(&mut harness, 3, replicas);
         harness.commit(3, 1);
-        if is_enough {
+        if is_quorum {
             harness.assert_no_violation();
         } else {
-            let finding = harness.assert_only(Property::CommitDurability);
-            assert_eq!(fact_texts(finding), ["n3 committed index 1", "entry 1 is durable on 1 of 3 voters"]);
+            let finding = harness.assert_only_violation(Property::CommitDurability);
+            assert_eq!(
+                violation_lines(finding),
+                ["n3 committed index 1", "entry 1 is durable on 1 of 3 voters"]
+            );
         }
     }
 }
 
 #[test]
 fn learners_count_for_neither_election_nor_commit_quorum() {
-    let members = with_learners(voters(&[1, 2, 3]), &[4, 5]);
+    let members = with_learners(voter_config(&[1, 2, 3]), &[4, 5]);
     let mut harness = with_initial_config(members);
     harness.elect(1, 1, &[4, 5]);
-    harness.assert_only(Property::ElectedByAQuorum);
-    for (followers, is_enough) in [(&[4, 5][..], false), (&[2], true)] {
+    harness.assert_only_violation(Property::ElectedByAQuorum);
+    for (followers, is_quorum) in [(&[4, 5][..], false), (&[2], true)] {
         let mut harness = with_initial_config(members);
         harness.elect(1, 1, &[2]);
         append_entry(&mut harness, 1, None);
-        replicate(&mut harness, 1, followers);
+        replicate_log(&mut harness, 1, followers);
         harness.commit(1, 1);
-        if is_enough {
+        if is_quorum {
             harness.assert_no_violation();
         } else {
-            harness.assert_only(Property::CommitDurability);
+            harness.assert_only_violation(Property::CommitDurability);
         }
     }
 }
 
-/// n1 leads four voters, and only n2 has replicated entry 2. The callback runs, and then n2 reports
-/// that entry as committed.
-fn follower_commits_after(between: impl FnOnce(&mut Harness)) -> Harness {
-    let mut harness = with_initial_config(voters(&[1, 2, 3, 4]));
+/// In a four-voter cluster, entry 2 is stored only on leader n1 and follower n2. Runs `before_commit`,
+/// and then makes n2 report entry 2 as committed.
+fn follower_commits_after(before_commit: impl FnOnce(&mut Harness)) -> Harness {
+    let mut harness = with_initial_config(voter_config(&[1, 2, 3, 4]));
     harness.elect(1, 1, &[2, 3]);
     append_entry(&mut harness, 1, None);
-    replicate(&mut harness, 1, &[2, 3]);
+    replicate_log(&mut harness, 1, &[2, 3]);
     harness.commit(1, 1);
     append_entry(&mut harness, 1, None);
-    replicate(&mut harness, 1, &[2]);
-    between(&mut harness);
+    replicate_log(&mut harness, 1, &[2]);
+    before_commit(&mut harness);
     harness.commit(2, 2);
     harness
 }
 
-/// Two of three are a majority, but two of four are not. The leader may not have finished the step
-/// in which it commits.
+/// Two replicas are a majority of three voters but not of four. The follower's commit is valid if
+/// the leader has switched to three voters, even before the leader's own commit is observed.
 #[test]
 fn follower_commit_may_rely_on_newer_configuration_of_leader() {
-    follower_commits_after(|_| ()).assert_only(Property::CommitDurability);
-    follower_commits_after(|harness| append_config(harness, 1, voters(&[1, 2, 3]))).assert_no_violation();
+    follower_commits_after(|_| ()).assert_only_violation(Property::CommitDurability);
+    follower_commits_after(|harness| append_config(harness, 1, voter_config(&[1, 2, 3])))
+        .assert_no_violation();
 }
 
-/// The leader's step may end in a crash, so the configuration that it used is never observed again.
+/// The leader may commit under a new configuration and then crash before persisting that
+/// configuration. The commit is still valid.
 #[test]
 fn follower_commit_may_rely_on_configuration_lost_in_leader_crash() {
     let mut harness = follower_commits_after(|harness| {
         let log = harness.node(1).log.clone();
-        append_config(harness, 1, voters(&[1, 2, 3]));
+        append_config(harness, 1, voter_config(&[1, 2, 3]));
         harness.crash(1);
         harness.restart(1, 1, log);
-        harness.node(1).members = Some(voters(&[1, 2, 3, 4]));
+        harness.node(1).members = Some(voter_config(&[1, 2, 3, 4]));
         harness.set_role(1, Role::Follower, 2);
         harness.set_role(1, Role::Follower, 3);
     });
@@ -120,65 +129,66 @@ fn follower_commit_may_rely_on_configuration_lost_in_leader_crash() {
     harness.assert_no_violation();
 }
 
-/// etcd uses a configuration when it applies it, and counts again in the same step.
+/// In etcd, a leader adopts a configuration when applying its entry, and immediately recomputes the
+/// commit index with the new quorum.
 #[test]
 fn follower_commit_may_rely_on_configuration_just_applied_by_leader() {
     let mut harness = follower_commits_after(|harness| {
-        append_entry(harness, 1, voters(&[1, 2, 3]).to_command());
-        replicate(harness, 1, &[2, 3]);
+        append_entry(harness, 1, voter_config(&[1, 2, 3]).to_command());
+        replicate_log(harness, 1, &[2, 3]);
         append_entry(harness, 1, None);
-        replicate(harness, 1, &[2]);
+        replicate_log(harness, 1, &[2]);
     });
     harness.commit(2, 4);
     harness.assert_no_violation();
 }
 
-/// n5 was being added. The leader committed under the joint configuration, then lost that entry in
-/// a crash.
+/// The leader commits entry 1 under a joint configuration that adds n5, and then loses the
+/// configuration entry in a crash. So n5 never becomes a member.
 #[test]
-fn commit_durability_ignores_wipe_of_node_that_never_joined() {
-    for (wiped, is_durable) in [(5, true), (2, false)] {
-        let mut harness = with_initial_config(voters(&[1, 2, 3]));
+fn disk_wipe_of_node_that_never_joined_does_not_affect_commit_quorum() {
+    for (wiped_node, is_durable) in [(5, true), (2, false)] {
+        let mut harness = with_initial_config(voter_config(&[1, 2, 3]));
         harness.elect(1, 1, &[2]);
         append_entry(&mut harness, 1, None);
-        replicate(&mut harness, 1, &[2, 5]);
+        replicate_log(&mut harness, 1, &[2, 5]);
         let log = harness.node(1).log.clone();
-        append_config(&mut harness, 1, joint(&[1, 2, 3], &[1, 4, 5]));
+        append_config(&mut harness, 1, joint_config(&[1, 2, 3], &[1, 4, 5]));
         harness.commit(1, 1);
         harness.crash(1);
         harness.restart(1, 1, log);
-        harness.crash(wiped);
-        harness.wipe(wiped);
+        harness.crash(wiped_node);
+        harness.wipe_disk(wiped_node);
         if is_durable {
             harness.assert_no_violation();
         } else {
-            harness.assert_only(Property::CommitDurability);
+            harness.assert_only_violation(Property::CommitDurability);
         }
     }
 }
 
 #[test]
 fn acknowledged_write_must_be_durable_in_latest_configuration() {
-    for wiped in [[1, 2, 3], [3, 4, 5]] {
-        let mut harness = led_by_n1();
+    for wiped_nodes in [[1, 2, 3], [3, 4, 5]] {
+        let mut harness = cluster_led_by_n1();
         harness.apply(1, 1, 0, 10);
         let command = harness.invoke(1, Operation::Put { key: 1, value: 1 });
         append_entry(&mut harness, 1, Some(command));
-        replicate(&mut harness, 1, &[2]);
+        replicate_log(&mut harness, 1, &[2]);
         harness.commit(1, 2);
-        harness.apply_with(1, 2, command, 0, 11);
+        harness.apply_with_result(1, 2, command, 0, 11);
         harness.reply(1, command, 0);
-        append_config(&mut harness, 1, joint(&[1, 2, 3], &[4, 5, 6]));
-        replicate(&mut harness, 1, &[2, 4, 5]);
+        append_config(&mut harness, 1, joint_config(&[1, 2, 3], &[4, 5, 6]));
+        replicate_log(&mut harness, 1, &[2, 4, 5]);
         harness.commit(1, 3);
-        append_config(&mut harness, 1, voters(&[4, 5, 6]));
-        replicate(&mut harness, 1, &[4, 5]);
+        append_config(&mut harness, 1, voter_config(&[4, 5, 6]));
+        replicate_log(&mut harness, 1, &[4, 5]);
         harness.commit(1, 4);
-        for n in wiped {
+        for n in wiped_nodes {
             harness.crash(n);
-            harness.wipe(n);
+            harness.wipe_disk(n);
         }
-        if wiped.contains(&4) {
+        if wiped_nodes.contains(&4) {
             harness.assert_violated(Property::AcknowledgedMeansKept);
         } else {
             harness.audit();
@@ -187,37 +197,38 @@ fn acknowledged_write_must_be_durable_in_latest_configuration() {
     }
 }
 
-/// n1 receives an acknowledgement from n3, and then has this match index for it.
-fn set_n3_match_index(harness: &mut Harness, matched: Option<Index>) {
-    harness.node(1).progress = vec![None, None, matched.map(|index| (index, 9))];
+/// Leader n1 receives an acknowledgement from n3, and then reports `match_index` as n3's match index.
+fn set_n3_match_index(harness: &mut Harness, match_index: Option<Index>) {
+    harness.node(1).peer_progress = vec![None, None, match_index.map(|index| (index, 9))];
     harness.receive(1, 3, append_ack(1, 1));
-    harness.step(1);
+    harness.finish_step(1);
 }
 
-/// A leader may keep replicating to a removed node. A hashicorp/raft leader tracks voters only.
+/// Some leaders keep a match index for a removed node, while hashicorp/raft keeps one for voters
+/// only. Either way, the match index may restart from 0 when the node becomes a voter again.
 #[test]
 fn match_index_may_reset_when_node_rejoins_as_voter() {
-    let removed = voters(&[1, 2]);
-    let demoted = with_learners(removed, &[3]);
-    let unchanged_n3 = voters(&[1, 2, 3, 4]);
-    for (members, matched, rejoins) in [
-        (removed, None, true),
-        (removed, Some(1), true),
-        (demoted, None, true),
-        (unchanged_n3, Some(1), false),
+    let without_n3 = voter_config(&[1, 2]);
+    let n3_as_learner = with_learners(without_n3, &[3]);
+    let n3_still_voter = voter_config(&[1, 2, 3, 4]);
+    for (members, match_index, n3_rejoins) in [
+        (without_n3, None, true),
+        (without_n3, Some(1), true),
+        (n3_as_learner, None, true),
+        (n3_still_voter, Some(1), false),
     ] {
-        let mut harness = led_by_n1();
+        let mut harness = cluster_led_by_n1();
         set_n3_match_index(&mut harness, Some(1));
         append_config(&mut harness, 1, members);
-        set_n3_match_index(&mut harness, matched);
-        replicate(&mut harness, 1, &[2, 3]);
+        set_n3_match_index(&mut harness, match_index);
+        replicate_log(&mut harness, 1, &[2, 3]);
         harness.commit(1, 2);
-        append_config(&mut harness, 1, voters(&[1, 2, 3]));
+        append_config(&mut harness, 1, voter_config(&[1, 2, 3]));
         set_n3_match_index(&mut harness, Some(0));
-        if rejoins {
+        if n3_rejoins {
             harness.assert_no_violation();
         } else {
-            harness.assert_only(Property::Monotonicity);
+            harness.assert_only_violation(Property::Monotonicity);
         }
     }
 }
@@ -231,13 +242,13 @@ fn restart_as_leader(harness: &mut Harness, log: Vec<Entry>) {
 }
 
 #[test]
-fn restarted_leader_keeps_election_won_under_old_configuration() {
-    let mut harness = led_by_n1();
-    for members in [joint(&[1, 2, 3], &[1, 2, 3, 4, 5]), voters(&[1, 2, 3, 4, 5])] {
+fn restarted_leader_may_resume_term_won_under_old_configuration() {
+    let mut harness = cluster_led_by_n1();
+    for members in [joint_config(&[1, 2, 3], &[1, 2, 3, 4, 5]), voter_config(&[1, 2, 3, 4, 5])] {
         append_config(&mut harness, 1, members);
-        replicate(&mut harness, 1, &[2, 3, 4, 5]);
-        let last = harness.node(1).log.len() as Index;
-        harness.commit(1, last);
+        replicate_log(&mut harness, 1, &[2, 3, 4, 5]);
+        let last_index = harness.node(1).log.len() as Index;
+        harness.commit(1, last_index);
     }
     let log = harness.node(1).log.clone();
     restart_as_leader(&mut harness, log);
@@ -245,83 +256,86 @@ fn restarted_leader_keeps_election_won_under_old_configuration() {
 }
 
 #[test]
-fn restarted_leader_is_not_blamed_for_changes_past_its_commit_index() {
-    let mut harness = led_by_n1();
-    append_config(&mut harness, 1, joint(&[1, 2, 3], &[1, 2, 4]));
-    replicate(&mut harness, 1, &[2, 3, 4]);
+fn restarted_leader_may_hold_several_configurations_past_commit_index() {
+    let mut harness = cluster_led_by_n1();
+    append_config(&mut harness, 1, joint_config(&[1, 2, 3], &[1, 2, 4]));
+    replicate_log(&mut harness, 1, &[2, 3, 4]);
     harness.commit(1, 2);
-    // The leader persists the final configuration, and crashes before that is observed.
-    let final_config = Entry { term: 1, command: voters(&[1, 2, 4]).to_command() };
-    harness.persist_log(1, 3, &[final_config]);
-    let log = [harness.node(1).log.clone(), vec![final_config]].concat();
-    harness.node(1).members = Some(voters(&[1, 2, 4]));
+    // The leader persists the final configuration, and crashes before the checker sees that entry
+    // in the leader's memory.
+    let final_config_entry = Entry { term: 1, command: voter_config(&[1, 2, 4]).to_command() };
+    harness.persist_log(1, 3, &[final_config_entry]);
+    let log = [harness.node(1).log.clone(), vec![final_config_entry]].concat();
+    harness.node(1).members = Some(voter_config(&[1, 2, 4]));
     restart_as_leader(&mut harness, log);
     harness.assert_no_violation();
 }
 
-/// A removed node never votes again, so the others form a majority without it.
+/// A removed node never votes again, so deleting its log cannot affect a future election.
 #[test]
-fn commit_durability_lets_a_removed_node_delete_its_log() {
-    let two_voters = voters(&[1, 2]);
-    let mut harness = led_by_n1();
-    append_entry(&mut harness, 1, two_voters.to_command());
-    replicate(&mut harness, 1, &[3]);
+fn removed_node_may_delete_its_committed_entries() {
+    let two_voter_config = voter_config(&[1, 2]);
+    let mut harness = cluster_led_by_n1();
+    append_entry(&mut harness, 1, two_voter_config.to_command());
+    replicate_log(&mut harness, 1, &[3]);
     for n in [1, 3] {
-        (harness.node(n).members, harness.node(n).applied) = (Some(two_voters), 2);
+        (harness.node(n).members, harness.node(n).last_applied) = (Some(two_voter_config), 2);
         harness.commit(n, 2);
     }
     harness.persist_log(3, 1, &[]);
     harness.assert_no_violation();
     harness.crash(1);
-    harness.wipe(1);
+    harness.wipe_disk(1);
     harness.assert_violated(Property::CommitDurability);
 }
 
-/// The next leader applies a configuration inherited from a crashed leader, and uses it at once.
+/// A new leader may apply a configuration entry left by its crashed predecessor, and commit under
+/// that configuration immediately.
 #[test]
 fn commit_may_rely_on_configuration_inherited_by_new_leader() {
-    let mut harness = with_initial_config(voters(&[1, 2, 3, 4]));
+    let mut harness = with_initial_config(voter_config(&[1, 2, 3, 4]));
     harness.elect(1, 1, &[2, 3]);
     append_entry(&mut harness, 1, None);
-    replicate(&mut harness, 1, &[2, 3, 4]);
+    replicate_log(&mut harness, 1, &[2, 3, 4]);
     harness.commit(1, 1);
-    let inherited = Entry { term: 1, command: voters(&[1, 2, 3]).to_command() };
+    let inherited_config_entry = Entry { term: 1, command: voter_config(&[1, 2, 3]).to_command() };
     for n in 1..=3 {
-        harness.persist_log(n, 2, &[inherited]);
+        harness.persist_log(n, 2, &[inherited_config_entry]);
     }
     for n in 2..=3 {
         let node = harness.node(n);
-        node.log.push(inherited);
-        node.changed_from = Some(2);
-        harness.step(n);
+        node.log.push(inherited_config_entry);
+        node.first_changed_index = Some(2);
+        harness.finish_step(n);
     }
     harness.crash(1);
     harness.elect(2, 2, &[3, 4]);
     append_entry(&mut harness, 2, None);
-    replicate(&mut harness, 2, &[3, 4]);
+    replicate_log(&mut harness, 2, &[3, 4]);
     append_entry(&mut harness, 2, None);
-    replicate(&mut harness, 2, &[3]);
+    replicate_log(&mut harness, 2, &[3]);
     harness.commit(3, 4);
     harness.assert_no_violation();
 }
 
-/// Two of five are not a majority, although they were when the cluster was smaller.
+/// Two nodes are not a majority of the five current voters, although they were a majority of an
+/// earlier configuration.
 #[test]
 fn commit_by_quorum_of_obsolete_configuration_is_rejected() {
-    let mut harness = with_initial_config(voters(&[1]));
+    let mut harness = with_initial_config(voter_config(&[1]));
     harness.elect(1, 1, &[]);
     append_entry(&mut harness, 1, None);
     let log = harness.node(1).log.clone();
     harness.persist_log(1, 1, &log);
     harness.commit(1, 1);
-    for count in 2..=5 {
-        append_config(&mut harness, 1, voters(&(1..=count).collect::<Vec<u8>>()));
-        replicate(&mut harness, 1, &[2, 3, 4, 5]);
-        harness.commit(1, count.into());
+    for voter_count in 2..=5 {
+        append_config(&mut harness, 1, voter_config(&(1..=voter_count).collect::<Vec<u8>>()));
+        replicate_log(&mut harness, 1, &[2, 3, 4, 5]);
+        harness.commit(1, voter_count.into());
     }
     harness.assert_no_violation();
     append_entry(&mut harness, 1, None);
-    replicate(&mut harness, 1, &[2]);
+    replicate_log(&mut harness, 1, &[2]);
     harness.commit(2, 6);
-    harness.assert_only(Property::CommitDurability);
+    harness.assert_only_violation(Property::CommitDurability);
 }

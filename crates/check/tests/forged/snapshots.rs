@@ -1,31 +1,32 @@
-//! Snapshots: each must cover a log prefix that some node actually has.
+//! Tests the snapshot checks. Every snapshot must cover a log prefix that some node really has.
 
-use crate::harness::{Harness, append_ack, entries, entry, fact_texts};
+use crate::harness::{Harness, append_ack, entries, entry, violation_lines};
 use whitewater_check::markers::Marker;
 use whitewater_check::observe::{Observe, Role};
 use whitewater_check::operation::Operation;
 use whitewater_check::property::Property;
 use whitewater_check::types::{Entry, Index, NodeId, Term};
 
-const LOG: [(Term, u64); 4] = [(1, 1), (1, 2), (1, 3), (1, 4)];
+const LEADER_LOG: [(Term, u64); 4] = [(1, 1), (1, 2), (1, 3), (1, 4)];
 
 /// A snapshot's last index and term, and a log.
 type SnapshotAndLog = ((Index, Term), &'static [(Term, u64)]);
 
-/// n1 and n2 of three nodes have the same four durable entries. n1 has committed and applied three.
+/// A three-node cluster in which n1 and n2 have the same four durable entries. Leader n1 has
+/// committed and applied the first three.
 pub(crate) fn committed_cluster() -> Harness {
     let mut harness = Harness::new(3);
     harness.elect(1, 1, &[2]);
     for n in [1, 2] {
-        harness.set_durable_log(n, 1, &LOG);
+        harness.set_durable_log(n, 1, &LEADER_LOG);
     }
     (1..=3).for_each(|index| harness.apply(1, index, index, 100 + index));
-    (harness.node(1).commit, harness.node(1).applied) = (3, 3);
-    harness.step(1);
+    (harness.node(1).commit_index, harness.node(1).last_applied) = (3, 3);
+    harness.finish_step(1);
     harness
 }
 
-/// A node's durable log and in-memory log, as far as the checks have tracked them.
+/// The checker's copies of node `n`'s durable log and in-memory log, in that order.
 fn tracked_logs(harness: &Harness, n: u8) -> [Vec<Entry>; 2] {
     let node = NodeId(n - 1);
     [
@@ -35,13 +36,13 @@ fn tracked_logs(harness: &Harness, n: u8) -> [Vec<Entry>; 2] {
 }
 
 #[test]
-fn checks_still_track_entries_after_compaction() {
+fn checker_still_tracks_log_entries_after_compaction() {
     let mut harness = committed_cluster();
     harness.compact(1, 3);
-    harness.persist_snapshot(1, (3, 1), &LOG[3..]);
+    harness.persist_snapshot(1, (3, 1), &LEADER_LOG[3..]);
     harness.set_durable_log(1, 5, &[(1, 5)]);
-    harness.node(1).changed_from = Some(1);
-    harness.step(1);
+    harness.node(1).first_changed_index = Some(1);
+    harness.finish_step(1);
     harness.audit();
     assert_eq!(harness.checks.markers().count(Marker::Truncated), 0);
     assert_eq!(
@@ -56,23 +57,25 @@ fn durable_and_in_memory_logs_are_tracked_separately() {
     let mut harness = committed_cluster();
     harness.set_log(2, 4, &[(2, 9)]);
     harness.persist_snapshot(3, (4, 1), &[]);
-    assert_eq!(tracked_logs(&harness, 2), [entries(&LOG), entries(&[(1, 1), (1, 2), (1, 3), (2, 9)])]);
-    assert_eq!(tracked_logs(&harness, 3), [entries(&LOG), vec![]]);
+    assert_eq!(tracked_logs(&harness, 2), [entries(&LEADER_LOG), entries(&[(1, 1), (1, 2), (1, 3), (2, 9)])]);
+    assert_eq!(tracked_logs(&harness, 3), [entries(&LEADER_LOG), vec![]]);
     assert_eq!(harness.checks.entry_on_disk(NodeId(2), 0), None);
     harness.assert_no_violation();
 }
 
 #[test]
 fn installed_snapshot_may_replace_shorter_or_conflicting_log() {
-    for (own_log, truncations) in [(&[(1, 1)][..], 0), (&[(1, 1), (1, 2), (0, 8), (0, 9), (0, 10)], 1)] {
+    for (follower_log, truncation_count) in
+        [(&[(1, 1)][..], 0), (&[(1, 1), (1, 2), (0, 8), (0, 9), (0, 10)], 1)]
+    {
         let mut harness = committed_cluster();
-        harness.set_durable_log(3, 1, own_log);
+        harness.set_durable_log(3, 1, follower_log);
         harness.persist_snapshot(3, (4, 1), &[]);
-        harness.install(3, &LOG);
+        harness.install_snapshot(3, &LEADER_LOG);
         harness.set_durable_log(3, 5, &[(1, 5)]);
         harness.set_log(1, 5, &[(1, 5)]);
         harness.audit();
-        assert_eq!(harness.checks.markers().count(Marker::Truncated), truncations);
+        assert_eq!(harness.checks.markers().count(Marker::Truncated), truncation_count);
         assert_eq!(
             tracked_logs(&harness, 3),
             [(); 2].map(|()| entries(&[(1, 1), (1, 2), (1, 3), (1, 4), (1, 5)]))
@@ -85,53 +88,59 @@ fn installed_snapshot_may_replace_shorter_or_conflicting_log() {
 fn log_matching_applies_to_entries_after_installed_snapshot() {
     let mut harness = committed_cluster();
     harness.set_log(3, 1, &[(0, 9)]);
-    harness.install(3, &LOG[..2]);
+    harness.install_snapshot(3, &LEADER_LOG[..2]);
     harness.set_log(3, 3, &[(1, 3), (1, 9)]);
-    let finding = harness.assert_only(Property::LogMatching);
-    assert_eq!(fact_texts(finding), ["n1 has c1#4 at index 4 (term 1)", "n3 has c1#9 at index 4 (term 1)"]);
+    let finding = harness.assert_only_violation(Property::LogMatching);
+    assert_eq!(
+        violation_lines(finding),
+        ["n1 has c1#4 at index 4 (term 1)", "n3 has c1#9 at index 4 (term 1)"]
+    );
 }
 
 #[test]
 fn leader_installing_conflicting_snapshot_violates_append_only() {
     let mut harness = committed_cluster();
-    harness.set_log(3, 1, &LOG);
+    harness.set_log(3, 1, &LEADER_LOG);
     harness.set_log(2, 5, &[(1, 5)]);
     harness.elect(3, 2, &[2]);
     harness.set_log(3, 5, &[(2, 9)]);
-    harness.install(3, &[(1, 1), (1, 2), (1, 3), (1, 4), (1, 5)]);
-    let finding = harness.assert_only(Property::LeaderAppendOnly);
-    assert_eq!(fact_texts(finding)[1], "n3 removed or overwrote its entries from index 5 while still leader");
+    harness.install_snapshot(3, &[(1, 1), (1, 2), (1, 3), (1, 4), (1, 5)]);
+    let finding = harness.assert_only_violation(Property::LeaderAppendOnly);
+    assert_eq!(
+        violation_lines(finding)[1],
+        "n3 removed or overwrote its entries from index 5 while still leader"
+    );
 }
 
 #[test]
-fn in_memory_snapshot_of_unknown_log_fails_audit() {
-    for snapshot_end in [(4, 2), (5, 1), (1, 0), (2, 9)] {
+fn in_memory_snapshot_that_matches_no_nodes_log_is_rejected() {
+    for last_included in [(4, 2), (5, 1), (1, 0), (2, 9)] {
         let mut harness = committed_cluster();
-        harness.node(3).log = vec![entry(0, 0); snapshot_end.0 as usize];
-        (harness.node(3).snapshot, harness.node(3).changed_from) = (snapshot_end, Some(1));
-        harness.step(3);
-        let finding = harness.assert_only(Property::Audit);
+        harness.node(3).log = vec![entry(0, 0); last_included.0 as usize];
+        (harness.node(3).snapshot_last, harness.node(3).first_changed_index) = (last_included, Some(1));
+        harness.finish_step(3);
+        let finding = harness.assert_only_violation(Property::Audit);
         let expected =
-            format!("n3 has a snapshot ending at entry {} (term {})", snapshot_end.0, snapshot_end.1);
-        assert_eq!(fact_texts(finding), [&expected, "no log contains that entry"]);
+            format!("n3 has a snapshot ending at entry {} (term {})", last_included.0, last_included.1);
+        assert_eq!(violation_lines(finding), [&expected, "no log contains that entry"]);
         assert_eq!(tracked_logs(&harness, 3)[1], [], "what is in it nobody knows");
-        harness.set_log(3, snapshot_end.0 + 1, &[(2, 8), (2, 9)]);
-        harness.commit(3, snapshot_end.0 + 1);
+        harness.set_log(3, last_included.0 + 1, &[(2, 8), (2, 9)]);
+        harness.commit(3, last_included.0 + 1);
         harness.audit();
     }
 }
 
 #[test]
-fn durable_snapshot_of_unknown_log_is_reported_and_ignored() {
-    for snapshot_end in [(4, 2), (5, 1), (1, 0), (2, 9)] {
+fn durable_snapshot_that_matches_no_nodes_log_is_rejected() {
+    for last_included in [(4, 2), (5, 1), (1, 0), (2, 9)] {
         let mut harness = committed_cluster();
-        harness.persist_snapshot(2, snapshot_end, &[(1, 9)]);
-        let finding = harness.assert_only(Property::Audit);
+        harness.persist_snapshot(2, last_included, &[(1, 9)]);
+        let finding = harness.assert_only_violation(Property::Audit);
         assert_eq!(
-            fact_texts(finding)[0],
-            format!("n2 has a snapshot ending at entry {} (term {})", snapshot_end.0, snapshot_end.1)
+            violation_lines(finding)[0],
+            format!("n2 has a snapshot ending at entry {} (term {})", last_included.0, last_included.1)
         );
-        assert_eq!(tracked_logs(&harness, 2)[0], entries(&LOG));
+        assert_eq!(tracked_logs(&harness, 2)[0], entries(&LEADER_LOG));
     }
 }
 
@@ -141,7 +150,7 @@ fn snapshot_of_entry_overwritten_on_all_nodes_fails_audit() {
     harness.set_log(1, 4, &[(2, 9)]);
     harness.persist_snapshot(3, (4, 1), &[]);
     harness.assert_violated(Property::LeaderAppendOnly);
-    assert!(harness.checks.findings().early().is_empty(), "n2 has it");
+    assert!(harness.checks.findings().invariant_violations().is_empty(), "n2 has it");
     harness.set_log(2, 4, &[(2, 9)]);
     harness.persist_snapshot(3, (4, 1), &[]);
     harness.assert_violated(Property::Audit);
@@ -149,40 +158,43 @@ fn snapshot_of_entry_overwritten_on_all_nodes_fails_audit() {
 
 #[test]
 fn older_snapshot_is_accepted_only_if_it_matches_a_known_log() {
-    for (snapshot_end, is_valid) in [((2, 1), true), ((0, 0), true), ((2, 7), false)] {
+    for (last_included, is_valid) in [((2, 1), true), ((0, 0), true), ((2, 7), false)] {
         let mut harness = committed_cluster();
         harness.compact(1, 3);
-        (harness.node(1).snapshot, harness.node(1).changed_from) = (snapshot_end, Some(snapshot_end.0 + 1));
-        harness.step(1);
+        (harness.node(1).snapshot_last, harness.node(1).first_changed_index) =
+            (last_included, Some(last_included.0 + 1));
+        harness.finish_step(1);
         harness.audit();
         match is_valid {
             true => harness.assert_no_violation(),
-            false => drop(harness.assert_only(Property::Audit)),
+            false => drop(harness.assert_only_violation(Property::Audit)),
         }
     }
 }
 
 #[test]
-fn snapshot_with_same_index_but_different_term_is_a_log_change() {
+fn leader_changing_term_of_its_snapshot_violates_append_only() {
     let mut harness = committed_cluster();
     harness.set_log(2, 3, &[(2, 8)]);
     harness.compact(1, 3);
-    (harness.node(1).snapshot, harness.node(1).changed_from) = ((3, 2), Some(4));
-    harness.step(1);
+    (harness.node(1).snapshot_last, harness.node(1).first_changed_index) = ((3, 2), Some(4));
+    harness.finish_step(1);
     harness.assert_violated(Property::LeaderAppendOnly);
 }
 
 #[test]
 fn persisting_snapshot_must_keep_later_committed_entries() {
-    for (tail, is_kept) in [(&LOG[3..], true), (&[], false), (&[(1, 9)], false), (&[(1, 9), (1, 5)], false)] {
+    for (log_suffix, keeps_entry) in
+        [(&LEADER_LOG[3..], true), (&[], false), (&[(1, 9)], false), (&[(1, 9), (1, 5)], false)]
+    {
         let mut harness = committed_cluster();
         harness.commit(1, 4);
         harness.assert_no_violation();
-        harness.persist_snapshot(2, (3, 1), tail);
-        match is_kept {
+        harness.persist_snapshot(2, (3, 1), log_suffix);
+        match keeps_entry {
             true => harness.assert_no_violation(),
             false => assert_eq!(
-                fact_texts(harness.assert_only(Property::CommitDurability))[1],
+                violation_lines(harness.assert_only_violation(Property::CommitDurability))[1],
                 "n2's durable log was truncated or overwritten from index 4, leaving entry 4 on 1 of 3 voters"
             ),
         }
@@ -191,74 +203,74 @@ fn persisting_snapshot_must_keep_later_committed_entries() {
 
 #[test]
 fn persisting_snapshot_must_keep_later_acknowledged_writes() {
-    for (tail, is_kept) in [(&LOG[3..], true), (&[], false)] {
+    for (log_suffix, keeps_entry) in [(&LEADER_LOG[3..], true), (&[], false)] {
         let mut harness = committed_cluster();
         let command = harness.invoke(1, Operation::Put { key: 1, value: 4 });
-        harness.apply_with(1, 4, command, 0, 104);
+        harness.apply_with_result(1, 4, command, 0, 104);
         harness.reply(1, command, 0);
-        harness.persist_snapshot(2, (3, 1), tail);
+        harness.persist_snapshot(2, (3, 1), log_suffix);
         harness.crash(2);
-        match is_kept {
+        match keeps_entry {
             true => harness.assert_no_violation(),
-            false => drop(harness.assert_only(Property::AcknowledgedMeansKept)),
+            false => drop(harness.assert_only_violation(Property::AcknowledgedMeansKept)),
         }
     }
 }
 
-/// Nothing is written after the snapshot, but the entries that followed it are gone.
+/// The disk write contains only the snapshot, yet it also removes the entries after the snapshot.
 #[test]
-fn entries_dropped_by_snapshot_without_suffix_write_count_as_lost() {
+fn snapshot_that_drops_later_committed_entries_is_rejected() {
     let mut harness = committed_cluster();
     let at = harness.next_step(2);
-    harness.checks.durable_snapshot(at, (2, 1), None, &entries(&LOG[2..]));
+    harness.checks.on_durable_snapshot(at, (2, 1), None, &entries(&LEADER_LOG[2..]));
     harness.assert_no_violation();
-    harness.checks.durable_snapshot(at, (2, 1), None, &[]);
-    harness.assert_only(Property::CommitDurability);
+    harness.checks.on_durable_snapshot(at, (2, 1), None, &[]);
+    harness.assert_only_violation(Property::CommitDurability);
 }
 
 #[test]
 fn durable_snapshot_counts_as_replica_of_entries_it_covers() {
     let mut harness = committed_cluster();
-    harness.wipe(2);
-    harness.assert_only(Property::CommitDurability);
+    harness.wipe_disk(2);
+    harness.assert_only_violation(Property::CommitDurability);
     let mut harness = committed_cluster();
     harness.persist_snapshot(3, (4, 1), &[]);
-    harness.wipe(2);
+    harness.wipe_disk(2);
     harness.commit(1, 4);
     harness.assert_no_violation();
 }
 
 #[test]
 fn installed_snapshot_must_be_durable_before_ack() {
-    for durable in [true, false] {
+    for is_durable in [true, false] {
         let mut harness = committed_cluster();
         harness.persist_term(3, 1, None);
-        if durable {
+        if is_durable {
             harness.persist_snapshot(3, (4, 1), &[]);
         }
         harness.send(3, 1, append_ack(1, 4));
-        harness.install(3, &LOG);
-        match durable {
+        harness.install_snapshot(3, &LEADER_LOG);
+        match is_durable {
             true => harness.assert_no_violation(),
-            false => drop(harness.assert_only(Property::PersistBeforeSend)),
+            false => drop(harness.assert_only_violation(Property::PersistBeforeSend)),
         }
     }
 }
 
 #[test]
 fn leader_with_only_a_snapshot_must_cover_committed_entries() {
-    for (index, is_complete) in [(4, true), (3, true), (2, false)] {
+    for (index, covers_commits) in [(4, true), (3, true), (2, false)] {
         let mut harness = committed_cluster();
         harness.persist_snapshot(3, (index, 1), &[]);
-        harness.install(3, &LOG[..index as usize]);
+        harness.install_snapshot(3, &LEADER_LOG[..index as usize]);
         harness.elect(3, 2, &[2]);
         assert_eq!(harness.node(3).snapshot(), (harness.node(3).look().last_index, 1));
-        match is_complete {
+        match covers_commits {
             true => harness.assert_no_violation(),
             false => {
-                let finding = harness.assert_only(Property::LeaderCompleteness);
+                let finding = harness.assert_only_violation(Property::LeaderCompleteness);
                 assert_eq!(
-                    fact_texts(finding)[1],
+                    violation_lines(finding)[1],
                     "n3 is leader of term 2 without committed entry 3 (its log is too short)"
                 );
             }
@@ -270,40 +282,41 @@ fn leader_with_only_a_snapshot_must_cover_committed_entries() {
 fn leader_with_conflicting_snapshot_violates_leader_completeness() {
     let mut harness = committed_cluster();
     harness.set_log(2, 3, &[(2, 8)]);
-    harness.install(3, &[(1, 1), (1, 2), (2, 8)]);
+    harness.install_snapshot(3, &[(1, 1), (1, 2), (2, 8)]);
     harness.elect(3, 3, &[2]);
-    let finding = harness.assert_only(Property::LeaderCompleteness);
+    let finding = harness.assert_only_violation(Property::LeaderCompleteness);
     assert_eq!(
-        fact_texts(finding)[1],
+        violation_lines(finding)[1],
         "n3 is leader of term 3 without committed entry 3 (its log conflicts)"
     );
 }
 
 #[test]
-fn commit_rule_is_checked_for_entry_compacted_in_same_step() {
+fn old_term_commit_is_detected_even_if_entry_is_compacted_immediately() {
     for (term, is_valid) in [(1, true), (2, false)] {
         let mut harness = committed_cluster();
         harness.set_role(1, Role::Follower, 1);
         harness.elect(1, 2, &[3]);
         harness.set_role(1, Role::Leader, term);
-        harness.node(1).commit = 4;
+        harness.node(1).commit_index = 4;
         harness.compact(1, 4);
-        let actual_facts = harness.checks.findings().of(Property::CommittedByTheRule).map(fact_texts);
-        let expected_facts =
+        let actual_lines =
+            harness.checks.findings().violation_of(Property::CommittedByTheRule).map(violation_lines);
+        let expected_lines =
             vec!["n1's commitIndex was 3", "n1, leader of term 2, advanced commitIndex to entry 4 (term 1)"];
-        assert_eq!(actual_facts, (!is_valid).then_some(expected_facts));
+        assert_eq!(actual_lines, (!is_valid).then_some(expected_lines));
     }
 }
 
 #[test]
-fn audit_detects_unreported_snapshot_of_unknown_log() {
+fn audit_detects_unreported_snapshot_that_matches_no_nodes_log() {
     for (term, is_valid) in [(1, true), (7, false)] {
         let mut harness = committed_cluster();
-        harness.node(1).snapshot = (3, term);
-        harness.step(1);
+        harness.node(1).snapshot_last = (3, term);
+        harness.finish_step(1);
         harness.assert_no_violation();
         harness.audit();
-        assert_eq!(harness.checks.findings().of(Property::Audit).is_none(), is_valid);
+        assert_eq!(harness.checks.findings().violation_of(Property::Audit).is_none(), is_valid);
     }
 }
 
@@ -311,19 +324,19 @@ fn audit_detects_unreported_snapshot_of_unknown_log() {
 fn snapshot_entries_count_as_committed_despite_lower_commit_index() {
     for (snapshot, is_valid) in [((3, 1), true), ((2, 1), false)] {
         let mut harness = committed_cluster();
-        harness.persist_snapshot(2, snapshot, &LOG[snapshot.0 as usize..]);
+        harness.persist_snapshot(2, snapshot, &LEADER_LOG[snapshot.0 as usize..]);
         harness.crash(2);
-        harness.node(2).log = entries(&LOG);
-        harness.restore(2, 3, 3, 103);
+        harness.node(2).log = entries(&LEADER_LOG);
+        harness.restore_snapshot(2, 3, 3, 103);
         let node = harness.node(2);
-        (node.snapshot, node.applied, node.commit) = (snapshot, 3, 0);
+        (node.snapshot_last, node.last_applied, node.commit_index) = (snapshot, 3, 0);
         harness.start(2);
-        assert_eq!(harness.checks.findings().of(Property::Monotonicity).is_none(), is_valid);
+        assert_eq!(harness.checks.findings().violation_of(Property::Monotonicity).is_none(), is_valid);
     }
 }
 
 #[test]
-fn single_node_may_replace_lost_entry_and_compact_in_one_step() {
+fn single_node_may_replace_entry_lost_in_crash_and_compact_immediately() {
     let mut harness = Harness::new(1);
     harness.elect(1, 1, &[]);
     harness.set_log(1, 1, &[(1, 1)]);
@@ -335,31 +348,31 @@ fn single_node_may_replace_lost_entry_and_compact_in_one_step() {
     harness.apply(1, 1, 2, 101);
     harness.persist_snapshot(1, (1, 2), &[]);
     let node = harness.node(1);
-    (node.log, node.changed_from, node.snapshot) = (log, Some(2), (1, 2));
-    (node.commit, node.applied) = (1, 1);
-    harness.step(1);
+    (node.log, node.first_changed_index, node.snapshot_last) = (log, Some(2), (1, 2));
+    (node.commit_index, node.last_applied) = (1, 1);
+    harness.finish_step(1);
     harness.assert_no_violation();
 }
 
 #[test]
 fn single_node_may_append_commit_and_compact_in_one_step() {
-    for (persisted, is_valid) in [(2, true), (1, false)] {
+    for (persisted_count, is_valid) in [(2, true), (1, false)] {
         let log = entries(&[(1, 1), (1, 2)]);
         let mut harness = Harness::new(1);
         harness.elect(1, 1, &[]);
-        harness.persist_log(1, 1, &log[..persisted]);
+        harness.persist_log(1, 1, &log[..persisted_count]);
         (1..=2).for_each(|index| harness.apply(1, index, index, 100 + index));
         harness.persist_snapshot(1, (2, 1), &[]);
         let node = harness.node(1);
-        (node.log, node.changed_from, node.snapshot) = (log, Some(3), (2, 1));
-        (node.commit, node.applied) = (2, 2);
-        harness.step(1);
-        assert_eq!(harness.checks.findings().of(Property::Audit).is_none(), is_valid);
+        (node.log, node.first_changed_index, node.snapshot_last) = (log, Some(3), (2, 1));
+        (node.commit_index, node.last_applied) = (2, 2);
+        harness.finish_step(1);
+        assert_eq!(harness.checks.findings().violation_of(Property::Audit).is_none(), is_valid);
         if is_valid {
             harness.set_durable_log(1, 3, &[(1, 3)]);
             harness.crash(1);
-            harness.node(1).commit = 2;
-            harness.restore(1, 2, 2, 102);
+            harness.node(1).commit_index = 2;
+            harness.restore_snapshot(1, 2, 2, 102);
             harness.start(1);
             harness.commit(1, 3);
             harness.assert_no_violation();
@@ -370,17 +383,17 @@ fn single_node_may_append_commit_and_compact_in_one_step() {
 #[test]
 fn log_checks_continue_after_append_and_compaction_in_one_step() {
     let mut harness = committed_cluster();
-    let log = [&LOG[..], &[(1, 5), (1, 6)]].concat();
+    let log = [&LEADER_LOG[..], &[(1, 5), (1, 6)]].concat();
     [1, 2].into_iter().for_each(|n| harness.persist_log(n, 5, &entries(&log[4..])));
     (4..=6).for_each(|index| harness.apply(1, index, index, 100 + index));
     for n in [1, 3] {
         harness.persist_snapshot(n, (6, 1), &[]);
-        harness.install(n, &log);
+        harness.install_snapshot(n, &log);
     }
     harness.assert_no_violation();
     harness.set_log(1, 7, &[(1, 7)]);
     harness.set_log(3, 7, &[(1, 8)]);
-    harness.assert_only(Property::LogMatching);
+    harness.assert_only_violation(Property::LogMatching);
 }
 
 #[test]
@@ -389,7 +402,7 @@ fn restart_with_durable_snapshot_and_suffix_is_accepted() {
     harness.persist_snapshot(3, (3, 1), &[(1, 4), (1, 5)]);
     harness.crash(3);
     harness.node(3).log = entries(&[(1, 1), (1, 2), (1, 3), (1, 4), (1, 5)]);
-    harness.node(3).snapshot = (3, 1);
+    harness.node(3).snapshot_last = (3, 1);
     harness.start(3);
     harness.assert_no_violation();
     assert_eq!(tracked_logs(&harness, 3)[0], tracked_logs(&harness, 3)[1]);
@@ -399,8 +412,8 @@ fn restart_with_durable_snapshot_and_suffix_is_accepted() {
 fn restart_with_snapshot_that_differs_from_disk_fails_audit() {
     let cases: [SnapshotAndLog; 5] = [
         ((0, 0), &[]),
-        ((2, 1), &LOG[..2]),
-        ((4, 1), &LOG),
+        ((2, 1), &LEADER_LOG[..2]),
+        ((4, 1), &LEADER_LOG),
         ((3, 2), &[(1, 1), (1, 2), (2, 3)]),
         ((3, 1), &[(1, 1), (1, 2), (1, 3), (2, 4)]),
     ];
@@ -409,7 +422,7 @@ fn restart_with_snapshot_that_differs_from_disk_fails_audit() {
         harness.set_log(2, 3, &[(2, 3)]);
         harness.persist_snapshot(3, (3, 1), &[]);
         harness.crash(3);
-        (harness.node(3).snapshot, harness.node(3).log) = (snapshot, entries(log));
+        (harness.node(3).snapshot_last, harness.node(3).log) = (snapshot, entries(log));
         harness.start(3);
         harness.assert_violated(Property::Audit);
     }
@@ -418,33 +431,34 @@ fn restart_with_snapshot_that_differs_from_disk_fails_audit() {
 #[test]
 fn implausible_snapshot_index_is_reported_and_ignored() {
     for index in [1 << 23, 1 << 60, Index::MAX - 1, Index::MAX] {
-        for (claimed, changed) in [(4, None), (4, Some(1)), (index, None), (index, Some(index))] {
+        for (reported_last, first_changed) in [(4, None), (4, Some(1)), (index, None), (index, Some(index))] {
             let mut harness = committed_cluster();
-            harness.persist_snapshot(2, (index, 1), &LOG);
-            harness.assert_only(Property::Audit);
+            harness.persist_snapshot(2, (index, 1), &LEADER_LOG);
+            harness.assert_only_violation(Property::Audit);
             let node = harness.node(2);
-            (node.snapshot, node.claimed_last, node.changed_from) = ((index, 1), Some(claimed), changed);
-            node.commit = 1;
-            harness.step(2);
+            (node.snapshot_last, node.last_index_override, node.first_changed_index) =
+                ((index, 1), Some(reported_last), first_changed);
+            node.commit_index = 1;
+            harness.finish_step(2);
             harness.audit();
             harness.crash(2);
             harness.start(2);
-            harness.restore(2, index, index, 1);
+            harness.restore_snapshot(2, index, index, 1);
             harness.apply(2, 1, 1, 101);
             harness.audit();
-            assert_eq!(tracked_logs(&harness, 2)[0], entries(&LOG), "and its disk is what it was");
+            assert_eq!(tracked_logs(&harness, 2)[0], entries(&LEADER_LOG), "and its disk is what it was");
         }
     }
 }
 
 #[test]
-fn change_reported_below_snapshot_index_is_accepted() {
-    for changed in [0, 1, 3] {
+fn log_change_reported_below_snapshot_index_is_accepted() {
+    for first_changed in [0, 1, 3] {
         let mut harness = committed_cluster();
         harness.compact(1, 3);
         harness.set_log(1, 4, &[(1, 4), (1, 5)]);
-        harness.node(1).changed_from = Some(changed);
-        harness.step(1);
+        harness.node(1).first_changed_index = Some(first_changed);
+        harness.finish_step(1);
         harness.audit();
         harness.assert_no_violation();
     }
@@ -452,12 +466,12 @@ fn change_reported_below_snapshot_index_is_accepted() {
 
 #[test]
 fn last_index_below_snapshot_index_fails_audit() {
-    for (claimed, changed) in [(0, None), (2, None), (2, Some(1)), (2, Some(3)), (0, Some(0))] {
+    for (reported_last, first_changed) in [(0, None), (2, None), (2, Some(1)), (2, Some(3)), (0, Some(0))] {
         let mut harness = committed_cluster();
-        harness.node(2).claimed_last = Some(claimed);
-        (harness.node(2).snapshot, harness.node(2).changed_from) = ((3, 1), changed);
-        harness.step(2);
+        harness.node(2).last_index_override = Some(reported_last);
+        (harness.node(2).snapshot_last, harness.node(2).first_changed_index) = ((3, 1), first_changed);
+        harness.finish_step(2);
         harness.audit();
-        harness.assert_only(Property::Audit);
+        harness.assert_only_violation(Property::Audit);
     }
 }

@@ -1,12 +1,12 @@
-//! Compares the checks with a slow reference checker on histories with membership changes. The
-//! reference counts quorums node by node and entry by entry.
+//! Compares the production checker (`Checks`) with a slow reference checker on histories with
+//! membership changes. The reference checker counts quorums node by node and entry by entry.
 
 mod cluster;
 mod reference;
 
-use crate::history::{Event, Verdict, replay_with};
-use crate::random_bytes;
-use cluster::{Bug, Cluster, Op};
+use crate::history::{Event, FirstViolations, replay_with_config};
+use crate::random_byte_source;
+use cluster::{InjectedBug, ModelCluster, RandomOperation};
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use reference::{REFERENCE_PROPERTIES, reference_verdict};
@@ -14,62 +14,71 @@ use whitewater_check::membership::Membership;
 use whitewater_check::property::Property;
 
 /// The number of nodes. Only some are in the initial configuration.
-const NODES: usize = 6;
+const NODE_COUNT: usize = 6;
 
-fn generate_history(initial: u32, bug: Option<Bug>, ops: &[Op]) -> (Membership, Vec<Event>) {
-    let initial = Membership::of_first(initial);
-    let mut cluster = Cluster::new(NODES, initial, bug);
-    ops.iter().for_each(|&op| cluster.apply(op));
-    (initial, cluster.history)
+fn generate_history(
+    initial_voter_count: u32,
+    bug: Option<InjectedBug>,
+    ops: &[RandomOperation],
+) -> (Membership, Vec<Event>) {
+    let initial_config = Membership::with_first_voters(initial_voter_count);
+    let mut cluster = ModelCluster::new(NODE_COUNT, initial_config, bug);
+    ops.iter().for_each(|&op| cluster.run_operation(op));
+    (initial_config, cluster.history)
 }
 
-/// The violations that the checks report, limited to the properties that the reference covers.
-fn reported_violations(initial: Membership, history: &[Event]) -> Vec<(Property, usize)> {
-    let Verdict { invariant_violations: early, .. } = replay_with(Some(initial), NODES, history);
-    early.into_iter().filter(|(property, _)| REFERENCE_PROPERTIES.contains(property)).collect()
+/// The production checker's violations of the properties that the reference checker also covers.
+fn reported_violations(initial_config: Membership, history: &[Event]) -> Vec<(Property, usize)> {
+    let FirstViolations { invariant_violations: violations, .. } =
+        replay_with_config(Some(initial_config), NODE_COUNT, history);
+    violations.into_iter().filter(|(property, _)| REFERENCE_PROPERTIES.contains(property)).collect()
 }
 
-fn ops() -> impl Strategy<Value = Vec<Op>> {
-    prop::collection::vec(any::<Op>(), 0..150)
+fn operations_strategy() -> impl Strategy<Value = Vec<RandomOperation>> {
+    prop::collection::vec(any::<RandomOperation>(), 0..150)
 }
 
 proptest! {
     #![proptest_config(ProptestConfig { cases: 300, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
     #[test]
-    fn valid_membership_changes_pass_checks_and_reference(initial in 1..=4_u32, ops in ops()) {
-        let (initial, history) = generate_history(initial, None, &ops);
-        prop_assert_eq!(reference_verdict(initial, NODES, &history), vec![]);
-        prop_assert_eq!(replay_with(Some(initial), NODES, &history), Verdict::default());
+    fn valid_membership_changes_pass_production_and_reference_checkers(initial_voter_count in 1..=4_u32, ops in operations_strategy()) {
+        let (initial_config, history) = generate_history(initial_voter_count, None, &ops);
+        prop_assert_eq!(reference_verdict(initial_config, NODE_COUNT, &history), vec![]);
+        prop_assert_eq!(replay_with_config(Some(initial_config), NODE_COUNT, &history), FirstViolations::default());
     }
 
     #[test]
-    fn checks_and_reference_agree_on_invalid_membership_changes(
-        initial in 1..=4_u32,
-        bug in prop::sample::select(&Bug::ALL[..]),
-        ops in ops(),
+    fn production_and_reference_checkers_agree_on_faulty_membership_changes(
+        initial_voter_count in 1..=4_u32,
+        bug in prop::sample::select(&InjectedBug::ALL[..]),
+        ops in operations_strategy(),
     ) {
-        let (initial, history) = generate_history(initial, Some(bug), &ops);
-        prop_assert_eq!(reference_verdict(initial, NODES, &history), reported_violations(initial, &history));
+        let (initial_config, history) = generate_history(initial_voter_count, Some(bug), &ops);
+        prop_assert_eq!(reference_verdict(initial_config, NODE_COUNT, &history), reported_violations(initial_config, &history));
     }
 }
 
-/// Guards against a vacuous comparison, in which no history has a violation.
+/// Shows that the property tests above are not vacuous: every injected bug causes a violation, and
+/// every property that the reference checker covers is violated at least once.
 #[test]
-fn generated_changes_trigger_every_bug_and_checked_property() {
-    let mut next_byte = random_bytes();
-    let mut violated = vec![];
-    for bug in Bug::ALL {
-        let count_before = violated.len();
+fn random_membership_changes_expose_every_injected_bug() {
+    let mut next_byte = random_byte_source();
+    let mut violated_properties = vec![];
+    for bug in InjectedBug::ALL {
+        let violations_before = violated_properties.len();
         for round in 0..40 {
-            let ops: Vec<Op> =
+            let ops: Vec<RandomOperation> =
                 (0..200).map(|_| [next_byte(), next_byte(), next_byte(), next_byte()]).collect();
-            let (initial, history) = generate_history(1 + round % 4, Some(bug), &ops);
-            let verdict = reference_verdict(initial, NODES, &history);
-            assert_eq!(verdict, reported_violations(initial, &history), "{bug:?}, round {round}");
-            violated.extend(verdict.iter().map(|&(property, _)| property));
+            let (initial_config, history) = generate_history(1 + round % 4, Some(bug), &ops);
+            let verdict = reference_verdict(initial_config, NODE_COUNT, &history);
+            assert_eq!(verdict, reported_violations(initial_config, &history), "{bug:?}, round {round}");
+            violated_properties.extend(verdict.iter().map(|&(property, _)| property));
         }
-        assert!(violated.len() > count_before, "{bug:?} never showed");
+        assert!(violated_properties.len() > violations_before, "{bug:?} never showed");
     }
-    assert!(REFERENCE_PROPERTIES.iter().all(|property| violated.contains(property)), "{violated:?}");
+    assert!(
+        REFERENCE_PROPERTIES.iter().all(|property| violated_properties.contains(property)),
+        "{violated_properties:?}"
+    );
 }

@@ -1,28 +1,31 @@
 //! A slow reference checker, which re-examines the whole history after every event.
 //!
-//! It shares only the property names with the real checks. It compares log prefixes entry by entry,
-//! never by id.
+//! This checker shares only the property names with the production checker. It compares log
+//! prefixes entry by entry, never by prefix ID.
 
 #![expect(clippy::wildcard_enum_match_arm, reason = "each question is about a few kinds of event only")]
 
-use crate::history::{Event, State, Verdict};
+use crate::history::{Event, FirstViolations, NodeState};
 use std::collections::BTreeSet;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::property::Property;
 use whitewater_check::types::{Entry, Term};
 
 /// Returns the first violations in the history.
-pub(crate) fn reference_verdict(nodes: usize, events: &[Event]) -> Verdict {
-    let mut verdict = Verdict::default();
+pub(crate) fn reference_verdict(node_count: usize, events: &[Event]) -> FirstViolations {
+    let mut verdict = FirstViolations::default();
     for event_count in 1..=events.len() {
-        let prefix = HistoryPrefix { nodes, events: &events[..event_count] };
+        let prefix = HistoryPrefix { node_count, events: &events[..event_count] };
         for (property, is_violated) in SAFETY_CHECKS {
             if verdict.safety_violation.is_none() && is_violated(&prefix) {
                 verdict.safety_violation = Some((property, event_count));
             }
         }
         for (property, is_violated) in INVARIANT_CHECKS {
-            if verdict.invariant_violations.iter().all(|&(reported, _)| reported != property)
+            if verdict
+                .invariant_violations
+                .iter()
+                .all(|&(reported_property, _)| reported_property != property)
                 && is_violated(&prefix)
             {
                 verdict.invariant_violations.push((property, event_count));
@@ -33,24 +36,26 @@ pub(crate) fn reference_verdict(nodes: usize, events: &[Event]) -> Verdict {
     verdict
 }
 
-/// The prefix of the history in which a snapshot's last index and term identify one log: up to the
-/// first log mismatch or forged snapshot. A history without snapshots is returned whole.
-pub(crate) fn unambiguous_prefix(nodes: usize, events: &[Event]) -> &[Event] {
+/// Cuts the history after the first Log Matching violation or fabricated snapshot. Beyond that
+/// event, a snapshot's last index and term no longer identify a unique log. A history without
+/// snapshots is returned whole.
+pub(crate) fn truncate_at_ambiguous_snapshot(node_count: usize, events: &[Event]) -> &[Event] {
     let involves_snapshot =
-        |event: &Event| matches!(event, Event::DiskSnapshot { .. }) || has_snapshot(event);
+        |event: &Event| matches!(event, Event::SnapshotPersisted { .. }) || has_snapshot(event);
     if !events.iter().any(involves_snapshot) {
         return events;
     }
-    let is_ambiguous = |event_count: &usize| {
-        let prefix = HistoryPrefix { nodes, events: &events[..*event_count] };
-        violates_log_matching(&prefix) || has_forged_snapshot(&prefix)
+    let has_ambiguous_logs = |event_count: &usize| {
+        let prefix = HistoryPrefix { node_count, events: &events[..*event_count] };
+        violates_log_matching(&prefix) || has_fabricated_snapshot(&prefix)
     };
-    &events[..(1..=events.len()).find(is_ambiguous).unwrap_or(events.len())]
+    &events[..(1..=events.len()).find(has_ambiguous_logs).unwrap_or(events.len())]
 }
 
 type ViolationCheck = fn(&HistoryPrefix<'_>) -> bool;
 
-/// The safety properties, in the order in which the checks report them if one event breaks several.
+/// The safety checks, in the production checker's order of precedence for an event that violates
+/// several properties.
 const SAFETY_CHECKS: [(Property, ViolationCheck); 5] = [
     (Property::ElectionSafety, violates_election_safety),
     (Property::LeaderAppendOnly, violates_leader_append_only),
@@ -72,48 +77,48 @@ const INVARIANT_CHECKS: [(Property, ViolationCheck); 8] = [
 
 /// A history up to and including the event being checked.
 struct HistoryPrefix<'a> {
-    nodes: usize,
+    node_count: usize,
     events: &'a [Event],
 }
 
-/// A commit: the committed prefix, and the term of the node that first reported it.
-struct Commit<'a> {
+/// A committed log prefix, and the term of the node that first reported the prefix as committed.
+struct CommittedPrefix<'a> {
     term: Term,
     prefix: &'a [Entry],
-    /// Whether it contradicts the longest committed log before it.
+    /// Whether this prefix conflicts with the longest log that was committed earlier.
     is_conflicting: bool,
 }
 
 impl<'a> HistoryPrefix<'a> {
-    /// The history up to and including the event at a position.
-    fn until(&self, position: usize) -> HistoryPrefix<'a> {
-        HistoryPrefix { nodes: self.nodes, events: &self.events[..=position] }
+    /// The history up to and including the event at `position`.
+    fn up_to_event(&self, position: usize) -> HistoryPrefix<'a> {
+        HistoryPrefix { node_count: self.node_count, events: &self.events[..=position] }
     }
 
-    /// The node and state of the last event, if that event is a start or a step.
-    fn last_observation(&self) -> Option<(usize, &'a State)> {
-        observation(self.events.last()?)
+    /// The node and its state, if the last event is an `Event::Start` or an `Event::Step`.
+    fn last_observation(&self) -> Option<(usize, &'a NodeState)> {
+        observed_node_state(self.events.last()?)
     }
 
-    /// All observed states so far, each with its event's position and its node.
-    fn observations(&self) -> impl DoubleEndedIterator<Item = (usize, usize, &'a State)> + Clone {
+    /// Every observed node state so far, as (event position, node, state).
+    fn observations(&self) -> impl DoubleEndedIterator<Item = (usize, usize, &'a NodeState)> + Clone {
         self.events
             .iter()
             .enumerate()
-            .filter_map(|(i, event)| observation(event).map(|(n, state)| (i, n, state)))
+            .filter_map(|(i, event)| observed_node_state(event).map(|(n, state)| (i, n, state)))
     }
 
     /// A node's last observed state before the last event, unless it has restarted since.
-    fn previous_state(&self, node: usize) -> Option<&'a State> {
-        let (last, earlier) = self.events.split_last()?;
-        if matches!(last, Event::Start(..)) {
+    fn previous_state(&self, node: usize) -> Option<&'a NodeState> {
+        let (last_event, earlier_events) = self.events.split_last()?;
+        if matches!(last_event, Event::Start(..)) {
             return None;
         }
-        HistoryPrefix { nodes: self.nodes, events: earlier }.last_state(node)
+        HistoryPrefix { node_count: self.node_count, events: earlier_events }.last_state(node)
     }
 
     /// A node's last observed state, unless it has crashed since.
-    fn last_state(&self, node: usize) -> Option<&'a State> {
+    fn last_state(&self, node: usize) -> Option<&'a NodeState> {
         for event in self.events.iter().rev() {
             match event {
                 Event::Crash(n) if *n == node => return None,
@@ -125,16 +130,20 @@ impl<'a> HistoryPrefix<'a> {
     }
 
     /// Term, vote and log on a node's disk.
-    fn disk(&self, node: usize) -> (Term, Option<usize>, Vec<Entry>) {
+    fn durable_state(&self, node: usize) -> (Term, Option<usize>, Vec<Entry>) {
         let (mut hard_state, mut log) = ((0, None), vec![]);
         for event in self.events {
             match event {
-                Event::HardState { node: n, term, vote } if *n == node => hard_state = (*term, *vote),
-                Event::Disk { node: n, from, entries } if *n == node => {
+                Event::HardStatePersisted { node: n, term, voted_for: vote } if *n == node => {
+                    hard_state = (*term, *vote)
+                }
+                Event::LogPersisted { node: n, first_index: from, entries } if *n == node => {
                     log.truncate(from - 1);
                     log.extend_from_slice(entries);
                 }
-                Event::DiskSnapshot { node: n, log: snapshot_log, tail, .. } if *n == node => {
+                Event::SnapshotPersisted { node: n, log: snapshot_log, log_suffix: tail, .. }
+                    if *n == node =>
+                {
                     log.clone_from(snapshot_log);
                     log.extend_from_slice(tail);
                 }
@@ -144,92 +153,95 @@ impl<'a> HistoryPrefix<'a> {
         (hard_state.0, hard_state.1, log)
     }
 
-    fn durable_on_quorum(&self, prefix: &[Entry]) -> bool {
-        let replica_count = (0..self.nodes).filter(|&n| self.disk(n).2.starts_with(prefix)).count();
-        2 * replica_count > self.nodes
+    fn is_durable_on_quorum(&self, prefix: &[Entry]) -> bool {
+        let replica_count =
+            (0..self.node_count).filter(|&n| self.durable_state(n).2.starts_with(prefix)).count();
+        2 * replica_count > self.node_count
     }
 
-    /// The term and prefix that the last event commits, if it raises the node's commit index above any
-    /// value since the node's last start.
-    fn committed(&self) -> Option<(Term, &'a [Entry])> {
+    /// If the last event raises a node's commit index to its highest value since that node started,
+    /// returns the node's term and its committed log prefix.
+    fn newly_committed_prefix(&self) -> Option<(Term, &'a [Entry])> {
         let (node, state) = self.last_observation()?;
-        let prefix = state.log.get(..state.commit)?;
+        let prefix = state.log.get(..state.commit_index)?;
         let last_start =
             self.events.iter().rposition(|event| matches!(event, Event::Start(n, _) if *n == node))?;
-        let is_valid_earlier = |position: usize, n: usize, observed: &State| {
+        let is_earlier_since_start = |position: usize, n: usize, observed_state: &NodeState| {
             position + 1 < self.events.len()
                 && position >= last_start
                 && n == node
-                && observed.commit <= observed.log.len()
+                && observed_state.commit_index <= observed_state.log.len()
         };
-        let highest = self
+        let max_commit_index = self
             .observations()
-            .filter(|&(position, n, observed)| is_valid_earlier(position, n, observed))
-            .map(|(_, _, observed)| observed.commit)
+            .filter(|&(position, n, observed_state)| is_earlier_since_start(position, n, observed_state))
+            .map(|(_, _, observed_state)| observed_state.commit_index)
             .max();
-        (state.commit > highest.unwrap_or(0)).then_some((state.term, prefix))
+        (state.commit_index > max_commit_index.unwrap_or(0)).then_some((state.term, prefix))
     }
 
-    /// All commits so far, each listed once, at the event that first reported it.
-    fn commits(&self) -> Vec<(usize, Commit<'a>)> {
-        let mut commits: Vec<(usize, Commit<'a>)> = vec![];
-        let mut longest: &[Entry] = &[];
+    /// Every distinct committed prefix so far, with the position of the event that first reported it.
+    fn commits(&self) -> Vec<(usize, CommittedPrefix<'a>)> {
+        let mut commits: Vec<(usize, CommittedPrefix<'a>)> = vec![];
+        let mut longest_committed: &[Entry] = &[];
         for (position, _, _) in self.observations() {
-            let Some((term, prefix)) = self.until(position).committed() else { continue };
-            let is_conflicting = !prefix.starts_with(longest) && !longest.starts_with(prefix);
+            let Some((term, prefix)) = self.up_to_event(position).newly_committed_prefix() else { continue };
+            let is_conflicting =
+                !prefix.starts_with(longest_committed) && !longest_committed.starts_with(prefix);
             if is_conflicting {
                 if commits.iter().any(|(_, commit)| commit.is_conflicting && commit.prefix == prefix) {
                     continue;
                 }
-            } else if longest.starts_with(prefix) {
+            } else if longest_committed.starts_with(prefix) {
                 continue;
             } else {
-                longest = prefix;
+                longest_committed = prefix;
             }
-            commits.push((position, Commit { term, prefix, is_conflicting }));
+            commits.push((position, CommittedPrefix { term, prefix, is_conflicting }));
         }
         commits
     }
 
-    /// The node and state of the last event, if it shows a leader that did not lead this term before.
-    fn elected(&self) -> Option<(usize, &'a State)> {
+    /// If the last event shows that a node has just become leader, returns that node and its state.
+    fn newly_elected_leader(&self) -> Option<(usize, &'a NodeState)> {
         let (node, state) = self.last_observation().filter(|(_, state)| state.role == Role::Leader)?;
-        let was_leader = self
-            .previous_state(node)
-            .is_some_and(|previous| previous.role == Role::Leader && previous.term == state.term);
+        let was_leader = self.previous_state(node).is_some_and(|previous_state| {
+            previous_state.role == Role::Leader && previous_state.term == state.term
+        });
         (!was_leader).then_some((node, state))
     }
 }
 
-fn observation(event: &Event) -> Option<(usize, &State)> {
+fn observed_node_state(event: &Event) -> Option<(usize, &NodeState)> {
     match event {
         Event::Start(node, state) | Event::Step(node, state) => Some((*node, state)),
         _ => None,
     }
 }
 
-/// Whether the event observes a log that has a snapshot.
+/// Whether the event shows the state of a node that has a snapshot.
 fn has_snapshot(event: &Event) -> bool {
-    observation(event).is_some_and(|(_, state)| state.snapshot_index > 0)
+    observed_node_state(event).is_some_and(|(_, state)| state.snapshot_index > 0)
 }
 
 /// Whether the last event has a snapshot whose last entry was never observed in any log.
-fn has_forged_snapshot(history: &HistoryPrefix<'_>) -> bool {
+fn has_fabricated_snapshot(history: &HistoryPrefix<'_>) -> bool {
     let log = match history.events.last() {
-        Some(Event::DiskSnapshot { log, .. }) => log,
+        Some(Event::SnapshotPersisted { log, .. }) => log,
         Some(Event::Start(_, state) | Event::Step(_, state)) => &state.log[..state.snapshot_index],
         _ => return false,
     };
-    let Some(last) = log.last() else { return false };
-    let previous =
-        HistoryPrefix { nodes: history.nodes, events: &history.events[..history.events.len() - 1] };
-    !previous
+    let Some(last_entry) = log.last() else { return false };
+    let earlier_history =
+        HistoryPrefix { node_count: history.node_count, events: &history.events[..history.events.len() - 1] };
+    !earlier_history
         .observations()
-        .any(|(_, _, state)| state.log.get(log.len() - 1).is_some_and(|entry| entry.term == last.term))
+        .any(|(_, _, state)| state.log.get(log.len() - 1).is_some_and(|entry| entry.term == last_entry.term))
 }
 
-/// The voter, the candidate and the term of a vote that an event shows.
-fn vote(event: &Event) -> Option<(usize, usize, Term)> {
+/// The (voter, candidate, term) of the vote that an event casts, if any. A RequestVote counts as
+/// the sender's vote for itself.
+fn vote_in_event(event: &Event) -> Option<(usize, usize, Term)> {
     let Event::Sent { from, to, message } = event else { return None };
     let candidate = match message.kind {
         Kind::RequestVote => *from,
@@ -240,101 +252,113 @@ fn vote(event: &Event) -> Option<(usize, usize, Term)> {
 }
 
 fn violates_election_safety(history: &HistoryPrefix<'_>) -> bool {
-    let is_leader_of = |state: &State, term| state.role == Role::Leader && state.term == term;
+    let is_leader_of = |state: &NodeState, term| state.role == Role::Leader && state.term == term;
     history.last_observation().is_some_and(|(node, state)| {
         is_leader_of(state, state.term)
-            && history.observations().any(|(_, n, observed)| n != node && is_leader_of(observed, state.term))
+            && history
+                .observations()
+                .any(|(_, n, observed_state)| n != node && is_leader_of(observed_state, state.term))
     })
 }
 
 fn violates_leader_append_only(history: &HistoryPrefix<'_>) -> bool {
     let Some((node, state)) = history.last_observation() else { return false };
-    let Some(previous) = history.previous_state(node) else { return false };
-    let is_same_leader =
-        state.role == Role::Leader && previous.role == Role::Leader && state.term == previous.term;
-    is_same_leader && !state.log.starts_with(&previous.log)
+    let Some(previous_state) = history.previous_state(node) else { return false };
+    let is_same_leader = state.role == Role::Leader
+        && previous_state.role == Role::Leader
+        && state.term == previous_state.term;
+    is_same_leader && !state.log.starts_with(&previous_state.log)
 }
 
 fn violates_log_matching(history: &HistoryPrefix<'_>) -> bool {
     let Some((_, state)) = history.last_observation() else { return false };
-    let conflicts_with = |other: &State| {
-        let shared_len = state.log.len().min(other.log.len());
-        (0..shared_len).any(|i| state.log[i].term == other.log[i].term && state.log[..=i] != other.log[..=i])
+    let conflicts_with = |other_state: &NodeState| {
+        let shared_len = state.log.len().min(other_state.log.len());
+        (0..shared_len)
+            .any(|i| state.log[i].term == other_state.log[i].term && state.log[..=i] != other_state.log[..=i])
     };
-    history.observations().any(|(_, _, other)| conflicts_with(other))
+    history.observations().any(|(_, _, other_state)| conflicts_with(other_state))
 }
 
 fn violates_leader_completeness(history: &HistoryPrefix<'_>) -> bool {
     let Some((node, state)) = history.last_observation() else { return false };
     let commits = history.commits();
-    let lacks_commit = |state: &State, commit: &Commit<'_>| {
+    let lacks_commit = |state: &NodeState, commit: &CommittedPrefix<'_>| {
         state.role == Role::Leader && commit.term < state.term && !state.log.starts_with(commit.prefix)
     };
-    let new_leader_lacks =
-        history.elected().is_some() && commits.iter().any(|(_, commit)| lacks_commit(state, commit));
+    let new_leader_lacks_commit = history.newly_elected_leader().is_some()
+        && commits.iter().any(|(_, commit)| lacks_commit(state, commit));
     let new_commits = commits.iter().filter(|(position, _)| position + 1 == history.events.len());
-    let mut others = (0..history.nodes).filter(|&n| n != node).filter_map(|n| history.last_state(n));
-    new_leader_lacks
-        || new_commits.into_iter().any(|(_, commit)| others.any(|leader| lacks_commit(leader, commit)))
+    let mut other_states =
+        (0..history.node_count).filter(|&n| n != node).filter_map(|n| history.last_state(n));
+    new_leader_lacks_commit
+        || new_commits.into_iter().any(|(_, commit)| other_states.any(|leader| lacks_commit(leader, commit)))
 }
 
 fn violates_state_machine_safety(history: &HistoryPrefix<'_>) -> bool {
-    let Some((last, earlier)) = history.events.split_last() else { return false };
-    if let Event::Restored { index, applied, hash, .. } = last {
-        let differs = |event: &Event| matches!(event, Event::Applied { index: i, hash: other_hash, .. } if i == applied && other_hash != hash);
-        return index != applied || earlier.iter().any(differs);
+    let Some((last_event, earlier_events)) = history.events.split_last() else { return false };
+    if let Event::SnapshotRestored { index, applied_index: applied, state_hash: hash, .. } = last_event {
+        let has_other_state = |event: &Event| matches!(event, Event::EntryApplied { index: i, state_hash: other_hash, .. } if i == applied && other_hash != hash);
+        return index != applied || earlier_events.iter().any(has_other_state);
     }
-    let Event::Applied { node, index, command, hash } = last else { return false };
+    let Event::EntryApplied { node, index, command, state_hash: hash } = last_event else { return false };
     let mut last_applied = 0;
-    for event in earlier {
+    for event in earlier_events {
         match event {
             Event::Crash(n) if n == node => last_applied = 0,
-            Event::Applied { node: n, index, .. } if n == node => last_applied = *index,
-            Event::Restored { node: n, applied, .. } if n == node => last_applied = *applied,
+            Event::EntryApplied { node: n, index, .. } if n == node => last_applied = *index,
+            Event::SnapshotRestored { node: n, applied_index: applied, .. } if n == node => {
+                last_applied = *applied
+            }
             _ => {}
         }
     }
-    let differs = |event: &Event| {
-        let Event::Applied { index: i, command: other_command, hash: other_hash, .. } = event else {
+    let applies_differently = |event: &Event| {
+        let Event::EntryApplied { index: i, command: other_command, state_hash: other_hash, .. } = event
+        else {
             return false;
         };
         i == index && (other_command != command || other_hash != hash)
     };
-    *index != last_applied + 1 || earlier.iter().any(differs)
+    *index != last_applied + 1 || earlier_events.iter().any(applies_differently)
 }
 
 fn violates_election_quorum(history: &HistoryPrefix<'_>) -> bool {
-    let Some((node, state)) = history.elected() else { return false };
+    let Some((node, state)) = history.newly_elected_leader() else { return false };
     let is_vote_reply = |event: &Event| matches!(event, Event::Sent { message, .. } if message.kind == Kind::RequestVoteReply && message.granted.is_some());
-    let votes = history.events.iter().filter_map(vote);
+    let votes = history.events.iter().filter_map(vote_in_event);
     let mut voters: BTreeSet<_> = votes
         .filter(|&(_, candidate, term)| (candidate, term) == (node, state.term))
         .map(|(voter, _, _)| voter)
         .collect();
     voters.insert(node);
-    2 * voters.len() <= history.nodes && (history.nodes == 1 || history.events.iter().any(is_vote_reply))
+    2 * voters.len() <= history.node_count
+        && (history.node_count == 1 || history.events.iter().any(is_vote_reply))
 }
 
 fn violates_commit_durability(history: &HistoryPrefix<'_>) -> bool {
-    if let Some((_, prefix)) = history.committed() {
-        let earlier_commits =
-            HistoryPrefix { nodes: history.nodes, events: &history.events[..history.events.len() - 1] }
-                .commits();
-        let is_known = earlier_commits
+    if let Some((_, prefix)) = history.newly_committed_prefix() {
+        let earlier_commits = HistoryPrefix {
+            node_count: history.node_count,
+            events: &history.events[..history.events.len() - 1],
+        }
+        .commits();
+        let is_already_committed = earlier_commits
             .iter()
             .any(|(_, commit)| !commit.is_conflicting && commit.prefix.starts_with(prefix));
-        return !is_known && !history.durable_on_quorum(prefix);
+        return !is_already_committed && !history.is_durable_on_quorum(prefix);
     }
-    // The longest prefix that was durable on a quorum when it was committed must still be.
-    let replaced = matches!(history.events.last(), Some(Event::Disk { .. } | Event::DiskSnapshot { .. }));
-    if !replaced || has_forged_snapshot(history) {
+    // A disk write must not leave the latest durably committed prefix on fewer nodes than a quorum.
+    let is_disk_write =
+        matches!(history.events.last(), Some(Event::LogPersisted { .. } | Event::SnapshotPersisted { .. }));
+    if !is_disk_write || has_fabricated_snapshot(history) {
         return false;
     }
     let commits = history.commits();
-    let durable = commits.iter().rfind(|(position, commit)| {
-        !commit.is_conflicting && history.until(*position).durable_on_quorum(commit.prefix)
+    let last_durable_commit = commits.iter().rfind(|(position, commit)| {
+        !commit.is_conflicting && history.up_to_event(*position).is_durable_on_quorum(commit.prefix)
     });
-    durable.is_some_and(|(_, commit)| !history.durable_on_quorum(commit.prefix))
+    last_durable_commit.is_some_and(|(_, commit)| !history.is_durable_on_quorum(commit.prefix))
 }
 
 fn violates_commit_rule(history: &HistoryPrefix<'_>) -> bool {
@@ -342,27 +366,29 @@ fn violates_commit_rule(history: &HistoryPrefix<'_>) -> bool {
     else {
         return false;
     };
-    let Some((term, prefix)) = history.committed() else { return false };
-    let is_known = |(position, commit): &(usize, Commit<'_>)| {
+    let Some((term, prefix)) = history.newly_committed_prefix() else { return false };
+    let is_already_committed = |(position, commit): &(usize, CommittedPrefix<'_>)| {
         position + 1 < history.events.len() && !commit.is_conflicting && commit.prefix.starts_with(prefix)
     };
-    let stores = |n: usize| {
-        history.disk(n).2.starts_with(prefix) && (n == node || state.progress[n].0 >= prefix.len())
+    let stores_prefix = |n: usize| {
+        history.durable_state(n).2.starts_with(prefix)
+            && (n == node || state.peer_progress[n].0 >= prefix.len())
     };
-    prefix.last().is_some_and(|last| last.term != term)
-        && !history.commits().iter().any(is_known)
-        && !(0..history.nodes).all(stores)
+    prefix.last().is_some_and(|last_entry| last_entry.term != term)
+        && !history.commits().iter().any(is_already_committed)
+        && !(0..history.node_count).all(stores_prefix)
 }
 
-/// For a RequestVote at position `position`: the later events until the candidate's own vote became durable.
-fn until_own_vote_is_durable<'a>(history: &HistoryPrefix<'a>, position: usize) -> &'a [Event] {
+/// Returns the events from the RequestVote at `position` until the candidate's vote for itself
+/// becomes durable. Returns no events if the event at `position` is not a RequestVote.
+fn events_until_self_vote_durable<'a>(history: &HistoryPrefix<'a>, position: usize) -> &'a [Event] {
     let Some((node, _, term)) =
-        vote(&history.events[position]).filter(|(voter, candidate, _)| voter == candidate)
+        vote_in_event(&history.events[position]).filter(|(voter, candidate, _)| voter == candidate)
     else {
         return &[];
     };
-    let is_durable = |end: &usize| {
-        let (stored_term, voted_for, _) = history.until(*end).disk(node);
+    let is_durable = |end_position: &usize| {
+        let (stored_term, voted_for, _) = history.up_to_event(*end_position).durable_state(node);
         stored_term > term || (stored_term, voted_for) == (term, Some(node))
     };
     &history.events
@@ -373,48 +399,58 @@ fn has_crash(events: &[Event], node: usize) -> bool {
     events.iter().any(|event| matches!(event, Event::Crash(n) if *n == node))
 }
 
-/// Whether the last event is a message whose term and vote must be durable.
-fn requires_durability(history: &HistoryPrefix<'_>) -> bool {
+/// Whether the last event sends a message that requires the sender's term and vote to be durable.
+fn needs_durable_hard_state(history: &HistoryPrefix<'_>) -> bool {
     let Some(Event::Sent { from, message, .. }) = history.events.last() else { return false };
     if message.kind != Kind::RequestVote {
         return message.granted != Some(false);
     }
-    let (term, _, disk) = history.disk(*from);
-    term < message.term && history.last_state(*from).is_some_and(|state| !disk.starts_with(&state.log))
+    let (term, _, disk_log) = history.durable_state(*from);
+    term < message.term && history.last_state(*from).is_some_and(|state| !disk_log.starts_with(&state.log))
 }
 
-/// Whether the last event shows a new leader that needed its own vote, which is not durable.
+/// Whether the last event shows a new leader whose majority depends on its vote for itself,
+/// although that vote is not durable yet.
 fn counts_unsynced_vote(history: &HistoryPrefix<'_>) -> bool {
-    let Some((node, state)) = history.elected() else { return false };
-    let vote_position =
-        |voter| history.events.iter().rposition(|event| vote(event) == Some((voter, node, state.term)));
+    let Some((node, state)) = history.newly_elected_leader() else { return false };
+    let vote_position = |voter| {
+        history.events.iter().rposition(|event| vote_in_event(event) == Some((voter, node, state.term)))
+    };
     let Some(position) = vote_position(node) else { return false };
-    let unsynced = until_own_vote_is_durable(history, position);
-    let others = (0..history.nodes).filter(|&n| n != node).filter_map(vote_position).count();
-    position + unsynced.len() == history.events.len()
-        && !has_crash(unsynced, node)
-        && 2 * others <= history.nodes
+    let events_before_fsync = events_until_self_vote_durable(history, position);
+    let other_vote_count = (0..history.node_count).filter(|&n| n != node).filter_map(vote_position).count();
+    position + events_before_fsync.len() == history.events.len()
+        && !has_crash(events_before_fsync, node)
+        && 2 * other_vote_count <= history.node_count
 }
 
-/// Whether the last event erases a node's first vote of a term from its disk, while that vote can count.
+/// Whether the last event clears a node's durable `votedFor` while that vote can still count
+/// towards electing a leader. Only the node's first vote of the term is considered.
 fn erases_vote(history: &HistoryPrefix<'_>) -> bool {
-    let [earlier @ .., Event::HardState { node, term, vote: None }] = history.events else { return false };
-    let (stored_term, Some(candidate), _) = HistoryPrefix { events: earlier, ..*history }.disk(*node) else {
+    let [earlier_events @ .., Event::HardStatePersisted { node, term, voted_for: None }] = history.events
+    else {
         return false;
     };
-    let first_vote =
-        earlier.iter().filter_map(vote).find(|(voter, _, vote_term)| (voter, vote_term) == (node, term));
+    let (stored_term, Some(candidate), _) =
+        HistoryPrefix { events: earlier_events, ..*history }.durable_state(*node)
+    else {
+        return false;
+    };
+    let first_vote = earlier_events
+        .iter()
+        .filter_map(vote_in_event)
+        .find(|(voter, _, vote_term)| (voter, vote_term) == (node, term));
     let leader =
         history.observations().find(|(_, _, state)| state.role == Role::Leader && state.term == *term);
     first_vote == Some((*node, candidate, stored_term))
         && leader.map_or(candidate != *node, |(_, leader, _)| leader == candidate)
         && history
             .last_state(*node)
-            .is_some_and(|state| state.log.last().is_none_or(|last| last.term < *term))
+            .is_some_and(|state| state.log.last().is_none_or(|last_entry| last_entry.term < *term))
 }
 
 fn violates_one_vote_per_term(history: &HistoryPrefix<'_>) -> bool {
-    let Some((voter, candidate, term)) = history.events.last().and_then(vote) else {
+    let Some((voter, candidate, term)) = history.events.last().and_then(vote_in_event) else {
         return erases_vote(history);
     };
     let mut observations = history.observations();
@@ -423,56 +459,57 @@ fn violates_one_vote_per_term(history: &HistoryPrefix<'_>) -> bool {
         return false;
     }
     history.events.iter().enumerate().any(|(position, event)| {
-        vote(event).is_some_and(|(other_voter, other, other_term)| {
-            (other_voter, other_term) == (voter, term) && other != candidate
-        }) && !has_crash(until_own_vote_is_durable(history, position), voter)
+        vote_in_event(event).is_some_and(|(other_voter, other_candidate, other_term)| {
+            (other_voter, other_term) == (voter, term) && other_candidate != candidate
+        }) && !has_crash(events_until_self_vote_durable(history, position), voter)
     })
 }
 
 fn violates_term_monotonicity(history: &HistoryPrefix<'_>) -> bool {
     let Some((node, state)) = history.last_observation() else { return false };
-    let min_term = |position: usize| match &history.events[position] {
+    let required_term_at = |position: usize| match &history.events[position] {
         Event::Sent { from, message, .. }
             if *from == node
                 && message.term > state.term
-                && requires_durability(&history.until(position)) =>
+                && needs_durable_hard_state(&history.up_to_event(position)) =>
         {
             message.term
         }
-        Event::HardState { node: n, term, .. } if *n == node => *term,
+        Event::HardStatePersisted { node: n, term, .. } if *n == node => *term,
         _ => 0,
     };
     match history.previous_state(node) {
-        Some(previous) => state.term < previous.term,
-        None => (0..history.events.len()).any(|position| min_term(position) > state.term),
+        Some(previous_state) => state.term < previous_state.term,
+        None => (0..history.events.len()).any(|position| required_term_at(position) > state.term),
     }
 }
 
 fn violates_persist_before_send(history: &HistoryPrefix<'_>) -> bool {
     if let Some(event @ Event::Sent { from, message, .. }) = history.events.last() {
-        let (term, voted_for, _) = history.disk(*from);
+        let (term, voted_for, _) = history.durable_state(*from);
         let is_unpersisted = |(_, candidate, _)| term <= message.term && voted_for != Some(candidate);
-        return (message.term > term || vote(event).is_some_and(is_unpersisted))
-            && requires_durability(history);
+        return (message.term > term || vote_in_event(event).is_some_and(is_unpersisted))
+            && needs_durable_hard_state(history);
     }
     if counts_unsynced_vote(history) {
         return true;
     }
     let Some((node, state)) = history.last_observation() else { return false };
-    // Check the acknowledgements sent in this step, that is, since the node was last observed or
-    // crashed.
-    let earlier = history.events.len() - 1;
-    for position in (0..earlier).rev() {
+    // Check the acknowledgements that the node has sent since its previous observation or crash.
+    let last_position = history.events.len() - 1;
+    for position in (0..last_position).rev() {
         match &history.events[position] {
             Event::Start(n, _) | Event::Step(n, _) | Event::Crash(n) if *n == node => return false,
             Event::Sent { from, message, .. } if *from == node => {
                 let Some(index) = message.acknowledged.map(|index| index as usize) else { continue };
-                let disk = history.until(position).disk(node).2;
-                let is_gone = index < state.snapshot_index
+                let disk_log = history.up_to_event(position).durable_state(node).2;
+                let is_entry_gone = index < state.snapshot_index
                     || state.log.get(index.saturating_sub(1)).is_none_or(|entry| entry.term > message.term);
-                let is_superseded =
-                    (1..state.term).contains(&message.term) && (index <= disk.len() || is_gone);
-                if !is_superseded && (index > disk.len() || disk.get(..index) != state.log.get(..index)) {
+                let is_obsolete_ack =
+                    (1..state.term).contains(&message.term) && (index <= disk_log.len() || is_entry_gone);
+                if !is_obsolete_ack
+                    && (index > disk_log.len() || disk_log.get(..index) != state.log.get(..index))
+                {
                     return true;
                 }
             }
@@ -484,30 +521,38 @@ fn violates_persist_before_send(history: &HistoryPrefix<'_>) -> bool {
 
 fn violates_monotonicity(history: &HistoryPrefix<'_>) -> bool {
     let Some((node, state)) = history.last_observation() else { return false };
-    if state.applied > state.commit || state.commit > state.log.len() {
+    if state.last_applied > state.commit_index || state.commit_index > state.log.len() {
         return true;
     }
-    let previous = history.previous_state(node);
-    if previous.is_some_and(|previous| state.commit < previous.commit || state.applied < previous.applied) {
+    let previous_state = history.previous_state(node);
+    if previous_state.is_some_and(|previous_state| {
+        state.commit_index < previous_state.commit_index || state.last_applied < previous_state.last_applied
+    }) {
         return true;
     }
-    if state.role != Role::Leader || history.elected().is_some() {
+    if state.role != Role::Leader || history.newly_elected_leader().is_some() {
         return false;
     }
     // Compare each peer's progress with every earlier observation of this leadership term.
-    let earlier = history.observations().rev().filter(|&(_, n, _)| n == node);
-    let leadership =
-        earlier.take_while(|(_, _, observed)| observed.role == Role::Leader && observed.term == state.term);
-    let highest =
-        |peer: usize| leadership.clone().map(|(_, _, observed)| observed.progress[peer].0).max().unwrap_or(0);
+    let node_observations = history.observations().rev().filter(|&(_, n, _)| n == node);
+    let states_as_leader = node_observations.take_while(|(_, _, observed_state)| {
+        observed_state.role == Role::Leader && observed_state.term == state.term
+    });
+    let max_match_index = |peer: usize| {
+        states_as_leader
+            .clone()
+            .map(|(_, _, observed_state)| observed_state.peer_progress[peer].0)
+            .max()
+            .unwrap_or(0)
+    };
     let peers = contacted_peers(history, node);
     peers.into_iter().any(|peer| {
-        let (matched, next) = state.progress[peer];
-        matched < highest(peer) || next <= matched
+        let (match_index, next_index) = state.peer_progress[peer];
+        match_index < max_match_index(peer) || next_index <= match_index
     })
 }
 
-/// The peers that the last step of a node heard from or sent to.
+/// The peers that `node` exchanged messages with since its previous observation or crash.
 fn contacted_peers(history: &HistoryPrefix<'_>, node: usize) -> BTreeSet<usize> {
     let mut peers = BTreeSet::new();
     for event in history.events[..history.events.len() - 1].iter().rev() {
@@ -522,13 +567,13 @@ fn contacted_peers(history: &HistoryPrefix<'_>, node: usize) -> BTreeSet<usize> 
 }
 
 fn violates_audit(history: &HistoryPrefix<'_>) -> bool {
-    if has_forged_snapshot(history) {
+    if has_fabricated_snapshot(history) {
         return true;
     }
     let Some(Event::Start(node, state)) = history.events.last() else { return false };
-    let disk = history.disk(*node).2;
-    match state.changed_from {
-        None => state.log != disk,
-        Some(from) => state.log.get(..from - 1) != disk.get(..from - 1),
+    let disk_log = history.durable_state(*node).2;
+    match state.first_changed_index {
+        None => state.log != disk_log,
+        Some(from) => state.log.get(..from - 1) != disk_log.get(..from - 1),
     }
 }

@@ -1,11 +1,12 @@
-//! The values of options with a fixed set of choices. The comments on the variants are their help texts.
+//! Enums for the command-line options that take one of a fixed set of values. The doc comment of
+//! each variant is its `--help` text.
 
 use clap::ValueEnum;
 use whitewater_report::failure::TraceMode;
 use whitewater_report::trace::TraceStyle;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Color {
+pub(crate) enum ColorMode {
     Auto,
     #[value(aliases = ["on", "true"])]
     Always,
@@ -14,7 +15,7 @@ pub(crate) enum Color {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Trace {
+pub(crate) enum TraceDetail {
     Short,
     Full,
     #[value(aliases = ["off", "false"])]
@@ -22,7 +23,7 @@ pub(crate) enum Trace {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Format {
+pub(crate) enum OutputFormat {
     /// Human-readable text
     Human,
     /// One JSON document
@@ -89,7 +90,7 @@ pub(crate) enum ProgressMode {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum StopAt {
+pub(crate) enum StopCondition {
     /// At the first violation of a protocol invariant or a safety property
     Early,
     /// At the first violation of a safety property
@@ -105,7 +106,7 @@ pub(crate) enum JournalMode {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Topic {
+pub(crate) enum ListTopic {
     /// Scenarios to run
     Scenarios,
     /// Raft implementations for --system, and their options
@@ -122,13 +123,13 @@ pub(crate) enum Topic {
     Measures,
 }
 
-/// The amount of the trace to show for these options.
-pub(crate) fn trace_detail(trace: Option<Trace>, verbose: bool) -> TraceMode {
+/// Chooses how much of a run's trace to print, from the `--trace` and `--verbose` options.
+pub(crate) fn select_trace_mode(trace: Option<TraceDetail>, verbose: bool) -> TraceMode {
     match trace {
         None if verbose => TraceMode::LastLines,
         None => TraceMode::Story,
-        Some(Trace::None) => TraceMode::Nothing,
-        Some(Trace::Short) => TraceMode::All(TraceStyle::Short),
-        Some(Trace::Full) => TraceMode::All(TraceStyle::Full),
+        Some(TraceDetail::None) => TraceMode::Nothing,
+        Some(TraceDetail::Short) => TraceMode::All(TraceStyle::Short),
+        Some(TraceDetail::Full) => TraceMode::All(TraceStyle::Full),
     }
 }

@@ -1,6 +1,6 @@
 //! The text below the options in `--help`. A test runs each command's examples in order, in an empty folder.
 
-pub(super) const MAIN: &str = "\
+pub(super) const MAIN_HELP: &str = "\
 Examples:
   whitewater test --bug forgets-vote --fail-fast --no-shrink
   whitewater run teaching
@@ -18,7 +18,7 @@ Exit codes:
   74   output could not be written
   130  interrupted";
 
-pub(super) const TEST: &str = "\
+pub(super) const TEST_HELP: &str = "\
 Tests the system that whitewater.toml names, or the built-in Raft if there is no such file. The profile ci does 10 \
 times the work of the default; nightly does 200 times, with random seeds.
 
@@ -26,17 +26,17 @@ Examples:
   whitewater test -k snapshots --budget 1_000_000
   whitewater test --bug forgets-vote --fail-fast --no-shrink";
 
-pub(super) const RUN: &str = "\
+pub(super) const RUN_HELP: &str = "\
 Examples:
   whitewater run figure-8 --trace short
   whitewater run campaign/small --seeds 1,5,20-30 --set network.loss=0.1";
 
-pub(super) const FUZZ: &str = "\
+pub(super) const FUZZ_HELP: &str = "\
 Examples:
   whitewater fuzz campaign --for 8h --resume
   whitewater fuzz campaign/small --bug forgets-vote --fail-fast";
 
-pub(super) const EXPLORE: &str = "\
+pub(super) const EXPLORE_HELP: &str = "\
 Any message may be delayed, reordered or lost. If the system has state fingerprints, messages may also be \
 duplicated any number of times; otherwise use --copies. Disk writes complete instantly, and time advances only \
 before a timeout or a heartbeat. The result lists what was not modelled.
@@ -52,40 +52,40 @@ Exit codes:
   2  usage error or unsupported system
   3  the search is incomplete, or no leader was elected";
 
-pub(super) const WHY: &str = "\
+pub(super) const WHY_HELP: &str = "\
 Examples:
   whitewater why campaign/small --seed 152 --bug forgets-vote";
 
-pub(super) const REPLAY: &str = "\
+pub(super) const REPLAY_HELP: &str = "\
 Examples:
   whitewater explore --bug votes-twice --requests 0 --crashes 0
   whitewater replay reports/failures/explored-election_safety.json --to 5";
 
-pub(super) const REPORT: &str = "\
+pub(super) const REPORT_HELP: &str = "\
 Examples:
   whitewater report figure-8
   whitewater fuzz campaign/small --seeds 200
   whitewater report reports -o campaign.html";
 
-pub(super) const EXPORT: &str = "\
+pub(super) const EXPORT_HELP: &str = "\
 Examples:
   whitewater export mermaid figure-8
   whitewater export chrome-trace campaign/small --seed 7 -o trace.json";
 
-pub(super) const MERGE: &str = "\
+pub(super) const MERGE_HELP: &str = "\
 Examples:
   whitewater fuzz campaign/small --seeds 200 --shard 1/2 --report-dir shards/1
   whitewater fuzz campaign/small --seeds 200 --shard 2/2 --report-dir shards/2
   whitewater merge shards";
 
-pub(super) const NEW: &str = "\
+pub(super) const NEW_HELP: &str = "\
 Examples:
   whitewater new my-first
   whitewater new my-campaign --from campaign/small
   whitewater new my-raft --language python
   whitewater new my-go-raft --language go";
 
-pub(super) const JUDGE: &str = r#"Examples:
+pub(super) const JUDGE_HELP: &str = r#"Examples:
   whitewater run campaign/small --seed 7 --history run.ndjson
   whitewater judge run.ndjson
 
@@ -103,7 +103,7 @@ Exit codes:
   3  undecided within the budget
   4  nothing to check (no operations, or all failed)"#;
 
-pub(super) const LIST: &str = "\
+pub(super) const LIST_HELP: &str = "\
 Examples:
   whitewater list bugs
   whitewater list scenarios teaching";

@@ -1,9 +1,10 @@
-//! The options that waive properties and accept known failures.
+//! Command-line options for exemptions: waivers, which turn off the check of a property, and known
+//! failures, which are accepted.
 
 use clap::{Args as ClapArgs, ValueHint};
-use whitewater_check::exemptions::{Exemptions, InvalidExemption, KnownFailure, Source, Waiver};
+use whitewater_check::exemptions::{ExemptionSource, Exemptions, InvalidExemption, KnownFailure, Waiver};
 use whitewater_check::property::Property;
-use whitewater_scenario::predicate::nearest;
+use whitewater_scenario::predicate::closest_match;
 use whitewater_scenario::scenario::Scenario;
 
 /// The waivers and known failures of a command.
@@ -25,47 +26,48 @@ pub(crate) struct ExemptionArgs {
 }
 
 impl ExemptionArgs {
-    /// Returns true if one of the options was given.
-    pub(crate) fn any_given(&self) -> bool {
+    /// Returns true if `--waive`, `--known-failure` or `--no-known-failures` was given.
+    pub(crate) fn has_any_option(&self) -> bool {
         !self.waive.is_empty() || !self.known_failure.is_empty() || self.no_known_failures
     }
 
-    /// Adds the exemptions to a scenario. A capsule keeps its recorded exemptions instead of taking the
-    /// project's, so that it still reproduces.
-    pub(crate) fn apply(&self, scenario: Scenario) -> Scenario {
+    /// Adds the waivers and known failures to a scenario. A capsule (saved failing run) does not get
+    /// those of the project file, because they could stop its failure from reproducing.
+    pub(crate) fn apply_to_scenario(&self, scenario: Scenario) -> Scenario {
         let exemptions = if scenario.recorded_failure().is_some() {
             self.command_line_exemptions()
         } else {
-            self.effective()
+            self.effective_exemptions()
         };
         scenario.with_exemptions(&exemptions)
     }
 
-    /// The exemptions of the command line and the project file.
-    pub(crate) fn effective(&self) -> Exemptions {
+    /// Returns the waivers and known failures of the command line and the project file combined.
+    pub(crate) fn effective_exemptions(&self) -> Exemptions {
         self.command_line_exemptions().union(&self.project.clone().unwrap_or_default())
     }
 
     fn command_line_exemptions(&self) -> Exemptions {
         let exemptions = Exemptions::new(self.waive.clone(), self.known_failure.clone());
-        if self.no_known_failures { exemptions.strict() } else { exemptions }
+        if self.no_known_failures { exemptions.without_known_failures() } else { exemptions }
     }
 }
 
 fn parse_waiver(property: &str) -> Result<Waiver, String> {
-    Waiver::new(property, "", Source::CommandLine).map_err(|error| error_message(&error, property))
+    Waiver::new(property, "", ExemptionSource::CommandLine)
+        .map_err(|error| exemption_error_message(&error, property))
 }
 
 fn parse_known_failure(text: &str) -> Result<KnownFailure, String> {
     let (property, cause) = text
         .split_once(':')
         .ok_or("expected 'PROPERTY: CAUSE'; run the failing command with -v to see both")?;
-    KnownFailure::new(property, cause, "", Source::CommandLine)
-        .map_err(|error| error_message(&error, property))
+    KnownFailure::new(property, cause, "", ExemptionSource::CommandLine)
+        .map_err(|error| exemption_error_message(&error, property))
 }
 
-fn error_message(error: &InvalidExemption, property: &str) -> String {
-    match nearest(property, Property::ALL.into_iter().map(Property::name)) {
+fn exemption_error_message(error: &InvalidExemption, property: &str) -> String {
+    match closest_match(property, Property::ALL.into_iter().map(Property::name)) {
         Some(suggestion) if property.parse::<Property>().is_err() => {
             format!("unknown property; did you mean `{suggestion}`?")
         }

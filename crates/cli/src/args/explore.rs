@@ -1,14 +1,14 @@
 //! The arguments of `explore`.
 
-use crate::args::groups::{OutputArgs, OverrideArgs, Threads};
-use crate::args::runs::ReportDir;
-use crate::args::values::{parse_memory, parse_wall_time};
+use crate::args::groups::{OutputArgs, OverrideArgs, ThreadArgs};
+use crate::args::runs::ReportDirArgs;
+use crate::args::values::{parse_memory_size, parse_wall_time};
 use clap::{Args as ClapArgs, ValueHint};
 use std::path::PathBuf;
 use std::time::Duration;
 
 #[derive(Debug, ClapArgs)]
-pub(crate) struct Explore {
+pub(crate) struct ExploreArgs {
     /// Take the nodes, system and disks from this scenario [default: 3 nodes]
     #[arg(value_name = "SCENARIO", value_hint = ValueHint::FilePath)]
     pub(crate) scenario: Option<PathBuf>,
@@ -43,14 +43,14 @@ pub(crate) struct Explore {
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub(crate) save: Option<PathBuf>,
     /// Memory limit for stored states, such as 500MB or 8GB
-    #[arg(long, default_value = "4GB", value_parser = parse_memory, value_name = "SIZE", value_hint = ValueHint::Other)]
+    #[arg(long, default_value = "4GB", value_parser = parse_memory_size, value_name = "SIZE", value_hint = ValueHint::Other)]
     pub(crate) memory: usize,
     #[command(flatten)]
     pub(crate) changes: OverrideArgs,
     #[command(flatten)]
-    pub(crate) threads: Threads,
+    pub(crate) threads: ThreadArgs,
     #[command(flatten)]
-    pub(crate) folder: ReportDir,
+    pub(crate) folder: ReportDirArgs,
     #[command(flatten)]
     pub(crate) results: OutputArgs,
 }

@@ -3,15 +3,15 @@
 use std::env;
 use std::path::PathBuf;
 
-/// The settings of GitHub Actions. All are empty outside GitHub Actions.
+/// The values of the GitHub Actions environment variables. Outside GitHub Actions, none is set.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct GithubEnv {
     /// Whether the command runs in GitHub Actions, which parses annotations in the output.
-    pub(crate) annotations: bool,
+    pub(crate) emit_annotations: bool,
     /// The root folder of the repository.
-    pub(crate) workspace: Option<PathBuf>,
+    pub(crate) workspace_dir: Option<PathBuf>,
     /// The file for the job summary.
-    pub(crate) summary: Option<PathBuf>,
+    pub(crate) step_summary_file: Option<PathBuf>,
 }
 
 impl GithubEnv {
@@ -19,9 +19,9 @@ impl GithubEnv {
     pub(crate) fn from_env() -> Self {
         let non_empty_var = |name| env::var_os(name).filter(|value| !value.is_empty());
         Self {
-            annotations: non_empty_var("GITHUB_ACTIONS").is_some_and(|value| value == "true"),
-            workspace: non_empty_var("GITHUB_WORKSPACE").map(PathBuf::from),
-            summary: non_empty_var("GITHUB_STEP_SUMMARY").map(PathBuf::from),
+            emit_annotations: non_empty_var("GITHUB_ACTIONS").is_some_and(|value| value == "true"),
+            workspace_dir: non_empty_var("GITHUB_WORKSPACE").map(PathBuf::from),
+            step_summary_file: non_empty_var("GITHUB_STEP_SUMMARY").map(PathBuf::from),
         }
     }
 }

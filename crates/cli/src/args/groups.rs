@@ -1,8 +1,8 @@
 //! Options that several commands share.
 
-use crate::args::choices::{Format, RunFormat, StopAt};
+use crate::args::choices::{OutputFormat, RunFormat, StopCondition};
 use crate::args::exemptions::ExemptionArgs;
-use crate::args::values::parse_threads;
+use crate::args::values::parse_thread_count;
 use crate::project::Project;
 use clap::{Args as ClapArgs, ValueHint};
 use std::num::NonZeroUsize;
@@ -34,17 +34,18 @@ pub(crate) struct OverrideArgs {
 }
 
 impl OverrideArgs {
-    /// The system and the bug that replace those of the scenario.
+    /// Returns the `--system` and `--bug` values, which replace the scenario's system and planted
+    /// bugs.
     pub(crate) fn overrides(&self) -> Overrides {
         Overrides { system: self.system.clone(), bug: join_bugs(&self.bugs) }
     }
 
     /// Returns true if any option overrides the scenario.
-    pub(crate) fn any_given(&self) -> bool {
+    pub(crate) fn has_any_override(&self) -> bool {
         self.system.as_ref().is_some_and(|name| name != program::NAME)
             || !self.bugs.is_empty()
             || !self.settings.is_empty()
-            || self.exemptions.any_given()
+            || self.exemptions.has_any_option()
     }
 
     /// The options needed to print a command that reproduces the run.
@@ -61,13 +62,13 @@ impl OverrideArgs {
 
 /// How many threads run.
 #[derive(Clone, Copy, Debug, ClapArgs)]
-pub(crate) struct Threads {
+pub(crate) struct ThreadArgs {
     /// Number of threads [default: one per core]
-    #[arg(short = 'j', long, value_parser = parse_threads, value_name = "N", value_hint = ValueHint::Other)]
+    #[arg(short = 'j', long, value_parser = parse_thread_count, value_name = "N", value_hint = ValueHint::Other)]
     threads: Option<NonZeroUsize>,
 }
 
-impl Threads {
+impl ThreadArgs {
     /// The requested number of threads, or one for each core.
     pub(crate) fn count(self) -> usize {
         self.threads.or_else(|| available_parallelism().ok()).map_or(1, NonZeroUsize::get)
@@ -76,7 +77,7 @@ impl Threads {
 
 /// Which scenarios run, and how: for `run` and `fuzz`.
 #[derive(Debug, ClapArgs)]
-pub(crate) struct RunArgs {
+pub(crate) struct SharedRunArgs {
     /// Scenario files, folders, or built-in names such as campaign/small or teaching
     #[arg(required = true, value_name = "SCENARIO|DIR")]
     pub(crate) scenarios: Vec<PathBuf>,
@@ -86,18 +87,21 @@ pub(crate) struct RunArgs {
     #[command(flatten)]
     pub(crate) changes: OverrideArgs,
     /// When to stop a failing run
-    #[arg(long, value_enum, default_value_t = StopAt::Outcome, value_name = "WHEN")]
-    pub(crate) stop: StopAt,
+    #[arg(long, value_enum, default_value_t = StopCondition::Outcome, value_name = "WHEN")]
+    pub(crate) stop: StopCondition,
     #[command(flatten)]
-    pub(crate) threads: Threads,
+    pub(crate) threads: ThreadArgs,
     #[command(flatten)]
     pub(crate) results: RunOutputArgs,
 }
 
-impl RunArgs {
+impl SharedRunArgs {
     /// The options needed to print a command that reproduces the run.
     pub(crate) fn command_options(&self, program: &str) -> CommandOptions {
-        CommandOptions { stop_early: self.stop == StopAt::Early, ..self.changes.command_options(program) }
+        CommandOptions {
+            stop_early: self.stop == StopCondition::Early,
+            ..self.changes.command_options(program)
+        }
     }
 }
 
@@ -116,8 +120,8 @@ pub(crate) struct RunOutputArgs {
 #[derive(Debug, ClapArgs)]
 pub(crate) struct OutputArgs {
     /// Output format
-    #[arg(long, value_enum, default_value_t = Format::Human)]
-    pub(crate) format: Format,
+    #[arg(long, value_enum, default_value_t = OutputFormat::Human)]
+    pub(crate) format: OutputFormat,
     /// Write the results to a file; - is standard output
     #[arg(short, long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub(crate) output: Option<PathBuf>,
@@ -139,7 +143,7 @@ pub(crate) struct RunSelector {
 impl RunSelector {
     /// Returns true if a seed or an override makes the run differ from the one in the file.
     pub(crate) fn has_overrides(&self) -> bool {
-        self.seed.is_some() || self.changes.any_given()
+        self.seed.is_some() || self.changes.has_any_override()
     }
 }
 

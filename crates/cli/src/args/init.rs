@@ -4,7 +4,7 @@ use clap::{Args, ValueHint};
 use std::path::PathBuf;
 
 #[derive(Debug, Args)]
-pub(crate) struct Init {
+pub(crate) struct InitArgs {
     /// Name of the crate, its folder and the system: a to z, 0 to 9 and dashes, beginning with a letter
     #[arg(value_parser = parse_crate_name, value_hint = ValueHint::Other)]
     pub(crate) name: String,
@@ -19,7 +19,8 @@ pub(crate) struct Init {
 /// Checks the name for a new crate.
 fn parse_crate_name(text: &str) -> Result<String, String> {
     let is_allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
-    if !text.starts_with(|first: char| first.is_ascii_lowercase()) || !text.bytes().all(is_allowed) {
+    if !text.starts_with(|first_char: char| first_char.is_ascii_lowercase()) || !text.bytes().all(is_allowed)
+    {
         return Err("use a to z, 0 to 9 and dashes, beginning with a letter, such as my-raft".to_owned());
     }
     let reason = match text {

@@ -14,17 +14,23 @@ mod test;
 mod tools;
 mod values;
 
-pub(crate) use explore::Explore;
+pub(crate) use explore::ExploreArgs;
 pub(crate) use github::GithubEnv;
-pub(crate) use groups::{OverrideArgs, RunArgs, RunSelector, SingleRunArgs};
-pub(crate) use init::Init;
-pub(crate) use runs::{Export, ExportFormat, Fuzz, Merge, Replay, Report, Run, Shrink, Why};
-pub(crate) use test::Test;
-pub(crate) use tools::{CAMPAIGN_DIR, Check, Completions, EXPLAINED_RUNS, Judge, List, New, Schema, Zoo};
+pub(crate) use groups::{OverrideArgs, RunSelector, SharedRunArgs, SingleRunArgs};
+pub(crate) use init::InitArgs;
+pub(crate) use runs::{
+    ExportArgs, ExportFormat, FuzzArgs, MergeArgs, ReplayArgs, ReportArgs, RunCommandArgs, ShrinkArgs,
+    WhyArgs,
+};
+pub(crate) use test::TestArgs;
+pub(crate) use tools::{
+    BugZooArgs, CAMPAIGN_SCENARIO_DIR, CheckArgs, CompletionsArgs, EXPLAINED_RUNS_PER_BUG, JudgeArgs,
+    ListArgs, NewArgs, SchemaArgs,
+};
 
-pub(crate) use values::Seeds;
+pub(crate) use values::SeedSelection;
 
-use crate::args::choices::{Color, ProgressMode};
+use crate::args::choices::{ColorMode, ProgressMode};
 use crate::args::project::ProjectFlags;
 use crate::project::Project;
 use crate::timeouts::Timeouts;
@@ -35,10 +41,10 @@ use std::slice;
 
 /// Simulates a Raft cluster under faults and checks Raft's safety properties after every step.
 #[derive(Debug, Parser)]
-#[command(name = "whitewater", version, after_help = examples::MAIN)]
-pub(crate) struct Args {
+#[command(name = "whitewater", version, after_help = examples::MAIN_HELP)]
+pub(crate) struct CliArgs {
     #[command(subcommand)]
-    pub(crate) command: Command,
+    pub(crate) command: CliCommand,
     #[command(flatten)]
     pub(crate) common: GlobalArgs,
 }
@@ -48,8 +54,8 @@ pub(crate) struct Args {
 #[command(next_help_heading = "Global options")]
 pub(crate) struct GlobalArgs {
     /// When to use colour; `auto` honours NO_COLOR and CLICOLOR_FORCE
-    #[arg(long, global = true, value_enum, default_value_t = Color::Auto, value_name = "WHEN")]
-    pub(crate) color: Color,
+    #[arg(long, global = true, value_enum, default_value_t = ColorMode::Auto, value_name = "WHEN")]
+    pub(crate) color: ColorMode,
     /// How to show progress
     #[arg(long, global = true, value_enum, default_value_t = ProgressMode::Auto, value_name = "FORM")]
     pub(crate) progress: ProgressMode,
@@ -84,58 +90,58 @@ pub(crate) struct GlobalArgs {
 }
 
 #[derive(Debug, Subcommand)]
-pub(crate) enum Command {
+pub(crate) enum CliCommand {
     /// Test a Raft: run its regression tests, then every scenario and campaign that applies to it
-    #[command(after_help = examples::TEST)]
-    Test(Box<Test>),
+    #[command(after_help = examples::TEST_HELP)]
+    Test(Box<TestArgs>),
     /// Run scenarios and check every step
-    #[command(after_help = examples::RUN)]
-    Run(Box<Run>),
+    #[command(after_help = examples::RUN_HELP)]
+    Run(Box<RunCommandArgs>),
     /// Run many seeds on all cores and save a capsule (a replayable run) for each kind of failure
-    #[command(after_help = examples::FUZZ)]
-    Fuzz(Box<Fuzz>),
+    #[command(after_help = examples::FUZZ_HELP)]
+    Fuzz(Box<FuzzArgs>),
     /// Check every schedule of a small cluster, within bounds, and save the shortest counterexample
-    #[command(after_help = examples::EXPLORE)]
-    Explore(Box<Explore>),
+    #[command(after_help = examples::EXPLORE_HELP)]
+    Explore(Box<ExploreArgs>),
     /// Explain a failure: the steps that led to it and the rule that was broken
-    #[command(after_help = examples::WHY)]
-    Why(Why),
+    #[command(after_help = examples::WHY_HELP)]
+    Why(WhyArgs),
     /// Reproduce a capsule; -i opens the debugger, also on any scenario and seed
-    #[command(after_help = examples::REPLAY)]
-    Replay(Box<Replay>),
+    #[command(after_help = examples::REPLAY_HELP)]
+    Replay(Box<ReplayArgs>),
     /// Shrink a capsule in place, or a failing seed into a new capsule
-    Shrink(Shrink),
+    Shrink(ShrinkArgs),
     /// Write an HTML report of a run or a campaign folder
-    #[command(after_help = examples::REPORT)]
-    Report(Report),
+    #[command(after_help = examples::REPORT_HELP)]
+    Report(ReportArgs),
     /// Export a run as a trace or a diagram
-    #[command(after_help = examples::EXPORT)]
-    Export(Export),
+    #[command(after_help = examples::EXPORT_HELP)]
+    Export(ExportArgs),
     /// Merge the reports of a campaign's shards into one
-    #[command(after_help = examples::MERGE)]
-    Merge(Merge),
+    #[command(after_help = examples::MERGE_HELP)]
+    Merge(MergeArgs),
     /// Create a scenario, or a Raft skeleton in another language
-    #[command(after_help = examples::NEW)]
-    New(New),
+    #[command(after_help = examples::NEW_HELP)]
+    New(NewArgs),
     /// Create a Rust crate that tests your own Raft
-    Init(Init),
+    Init(InitArgs),
     /// Validate scenarios and the project file, or check that a program follows the protocol
-    Check(Check),
+    Check(CheckArgs),
     /// Check a client history from any cluster for linearizability
-    #[command(after_help = examples::JUDGE)]
-    Judge(Judge),
+    #[command(after_help = examples::JUDGE_HELP)]
+    Judge(JudgeArgs),
     /// List scenarios, faults, properties, planted bugs and more
-    #[command(after_help = examples::LIST)]
-    List(List),
+    #[command(after_help = examples::LIST_HELP)]
+    List(ListArgs),
     /// Print the JSON Schema or the reference for scenario files or the line protocol
-    Schema(Schema),
+    Schema(SchemaArgs),
     /// Measure how many seeds it takes to find each planted bug
-    Zoo(Zoo),
+    Zoo(BugZooArgs),
     /// Generate shell completions
-    Completions(Completions),
+    Completions(CompletionsArgs),
 }
 
-impl Command {
+impl CliCommand {
     /// Returns true if the command has partial results that are worth saving on an interrupt.
     pub(crate) fn has_partial_results(&self) -> bool {
         matches!(
@@ -152,14 +158,14 @@ impl Command {
 
     /// Returns true if the command needs the system under test.
     pub(crate) fn needs_system(&mut self) -> bool {
-        let has_results = |folder: &Path| {
+        let has_campaign_results = |folder: &Path| {
             ["summary.json", "latest/summary.json", "zoo.json"].iter().any(|file| folder.join(file).is_file())
         };
         self.override_args().is_some()
-            && !matches!(self, Self::Report(report) if has_results(&report.which.file))
+            && !matches!(self, Self::Report(report) if has_campaign_results(&report.which.file))
     }
 
-    /// The folder to which the command writes capsules and reports.
+    /// Returns the subcommand's `--report-dir`, the folder for its reports and saved failing runs.
     pub(crate) fn report_dir(&mut self) -> Option<&mut PathBuf> {
         match self {
             Self::Test(test) => Some(&mut test.folder.report_dir),
@@ -183,8 +189,8 @@ impl Command {
         }
     }
 
-    /// The scenarios and capsules that the command runs.
-    pub(crate) fn inputs(&self) -> &[PathBuf] {
+    /// Returns the paths of the scenarios and capsules (saved failing runs) that the subcommand runs.
+    pub(crate) fn input_paths(&self) -> &[PathBuf] {
         match self {
             Self::Run(run) => &run.runs.scenarios,
             Self::Fuzz(fuzz) => &fuzz.runs.scenarios,
@@ -245,7 +251,7 @@ mod tests {
 
     #[test]
     fn clap_definition_is_valid() {
-        Args::command().debug_assert();
+        CliArgs::command().debug_assert();
     }
 
     #[test]

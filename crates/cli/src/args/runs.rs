@@ -1,9 +1,9 @@
 //! The arguments of the commands that run scenarios or display a run.
 
-use crate::args::choices::{JournalMode, ShrinkFormat, Trace};
-use crate::args::groups::{OutputArgs, RunArgs, RunOutputArgs, RunSelector, SingleRunArgs, Threads};
+use crate::args::choices::{JournalMode, ShrinkFormat, TraceDetail};
+use crate::args::groups::{OutputArgs, RunOutputArgs, RunSelector, SharedRunArgs, SingleRunArgs, ThreadArgs};
 use crate::args::shard::parse_shard;
-use crate::args::values::{Seeds, parse_seeds, parse_wall_time};
+use crate::args::values::{SeedSelection, parse_seeds, parse_wall_time};
 use clap::{Args as ClapArgs, ValueEnum, ValueHint};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -11,22 +11,22 @@ use whitewater_campaign::seeds::parse_seed;
 use whitewater_campaign::shard::Shard;
 
 /// The default shrinking budget in simulated steps: about five seconds on two threads.
-const SHRINK_BUDGET: u64 = 20_000_000;
+const DEFAULT_SHRINK_STEPS: u64 = 20_000_000;
 
 #[derive(Debug, ClapArgs)]
-pub(crate) struct Run {
+pub(crate) struct RunCommandArgs {
     #[command(flatten)]
-    pub(crate) runs: RunArgs,
+    pub(crate) runs: SharedRunArgs,
     /// Seed, decimal or 0x hexadecimal [default: the scenario's]
     #[arg(long, value_parser = parse_seed, conflicts_with = "seeds", value_name = "N", value_hint = ValueHint::Other)]
     pub(crate) seed: Option<u64>,
     /// Seeds per scenario: a count (200), an inclusive range (1-10 or 1..10), a list (1,5,20-30), or `new` for
     /// 1,000 from a random first seed
     #[arg(long, value_parser = parse_seeds, value_name = "SEEDS", value_hint = ValueHint::Other)]
-    pub(crate) seeds: Option<Seeds>,
+    pub(crate) seeds: Option<SeedSelection>,
     /// Print the trace of single-seed runs and of failures [default: only explain failures]
     #[arg(long, value_enum, value_name = "FORM")]
-    pub(crate) trace: Option<Trace>,
+    pub(crate) trace: Option<TraceDetail>,
     /// Write the full trace of a single run as NDJSON
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub(crate) events: Option<PathBuf>,
@@ -42,16 +42,16 @@ pub(crate) struct Run {
 }
 
 #[derive(Debug, ClapArgs)]
-pub(crate) struct Fuzz {
+pub(crate) struct FuzzArgs {
     #[command(flatten)]
-    pub(crate) runs: RunArgs,
+    pub(crate) runs: SharedRunArgs,
     /// Run one seed, decimal or 0x hexadecimal
     #[arg(long, value_parser = parse_seed, conflicts_with = "seeds", value_name = "N", value_hint = ValueHint::Other)]
     pub(crate) seed: Option<u64>,
     /// Seeds per scenario: a count (200), an inclusive range (1-10 or 1..10), a list (1,5,20-30), or `new` for
     /// a random first seed [default: 1000; unlimited with --for]
     #[arg(long, value_parser = parse_seeds, value_name = "SEEDS", value_hint = ValueHint::Other)]
-    pub(crate) seeds: Option<Seeds>,
+    pub(crate) seeds: Option<SeedSelection>,
     /// Stop starting new runs after this duration, such as 90s, 8h or 1h30m
     #[arg(long = "for", value_parser = parse_wall_time, value_name = "TIME", value_hint = ValueHint::Other)]
     pub(crate) limit: Option<Duration>,
@@ -75,35 +75,35 @@ pub(crate) struct Fuzz {
     #[arg(long, value_enum, default_value_t = JournalMode::On, value_name = "WHEN")]
     pub(crate) journal: JournalMode,
     #[command(flatten)]
-    pub(crate) folder: ReportDir,
+    pub(crate) folder: ReportDirArgs,
 }
 
 #[derive(Debug, ClapArgs)]
-pub(crate) struct Merge {
+pub(crate) struct MergeArgs {
     /// The shards' report folders, or folders that contain them
     #[arg(required = true, value_name = "DIR", value_hint = ValueHint::DirPath)]
     pub(crate) shards: Vec<PathBuf>,
     #[command(flatten)]
-    pub(crate) folder: ReportDir,
+    pub(crate) folder: ReportDirArgs,
     #[command(flatten)]
     pub(crate) results: RunOutputArgs,
 }
 
 /// Where a campaign leaves its files.
 #[derive(Debug, ClapArgs)]
-pub(crate) struct ReportDir {
+pub(crate) struct ReportDirArgs {
     /// The folder for capsules and reports
     #[arg(long, default_value = "reports", value_name = "DIR", value_hint = ValueHint::DirPath)]
     pub(crate) report_dir: PathBuf,
 }
 
 #[derive(Debug, ClapArgs)]
-pub(crate) struct Replay {
+pub(crate) struct ReplayArgs {
     #[command(flatten)]
     pub(crate) which: RunSelector,
     /// Show the trace of the run [default: the last steps]
     #[arg(long, value_enum, value_name = "FORM")]
-    pub(crate) trace: Option<Trace>,
+    pub(crate) trace: Option<TraceDetail>,
     /// Show the trace up to this step, and the state of every node there
     #[arg(long, value_name = "STEP", value_hint = ValueHint::Other)]
     pub(crate) to: Option<u32>,
@@ -126,24 +126,24 @@ pub(crate) struct Replay {
 }
 
 #[derive(Debug, ClapArgs)]
-pub(crate) struct Shrink {
+pub(crate) struct ShrinkArgs {
     #[command(flatten)]
     pub(crate) which: RunSelector,
     /// The capsule to write [default: the input if it is a capsule, otherwise a new file in reports/shrunk]
     #[arg(short, long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub(crate) output: Option<PathBuf>,
     /// Max steps to simulate; each cluster start also uses part of the budget
-    #[arg(long, default_value_t = SHRINK_BUDGET, value_name = "STEPS", value_hint = ValueHint::Other)]
+    #[arg(long, default_value_t = DEFAULT_SHRINK_STEPS, value_name = "STEPS", value_hint = ValueHint::Other)]
     pub(crate) budget: u64,
     #[command(flatten)]
-    pub(crate) threads: Threads,
+    pub(crate) threads: ThreadArgs,
     /// Output format
     #[arg(long, value_enum, default_value_t = ShrinkFormat::Human)]
     pub(crate) format: ShrinkFormat,
 }
 
 #[derive(Debug, ClapArgs)]
-pub(crate) struct Why {
+pub(crate) struct WhyArgs {
     #[command(flatten)]
     pub(crate) which: RunSelector,
     #[command(flatten)]
@@ -151,7 +151,7 @@ pub(crate) struct Why {
 }
 
 #[derive(Debug, ClapArgs)]
-pub(crate) struct Report {
+pub(crate) struct ReportArgs {
     #[command(flatten)]
     pub(crate) which: RunSelector,
     /// The file to write; - is standard output [default: NAME.html, named after the input]
@@ -160,7 +160,7 @@ pub(crate) struct Report {
 }
 
 #[derive(Debug, ClapArgs)]
-pub(crate) struct Export {
+pub(crate) struct ExportArgs {
     /// Output format
     #[arg(value_enum)]
     pub(crate) form: ExportFormat,

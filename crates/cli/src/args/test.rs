@@ -1,8 +1,8 @@
 //! The arguments of `test`.
 
-use crate::args::choices::{JournalMode, StopAt};
-use crate::args::groups::{OverrideArgs, RunArgs, RunOutputArgs, Threads};
-use crate::args::runs::{Fuzz, ReportDir};
+use crate::args::choices::{JournalMode, StopCondition};
+use crate::args::groups::{OverrideArgs, RunOutputArgs, SharedRunArgs, ThreadArgs};
+use crate::args::runs::{FuzzArgs, ReportDirArgs};
 use crate::args::shard::parse_shard;
 use crate::args::values::parse_seeds;
 use clap::{Args as ClapArgs, ValueHint};
@@ -11,7 +11,7 @@ use whitewater_campaign::seeds::parse_seed;
 use whitewater_campaign::shard::Shard;
 
 #[derive(Debug, ClapArgs)]
-pub(crate) struct Test {
+pub(crate) struct TestArgs {
     /// How much to test: default, ci, nightly, or a profile from whitewater.toml
     #[arg(long, default_value = "default", value_name = "NAME", value_hint = ValueHint::Other)]
     pub(crate) profile: String,
@@ -19,7 +19,7 @@ pub(crate) struct Test {
     #[arg(long, conflicts_with_all = ["budget", "first_seed", "only", "resume"])]
     pub(crate) regressions: bool,
     /// Number of simulated steps to divide among the scenarios [default: the profile's]
-    #[arg(long, value_parser = parse_budget, value_name = "STEPS", value_hint = ValueHint::Other)]
+    #[arg(long, value_parser = parse_step_budget, value_name = "STEPS", value_hint = ValueHint::Other)]
     pub(crate) budget: Option<u64>,
     /// First seed of every scenario, or `new` for a random one [default: 1; new for nightly]
     #[arg(long, value_parser = parse_first_seed, value_name = "N", value_hint = ValueHint::Other)]
@@ -46,14 +46,14 @@ pub(crate) struct Test {
     #[arg(long)]
     pub(crate) no_shrink: bool,
     #[command(flatten)]
-    pub(crate) threads: Threads,
+    pub(crate) threads: ThreadArgs,
     #[command(flatten)]
     pub(crate) results: RunOutputArgs,
     #[command(flatten)]
-    pub(crate) folder: ReportDir,
+    pub(crate) folder: ReportDirArgs,
 }
 
-impl Test {
+impl TestArgs {
     /// Returns the first seed and whether it is random. `random_by_default` is the profile's default.
     pub(crate) fn first_seed(&self, random_by_default: bool) -> (u64, bool) {
         match self.first_seed {
@@ -65,14 +65,14 @@ impl Test {
         }
     }
 
-    /// The equivalent arguments of `fuzz` for these scenarios, without seeds.
-    pub(crate) fn fuzz_args(&self, scenarios: Vec<PathBuf>) -> Fuzz {
-        Fuzz {
-            runs: RunArgs {
+    /// Converts these `test` arguments to `fuzz` arguments for `scenarios`. The seeds are left unset.
+    pub(crate) fn fuzz_args(&self, scenarios: Vec<PathBuf>) -> FuzzArgs {
+        FuzzArgs {
+            runs: SharedRunArgs {
                 scenarios,
                 only: Vec::new(),
                 changes: self.changes.clone(),
-                stop: StopAt::Outcome,
+                stop: StopCondition::Outcome,
                 threads: self.threads,
                 results: RunOutputArgs { format: self.results.format, output: self.results.output.clone() },
             },
@@ -85,12 +85,12 @@ impl Test {
             keep_going: 10,
             no_shrink: self.no_shrink,
             journal: JournalMode::On,
-            folder: ReportDir { report_dir: self.folder.report_dir.clone() },
+            folder: ReportDirArgs { report_dir: self.folder.report_dir.clone() },
         }
     }
 }
 
-/// Where the seeds of each scenario start.
+/// The value of `--first-seed`: the seed at which every scenario's seed range starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum FirstSeed {
     Fixed(u64),
@@ -104,7 +104,7 @@ fn parse_first_seed(text: &str) -> Result<FirstSeed, String> {
     }
 }
 
-fn parse_budget(text: &str) -> Result<u64, &'static str> {
+fn parse_step_budget(text: &str) -> Result<u64, &'static str> {
     let steps = text.replace('_', "").parse().ok().filter(|steps| *steps > 0);
     steps.ok_or("expected a positive number of steps, such as 5_000_000")
 }

@@ -1,21 +1,22 @@
-//! The arguments of all other commands: scenarios, lists, the schema and planted bugs.
+//! The arguments of the `zoo`, `check`, `judge`, `new`, `schema`, `completions` and `list`
+//! subcommands.
 
-use crate::args::choices::{Language, SchemaFormat, SchemaKind, Topic};
-use crate::args::groups::{OutputArgs, OverrideArgs, Threads};
+use crate::args::choices::{Language, ListTopic, SchemaFormat, SchemaKind};
+use crate::args::groups::{OutputArgs, OverrideArgs, ThreadArgs};
 use crate::args::values::{parse_bool, parse_scenario_name};
 use clap::{Args as ClapArgs, ValueHint};
 use clap_complete::Shell;
 use std::path::PathBuf;
 use whitewater_report::history_import::Literal;
 
-/// The folder with the campaigns that look for planted bugs.
-pub(crate) const CAMPAIGN_DIR: &str = "campaign";
+/// The default folder of the fuzzing scenarios that `zoo` runs to detect planted bugs.
+pub(crate) const CAMPAIGN_SCENARIO_DIR: &str = "campaign";
 
-/// How many failing runs of each bug are explained.
-pub(crate) const EXPLAINED_RUNS: u64 = 25;
+/// The default number of failing runs per planted bug for which `zoo` verifies the explanation.
+pub(crate) const EXPLAINED_RUNS_PER_BUG: u64 = 25;
 
 #[derive(Debug, ClapArgs)]
-pub(crate) struct Zoo {
+pub(crate) struct BugZooArgs {
     /// Search for this bug only
     #[arg(long, value_name = "NAME", value_hint = ValueHint::Other)]
     pub(crate) bug: Option<String>,
@@ -26,7 +27,7 @@ pub(crate) struct Zoo {
     #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u64).range(1..=100_000), value_name = "N", value_hint = ValueHint::Other)]
     pub(crate) campaigns: u64,
     /// Folder with the scenarios small, snapshots, default, liveness and production [default: built-in]
-    #[arg(long, default_value = CAMPAIGN_DIR, hide_default_value = true, value_name = "DIR", value_hint = ValueHint::DirPath)]
+    #[arg(long, default_value = CAMPAIGN_SCENARIO_DIR, hide_default_value = true, value_name = "DIR", value_hint = ValueHint::DirPath)]
     pub(crate) scenarios: PathBuf,
     /// Do not shrink each bug's example run
     #[arg(long)]
@@ -35,19 +36,19 @@ pub(crate) struct Zoo {
     #[arg(long, conflicts_with = "report_dir")]
     pub(crate) first_only: bool,
     /// Number of failed runs per bug whose explanations are verified
-    #[arg(long, default_value_t = EXPLAINED_RUNS, value_name = "N", value_hint = ValueHint::Other)]
+    #[arg(long, default_value_t = EXPLAINED_RUNS_PER_BUG, value_name = "N", value_hint = ValueHint::Other)]
     pub(crate) stories: u64,
     /// Write zoo.md and zoo.json into this folder
     #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath)]
     pub(crate) report_dir: Option<PathBuf>,
     #[command(flatten)]
-    pub(crate) threads: Threads,
+    pub(crate) threads: ThreadArgs,
     #[command(flatten)]
     pub(crate) results: OutputArgs,
 }
 
 #[derive(Debug, ClapArgs)]
-pub(crate) struct Check {
+pub(crate) struct CheckArgs {
     /// Scenario files, folders or built-in names; omit to check the project or the --program instead
     #[arg(value_name = "SCENARIO|DIR")]
     pub(crate) scenarios: Vec<PathBuf>,
@@ -58,7 +59,7 @@ pub(crate) struct Check {
 }
 
 #[derive(Debug, ClapArgs)]
-pub(crate) struct Judge {
+pub(crate) struct JudgeArgs {
     /// A file from --history, or a Jepsen history as EDN, JSON or a text log; - is standard input
     #[arg(value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub(crate) file: PathBuf,
@@ -79,7 +80,7 @@ pub(crate) struct Judge {
 }
 
 #[derive(Debug, ClapArgs)]
-pub(crate) struct New {
+pub(crate) struct NewArgs {
     /// The name of the scenario: a to z, 0 to 9 and dashes, not starting with a dash
     #[arg(value_parser = parse_scenario_name, value_hint = ValueHint::Other)]
     pub(crate) name: String,
@@ -99,7 +100,7 @@ pub(crate) struct New {
 }
 
 #[derive(Debug, ClapArgs)]
-pub(crate) struct Schema {
+pub(crate) struct SchemaArgs {
     /// What to describe
     #[arg(value_enum, default_value_t = SchemaKind::Scenarios)]
     pub(crate) of: SchemaKind,
@@ -112,7 +113,7 @@ pub(crate) struct Schema {
 }
 
 #[derive(Debug, ClapArgs)]
-pub(crate) struct Completions {
+pub(crate) struct CompletionsArgs {
     /// The shell
     #[arg(value_enum)]
     pub(crate) shell: Shell,
@@ -122,10 +123,10 @@ pub(crate) struct Completions {
 }
 
 #[derive(Debug, ClapArgs)]
-pub(crate) struct List {
+pub(crate) struct ListArgs {
     /// What to list; omit to see the topics
     #[arg(value_enum)]
-    pub(crate) topic: Option<Topic>,
+    pub(crate) topic: Option<ListTopic>,
     /// Where `list scenarios` looks [default: the project's scenarios, else ./scenarios, else the built-in ones]
     #[arg(value_name = "SCENARIO|DIR")]
     pub(crate) paths: Vec<PathBuf>,

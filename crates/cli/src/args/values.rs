@@ -6,29 +6,30 @@ use std::time::Duration;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_scenario::scenario::duration;
 
-/// The largest number of threads.
+/// The largest value that `--threads` accepts.
 const MAX_THREADS: usize = 1024;
 
-/// Random first seeds are a multiple of this apart, so that their campaigns do not overlap.
-const SEED_BLOCK: u64 = 1_000_000_000;
+/// The seed space is divided into blocks of this many seeds. A randomly seeded campaign starts at
+/// the beginning of a block and stays within it, so campaigns in different blocks share no seed.
+const SEED_BLOCK_SIZE: u64 = 1_000_000_000;
 
-/// The requested seeds.
+/// The value of the `--seeds` option.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Seeds {
+pub(crate) enum SeedSelection {
     /// An explicit set of seeds.
     Explicit(SeedRange),
-    /// As many seeds as needed, starting with this random one.
+    /// Consecutive seeds from this randomly chosen first seed. The caller decides how many.
     StartingAt(u64),
 }
 
-impl Seeds {
-    /// Returns the seeds. If only the first is given, there are `count` of them, or without a count,
-    /// all up to the end of its block.
+impl SeedSelection {
+    /// Returns the selected seeds. For `StartingAt`, the range has `count` seeds, limited to
+    /// `SEED_BLOCK_SIZE`, which is also the default.
     pub(crate) fn range(self, count: Option<u64>) -> SeedRange {
         match self {
             Self::Explicit(range) => range,
             Self::StartingAt(first) => {
-                let last = first + count.unwrap_or(SEED_BLOCK).min(SEED_BLOCK) - 1;
+                let last = first + count.unwrap_or(SEED_BLOCK_SIZE).min(SEED_BLOCK_SIZE) - 1;
                 SeedRange::new(first, last).expect("a block has at least one seed")
             }
         }
@@ -36,18 +37,18 @@ impl Seeds {
 }
 
 /// Parses seeds: a count, a range, a list or `new`.
-pub(crate) fn parse_seeds(text: &str) -> Result<Seeds, String> {
+pub(crate) fn parse_seeds(text: &str) -> Result<SeedSelection, String> {
     if text != "new" {
         return text
             .parse()
-            .map(Seeds::Explicit)
+            .map(SeedSelection::Explicit)
             .map_err(|error: whitewater_campaign::seeds::ParseSeedError| error.to_string());
     }
-    Ok(Seeds::StartingAt(1 + random() % SEED_BLOCK * SEED_BLOCK))
+    Ok(SeedSelection::StartingAt(1 + random_u64() % SEED_BLOCK_SIZE * SEED_BLOCK_SIZE))
 }
 
-/// A random number from the operating system, taken from the keys of a hasher.
-fn random() -> u64 {
+/// Returns a random number, using the OS-seeded keys of the standard library's `RandomState`.
+fn random_u64() -> u64 {
     std::hash::RandomState::new().build_hasher().finish()
 }
 
@@ -60,16 +61,17 @@ pub(crate) fn parse_scenario_name(text: &str) -> Result<String, &'static str> {
     }
 }
 
-/// Parses a wall-clock duration such as `8h` or `1h30m`. Unlike a scenario's, it may exceed 24 hours.
+/// Parses a wall-clock duration such as `8h` or `1h30m`. Unlike a duration in a scenario file, it
+/// may exceed 24 hours.
 pub(crate) fn parse_wall_time(text: &str) -> Result<Duration, &'static str> {
-    let parse = |text: &str| duration::parse(text).ok().map(Duration::from_nanos);
-    let total = || {
-        let Some((hours, rest)) = text.split_once('h') else { return parse(text) };
+    let parse_duration = |text: &str| duration::parse(text).ok().map(Duration::from_nanos);
+    let parse_total = || {
+        let Some((hours, rest)) = text.split_once('h') else { return parse_duration(text) };
         let is_number = !hours.contains(char::is_alphabetic);
-        let hours = parse(&format!("{hours}s")).filter(|_| is_number)? * 3_600;
-        if rest.trim().is_empty() { Some(hours) } else { Some(hours + parse(rest)?) }
+        let hours = parse_duration(&format!("{hours}s")).filter(|_| is_number)? * 3_600;
+        if rest.trim().is_empty() { Some(hours) } else { Some(hours + parse_duration(rest)?) }
     };
-    total()
+    parse_total()
         .filter(|total| !total.is_zero())
         .ok_or("expected a positive duration such as 90s, 5m, 1h30m or 48h")
 }
@@ -84,16 +86,19 @@ pub(crate) fn parse_bool(text: &str) -> Result<bool, &'static str> {
 }
 
 /// Parses an amount of memory.
-pub(crate) fn parse_memory(text: &str) -> Result<usize, &'static str> {
+pub(crate) fn parse_memory_size(text: &str) -> Result<usize, &'static str> {
     let units = [("KB", 10), ("MB", 20), ("GB", 30), ("TB", 40)];
-    let upper = text.to_uppercase();
-    let parts = units.into_iter().find_map(|(unit, bits)| Some((upper.strip_suffix(unit)?, bits)));
-    let size = parts.and_then(|(number, bits)| number.trim().parse::<usize>().ok()?.checked_mul(1 << bits));
+    let uppercase_text = text.to_uppercase();
+    let number_and_shift = units
+        .into_iter()
+        .find_map(|(unit, shift_bits)| Some((uppercase_text.strip_suffix(unit)?, shift_bits)));
+    let size = number_and_shift
+        .and_then(|(number, shift_bits)| number.trim().parse::<usize>().ok()?.checked_mul(1 << shift_bits));
     size.filter(|size| *size > 0).ok_or("expected a size such as 500MB or 8GB")
 }
 
 /// Parses a number of threads.
-pub(crate) fn parse_threads(text: &str) -> Result<NonZeroUsize, &'static str> {
+pub(crate) fn parse_thread_count(text: &str) -> Result<NonZeroUsize, &'static str> {
     let number = text.parse().ok().filter(|&number: &NonZeroUsize| number.get() <= MAX_THREADS);
     number.ok_or("expected a number of threads from 1 to 1024")
 }
@@ -125,11 +130,14 @@ mod tests {
 
     #[test]
     fn random_seed_ranges_stay_within_one_block() {
-        let Ok(Seeds::StartingAt(first)) = parse_seeds("new") else { panic!("no first seed was drawn") };
-        assert_eq!(first % SEED_BLOCK, 1);
-        let [limited, unlimited] = [Some(1_000), None].map(|count| Seeds::StartingAt(first).range(count));
-        assert_eq!((limited.first(), limited.last()), (first, first + 999));
-        assert_eq!((unlimited.last()) % SEED_BLOCK, 0);
+        let Ok(SeedSelection::StartingAt(first)) = parse_seeds("new") else {
+            panic!("no first seed was drawn")
+        };
+        assert_eq!(first % SEED_BLOCK_SIZE, 1);
+        let [limited_range, unlimited_range] =
+            [Some(1_000), None].map(|count| SeedSelection::StartingAt(first).range(count));
+        assert_eq!((limited_range.first(), limited_range.last()), (first, first + 999));
+        assert_eq!((unlimited_range.last()) % SEED_BLOCK_SIZE, 0);
         assert_eq!(parse_seeds("3..5").unwrap().range(None), SeedRange::new(3, 5).unwrap());
         assert!(parse_seeds("old").unwrap_err().contains("old"));
     }

@@ -1,8 +1,9 @@
-//! The checkpoint for `fuzz --resume`: the partial JSON report of a campaign, with the system's identity.
+//! The checkpoint for `fuzz --resume`. It holds the partial JSON report of a campaign, and
+//! checksums that identify the system under test.
 
 use crate::atomic_file::write;
 use crate::campaign::retry::saved_failures::RetriedCapsule;
-use crate::files::read_generated;
+use crate::files::read_generated_file;
 use crate::output::capsule_store::file_name;
 use crate::output::eprint;
 use crate::output::report_folder::ReportFolder;
@@ -15,54 +16,60 @@ use whitewater_report::test_report::{Status, TestReport};
 use whitewater_scenario::plan::EXTERNAL_SYSTEM;
 
 /// Writes the checkpoint. The results must cover a contiguous prefix of the seeds.
-pub(crate) fn save(folder: &ReportFolder, partial: &TestReport) -> io::Result<()> {
-    write(&folder.checkpoint_file(), partial.document(partial.status().exit_code(), None))
+pub(crate) fn save(folder: &ReportFolder, partial_report: &TestReport) -> io::Result<()> {
+    write(&folder.checkpoint_file(), partial_report.document(partial_report.status().exit_code(), None))
 }
 
-/// Loads the checkpoint if it is valid for the campaign that the empty report `current` describes.
-/// Otherwise prints the reason.
+/// Loads the checkpoint if it belongs to the same campaign as `current_report`, a report without results.
+/// Otherwise prints why the campaign cannot be resumed, and returns `None`.
 pub(crate) fn load(
     folder: &ReportFolder,
-    current: &TestReport,
-    saved: &[RetriedCapsule],
+    current_report: &TestReport,
+    retried_capsules: &[RetriedCapsule],
     program: &str,
 ) -> Option<TestReport> {
     let file = folder.checkpoint_file();
-    let capsule_path = |capsule: &str| folder.failures().join(capsule).display().to_string();
-    let checkpoint = match read_generated(&file) {
+    let capsule_path = |capsule: &str| folder.failures_dir().join(capsule).display().to_string();
+    let checkpoint = match read_generated_file(&file) {
         Err(error) if error.kind() == ErrorKind::NotFound => Err("there is no checkpoint".to_owned()),
         Err(error) => Err(error.to_string()),
-        Ok(text) if is_legacy_format(&text) => {
+        Ok(text) if is_legacy_checkpoint(&text) => {
             Err("an older version wrote it, so it cannot be verified".to_owned())
         }
         Ok(text) => restore_report(&text, program, capsule_path),
     };
-    let print_note = |reason| {
+    let print_restart_note = |reason| {
         eprint(format_args!("note: starting from the first seed, not from {}: {reason}", file.display()))
     };
-    checkpoint.and_then(|checkpoint| verify(checkpoint, current, saved)).map_err(print_note).ok()
+    checkpoint
+        .and_then(|checkpoint| verify_checkpoint(checkpoint, current_report, retried_capsules))
+        .map_err(print_restart_note)
+        .ok()
 }
 
-/// Returns true for a checkpoint that starts with a hash of the executable, and has no identity.
-fn is_legacy_format(text: &str) -> bool {
+/// Returns true if the checkpoint is in the old format, whose first line is a hash of the
+/// executable. That format does not identify the system under test.
+fn is_legacy_checkpoint(text: &str) -> bool {
     text.split_once('\n').is_some_and(|(hash, _)| u64::from_str_radix(hash, 16).is_ok())
 }
 
-fn verify(
+fn verify_checkpoint(
     mut checkpoint: TestReport,
-    current: &TestReport,
-    saved: &[RetriedCapsule],
+    current_report: &TestReport,
+    retried_capsules: &[RetriedCapsule],
 ) -> Result<TestReport, String> {
-    if checkpoint.record.shards != current.record.shards {
+    if checkpoint.record.shards != current_report.record.shards {
         return Err("the shards differ".to_owned());
     }
-    if let Some(reason) =
-        conflict(current, &checkpoint).or_else(|| unverified_reason(current, &checkpoint).map(str::to_owned))
+    if let Some(reason) = conflict(current_report, &checkpoint)
+        .or_else(|| unverified_reason(current_report, &checkpoint).map(str::to_owned))
     {
         return Err(reason);
     }
-    // The executable is unchanged, so only an external program can differ in a way that the identity misses.
-    if current
+    // The checks above show that this executable is unchanged, which covers any system compiled into
+    // it. An external program can change without its checksums changing, so it needs the checks
+    // below.
+    if current_report
         .record
         .subjects
         .iter()
@@ -74,8 +81,9 @@ fn verify(
     let is_finished = !was_running || checkpoint.status() == Status::Passed;
     let reproduces = |group: &FailureGroup| {
         let name = group.capsule.as_ref().map(file_name);
-        saved.iter().any(|retried| {
-            retried.result.fate == RetryResult::Fails && Some(&retried.result.capsule) == name.as_ref()
+        retried_capsules.iter().any(|retried_capsule| {
+            retried_capsule.result.fate == RetryResult::Fails
+                && Some(&retried_capsule.result.capsule) == name.as_ref()
         })
     };
     match &checkpoint.record.groups[..] {

@@ -1,4 +1,5 @@
-//! Measures the identity of the system under test: checksums of its files, and digests of reference runs.
+//! Fingerprints the system under test, so that checkpoints and shards can be matched to it. The
+//! fingerprint consists of file checksums and the digests of a few short reference runs.
 
 use crate::args::GlobalArgs;
 use crate::campaign::retry::rerun::rerun;
@@ -16,11 +17,13 @@ use whitewater_report::subject::Subject;
 use whitewater_scenario::draws::mix;
 use whitewater_sim::run::Settings;
 
-/// The number of reference runs, divided among the scenarios. Each scenario has at least one.
-const REFERENCE_RUNS: u64 = 32;
+/// The number of reference runs (short runs whose digests fingerprint the system under test). They
+/// are divided among the scenarios, with at least one per scenario.
+const REFERENCE_RUN_COUNT: u64 = 32;
 
-/// A reference run ends after this many events, because every shard repeats it.
-const REFERENCE_EVENTS: u64 = 4_000;
+/// The event limit of a run that fingerprints the system under test. It is low because every shard
+/// repeats these runs.
+const MAX_REFERENCE_RUN_EVENTS: u64 = 4_000;
 
 /// Extensions of source files that usually import other files near them.
 const SCRIPT_EXTENSIONS: [&str; 9] = ["py", "js", "mjs", "ts", "rb", "sh", "lua", "pl", "go"];
@@ -29,23 +32,25 @@ const SCRIPT_EXTENSIONS: [&str; 9] = ["py", "js", "mjs", "ts", "rb", "sh", "lua"
 const GENERATED_DIRS: [&str; 4] = ["target", "node_modules", "venv", "__pycache__"];
 
 /// The maximum number of sibling files to checksum per script, and of folders to search.
-const MAX_SIBLINGS: usize = 256;
+const MAX_SIBLING_FILES: usize = 256;
 
-/// The identity of a campaign without its reference runs.
-pub(crate) fn from_files(subjects: &[Subject], common: &GlobalArgs) -> Identity {
-    let folder = common.program_folder.clone().unwrap_or_default();
-    let args = common.program.as_deref().and_then(command_line::split).unwrap_or_default();
+/// Identifies the system under test by checksums of this executable and of the external program's
+/// files. No simulation is run.
+pub(crate) fn from_files(scenarios: &[Subject], global_args: &GlobalArgs) -> Identity {
+    let folder = global_args.program_folder.clone().unwrap_or_default();
+    let args = global_args.program.as_deref().and_then(command_line::split).unwrap_or_default();
     let paths = args.into_iter().map(|arg| folder.join(arg));
     let relative_name = |file: &Path| file.strip_prefix(&folder).unwrap_or(file).display().to_string();
-    let files =
-        paths.filter(|file| file.is_file()).flat_map(|file| sibling_sources(&file).into_iter().chain([file]));
+    let files = paths
+        .filter(|file| file.is_file())
+        .flat_map(|file| sibling_source_files(&file).into_iter().chain([file]));
     let files: BTreeMap<String, u32> =
-        files.filter_map(|file| Some((relative_name(&file), checksum(&file)?))).collect();
-    Identity::new(subjects, std::env::current_exe().ok().and_then(|file| checksum(&file)), files)
+        files.filter_map(|file| Some((relative_name(&file), file_checksum(&file)?))).collect();
+    Identity::new(scenarios, std::env::current_exe().ok().and_then(|file| file_checksum(&file)), files)
 }
 
 /// The files in the same language in and below the folder of a script, nearest first.
-fn sibling_sources(script: &Path) -> Vec<PathBuf> {
+fn sibling_source_files(script: &Path) -> Vec<PathBuf> {
     if !SCRIPT_EXTENSIONS
         .iter()
         .any(|candidate| script.extension().is_some_and(|extension| extension == *candidate))
@@ -53,10 +58,10 @@ fn sibling_sources(script: &Path) -> Vec<PathBuf> {
         return Vec::new();
     }
     let (mut folders, mut files) = (VecDeque::from([script.with_file_name("")]), Vec::new());
-    for _ in 0..MAX_SIBLINGS {
+    for _ in 0..MAX_SIBLING_FILES {
         let Some(folder) = folders.pop_front() else { break };
-        let entries = fs::read_dir(folder.join(".")).into_iter().flatten().flatten();
-        for name in entries.map(|entry| entry.file_name()).collect::<BTreeSet<_>>() {
+        let dir_entries = fs::read_dir(folder.join(".")).into_iter().flatten().flatten();
+        for name in dir_entries.map(|dir_entry| dir_entry.file_name()).collect::<BTreeSet<_>>() {
             let (path, name) = (folder.join(&name), name.to_string_lossy());
             if path.extension() == script.extension() && path.is_file() {
                 files.push(path);
@@ -65,11 +70,11 @@ fn sibling_sources(script: &Path) -> Vec<PathBuf> {
             }
         }
     }
-    files.truncate(MAX_SIBLINGS);
+    files.truncate(MAX_SIBLING_FILES);
     files
 }
 
-pub(crate) fn checksum(file: &Path) -> Option<u32> {
+pub(crate) fn file_checksum(file: &Path) -> Option<u32> {
     let (mut file, mut hasher, mut buffer) = (File::open(file).ok()?, Hasher::new(), vec![0; 1 << 16]);
     while let length @ 1.. = file.read(&mut buffer).ok()? {
         hasher.update(&buffer[..length]);
@@ -77,18 +82,21 @@ pub(crate) fn checksum(file: &Path) -> Option<u32> {
     Some(hasher.finalize())
 }
 
-/// Runs the first seeds of the whole campaign and combines their digests. `None` if they did not finish.
-pub(crate) fn behaviour_digest(jobs: &[Job], options: FuzzOptions, stop: &AtomicBool) -> Option<u64> {
-    let first_seeds = |job: &Job| {
-        let count = REFERENCE_RUNS.div_ceil(jobs.len() as u64);
+/// Runs the first few seeds of every job, ignoring sharding, and combines the digests of those
+/// runs. Returns `None` if a run hung or was interrupted.
+pub(crate) fn behaviour_digest(jobs: &[Job], options: FuzzOptions, stop_flag: &AtomicBool) -> Option<u64> {
+    let limit_to_first_seeds = |job: &Job| {
+        let count = REFERENCE_RUN_COUNT.div_ceil(jobs.len() as u64);
         let seeds = Shard::WHOLE.seed(job.seeds, count - 1).and_then(|last| job.seeds.up_to(last));
         Job { seeds: seeds.unwrap_or(job.seeds), ..job.clone() }
     };
-    let options =
-        FuzzOptions { settings: Settings { max_events: REFERENCE_EVENTS, ..options.settings }, ..options };
-    let runs = rerun(&jobs.iter().map(first_seeds).collect::<Vec<_>>(), options, stop);
-    let finished = !stop.load(Ordering::Relaxed) && runs.iter().all(|run| !run.hung);
-    finished.then(|| {
+    let options = FuzzOptions {
+        settings: Settings { max_events: MAX_REFERENCE_RUN_EVENTS, ..options.settings },
+        ..options
+    };
+    let runs = rerun(&jobs.iter().map(limit_to_first_seeds).collect::<Vec<_>>(), options, stop_flag);
+    let all_finished = !stop_flag.load(Ordering::Relaxed) && runs.iter().all(|run| !run.has_hung_run);
+    all_finished.then(|| {
         runs.iter().flat_map(|run| [run.summary.digest, run.summary.held, run.summary.violated]).fold(0, mix)
     })
 }

@@ -3,47 +3,48 @@
 //! Each thread has a small file and overwrites it before each run. The operating system keeps the written data even if
 //! the process dies. A process that ends normally removes its files.
 
-use crate::atomic_file::is_alive;
+use crate::atomic_file::is_process_alive;
 use std::fs::{self, File};
 use std::io::{self, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
 /// The bytes preallocated for each file, so that the journal keeps working when the disk fills up.
-const RESERVED_BYTES: usize = 512;
+const PREALLOCATED_BYTES: usize = 512;
 
-/// Ends a record. The rest of a longer, earlier record may follow it.
-const TERMINATOR: char = '\0';
+/// Marks the end of a journal record. Records are overwritten in place, so leftover bytes of a
+/// longer record may follow this character.
+const RECORD_TERMINATOR: char = '\0';
 
-/// The journal of this process.
+/// One file per worker thread, recording the seed that the thread is running.
 #[derive(Debug)]
-pub(crate) struct Journal {
+pub(crate) struct SeedJournal {
     files: Vec<(PathBuf, Mutex<File>)>,
 }
 
-/// A run during which a process died.
+/// A simulation run that was in progress when its process died.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct AbortedRun {
     /// The path of the scenario, as the user gave it.
     pub(crate) scenario: String,
-    /// The seed.
     pub(crate) seed: u64,
-    /// The command that repeats the run, with the options of its campaign. `None` if the record is incomplete.
-    pub(crate) command: Option<String>,
+    /// The command line that repeats the run with the campaign's options. `None` if the journal record
+    /// is incomplete.
+    pub(crate) rerun_command: Option<String>,
 }
 
-impl Journal {
+impl SeedJournal {
     /// Creates a journal with a file for each thread.
     ///
     /// # Errors
     ///
-    /// Returns an error if it cannot be written.
+    /// Returns an error if the folder or one of the files cannot be written.
     pub(crate) fn open(folder: &Path, threads: usize) -> io::Result<Self> {
         fs::create_dir_all(folder)?;
         let create_file = |thread| {
             let path = folder.join(format!("{}-{thread}", std::process::id()));
             let mut file = File::create(&path)?;
-            file.write_all(&[b' '; RESERVED_BYTES])?;
+            file.write_all(&[b' '; PREALLOCATED_BYTES])?;
             Ok((path, Mutex::new(file)))
         };
         Ok(Self { files: (0..threads).map(create_file).collect::<io::Result<_>>()? })
@@ -51,36 +52,38 @@ impl Journal {
 
     /// Records that a thread is starting this seed. Ignores errors, because a campaign can continue
     /// without its journal.
-    pub(crate) fn record_start(&self, thread: usize, scenario: &str, seed: u64, command: &str) {
+    pub(crate) fn record_start(&self, thread: usize, scenario: &str, seed: u64, rerun_command: &str) {
         let (_, file) = &self.files[thread];
         let mut file = file.lock().unwrap_or_else(PoisonError::into_inner);
-        let record = format!("{seed} {scenario}\n{command}{TERMINATOR}");
+        let record = format!("{seed} {scenario}\n{rerun_command}{RECORD_TERMINATOR}");
         let _ = file.seek(SeekFrom::Start(0)).and_then(|_| file.write_all(record.as_bytes()));
     }
 }
 
-impl Drop for Journal {
+impl Drop for SeedJournal {
     fn drop(&mut self) {
         self.files.iter().for_each(|(path, _)| _ = fs::remove_file(path));
     }
 }
 
-/// Returns the runs during which earlier processes died, and removes their journals.
+/// Returns the runs that were in progress when earlier processes died, and deletes the journal
+/// files of those processes.
 pub(crate) fn take_aborted_runs(folder: &Path) -> Vec<AbortedRun> {
-    let Ok(entries) = fs::read_dir(folder) else { return Vec::new() };
-    let mut paths: Vec<PathBuf> = entries.flatten().map(|entry| entry.path()).collect();
+    let Ok(dir_entries) = fs::read_dir(folder) else { return Vec::new() };
+    let mut paths: Vec<PathBuf> = dir_entries.flatten().map(|dir_entry| dir_entry.path()).collect();
     paths.sort();
     let read_record = |path: &PathBuf| {
         let name = path.file_name().filter(|_| path.is_file())?.to_str()?;
         let pid = name.split_once('-')?.0.parse().ok()?;
-        let bytes = (!is_alive(pid)).then(|| fs::read(path).ok())??;
+        let bytes = (!is_process_alive(pid)).then(|| fs::read(path).ok())??;
         _ = fs::remove_file(path);
-        // What follows the record can start in the middle of a character.
+        // Leftover bytes of an older, longer record can start in the middle of a UTF-8 character.
         let text = String::from_utf8_lossy(&bytes);
-        let (run, rest) = text.split_once('\n')?;
-        let (seed, scenario) = run.split_once(' ')?;
-        let command = rest.split_once(TERMINATOR).map(|(command, _)| command.to_owned());
-        Some(AbortedRun { scenario: scenario.to_owned(), seed: seed.parse().ok()?, command })
+        let (seed_and_scenario, rest) = text.split_once('\n')?;
+        let (seed, scenario) = seed_and_scenario.split_once(' ')?;
+        let rerun_command =
+            rest.split_once(RECORD_TERMINATOR).map(|(rerun_command, _)| rerun_command.to_owned());
+        Some(AbortedRun { scenario: scenario.to_owned(), seed: seed.parse().ok()?, rerun_command })
     };
     paths.iter().filter_map(read_record).collect()
 }
@@ -90,19 +93,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn dead_process_run_is_reported_once() {
+    fn run_aborted_by_process_death_is_reported_once() {
         let temp_dir = tempfile::tempdir().unwrap();
         let folder = temp_dir.path().join("journal");
-        let journal = Journal::open(&folder, 2).unwrap();
+        let journal = SeedJournal::open(&folder, 2).unwrap();
         journal.record_start(0, "scenarios/a b.json", 1_234, "run 'scenarios/a b.json' --set name=éééé");
         journal.record_start(0, "a.json", 7, "run a.json");
         assert_eq!(take_aborted_runs(&folder), [], "this process is alive");
         // No process can have this PID, because it exceeds the Linux limit.
-        let own_file = folder.join(format!("{}-0", std::process::id()));
-        fs::copy(own_file, folder.join("4294967295-0")).unwrap();
-        fs::write(folder.join("4294967295-1"), " ".repeat(RESERVED_BYTES)).unwrap();
-        let expected =
-            AbortedRun { scenario: "a.json".to_owned(), seed: 7, command: Some("run a.json".to_owned()) };
+        let journal_file = folder.join(format!("{}-0", std::process::id()));
+        fs::copy(journal_file, folder.join("4294967295-0")).unwrap();
+        fs::write(folder.join("4294967295-1"), " ".repeat(PREALLOCATED_BYTES)).unwrap();
+        let expected = AbortedRun {
+            scenario: "a.json".to_owned(),
+            seed: 7,
+            rerun_command: Some("run a.json".to_owned()),
+        };
         assert_eq!(take_aborted_runs(&folder), [expected]);
         assert_eq!(take_aborted_runs(&folder), []);
         drop(journal);
@@ -110,16 +116,16 @@ mod tests {
     }
 
     #[test]
-    fn long_command_is_not_truncated() {
+    fn journal_record_longer_than_preallocated_file_is_not_truncated() {
         let temp_dir = tempfile::tempdir().unwrap();
         let folder = temp_dir.path().join("journal");
-        let journal = Journal::open(&folder, 1).unwrap();
-        let (scenario, command) = ("a".repeat(RESERVED_BYTES), "b\n".repeat(RESERVED_BYTES));
-        journal.record_start(0, &scenario, u64::MAX, &command);
+        let journal = SeedJournal::open(&folder, 1).unwrap();
+        let (scenario, rerun_command) = ("a".repeat(PREALLOCATED_BYTES), "b\n".repeat(PREALLOCATED_BYTES));
+        journal.record_start(0, &scenario, u64::MAX, &rerun_command);
         fs::copy(folder.join(format!("{}-0", std::process::id())), folder.join("4294967295-0")).unwrap();
         assert_eq!(
             take_aborted_runs(&folder),
-            [AbortedRun { scenario, seed: u64::MAX, command: Some(command) }]
+            [AbortedRun { scenario, seed: u64::MAX, rerun_command: Some(rerun_command) }]
         );
     }
 }

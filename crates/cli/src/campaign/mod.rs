@@ -1,12 +1,12 @@
-//! The campaign engine of `fuzz` and `test`.
+//! The engine behind `fuzz` and `test`. A campaign runs many seeds of one or more scenarios.
 //!
 //! | job | module |
 //! |---|---|
 //! | run a campaign and print its report | `engine` |
-//! | enforce its time limit and detect hung runs | `watchdog` |
-//! | build its reports | `state` |
-//! | write its capsules, and record the running seeds | `files`, `journal` |
-//! | resume it, if the system is unchanged | `checkpoint`, `identity` |
+//! | enforce the time limit and detect hung runs | `watchdog` |
+//! | build partial and final reports | `state` |
+//! | write capsules (saved failing runs), and record the running seeds | `files`, `journal` |
+//! | resume a campaign, if the system under test is unchanged | `checkpoint`, `identity` |
 //! | retry saved failures and regression tests | `retry` |
 //! | shrink a capsule | `shrink` |
 

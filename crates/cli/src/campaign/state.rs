@@ -1,11 +1,12 @@
-//! Tracks a campaign's system identity, saved failures and checkpoint, and builds its reports.
+//! Builds a campaign's reports, and tracks what they need besides the run results: the fingerprint
+//! of the system under test, the retried saved failures and the checkpoint.
 
 use crate::args::GlobalArgs;
 use crate::campaign::checkpoint;
 use crate::campaign::identity;
-use crate::campaign::retry::saved_failures::{RetriedCapsule, retry};
-use crate::error::Error;
-use crate::input::batches::ScenarioRow;
+use crate::campaign::retry::saved_failures::{RetriedCapsule, retry_saved_failures};
+use crate::error::CliError;
+use crate::input::batches::PreparedScenario;
 use crate::output::capsule_store::{CapsuleStore, ProtectedCapsule, file_name};
 use crate::output::eprint;
 use crate::output::report_folder::ReportFolder;
@@ -25,20 +26,22 @@ pub(crate) struct CampaignState<'a> {
     /// One job for each scenario that the system can run.
     jobs: &'a [Job],
     options: FuzzOptions,
-    stop: &'a AtomicBool,
-    empty_record: Record,
-    file_identity: Identity,
-    /// The digest of the reference runs. Computed lazily, because a short unsharded campaign does not need it.
+    stop_flag: &'a AtomicBool,
+    record_template: Record,
+    file_checksums: Identity,
+    /// The combined digest of a few short runs, which fingerprints the behaviour of the system under
+    /// test. Computed lazily, because only checkpoints and shard reports need it.
     behaviour_digest: OnceCell<Option<u64>>,
-    /// The failures that were saved before the campaign first started.
-    saved: Vec<RetriedCapsule>,
-    /// The failures saved since the campaign first started, mostly by the resumed campaign itself.
-    saved_since: Vec<RetriedCapsule>,
+    /// The retry results of the failures that were saved before the campaign first started.
+    retried_capsules: Vec<RetriedCapsule>,
+    /// When resuming: the retry results of the failures saved after the campaign first started, mostly
+    /// by the interrupted campaign itself.
+    newer_capsules: Vec<RetriedCapsule>,
     /// The folder for checkpoints. Reset to `None` after a write error.
-    folder: Option<ReportFolder>,
+    checkpoint_folder: Option<ReportFolder>,
     has_checkpoint: bool,
     pub(crate) suite: Option<Suite>,
-    /// The causes of the failures in this process, known or not.
+    /// The causes of the failures found by this process, including accepted known failures.
     pub(crate) causes: CauseLog,
     /// The failure causes loaded from the checkpoint.
     resumed_causes: CauseCounts,
@@ -47,38 +50,38 @@ pub(crate) struct CampaignState<'a> {
 impl<'a> CampaignState<'a> {
     /// Creates the state of a campaign that has not started.
     pub(crate) fn new(
-        rows: &[ScenarioRow<'_>],
+        scenario_rows: &[PreparedScenario<'_>],
         jobs: &'a [Job],
         options: FuzzOptions,
-        is_timed: bool,
-        common: &GlobalArgs,
-        stop: &'a AtomicBool,
+        has_time_limit: bool,
+        global_args: &GlobalArgs,
+        stop_flag: &'a AtomicBool,
     ) -> Self {
-        let summary = |row: &ScenarioRow<'_>| {
+        let initial_summary = |row: &PreparedScenario<'_>| {
             row.batch.as_ref().map_or_else(|reason| row.skipped_summary(reason), Summary::for_batch)
         };
-        let empty_record = Record {
-            subjects: rows.iter().map(|row| row.subject.clone()).collect(),
-            summaries: rows.iter().map(summary).collect(),
+        let record_template = Record {
+            subjects: scenario_rows.iter().map(|row| row.scenario_info.clone()).collect(),
+            summaries: scenario_rows.iter().map(initial_summary).collect(),
             groups: Vec::new(),
             earlier: Vec::new(),
             hung: Vec::new(),
-            shards: Shards::one(options.shard),
+            shards: Shards::from_shard(options.shard),
             named: options.named,
-            timed: is_timed,
+            timed: has_time_limit,
         };
-        let file_identity = identity::from_files(&empty_record.subjects, common);
-        let (behaviour_digest, saved, saved_since) = Default::default();
+        let file_checksums = identity::from_files(&record_template.subjects, global_args);
+        let (behaviour_digest, retried_capsules, newer_capsules) = Default::default();
         Self {
             jobs,
             options,
-            stop,
-            empty_record,
-            file_identity,
+            stop_flag,
+            record_template,
+            file_checksums,
             behaviour_digest,
-            saved,
-            saved_since,
-            folder: None,
+            retried_capsules,
+            newer_capsules,
+            checkpoint_folder: None,
             has_checkpoint: false,
             suite: None,
             causes: CauseLog::default(),
@@ -86,81 +89,94 @@ impl<'a> CampaignState<'a> {
         }
     }
 
-    /// Retries the saved failures and protects their capsules. With `resume`, returns the completed runs.
-    pub(crate) fn prepare(
+    /// Retries the saved failures and protects their files from being overwritten. If `resume` is set,
+    /// returns the results of the runs that the checkpoint records as completed.
+    pub(crate) fn prepare_to_run(
         &mut self,
         store: &mut CapsuleStore,
         resume: bool,
         program: &str,
-    ) -> Result<Option<ResumeState>, Error> {
-        self.folder = Some(store.folder.clone());
+    ) -> Result<Option<ResumeState>, CliError> {
+        self.checkpoint_folder = Some(store.folder.clone());
         if self.options.shard != Shard::WHOLE {
-            self.measure_behaviour();
+            self.compute_behaviour_digest();
         }
-        // A suite has regression tests instead, and needs saved failures only to verify a checkpoint.
+        // `whitewater test` runs regression tests instead, so it retries saved failures only to verify a
+        // checkpoint.
         if self.suite.is_none() || resume {
-            self.saved = retry(&store.folder, self.jobs, self.options, self.stop)?;
+            self.retried_capsules =
+                retry_saved_failures(&store.folder, self.jobs, self.options, self.stop_flag)?;
         }
         let resume_state = if resume { self.resume(&store.folder, program) } else { None };
-        for (saved, is_provisional) in [(&self.saved, false), (&self.saved_since, true)] {
-            let protect = |retried: &RetriedCapsule| {
+        for (capsules, is_provisional) in [(&self.retried_capsules, false), (&self.newer_capsules, true)] {
+            let protection_for = |capsule: &RetriedCapsule| {
                 Some((
-                    retried.result.capsule.clone(),
-                    ProtectedCapsule { is_provisional, ..retried.protected.clone()? },
+                    capsule.result.capsule.clone(),
+                    ProtectedCapsule {
+                        compare_after_shrinking: is_provisional,
+                        ..capsule.overwrite_protection.clone()?
+                    },
                 ))
             };
-            store.protected.extend(saved.iter().filter_map(protect));
+            store.protected_capsules.extend(capsules.iter().filter_map(protection_for));
         }
         Ok(resume_state)
     }
 
     fn resume(&mut self, folder: &ReportFolder, program: &str) -> Option<ResumeState> {
-        self.measure_behaviour();
+        self.compute_behaviour_digest();
         // An interrupt during verification must not discard the checkpoint.
-        if self.stop.load(Ordering::Relaxed) {
+        if self.stop_flag.load(Ordering::Relaxed) {
             return None;
         }
-        let Some(restored) = checkpoint::load(folder, &self.build_report(&[], &[]), &self.saved, program)
+        let Some(checkpoint_report) =
+            checkpoint::load(folder, &self.build_report(&[], &[]), &self.retried_capsules, program)
         else {
             self.write_checkpoint(&[], &[], false);
             return None;
         };
         self.has_checkpoint = true;
-        self.resumed_causes = restored.causes;
-        let restored = restored.record;
-        let was_saved = |retried: &RetriedCapsule| {
-            restored.earlier.iter().any(|previous| previous.capsule == retried.result.capsule)
+        self.resumed_causes = checkpoint_report.causes;
+        let checkpoint_record = checkpoint_report.record;
+        let is_in_checkpoint = |capsule: &RetriedCapsule| {
+            checkpoint_record
+                .earlier
+                .iter()
+                .any(|earlier_failure| earlier_failure.capsule == capsule.result.capsule)
         };
-        (self.saved, self.saved_since) = std::mem::take(&mut self.saved).into_iter().partition(was_saved);
-        let summaries = restored
+        (self.retried_capsules, self.newer_capsules) =
+            std::mem::take(&mut self.retried_capsules).into_iter().partition(is_in_checkpoint);
+        let summaries = checkpoint_record
             .summaries
             .into_iter()
-            .zip(self.runnable())
+            .zip(self.runnable_flags())
             .filter_map(|(summary, is_runnable)| is_runnable.then_some(summary));
-        Some(ResumeState { summaries: summaries.collect(), groups: restored.groups })
+        Some(ResumeState { summaries: summaries.collect(), groups: checkpoint_record.groups })
     }
 
-    /// Writes a checkpoint. A campaign that finishes before its first one gets none.
+    /// Writes a checkpoint. If the campaign has finished and has no checkpoint yet, writes nothing.
     pub(crate) fn write_checkpoint(
         &mut self,
         summaries: &[Summary],
         groups: &[FailureGroup],
         is_finished: bool,
     ) {
-        let Some(folder) = self.folder.as_ref().filter(|_| self.has_checkpoint || !is_finished) else {
+        let Some(folder) = self.checkpoint_folder.as_ref().filter(|_| self.has_checkpoint || !is_finished)
+        else {
             return;
         };
-        self.measure_behaviour();
+        self.compute_behaviour_digest();
         let mut report = self.build_report(summaries, groups);
         report.interrupted = !is_finished;
         self.has_checkpoint = true;
         if let Err(error) = checkpoint::save(folder, &report) {
             eprint(format_args!("warning: cannot write the checkpoint for --resume: {error}"));
-            self.folder = None;
+            self.checkpoint_folder = None;
         }
     }
 
-    /// The report that replaces the previous one while the campaign runs.
+    /// Returns an empty report, marked as interrupted, that replaces the previous campaign's report
+    /// while this campaign runs.
     pub(crate) fn initial_report(&self) -> TestReport {
         self.finalize_report(self.build_report(&[], &[]), &[], true)
     }
@@ -168,15 +184,17 @@ impl<'a> CampaignState<'a> {
     /// Builds the final report from these results.
     pub(crate) fn finish(mut self, results: &Results) -> TestReport {
         if self.jobs.is_empty() {
-            self.measure_behaviour();
+            self.compute_behaviour_digest();
         }
-        let new_capsules: Vec<String> =
+        let new_capsule_names: Vec<String> =
             results.groups.iter().filter_map(|group| group.capsule.as_ref().map(file_name)).collect();
-        self.saved.extend(
-            self.saved_since.drain(..).filter(|retried| !new_capsules.contains(&retried.result.capsule)),
+        self.retried_capsules.extend(
+            self.newer_capsules
+                .drain(..)
+                .filter(|capsule| !new_capsule_names.contains(&capsule.result.capsule)),
         );
         let report = self.build_report(&results.summaries, &results.groups);
-        self.finalize_report(report, &results.taken, self.stop.load(Ordering::Relaxed))
+        self.finalize_report(report, &results.taken, self.stop_flag.load(Ordering::Relaxed))
     }
 
     /// Prepares a report for output. `started_seeds` has the seeds that each job has started.
@@ -186,47 +204,51 @@ impl<'a> CampaignState<'a> {
         started_seeds: &[Option<SeedRange>],
         interrupted: bool,
     ) -> TestReport {
-        if self.empty_record.timed {
+        if self.record_template.timed {
             let mut started_seeds = started_seeds.iter();
-            report.limit_to(
-                self.runnable().map(|is_runnable| if is_runnable { *started_seeds.next()? } else { None }),
+            report.limit_to_started_seeds(
+                self.runnable_flags()
+                    .map(|is_runnable| if is_runnable { *started_seeds.next()? } else { None }),
             );
         }
-        // Only shard reports include the identity, so an unsharded report does not depend on the build.
+        // Only shard reports keep the system's fingerprint, so that an unsharded report is the same for
+        // every build.
         report.identity = report.identity.filter(|_| self.options.shard != Shard::WHOLE);
         report.interrupted = interrupted;
         report
     }
 
-    /// Builds a report from these, possibly partial, job results.
+    /// Builds a report from job summaries and failure groups, which may be partial.
     fn build_report(&self, summaries: &[Summary], groups: &[FailureGroup]) -> TestReport {
-        let retried_failures = self.saved.iter().map(|retried| retried.result.clone()).collect();
+        let retried_failures = self.retried_capsules.iter().map(|capsule| capsule.result.clone()).collect();
         let mut record =
-            Record { groups: groups.to_vec(), earlier: retried_failures, ..self.empty_record.clone() };
-        let runnable = record.summaries.iter_mut().filter(|summary| summary.refused.is_none());
-        runnable.zip(summaries).for_each(|(slot, summary)| slot.clone_from(summary));
+            Record { groups: groups.to_vec(), earlier: retried_failures, ..self.record_template.clone() };
+        let runnable_summaries = record.summaries.iter_mut().filter(|summary| summary.refused.is_none());
+        runnable_summaries.zip(summaries).for_each(|(target, summary)| target.clone_from(summary));
         let mut report = TestReport::new(record);
         self.suite.iter().for_each(|suite| report.set_suite(suite.clone()));
         report.causes = self.resumed_causes.clone();
         report.causes.merge(&self.causes.counts());
-        self.saved
+        self.retried_capsules
             .iter()
-            .flat_map(|retried| &retried.causes)
+            .flat_map(|capsule| &capsule.causes)
             .for_each(|cause| report.causes.add_saved(cause.clone()));
-        let evidence =
-            |retried: &RetriedCapsule| Some((retried.result.capsule.clone(), retried.evidence.clone()?));
-        report.evidence = self.saved.iter().filter_map(evidence).collect();
+        let name_and_description = |capsule: &RetriedCapsule| {
+            Some((capsule.result.capsule.clone(), capsule.retry_description.clone()?))
+        };
+        report.evidence = self.retried_capsules.iter().filter_map(name_and_description).collect();
         report.identity =
-            Some(self.file_identity.clone().with_behaviour(self.behaviour_digest.get().copied().flatten()));
+            Some(self.file_checksums.clone().with_behaviour(self.behaviour_digest.get().copied().flatten()));
         report
     }
 
-    /// For each scenario, whether it has a job.
-    fn runnable(&self) -> impl Iterator<Item = bool> {
-        self.empty_record.summaries.iter().map(|summary| summary.refused.is_none())
+    /// Yields, for each scenario, whether the system under test can run it.
+    fn runnable_flags(&self) -> impl Iterator<Item = bool> {
+        self.record_template.summaries.iter().map(|summary| summary.refused.is_none())
     }
 
-    fn measure_behaviour(&self) {
-        self.behaviour_digest.get_or_init(|| identity::behaviour_digest(self.jobs, self.options, self.stop));
+    fn compute_behaviour_digest(&self) {
+        self.behaviour_digest
+            .get_or_init(|| identity::behaviour_digest(self.jobs, self.options, self.stop_flag));
     }
 }

@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 use whitewater_campaign::fuzz::{Fuzz, Results, WorkerStatus};
 use whitewater_systems::program;
 
-/// How often the campaign is checked.
-const TICK: Duration = Duration::from_millis(100);
+/// How often the watchdog polls the running campaign.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The interval between checkpoints.
 const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(20);
@@ -19,8 +19,9 @@ pub(crate) trait WatchdogHooks {
     /// Called on every tick, and once at the end.
     fn on_tick(&mut self, _progress: &mut CampaignProgress) {}
 
-    /// Called at each checkpoint interval with the results of a prefix of the seeds. Workers are paused meanwhile.
-    fn on_checkpoint(&mut self, _partial: &Results) {}
+    /// Called at each checkpoint interval, while the workers are paused. The results cover a
+    /// contiguous prefix of the seeds.
+    fn on_checkpoint(&mut self, _partial_results: &Results) {}
 }
 
 /// No-op hooks.
@@ -28,69 +29,74 @@ impl WatchdogHooks for () {}
 
 /// Waits for a campaign to end. Returns the results and the status of each hung worker.
 pub(crate) fn supervise(
-    mut fuzz: Fuzz,
-    stop: &AtomicBool,
+    mut campaign: Fuzz,
+    stop_flag: &AtomicBool,
     deadline: Option<Instant>,
     mut progress: CampaignProgress,
     hooks: &mut impl WatchdogHooks,
 ) -> (Results, Vec<WorkerStatus>) {
     let mut detector = HangDetector::default();
-    let mut hung = Vec::new();
-    let (mut last_checkpoint, mut stopping) = (Instant::now(), false);
+    let mut hung_workers = Vec::new();
+    let (mut last_checkpoint, mut is_stopping) = (Instant::now(), false);
     loop {
-        let mut paused = false;
-        while !fuzz.is_finished() {
-            thread::park_timeout(TICK);
+        let mut is_pausing = false;
+        while !campaign.is_finished() {
+            thread::park_timeout(POLL_INTERVAL);
             let now = Instant::now();
-            stopping |= deadline.is_some_and(|deadline| now >= deadline);
-            if stop.load(Ordering::Relaxed) {
-                stopping = true;
-                fuzz.cancel();
+            is_stopping |= deadline.is_some_and(|deadline| now >= deadline);
+            if stop_flag.load(Ordering::Relaxed) {
+                is_stopping = true;
+                campaign.cancel();
             }
             hooks.on_tick(&mut progress);
-            progress.update(&fuzz.progress(), now);
-            let statuses = fuzz.worker_statuses();
-            hung = detector.hung_workers(&statuses, now);
-            // A slow step only pauses the campaign: if it returns after all, the remaining seeds must still run.
-            paused |= !hung.is_empty() || now.duration_since(last_checkpoint) >= CHECKPOINT_INTERVAL;
-            if stopping || paused {
-                fuzz.stop();
+            progress.update(&campaign.progress(), now);
+            let statuses = campaign.worker_statuses();
+            hung_workers = detector.hung_workers(&statuses, now);
+            // A suspected hang only pauses the campaign. If the slow step does return, the remaining seeds
+            // must still run.
+            is_pausing |=
+                !hung_workers.is_empty() || now.duration_since(last_checkpoint) >= CHECKPOINT_INTERVAL;
+            if is_stopping || is_pausing {
+                campaign.stop();
             }
-            if !hung.is_empty() && statuses.iter().flatten().count() == hung.len() {
+            if !hung_workers.is_empty() && statuses.iter().flatten().count() == hung_workers.len() {
                 break;
             }
         }
-        if stopping || !paused || !fuzz.is_finished() {
+        if is_stopping || !is_pausing || !campaign.is_finished() {
             break;
         }
-        hooks.on_checkpoint(&fuzz.partial_results());
-        fuzz.restart_workers();
+        hooks.on_checkpoint(&campaign.partial_results());
+        campaign.restart_workers();
         last_checkpoint = Instant::now();
     }
     hooks.on_tick(&mut progress);
     drop(progress);
-    let finished = fuzz.is_finished();
-    (fuzz.results(), if finished { Vec::new() } else { hung })
+    let is_finished = campaign.is_finished();
+    (campaign.results(), if is_finished { Vec::new() } else { hung_workers })
 }
 
-/// When each thread last made progress.
+/// Detects hung workers by tracking when each worker thread last made progress.
 #[derive(Debug, Default)]
 struct HangDetector {
-    last_change: Vec<(Option<WorkerStatus>, Instant)>,
+    last_progress: Vec<(Option<WorkerStatus>, Instant)>,
 }
 
 impl HangDetector {
     /// Records the workers' statuses, and returns those that have made no progress within the timeout.
     fn hung_workers(&mut self, statuses: &[Option<WorkerStatus>], now: Instant) -> Vec<WorkerStatus> {
-        self.last_change.resize(statuses.len(), (None, now));
-        for (last, status) in self.last_change.iter_mut().zip(statuses) {
-            if last.0 != *status {
-                *last = (*status, now);
+        self.last_progress.resize(statuses.len(), (None, now));
+        for (last_seen, status) in self.last_progress.iter_mut().zip(statuses) {
+            if last_seen.0 != *status {
+                *last_seen = (*status, now);
             }
         }
         let timeout = Timeouts::current().watchdog_timeout(program::is_registered());
-        let stalled = self.last_change.iter().filter(|(_, since)| now.duration_since(*since) >= timeout);
-        stalled.filter_map(|(status, _)| *status).collect()
+        let stalled_workers = self
+            .last_progress
+            .iter()
+            .filter(|(_, last_progress_time)| now.duration_since(*last_progress_time) >= timeout);
+        stalled_workers.filter_map(|(status, _)| *status).collect()
     }
 }
 
@@ -99,29 +105,38 @@ mod tests {
     use super::*;
 
     #[test]
-    fn watchdog_uses_the_configured_timeouts() {
-        let (start, step) = (Instant::now(), Duration::from_secs(600));
-        let timeouts = Timeouts { start_timeout: Some(step * 100), step_timeout: Some(step) };
+    fn worker_counts_as_hung_after_the_configured_step_timeout() {
+        let (start, step_timeout) = (Instant::now(), Duration::from_secs(600));
+        let timeouts = Timeouts { start_timeout: Some(step_timeout * 100), step_timeout: Some(step_timeout) };
         let (mut detector, statuses) =
             (HangDetector::default(), [Some(WorkerStatus { job: 0, seed: 7, pulse: (1, 1) })]);
         timeouts.make_current();
-        let hung =
-            [start, start + step - TICK, start + step].map(|now| detector.hung_workers(&statuses, now).len());
+        let hung_counts = [start, start + step_timeout - POLL_INTERVAL, start + step_timeout]
+            .map(|now| detector.hung_workers(&statuses, now).len());
         Timeouts::default().make_current();
-        assert_eq!(hung, [0, 0, 1]);
-        assert!(timeouts.watchdog_timeout(true) > step * (100 + 64), "a program and all its nodes can start");
+        assert_eq!(hung_counts, [0, 0, 1]);
+        assert!(
+            timeouts.watchdog_timeout(true) > step_timeout * (100 + 64),
+            "a program and all its nodes can start"
+        );
     }
 
     #[test]
-    fn only_workers_without_progress_are_hung() {
-        let status = |events| Some(WorkerStatus { job: 0, seed: 7, pulse: (3, events) });
+    fn only_workers_without_progress_are_reported_as_hung() {
+        let status = |event_count| Some(WorkerStatus { job: 0, seed: 7, pulse: (3, event_count) });
         let start = Instant::now();
-        let at = |seconds| start + Duration::from_secs(seconds);
+        let after_seconds = |seconds| start + Duration::from_secs(seconds);
         let mut detector = HangDetector::default();
-        assert_eq!(detector.hung_workers(&[status(1), status(1), None], at(0)), []);
-        assert_eq!(detector.hung_workers(&[status(2), status(1), None], at(9)), []);
-        assert_eq!(detector.hung_workers(&[status(2), status(1), None], at(10)), [status(1).unwrap()]);
-        assert_eq!(detector.hung_workers(&[status(2), status(2), None], at(19)), [status(2).unwrap()]);
-        assert_eq!(detector.hung_workers(&[status(3), status(2), None], at(20)), []);
+        assert_eq!(detector.hung_workers(&[status(1), status(1), None], after_seconds(0)), []);
+        assert_eq!(detector.hung_workers(&[status(2), status(1), None], after_seconds(9)), []);
+        assert_eq!(
+            detector.hung_workers(&[status(2), status(1), None], after_seconds(10)),
+            [status(1).unwrap()]
+        );
+        assert_eq!(
+            detector.hung_workers(&[status(2), status(2), None], after_seconds(19)),
+            [status(2).unwrap()]
+        );
+        assert_eq!(detector.hung_workers(&[status(3), status(2), None], after_seconds(20)), []);
     }
 }

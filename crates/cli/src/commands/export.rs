@@ -1,8 +1,8 @@
 //! `export`: writes a run in a format for other programs, or as a picture.
 
-use crate::args::choices::Color;
-use crate::args::{Export, ExportFormat, GlobalArgs};
-use crate::error::Error;
+use crate::args::choices::ColorMode;
+use crate::args::{ExportArgs, ExportFormat, GlobalArgs};
+use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::Output;
 use crate::replay::recorded_run::record_run;
@@ -10,24 +10,24 @@ use whitewater_report::events;
 use whitewater_report::export::{chrome, mermaid, svg};
 use whitewater_systems::SystemEntry;
 
-/// Runs the command `export`.
+/// Runs the `whitewater export` subcommand.
 pub(crate) fn export(
-    export: &Export,
-    common: &GlobalArgs,
+    args: &ExportArgs,
+    global_args: &GlobalArgs,
     program: &str,
     systems: &[SystemEntry],
-) -> Result<Exit, Error> {
-    let (recorded, exit) = record_run(&export.run, common, program, systems)?;
-    let mut output = Output::open(Some(&export.run.output), Color::Never)?;
-    let view = recorded.view();
-    match export.form {
+) -> Result<Exit, CliError> {
+    let (recorded_run, exit) = record_run(&args.run, global_args, program, systems)?;
+    let mut output = Output::open(Some(&args.run.output), ColorMode::Never)?;
+    let view = recorded_run.view();
+    match args.form {
         ExportFormat::Ndjson => {
             events::lines_with_state(view.subject, view.verdict, view.film)
-                .for_each(|line| output.text(&line));
+                .for_each(|line| output.write_text(&line));
         }
-        ExportFormat::ChromeTrace => chrome::chunks(&view).for_each(|chunk| output.text(&chunk)),
-        ExportFormat::Svg => output.text(&svg::picture(&recorded.with_aftermath())),
-        ExportFormat::Mermaid => output.text(&mermaid::diagram(&recorded.with_aftermath())),
+        ExportFormat::ChromeTrace => chrome::chunks(&view).for_each(|chunk| output.write_text(&chunk)),
+        ExportFormat::Svg => output.write_text(&svg::picture(&recorded_run.with_aftermath())),
+        ExportFormat::Mermaid => output.write_text(&mermaid::diagram(&recorded_run.with_aftermath())),
     }
     output.finish()?;
     Ok(exit)

@@ -2,24 +2,25 @@
 //!
 //! The templates are in `templates/`. The crate `whitewater` builds and tests them.
 
-use crate::args::Init;
-use crate::args::choices::Color;
-use crate::error::Error;
+use crate::args::InitArgs;
+use crate::args::choices::ColorMode;
+use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::Output;
-use crate::project::scaffold::scaffold;
+use crate::project::scaffold::write_project_files;
 use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
-/// The name in the templates that is replaced by the user's name.
+/// The crate name in the templates, which is replaced by the name that the user chose.
 const NAME_PLACEHOLDER: &str = "my-raft";
 
-/// The word in the templates that is replaced by the source of Whitewater.
-const SOURCE_PLACEHOLDER: &str = "SOURCE";
+/// The placeholder in the templates for where the `whitewater` dependency comes from: a Git URL, a
+/// path or a version.
+const DEPENDENCY_SOURCE_PLACEHOLDER: &str = "SOURCE";
 
-/// The files of the new crate.
-const FILES: [(&str, &str); 5] = [
+/// The path and template text of each file in the new crate.
+const TEMPLATE_FILES: [(&str, &str); 5] = [
     ("Cargo.toml", include_str!("../../templates/manifest.toml")),
     ("src/main.rs", include_str!("../../templates/main.rs")),
     ("src/adapter.rs", include_str!("../../templates/adapter.rs")),
@@ -27,13 +28,14 @@ const FILES: [(&str, &str); 5] = [
     ("scenarios/first.json", include_str!("../../templates/first.json")),
 ];
 
-/// Writes the crate, and prints the next commands.
-pub(crate) fn init(init: &Init) -> Result<Exit, Error> {
-    let name = &init.name;
-    let source = dependency_source(init)?;
-    create(name, &source)?;
-    let mut output = Output::open(None, Color::Never)?;
-    output.text(&format!(
+/// Runs the `whitewater init` subcommand: writes the new crate, and prints the commands for
+/// testing it.
+pub(crate) fn init(args: &InitArgs) -> Result<Exit, CliError> {
+    let name = &args.name;
+    let source = dependency_source(args)?;
+    create_crate(name, &source)?;
+    let mut output = Output::open(None, ColorMode::Never)?;
+    output.write_text(&format!(
         "created the crate {name} (Whitewater dependency: {source})\n\
          It tests a small example Raft; see src/adapter.rs to connect your own.\n\
          The first build takes a few minutes.\n\n  \
@@ -42,28 +44,30 @@ pub(crate) fn init(init: &Init) -> Result<Exit, Error> {
     output.finish_with(Exit::Held)
 }
 
-/// The source of Whitewater, in the form for `Cargo.toml`.
-fn dependency_source(init: &Init) -> Result<String, Error> {
-    let field = |key: &str, value: &str| format!("{key} = {}", serde_json::Value::from(value));
-    if let Some(url) = &init.git {
-        return Ok(field("git", url));
+/// Returns the `git`, `path` or `version` key for the `whitewater` dependency in `Cargo.toml`.
+fn dependency_source(args: &InitArgs) -> Result<String, CliError> {
+    let toml_field = |key: &str, value: &str| format!("{key} = {}", serde_json::Value::from(value));
+    if let Some(url) = &args.git {
+        return Ok(toml_field("git", url));
     }
-    if let Some(folder) = &init.path {
-        let checkout = [folder.join("crates/whitewater"), folder.clone()].into_iter().find_map(checkout_path);
-        let not_found = || {
+    if let Some(folder) = &args.path {
+        let checkout_dir =
+            [folder.join("crates/whitewater"), folder.clone()].into_iter().find_map(checkout_path);
+        let not_found_error = || {
             let hint = "pass a checkout of the Whitewater repository, or its crates/whitewater folder";
-            Error::usage(format!("{} does not contain the crate whitewater; {hint}", folder.display()))
+            CliError::usage(format!("{} does not contain the crate whitewater; {hint}", folder.display()))
         };
-        return checkout.map(|path| field("path", &path)).ok_or_else(not_found);
+        return checkout_dir.map(|path| toml_field("path", &path)).ok_or_else(not_found_error);
     }
-    // The release workflow sets this.
+    // The release workflow sets `WHITEWATER_REPOSITORY` at compile time.
     if let Some(repository) = option_env!("WHITEWATER_REPOSITORY") {
-        return Ok(field("git", repository));
+        return Ok(toml_field("git", repository));
     }
-    // A crate from a registry has no such sibling folder, because folder names there end in a version.
-    let sibling = Path::new(env!("CARGO_MANIFEST_DIR")).with_file_name("whitewater");
-    Ok(checkout_path(sibling)
-        .map_or_else(|| field("version", env!("CARGO_PKG_VERSION")), |path| field("path", &path)))
+    // In a source checkout, the `whitewater` crate is next to this crate. In a registry download it
+    // is not found, because folder names there end in a version.
+    let sibling_crate_dir = Path::new(env!("CARGO_MANIFEST_DIR")).with_file_name("whitewater");
+    Ok(checkout_path(sibling_crate_dir)
+        .map_or_else(|| toml_field("version", env!("CARGO_PKG_VERSION")), |path| toml_field("path", &path)))
 }
 
 /// The absolute path of a folder, if it holds the crate `whitewater`.
@@ -74,26 +78,26 @@ fn checkout_path(folder: PathBuf) -> Option<String> {
 }
 
 /// Creates the folder with all files, and removes it again if a write fails.
-fn create(name: &str, source: &str) -> Result<(), Error> {
+fn create_crate(name: &str, source: &str) -> Result<(), CliError> {
     let folder = Path::new(name);
-    let write = |(file, text): &(&str, &str)| {
+    let write_template = |(file, text): &(&str, &str)| {
         let file = folder.join(file);
         file.parent().map_or(Ok(()), fs::create_dir_all)?;
-        fs::write(file, text.replace(NAME_PLACEHOLDER, name).replace(SOURCE_PLACEHOLDER, source))
+        fs::write(file, text.replace(NAME_PLACEHOLDER, name).replace(DEPENDENCY_SOURCE_PLACEHOLDER, source))
     };
-    let write_project = |()| scaffold(folder, &format!("system = \"{name}\""), "/target");
+    let write_project = |()| write_project_files(folder, &format!("system = \"{name}\""), "/target");
     let write_files = |()| {
-        FILES
+        TEMPLATE_FILES
             .iter()
-            .try_for_each(write)
+            .try_for_each(write_template)
             .and_then(write_project)
             .inspect_err(|_| _ = fs::remove_dir_all(folder))
     };
     fs::create_dir(folder).and_then(write_files).map_err(|error| {
         if error.kind() == ErrorKind::AlreadyExists {
-            return Error::usage(format!("{name} already exists; choose another name"));
+            return CliError::usage(format!("{name} already exists; choose another name"));
         }
         let hint = "run the command in a writable folder";
-        Error::new(Exit::Output, format!("cannot create the folder {name}: {error}; {hint}"))
+        CliError::new(Exit::Output, format!("cannot create the folder {name}: {error}; {hint}"))
     })
 }

@@ -1,4 +1,5 @@
-//! One module for each subcommand. None imports another: what they share is outside this folder.
+//! One module for each subcommand. These modules do not import each other; shared code lives
+//! outside this folder.
 
 pub(crate) mod check;
 pub(crate) mod explore;

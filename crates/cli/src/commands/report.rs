@@ -1,10 +1,10 @@
 //! `report`: writes an HTML page about a run, or about a campaign.
 
-use crate::args::choices::Color;
-use crate::args::{GlobalArgs, Report, RunSelector, SingleRunArgs};
-use crate::error::Error;
+use crate::args::choices::ColorMode;
+use crate::args::{GlobalArgs, ReportArgs, RunSelector, SingleRunArgs};
+use crate::error::CliError;
 use crate::exit::Exit;
-use crate::files::read_generated;
+use crate::files::read_generated_file;
 use crate::output::Output;
 use crate::replay::recorded_run::{record_capsule, record_run};
 use serde_json::Value;
@@ -17,115 +17,119 @@ use whitewater_report::format::printable;
 use whitewater_report::html::campaign::{CampaignFiles, EmbeddedRuns, campaign_page_with};
 use whitewater_report::html::run_page;
 use whitewater_report::restore::format_error;
-use whitewater_report::subject::quoted;
+use whitewater_report::subject::shell_quote;
 use whitewater_systems::SystemEntry;
 
-/// The page of a campaign contains the runs of this many capsules.
-const MAX_RUNS: usize = 50;
+/// The max number of saved failing runs that are embedded in a campaign's HTML page.
+const MAX_EMBEDDED_RUNS: usize = 50;
 
-/// Runs the command `report`.
+/// Runs the `whitewater report` subcommand.
 pub(crate) fn report(
-    report: &Report,
-    common: &GlobalArgs,
+    args: &ReportArgs,
+    global_args: &GlobalArgs,
     program: &str,
     systems: &[SystemEntry],
-) -> Result<Exit, Error> {
-    let file = report.output.clone().unwrap_or_else(|| default_file(&report.which));
-    let run = SingleRunArgs { which: report.which.clone(), output: file };
-    let (html, exit) = match find_campaign_report(&run.which.file) {
+) -> Result<Exit, CliError> {
+    let file = args.output.clone().unwrap_or_else(|| default_output_file(&args.which));
+    let run_args = SingleRunArgs { which: args.which.clone(), output: file };
+    let (html, exit) = match find_campaign_report(&run_args.which.file) {
         Some(folder) => {
-            let files = read_campaign_files(&run.which.file, &folder, program)?;
+            let files = read_campaign_files(&run_args.which.file, &folder, program)?;
             let mut runs = EmbeddedRuns::default();
-            for name in files.capsules.keys().take(MAX_RUNS) {
-                let file = run.which.file.join("failures").join(name);
-                let recorded = record_capsule(&folder.join("failures").join(name), &file, program, systems);
-                recorded.inspect(|recorded| runs.add(name, &recorded.with_aftermath()));
+            for name in files.capsules.keys().take(MAX_EMBEDDED_RUNS) {
+                let file = run_args.which.file.join("failures").join(name);
+                let recorded_run =
+                    record_capsule(&folder.join("failures").join(name), &file, program, systems);
+                recorded_run.inspect(|recorded_run| runs.add(name, &recorded_run.with_aftermath()));
             }
             (campaign_page_with(&files, &runs), Exit::Held)
         }
         None => {
-            let (recorded, exit) = record_run(&run, common, program, systems)?;
-            (run_page(&recorded.with_aftermath()), exit)
+            let (recorded_run, exit) = record_run(&run_args, global_args, program, systems)?;
+            (run_page(&recorded_run.with_aftermath()), exit)
         }
     };
-    let mut output = Output::open(Some(&run.output), Color::Never)?;
-    output.text(&html);
-    if report.output.is_none() {
-        output.text(&signature(&html));
+    let mut output = Output::open(Some(&run_args.output), ColorMode::Never)?;
+    output.write_text(&html);
+    if args.output.is_none() {
+        output.write_text(&checksum_comment(&html));
         output.finish()?;
-        output = Output::open(None, Color::Never)?;
-        output.text(&format!("wrote {}\n", printable(&run.output.display().to_string())));
+        output = Output::open(None, ColorMode::Never)?;
+        output.write_text(&format!("wrote {}\n", printable(&run_args.output.display().to_string())));
     }
     output.finish_with(exit)
 }
 
 /// The default output file: in the current folder, named after the input, and numbered if that name is taken.
-fn default_file(selector: &RunSelector) -> PathBuf {
+fn default_output_file(selector: &RunSelector) -> PathBuf {
     let mut stem = selector.file.file_stem().map_or("report".into(), OsStr::to_string_lossy).into_owned();
     stem.extend(selector.seed.map(|seed| format!("-seed-{seed}")));
-    let numbered = (2_u64..).map(|number| format!("{stem}-{number}.html"));
-    let mut files = once(format!("{stem}.html")).chain(numbered).map(PathBuf::from);
+    let numbered_names = (2_u64..).map(|number| format!("{stem}-{number}.html"));
+    let mut files = once(format!("{stem}.html")).chain(numbered_names).map(PathBuf::from);
     files.find(|file| is_replaceable(file)).expect("some name is free")
 }
 
 /// Returns true if the file does not exist, or is an unedited page that `report` wrote without `-o`.
 fn is_replaceable(file: &Path) -> bool {
     let Ok(metadata) = fs::symlink_metadata(file) else { return true };
-    let is_signed =
-        |text: String| text.rfind("<!--").is_some_and(|start| text[start..] == signature(&text[..start]));
-    metadata.is_file() && read_generated(file).is_ok_and(is_signed)
+    let has_valid_checksum = |text: String| {
+        text.rfind("<!--").is_some_and(|start| text[start..] == checksum_comment(&text[..start]))
+    };
+    metadata.is_file() && read_generated_file(file).is_ok_and(has_valid_checksum)
 }
 
 /// The checksum line that marks a page as generated, so that a later `report` may replace it.
-fn signature(html: &str) -> String {
+fn checksum_comment(html: &str) -> String {
     format!("<!-- generated by whitewater report, crc32 {:08x} -->\n", crc32fast::hash(html.as_bytes()))
 }
 
-/// Finds the report of a campaign: in this folder, or in its subfolder `latest`. A folder that only has results for
-/// planted bugs counts, too.
+/// Returns the folder that holds a campaign's report: `folder` or its subfolder `latest`. A folder
+/// that holds only planted-bug results (`zoo.json`) also counts.
 fn find_campaign_report(folder: &Path) -> Option<PathBuf> {
     let candidates = [folder.to_owned(), folder.join("latest")];
     let report_dir = candidates.into_iter().find(|dir| dir.join("summary.json").is_file());
     report_dir.or_else(|| folder.join("zoo.json").is_file().then(|| folder.to_owned()))
 }
 
-/// Reads the files of a report. The commands on the page replay the capsules in the folder that all campaigns share.
-fn read_campaign_files(root: &Path, folder: &Path, program: &str) -> Result<CampaignFiles, Error> {
-    let failures = folder.join("failures");
-    let mut names: Vec<String> = fs::read_dir(&failures)
+/// Reads the files of a campaign report from `folder`. The page's replay commands point to
+/// `root/failures`, which all campaigns share.
+fn read_campaign_files(root: &Path, folder: &Path, program: &str) -> Result<CampaignFiles, CliError> {
+    let failures_dir = folder.join("failures");
+    let mut names: Vec<String> = fs::read_dir(&failures_dir)
         .into_iter()
         .flatten()
-        .filter_map(|entry| entry.ok()?.file_name().into_string().ok())
+        .filter_map(|dir_entry| dir_entry.ok()?.file_name().into_string().ok())
         .filter(|name| name.ends_with(".json"))
         .collect();
     names.sort();
     let mut capsules = BTreeMap::new();
     for name in names {
-        if let Some(capsule) = read_json(&failures.join(&name))? {
+        if let Some(capsule) = read_json(&failures_dir.join(&name))? {
             capsules.insert(name, capsule);
         }
     }
     Ok(CampaignFiles {
         name: root.display().to_string(),
         summary: read_summary(&folder.join("summary.json"))?,
-        words: read_generated(&folder.join("summary.md")).unwrap_or_default(),
+        words: read_generated_file(&folder.join("summary.md")).unwrap_or_default(),
         capsules,
         zoo: read_json(&root.join("zoo.json"))?,
-        replay: format!("{program} replay {}/", quoted(&root.join("failures").display().to_string())),
+        replay: format!("{program} replay {}/", shell_quote(&root.join("failures").display().to_string())),
     })
 }
 
-/// Reads a summary, if the file exists. Returns an error if this version cannot read it.
-fn read_summary(file: &Path) -> Result<Option<Value>, Error> {
+/// Reads `summary.json`, if it exists. Returns an error if this version of Whitewater does not
+/// support the file's format.
+fn read_summary(file: &Path) -> Result<Option<Value>, CliError> {
     let summary = read_json(file)?;
-    let Some(problem) = summary.as_ref().and_then(format_error) else { return Ok(summary) };
-    Err(Error::usage(format!("{}: {problem}", file.display())))
+    let Some(format_problem) = summary.as_ref().and_then(format_error) else { return Ok(summary) };
+    Err(CliError::usage(format!("{}: {format_problem}", file.display())))
 }
 
 /// Reads a JSON document, if the file exists.
-fn read_json(file: &Path) -> Result<Option<Value>, Error> {
-    let Ok(text) = read_generated(file) else { return Ok(None) };
+fn read_json(file: &Path) -> Result<Option<Value>, CliError> {
+    let Ok(text) = read_generated_file(file) else { return Ok(None) };
     serde_json::from_str(&text)
         .map(Some)
-        .map_err(|error| Error::usage(format!("{}: {error}", file.display())))
+        .map_err(|error| CliError::usage(format!("{}: {error}", file.display())))
 }

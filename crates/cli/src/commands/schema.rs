@@ -1,8 +1,8 @@
 //! `schema` and `completions`: files for editors and shells.
 
 use crate::args::choices::{SchemaFormat, SchemaKind};
-use crate::args::{Args, Completions, GlobalArgs, Schema};
-use crate::error::Error;
+use crate::args::{CliArgs, CompletionsArgs, GlobalArgs, SchemaArgs};
+use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::Output;
 use clap::builder::{PossibleValue, PossibleValuesParser};
@@ -14,62 +14,64 @@ use whitewater_systems::SystemEntry;
 use whitewater_systems::bugs::planted_in;
 use whitewater_systems::program;
 
-/// Runs the command `schema`.
-pub(crate) fn schema(schema: &Schema, common: &GlobalArgs) -> Result<Exit, Error> {
-    let scenarios = whitewater_scenario::scenario::schema;
-    let text = match (schema.of, schema.format) {
-        (SchemaKind::Scenarios, SchemaFormat::Json) => scenarios(),
+/// Runs the `whitewater schema` subcommand.
+pub(crate) fn schema(args: &SchemaArgs, global_args: &GlobalArgs) -> Result<Exit, CliError> {
+    let scenario_schema = whitewater_scenario::scenario::schema;
+    let text = match (args.of, args.format) {
+        (SchemaKind::Scenarios, SchemaFormat::Json) => scenario_schema(),
         (SchemaKind::Scenarios, SchemaFormat::Markdown) => {
-            reference(&serde_json::from_str(&scenarios()).expect("a schema is JSON"))
+            reference(&serde_json::from_str(&scenario_schema()).expect("a schema is JSON"))
         }
         (SchemaKind::Program, SchemaFormat::Json) => program::schema(),
         (SchemaKind::Program, SchemaFormat::Markdown) => program::PROTOCOL_DOCS.to_owned(),
     };
-    write_output(schema.output.as_deref(), common, &text)
+    write_output(args.output.as_deref(), global_args, &text)
 }
 
-/// Runs the command `completions`.
+/// Runs the `whitewater completions` subcommand.
 pub(crate) fn completions(
-    completions: &Completions,
-    common: &GlobalArgs,
+    args: &CompletionsArgs,
+    global_args: &GlobalArgs,
     program: &str,
     systems: &[SystemEntry],
-) -> Result<Exit, Error> {
-    let (mut command, mut bytes) = (command_with_known_values(systems), Vec::new());
-    generate(completions.shell, &mut command, program, &mut bytes);
+) -> Result<Exit, CliError> {
+    let (mut clap_command, mut bytes) = (command_with_known_values(systems), Vec::new());
+    generate(args.shell, &mut clap_command, program, &mut bytes);
     let mut script = String::from_utf8_lossy(&bytes).into_owned();
-    if completions.shell == Shell::Fish {
-        script += &fish_positional_completions(&command, program);
+    if args.shell == Shell::Fish {
+        script += &fish_positional_completions(&clap_command, program);
     }
-    write_output(completions.output.as_deref(), common, &script)
+    write_output(args.output.as_deref(), global_args, &script)
 }
 
-/// The command line with the names of all systems and bugs, so that a shell can complete them.
+/// Returns the clap definition with all system and bug names added as possible values, so that a
+/// shell can complete `--system` and `--bug`.
 fn command_with_known_values(systems: &[SystemEntry]) -> Command {
-    let bugs: Vec<&str> = planted_in(systems).iter().map(|bug| bug.name).collect();
-    let systems: Vec<&str> = systems.iter().map(|system| system.name).collect();
-    let add_values = |arg: Arg| match arg.get_id().as_str() {
-        "system" => arg.value_parser(PossibleValuesParser::new(systems.clone())),
-        "bugs" => arg.value_parser(PossibleValuesParser::new(bugs.clone())),
+    let bug_names: Vec<&str> = planted_in(systems).iter().map(|bug| bug.name).collect();
+    let system_names: Vec<&str> = systems.iter().map(|system| system.name).collect();
+    let add_possible_values = |arg: Arg| match arg.get_id().as_str() {
+        "system" => arg.value_parser(PossibleValuesParser::new(system_names.clone())),
+        "bugs" => arg.value_parser(PossibleValuesParser::new(bug_names.clone())),
         _ => arg,
     };
-    Args::command().mut_subcommands(|command| command.mut_args(add_values))
+    CliArgs::command().mut_subcommands(|subcommand| subcommand.mut_args(add_possible_values))
 }
 
-/// Completions for fish, for the first argument of each command that does not take a file there. Without them fish
-/// offers files, because clap only writes completions for options.
-fn fish_positional_completions(command: &Command, program: &str) -> String {
+/// Generates fish completions for each subcommand's first positional argument, unless it is a
+/// file. clap generates fish completions only for options, so fish would otherwise offer file
+/// names.
+fn fish_positional_completions(clap_command: &Command, program: &str) -> String {
     let mut script = String::new();
-    for command in command.get_subcommands() {
-        let Some(first) = command.get_positionals().next() else { continue };
-        let values = first.get_possible_values();
-        if values.is_empty() && first.get_value_hint() != ValueHint::Other {
+    for subcommand in clap_command.get_subcommands() {
+        let Some(first_positional) = subcommand.get_positionals().next() else { continue };
+        let values = first_positional.get_possible_values();
+        if values.is_empty() && first_positional.get_value_hint() != ValueHint::Other {
             continue;
         }
         let names: Vec<&str> = values.iter().map(PossibleValue::get_name).collect();
         let names = names.join(" ");
         let condition =
-            format!("__fish_{}_using_subcommand {}", program.replace('-', "_"), command.get_name());
+            format!("__fish_{}_using_subcommand {}", program.replace('-', "_"), subcommand.get_name());
         script += &format!(
             "complete -c {program} -n \"{condition}; and not __fish_seen_subcommand_from {names}\" -f -a \"{names}\"\n"
         );
@@ -77,8 +79,8 @@ fn fish_positional_completions(command: &Command, program: &str) -> String {
     script
 }
 
-fn write_output(file: Option<&Path>, common: &GlobalArgs, text: &str) -> Result<Exit, Error> {
-    let mut output = Output::open(file, common.color)?;
-    output.text(text);
+fn write_output(file: Option<&Path>, global_args: &GlobalArgs, text: &str) -> Result<Exit, CliError> {
+    let mut output = Output::open(file, global_args.color)?;
+    output.write_text(text);
     output.finish_with(Exit::Held)
 }

@@ -1,15 +1,15 @@
-//! `why`: explains the failure in a capsule, or in a run of a scenario.
+//! `why`: explains the failure in a capsule (saved failing run), or in one run of a scenario.
 
-use crate::args::choices::Format;
-use crate::args::{GlobalArgs, Why};
-use crate::error::Error;
+use crate::args::choices::OutputFormat;
+use crate::args::{GlobalArgs, WhyArgs};
+use crate::error::CliError;
 use crate::exit::Exit;
 use crate::input::load::LoadedScenario;
 use crate::input::single_run;
 use crate::input::systems::unsupported_message;
-use crate::output::{Output, protect_inputs};
+use crate::output::{Output, refuse_to_overwrite_input};
 use crate::replay::capsule::{describe_required_faults, into_capsule};
-use crate::replay::selection::{Selection, exemption_notes, verdict_exit};
+use crate::replay::selection::{SelectedRun, exemption_notes, exit_code_for_verdict};
 use std::slice;
 use whitewater_campaign::batch::Overrides;
 use whitewater_campaign::internal::explain_single_run;
@@ -25,87 +25,97 @@ use whitewater_systems::SystemEntry;
 
 /// A run with its explanation.
 struct ExplainedRun {
-    subject: Subject,
+    scenario_info: Subject,
     verdict: Verdict,
     explanation: Explanation,
-    /// Text to print first, if the run differs from the one that the capsule records.
-    preamble: StyledText,
-    exit: Exit,
+    /// Printed before the explanation if the replay differs from the saved run. Empty otherwise.
+    divergence_notice: StyledText,
+    exit_code: Exit,
 }
 
-/// Runs the command `why`.
+/// Runs the `whitewater why` subcommand.
 pub(crate) fn why(
-    why: &Why,
-    common: &GlobalArgs,
+    args: &WhyArgs,
+    global_args: &GlobalArgs,
     program: &str,
     systems: &[SystemEntry],
-) -> Result<Exit, Error> {
-    let file = why.results.output.as_deref();
-    protect_inputs(file, slice::from_ref(&why.which.file))?;
-    let selection = Selection::load(&why.which, common.quiet, systems)?;
-    let notes = exemption_notes(&selection.batch(program, systems)?);
+) -> Result<Exit, CliError> {
+    let file = args.results.output.as_deref();
+    refuse_to_overwrite_input(file, slice::from_ref(&args.which.file))?;
+    let selection = SelectedRun::load(&args.which, global_args.quiet, systems)?;
+    let exemption_text = exemption_notes(&selection.prepare_run(program, systems)?);
     let run = match selection.is_capsule() {
-        true => explain_capsule_run(selection.loaded, program, systems)?,
-        false => explain_scenario_run(why, &selection, program, systems)?,
+        true => explain_capsule_run(selection.loaded_scenario, program, systems)?,
+        false => explain_scenario_run(args, &selection, program, systems)?,
     };
-    let mut output = Output::open(file, common.color)?;
-    let report = WhyReport { subject: &run.subject, verdict: &run.verdict, story: &run.explanation };
-    match why.results.format {
-        Format::Human => {
-            output.write_styled(&notes);
-            output.write_styled(&run.preamble);
+    let mut output = Output::open(file, global_args.color)?;
+    let report = WhyReport { subject: &run.scenario_info, verdict: &run.verdict, story: &run.explanation };
+    match args.results.format {
+        OutputFormat::Human => {
+            output.write_styled(&exemption_text);
+            output.write_styled(&run.divergence_notice);
             output.write_styled(&report.render());
         }
-        Format::Json => output.text(&report.document(run.exit.code())),
-        Format::Ndjson => output.text(&report.line(run.exit.code())),
+        OutputFormat::Json => output.write_text(&report.document(run.exit_code.code())),
+        OutputFormat::Ndjson => output.write_text(&report.line(run.exit_code.code())),
     }
     output.finish()?;
-    Ok(run.exit)
+    Ok(run.exit_code)
 }
 
-/// Runs a capsule and compares the run with the recorded one.
+/// Replays a capsule (saved failing run), explains it, and checks that it matches the recording.
 fn explain_capsule_run(
-    loaded: LoadedScenario,
+    loaded_scenario: LoadedScenario,
     program: &str,
     systems: &[SystemEntry],
-) -> Result<ExplainedRun, Error> {
-    let capsule = into_capsule(loaded, true, program)?;
+) -> Result<ExplainedRun, CliError> {
+    let capsule = into_capsule(loaded_scenario, true, program)?;
     let overrides = Overrides::default();
-    let batch = capsule.batch(&overrides, program, systems)?;
-    let replayed = replay_plan(&batch, &capsule.failure, capsule.ladder.as_ref());
-    let mut replayed = replayed.map_err(|refusal| {
-        single_run::usage_error(&capsule.loaded, &unsupported_message(refusal, &batch, program))
+    let batch = capsule.prepare_run(&overrides, program, systems)?;
+    let replay_result = replay_plan(&batch, &capsule.failure, capsule.step_digests.as_ref());
+    let mut replay_result = replay_result.map_err(|unsupported| {
+        single_run::usage_error(&capsule.loaded_scenario, &unsupported_message(unsupported, &batch, program))
     })?;
-    replayed.story.needs = describe_required_faults(&capsule, &batch);
-    let subject = capsule.subject(program);
+    replay_result.story.needs = describe_required_faults(&capsule, &batch);
+    let scenario_info = capsule.scenario_info(program);
     let version = env!("CARGO_PKG_VERSION");
-    let report = ReplayReport { subject: &subject, found: &capsule.failure, replay: &replayed, version };
-    let (preamble, exit) = match replayed.is_identical() {
+    let report =
+        ReplayReport { subject: &scenario_info, found: &capsule.failure, replay: &replay_result, version };
+    let (divergence_notice, exit_code) = match replay_result.is_identical() {
         true => (StyledText::new(), Exit::of_failure(capsule.failure.property)),
         false => (report.render(), Exit::NotReproduced),
     };
-    Ok(ExplainedRun { verdict: replayed.verdict, explanation: replayed.story, preamble, exit, subject })
+    Ok(ExplainedRun {
+        verdict: replay_result.verdict,
+        explanation: replay_result.story,
+        divergence_notice,
+        exit_code,
+        scenario_info,
+    })
 }
 
 /// Runs one seed of a scenario and explains the result.
 fn explain_scenario_run(
-    why: &Why,
-    selection: &Selection,
+    args: &WhyArgs,
+    selection: &SelectedRun,
     program: &str,
     systems: &[SystemEntry],
-) -> Result<ExplainedRun, Error> {
-    let batch = selection.batch(program, systems)?;
-    let (plan, judges_single_run) = (batch.plan(selection.seed), batch.scenario.single_run_can_fail());
+) -> Result<ExplainedRun, CliError> {
+    let batch = selection.prepare_run(program, systems)?;
+    let (plan, can_fail_in_single_run) = (batch.plan(selection.seed), batch.scenario.single_run_can_fail());
     let (verdict, explanation) =
-        explain_single_run(batch.new_runner().as_mut(), plan, &Settings::default(), judges_single_run)
-            .map_err(|refusal| selection.report_unsupported(refusal, &batch, program))?;
-    let subject =
-        single_run::subject(&selection.loaded, selection.seed, why.which.changes.command_options(program));
+        explain_single_run(batch.new_runner().as_mut(), plan, &Settings::default(), can_fail_in_single_run)
+            .map_err(|unsupported| selection.unsupported_error(unsupported, &batch, program))?;
+    let scenario_info = single_run::scenario_info(
+        &selection.loaded_scenario,
+        selection.seed,
+        args.which.changes.command_options(program),
+    );
     Ok(ExplainedRun {
-        subject,
-        exit: verdict_exit(&verdict),
+        scenario_info,
+        exit_code: exit_code_for_verdict(&verdict),
         verdict,
         explanation,
-        preamble: StyledText::new(),
+        divergence_notice: StyledText::new(),
     })
 }

@@ -1,18 +1,20 @@
-//! `zoo`: searches for every planted bug, and checks that the correct Raft passes the same campaigns.
+//! `whitewater zoo` searches for every bug planted in the built-in Raft, and checks that the same
+//! Raft without bugs passes the same fuzzing campaigns.
 //!
-//! This shows that the campaigns find the bugs they are designed for, and how small the runs that
-//! reveal them are. The bug list defines which properties count as detecting each bug.
+//! The results show that the campaigns find the bugs they are designed for, and how small the
+//! failing runs can be. The bug list defines which property violations count as detecting each
+//! bug.
 
-use crate::args::choices::Format;
-use crate::args::{CAMPAIGN_DIR, EXPLAINED_RUNS, GlobalArgs, Zoo};
+use crate::args::choices::OutputFormat;
+use crate::args::{BugZooArgs, CAMPAIGN_SCENARIO_DIR, EXPLAINED_RUNS_PER_BUG, GlobalArgs};
 use crate::atomic_file::prepare_folder;
-use crate::campaign::shrink::{WORST_FAILURE_BUDGET, second_attempt};
-use crate::error::Error;
+use crate::campaign::shrink::{WORST_FAILURE_STEP_BUDGET, second_attempt_options};
+use crate::error::CliError;
 use crate::exit::Exit;
 use crate::input::load::{LoadRequest, load};
-use crate::input::systems::bug_help;
-use crate::output::progress::Progress;
-use crate::output::{Output, print_early, report_write_error};
+use crate::input::systems::unknown_bug_help;
+use crate::output::progress::RunProgress;
+use crate::output::{Output, print_and_silence, write_error};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
@@ -32,50 +34,52 @@ use whitewater_systems::SystemEntry;
 use whitewater_systems::bugs::{BUGS, Bug, BugCampaign, SYSTEM, campaigns, find};
 use whitewater_systems::whitewater::{HONEST_AFTER, HONEST_IN};
 
-/// Runs the command `zoo`.
-pub(crate) fn zoo(
-    zoo: &Zoo,
-    common: &GlobalArgs,
+/// Runs the `whitewater zoo` subcommand.
+pub(crate) fn bug_zoo(
+    args: &BugZooArgs,
+    global_args: &GlobalArgs,
     systems: &[SystemEntry],
-    stop: &AtomicBool,
-) -> Result<Exit, Error> {
-    let search = ZooSearch::prepare(zoo, systems)?;
-    let mut output = Output::open(zoo.results.output.as_deref(), common.color)?;
-    if let Some(dir) = zoo.report_dir.as_deref()
+    stop_flag: &AtomicBool,
+) -> Result<Exit, CliError> {
+    let search = PlantedBugSearch::prepare(args, systems)?;
+    let mut output = Output::open(args.results.output.as_deref(), global_args.color)?;
+    if let Some(dir) = args.report_dir.as_deref()
         && let Err(error) = prepare_folder(dir)
     {
-        return Err(report_write_error(&dir.display().to_string(), &error));
+        return Err(write_error(&dir.display().to_string(), &error));
     }
-    let results = search.search_all(zoo.bug.as_deref(), common, stop);
-    let (command, size) = (command_line(zoo), (zoo.campaigns, zoo.seeds));
-    let json = || document(&results, &command, size, search.options.threads);
-    match zoo.results.format {
-        Format::Human => output.write_styled(&table(&results)),
-        Format::Json => output.text(&json()),
-        Format::Ndjson => output.text(&json_lines(&results)),
+    let results = search.search_all(args.bug.as_deref(), global_args, stop_flag);
+    let (command, campaign_size) = (rerun_command(args), (args.campaigns, args.seeds));
+    let to_json = || document(&results, &command, campaign_size, search.options.threads);
+    match args.results.format {
+        OutputFormat::Human => output.write_styled(&table(&results)),
+        OutputFormat::Json => output.write_text(&to_json()),
+        OutputFormat::Ndjson => output.write_text(&json_lines(&results)),
     }
-    let exit = match stop.load(Ordering::Relaxed) {
+    let exit = match stop_flag.load(Ordering::Relaxed) {
         true => Exit::Interrupted,
-        false => zoo_exit(&results),
+        false => exit_code_for(&results),
     };
-    let written = zoo.report_dir.as_deref().filter(|_| exit != Exit::Interrupted).map_or(Ok(()), |dir| {
-        write_file(&dir.join("zoo.md"), &markdown(&results, &command, size), common)
-            .and_then(|()| write_file(&dir.join("zoo.json"), &json(), common))
-    });
-    // Both errors are printed, and that of the results decides the exit code.
-    let kept = written.map_err(print_early);
-    output.finish().and(kept).map(|()| exit)
+    let write_result =
+        args.report_dir.as_deref().filter(|_| exit != Exit::Interrupted).map_or(Ok(()), |dir| {
+            write_file(&dir.join("zoo.md"), &markdown(&results, &command, campaign_size), global_args)
+                .and_then(|()| write_file(&dir.join("zoo.json"), &to_json(), global_args))
+        });
+    // Print the error from the report files now. If writing the main output also fails, that error
+    // decides the exit code.
+    let reported_result = write_result.map_err(print_and_silence);
+    output.finish().and(reported_result).map(|()| exit)
 }
 
-/// Writes a file of the report.
-fn write_file(file: &Path, text: &str, common: &GlobalArgs) -> Result<(), Error> {
-    let mut output = Output::open(Some(file), common.color)?;
-    output.text(text);
+fn write_file(file: &Path, text: &str, global_args: &GlobalArgs) -> Result<(), CliError> {
+    let mut output = Output::open(Some(file), global_args.color)?;
+    output.write_text(text);
     output.finish()
 }
 
-/// The exit code: the correct node must pass, and every bug must be found.
-fn zoo_exit(results: &[CheckedBugResult]) -> Exit {
+/// Returns the exit code. Success requires that the bug-free Raft passes and that every planted
+/// bug is found.
+fn exit_code_for(results: &[CheckedBugResult]) -> Exit {
     let has_failure = |is_correct_raft: bool| {
         results
             .iter()
@@ -90,135 +94,146 @@ fn zoo_exit(results: &[CheckedBugResult]) -> Exit {
     }
 }
 
-/// The command that repeats the search.
-fn command_line(zoo: &Zoo) -> String {
-    let bug = zoo.bug.as_ref().map_or(String::new(), |bug| format!(" --bug {bug}"));
-    let dir = zoo.report_dir.as_ref().map_or(String::new(), |dir| format!(" --report-dir {}", dir.display()));
-    let scenarios = match zoo.scenarios == Path::new(CAMPAIGN_DIR) {
+/// Returns the `whitewater zoo` command line that repeats this search.
+fn rerun_command(args: &BugZooArgs) -> String {
+    let bug_flag = args.bug.as_ref().map_or(String::new(), |bug| format!(" --bug {bug}"));
+    let report_dir_flag =
+        args.report_dir.as_ref().map_or(String::new(), |dir| format!(" --report-dir {}", dir.display()));
+    let scenarios_flag = match args.scenarios == Path::new(CAMPAIGN_SCENARIO_DIR) {
         true => String::new(),
-        false => format!(" --scenarios {}", zoo.scenarios.display()),
+        false => format!(" --scenarios {}", args.scenarios.display()),
     };
-    let first_only = if zoo.first_only { " --first-only" } else { "" };
-    let no_shrink = if zoo.no_shrink { " --no-shrink" } else { "" };
-    let explanations = match zoo.stories {
-        EXPLAINED_RUNS => String::new(),
+    let first_only_flag = if args.first_only { " --first-only" } else { "" };
+    let no_shrink_flag = if args.no_shrink { " --no-shrink" } else { "" };
+    let explanations_flag = match args.stories {
+        EXPLAINED_RUNS_PER_BUG => String::new(),
         count => format!(" --stories {count}"),
     };
     format!(
-        "whitewater zoo{bug}{scenarios} --campaigns {} --seeds {}{no_shrink}{first_only}{explanations}{dir}",
-        zoo.campaigns, zoo.seeds
+        "whitewater zoo{bug_flag}{scenarios_flag} --campaigns {} --seeds {}{no_shrink_flag}{first_only_flag}{explanations_flag}{report_dir_flag}",
+        args.campaigns, args.seeds
     )
 }
 
-/// The path of a campaign in this folder. Four campaigns are required; the others default to the built-in ones.
+/// Returns the path of a campaign's scenario. `small`, `snapshots`, `default` and `liveness` must
+/// be in `folder`; any other scenario falls back to the built-in version.
 fn campaign_path(folder: &Path, name: &str) -> PathBuf {
-    let local = folder.join(name);
+    let local_path = folder.join(name);
     let is_required =
         [BugCampaign::Small, BugCampaign::Snapshots, BugCampaign::Default, BugCampaign::Liveness]
             .map(BugCampaign::name)
             .contains(&name);
-    match is_required || local.with_extension("json").exists() {
-        true => local,
-        false => Path::new(CAMPAIGN_DIR).join(name),
+    match is_required || local_path.with_extension("json").exists() {
+        true => local_path,
+        false => Path::new(CAMPAIGN_SCENARIO_DIR).join(name),
     }
 }
 
 /// A campaign ends after this many steps, unless it is still searching for a planted bug.
-const MAX_STEPS: u64 = 1_500_000;
+const MAX_CAMPAIGN_STEPS: u64 = 1_500_000;
 
 /// The options that switch off a planted bug for part of a run.
-const BUG_SWITCHES: BugFixOptions = BugFixOptions { after: HONEST_AFTER, at: HONEST_IN };
+const BUG_DISABLING_OPTIONS: BugFixOptions = BugFixOptions { after: HONEST_AFTER, at: HONEST_IN };
 
-/// The settings and scenarios of the search.
-struct ZooSearch {
+/// The settings and scenarios of a search for planted bugs.
+struct PlantedBugSearch {
     /// The scenarios, in the order of [`campaigns`].
     scenarios: Vec<Scenario>,
-    runner: RunnerFactory,
+    runner_factory: RunnerFactory,
     options: DetectionOptions,
-    /// Whether runs are shrunk.
     should_shrink: bool,
     /// Whether a campaign ends at its first violation.
-    first_only: bool,
+    stop_at_first_violation: bool,
     /// The number of explanations to check for each bug.
     explanation_count: u64,
 }
 
-impl ZooSearch {
-    fn prepare(zoo: &Zoo, systems: &[SystemEntry]) -> Result<Self, Error> {
-        if let Some(bug) = zoo.bug.as_deref().filter(|bug| find(bug).is_none()) {
-            return Err(Error::usage(format!("unknown bug `{bug}`; {}", bug_help(bug, "whitewater"))));
+impl PlantedBugSearch {
+    fn prepare(args: &BugZooArgs, systems: &[SystemEntry]) -> Result<Self, CliError> {
+        if let Some(bug) = args.bug.as_deref().filter(|bug| find(bug).is_none()) {
+            return Err(CliError::usage(format!(
+                "unknown bug `{bug}`; {}",
+                unknown_bug_help(bug, "whitewater")
+            )));
         }
         let Some(system) = systems.iter().find(|system| system.name == SYSTEM) else {
-            return Err(Error::usage("this binary does not include the built-in Raft; run `whitewater zoo`"));
+            return Err(CliError::usage(
+                "this binary does not include the built-in Raft; run `whitewater zoo`",
+            ));
         };
-        let paths: Vec<_> = campaigns().map(|name| campaign_path(&zoo.scenarios, name)).collect();
-        let loaded = load(LoadRequest { paths: &paths, ..LoadRequest::default() }, true)?;
+        let paths: Vec<_> = campaigns().map(|name| campaign_path(&args.scenarios, name)).collect();
+        let loaded_scenarios = load(LoadRequest { paths: &paths, ..LoadRequest::default() }, true)?;
         let options =
-            DetectionOptions { campaigns: zoo.campaigns, seeds: zoo.seeds, threads: zoo.threads.count() };
-        let scenarios = loaded.into_iter().map(|loaded| loaded.scenario).collect();
+            DetectionOptions { campaigns: args.campaigns, seeds: args.seeds, threads: args.threads.count() };
+        let scenarios = loaded_scenarios.into_iter().map(|file| file.scenario).collect();
         Ok(Self {
             scenarios,
-            runner: system.runner,
+            runner_factory: system.runner,
             options,
-            should_shrink: !zoo.no_shrink,
-            first_only: zoo.first_only,
-            explanation_count: zoo.stories,
+            should_shrink: !args.no_shrink,
+            stop_at_first_violation: args.first_only,
+            explanation_count: args.stories,
         })
     }
 
     /// Searches for the named bug. Without a name, searches for all bugs and checks the correct Raft.
     fn search_all(
         &self,
-        name: Option<&str>,
-        common: &GlobalArgs,
-        stop: &AtomicBool,
+        bug_name: Option<&str>,
+        global_args: &GlobalArgs,
+        stop_flag: &AtomicBool,
     ) -> Vec<CheckedBugResult> {
-        let bugs = BUGS.iter().filter(|bug| name.is_none_or(|name| bug.name == name));
-        let control_campaigns = campaigns().filter(|_| name.is_none());
-        let total = (bugs.clone().count() + control_campaigns.clone().count()) as u128;
-        let mut progress = Progress::new(total, common);
+        let bugs = BUGS.iter().filter(|bug| bug_name.is_none_or(|name| bug.name == name));
+        let bug_free_campaigns = campaigns().filter(|_| bug_name.is_none());
+        let search_count = (bugs.clone().count() + bug_free_campaigns.clone().count()) as u128;
+        let mut progress = RunProgress::new(search_count, global_args);
         let mut results: Vec<CheckedBugResult> = Vec::new();
-        let mut record = |result: BugResult, campaign: &str| {
-            let explanations = self.check_explanations(result.bug, campaign, stop);
-            let untriggered = self.count_untriggered(&result, campaign, stop);
-            results.push(CheckedBugResult { hunted: result, stories: explanations, untried: untriggered });
-            let failed = results.iter().filter(|result| !result.hunted.is_passed()).count() as u64;
-            progress.update(results.len() as u128, total, failed);
+        let mut record_result = |result: BugResult, campaign: &str| {
+            let explanation_totals = self.check_explanations(result.bug, campaign, stop_flag);
+            let untriggered_count = self.count_untriggered_campaigns(&result, campaign, stop_flag);
+            results.push(CheckedBugResult {
+                hunted: result,
+                stories: explanation_totals,
+                untried: untriggered_count,
+            });
+            let failed_count = results.iter().filter(|result| !result.hunted.is_passed()).count() as u64;
+            progress.update(results.len() as u128, search_count, failed_count);
         };
-        bugs.take_while(|_| !stop.load(Ordering::Relaxed)).for_each(|bug| {
-            record(self.search_for_bug(bug, stop), bug.campaign());
+        bugs.take_while(|_| !stop_flag.load(Ordering::Relaxed)).for_each(|bug| {
+            record_result(self.search_for_bug(bug, stop_flag), bug.campaign());
         });
-        control_campaigns
-            .take_while(|_| !stop.load(Ordering::Relaxed))
-            .for_each(|campaign| record(self.check_correct_raft(campaign, stop), campaign));
+        bug_free_campaigns
+            .take_while(|_| !stop_flag.load(Ordering::Relaxed))
+            .for_each(|campaign| record_result(self.check_correct_raft(campaign, stop_flag), campaign));
         results
     }
 
-    fn search_for_bug(&self, search_for_bug: &'static Bug, stop: &AtomicBool) -> BugResult {
-        let overrides = Overrides { system: None, bug: Some(search_for_bug.name.to_owned()) };
-        let batch = self.batch(search_for_bug.campaign(), &overrides);
+    fn search_for_bug(&self, bug: &'static Bug, stop_flag: &AtomicBool) -> BugResult {
+        let overrides = Overrides { system: None, bug: Some(bug.name.to_owned()) };
+        let batch = self.batch(bug.campaign(), &overrides);
         let (detections, search_ms) =
-            timed(|| self.detect(&batch, search_for_bug.campaign(), search_for_bug.properties, stop));
-        let (smallest, shrink_ms) = timed(|| self.shrink_smallest(&batch, &detections, stop));
+            timed(|| self.run_detection(&batch, bug.campaign(), bug.properties, stop_flag));
+        let (smallest_run, shrink_ms) = timed(|| self.shrink_example_failure(&batch, &detections, stop_flag));
         BugResult {
-            bug: Some(search_for_bug.name),
-            about: search_for_bug.about,
-            section: search_for_bug.section,
-            properties: search_for_bug.properties.to_vec(),
-            seen: search_for_bug.seen,
-            campaign: search_for_bug.campaign(),
+            bug: Some(bug.name),
+            about: bug.about,
+            section: bug.section,
+            properties: bug.properties.to_vec(),
+            seen: bug.seen,
+            campaign: bug.campaign(),
             bag: detections,
-            smallest,
+            smallest: smallest_run,
             hunt_ms: search_ms,
             shrink_ms,
         }
     }
 
     /// Runs a campaign on the correct Raft, which must not violate any property.
-    fn check_correct_raft(&self, campaign: &'static str, stop: &AtomicBool) -> BugResult {
+    fn check_correct_raft(&self, campaign: &'static str, stop_flag: &AtomicBool) -> BugResult {
         let overrides = Overrides::default();
         let batch = self.batch(campaign, &overrides);
-        let (detections, search_ms) = timed(|| self.detect(&batch, campaign, &Property::ALL, stop));
+        let (detections, search_ms) =
+            timed(|| self.run_detection(&batch, campaign, &Property::ALL, stop_flag));
         BugResult {
             bug: None,
             about: "The correct Raft, which must pass.",
@@ -233,79 +248,94 @@ impl ZooSearch {
         }
     }
 
-    /// Checks explanations of failing runs.
+    /// For a sample of failing runs, checks that the explanation blames the step that the planted bug
+    /// caused.
     fn check_explanations(
         &self,
         bug: Option<&str>,
         campaign: &str,
-        stop: &AtomicBool,
+        stop_flag: &AtomicBool,
     ) -> Option<BlameCheckTotals> {
         let overrides = Overrides { system: None, bug: bug.map(str::to_owned) };
         let batch = self.batch(campaign, &overrides);
-        check_explanations(&batch, BUG_SWITCHES, (self.explanation_count, self.options.threads), stop).ok()
+        check_explanations(
+            &batch,
+            BUG_DISABLING_OPTIONS,
+            (self.explanation_count, self.options.threads),
+            stop_flag,
+        )
+        .ok()
     }
 
     /// Counts the campaigns that missed a bug because it never changed the node's behaviour.
-    fn count_untriggered(&self, result: &BugResult, campaign: &str, stop: &AtomicBool) -> usize {
+    fn count_untriggered_campaigns(
+        &self,
+        result: &BugResult,
+        campaign: &str,
+        stop_flag: &AtomicBool,
+    ) -> usize {
         let overrides = Overrides { system: None, bug: result.bug.map(str::to_owned) };
         match result.bug {
             Some(_) => count_untriggered(
                 &self.batch(campaign, &overrides),
                 &result.bag,
-                BUG_SWITCHES,
+                BUG_DISABLING_OPTIONS,
                 &self.options,
-                stop,
+                stop_flag,
             ),
             None => 0,
         }
     }
 
-    /// The scenario of a campaign with its system. The search chooses the seeds itself.
+    /// Returns the named campaign's scenario, ready to run. Its seed is a placeholder, because the
+    /// search chooses the seeds.
     fn batch<'a>(&'a self, campaign: &str, overrides: &'a Overrides) -> Batch<'a> {
         let scenario = campaigns().zip(&self.scenarios).find(|(name, _)| *name == campaign);
         let (_, scenario) = scenario.expect("every campaign was read");
-        Batch { scenario, seeds: SeedRange::single(1), overrides, runner: self.runner }
+        Batch { scenario, seeds: SeedRange::single(1), overrides, runner: self.runner_factory }
     }
 
-    fn detect(
+    fn run_detection(
         &self,
         batch: &Batch<'_>,
         campaign: &str,
         properties: &[Property],
-        stop: &AtomicBool,
+        stop_flag: &AtomicBool,
     ) -> DetectionResults {
-        let (goal, seeds) = if campaign == BugCampaign::Liveness.name() {
+        let (detection_goal, seeds) = if campaign == BugCampaign::Liveness.name() {
             (DetectionGoal::Delay, self.options.seeds.min(EVALUATION_SIZES[EVALUATION_SIZES.len() - 1]))
         } else {
             (DetectionGoal::Violation(properties), self.options.seeds)
         };
         let options = DetectionOptions { seeds, ..self.options };
-        if self.first_only {
-            measure_first_detection(batch, goal, &options, stop)
+        if self.stop_at_first_violation {
+            measure_first_detection(batch, detection_goal, &options, stop_flag)
         } else {
-            measure_detection_within(batch, goal, &options, MAX_STEPS, stop)
+            measure_detection_within(batch, detection_goal, &options, MAX_CAMPAIGN_STEPS, stop_flag)
         }
     }
 
-    /// Returns the smallest run that shows a bug, or `None` if shrinking is disabled.
-    fn shrink_smallest(
+    /// Shrinks the first run that detected the planted bug. Returns `None` if shrinking is disabled.
+    fn shrink_example_failure(
         &self,
         batch: &Batch<'_>,
         detections: &DetectionResults,
-        stop: &AtomicBool,
+        stop_flag: &AtomicBool,
     ) -> Option<SmallestRun> {
-        let shrink_options = ShrinkOptions { budget: WORST_FAILURE_BUDGET, threads: self.options.threads };
-        let shrink = |shrink_options| {
-            shrink_first_failure(batch, detections, self.options.seeds, &shrink_options, stop)
+        let shrink_options =
+            ShrinkOptions { budget: WORST_FAILURE_STEP_BUDGET, threads: self.options.threads };
+        let shrink_with_options = |shrink_options| {
+            shrink_first_failure(batch, detections, self.options.seeds, &shrink_options, stop_flag)
         };
-        let first = self.should_shrink.then_some(shrink_options).and_then(shrink)?;
-        second_attempt(&shrink_options, first.to).map_or(Some(first), shrink)
+        let first_result = self.should_shrink.then_some(shrink_options).and_then(shrink_with_options)?;
+        second_attempt_options(&shrink_options, first_result.to)
+            .map_or(Some(first_result), shrink_with_options)
     }
 }
 
 /// Runs some work. Returns its result and its duration in milliseconds.
 fn timed<T>(work: impl FnOnce() -> T) -> (T, u64) {
-    let started = Instant::now();
+    let start_time = Instant::now();
     let result = work();
-    (result, u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX))
+    (result, u64::try_from(start_time.elapsed().as_millis()).unwrap_or(u64::MAX))
 }

@@ -1,6 +1,7 @@
 //! Errors in files, in human-readable and machine-readable form.
 //!
-//! Errors in the text of a scenario come from its parser. Errors about files are made here.
+//! Errors in a scenario's text are converted from the parser's diagnostics. Errors about a file as
+//! a whole, such as a missing file, are created in this module.
 
 use std::fmt;
 use std::path::Path;
@@ -12,9 +13,9 @@ use whitewater_scenario::scenario::{Diagnostic, Severity};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct FileError {
     /// The machine-readable form.
-    pub(crate) summary: FileDiagnostic,
+    pub(crate) diagnostic: FileDiagnostic,
     /// The full human-readable message.
-    text: String,
+    rendered_text: String,
 }
 
 impl FileError {
@@ -30,30 +31,30 @@ impl FileError {
 
     /// Adds a help line to the error.
     pub(crate) fn with_help(mut self, help: &str) -> Self {
-        self.text += &format!("\n  = help: {help}");
-        self.summary.help = Some(help.to_owned());
+        self.rendered_text += &format!("\n  = help: {help}");
+        self.diagnostic.help = Some(help.to_owned());
         self
     }
 
     fn new(path: &Path, position: Option<(usize, usize)>, message: &str) -> Self {
         let location = position.map_or(String::new(), |(line, column)| format!(":{line}:{column}"));
         let file = path.display().to_string();
-        let text = format!("error: {message}\n --> {}{location}", printable(&file));
-        let summary = FileDiagnostic {
+        let rendered_text = format!("error: {message}\n --> {}{location}", printable(&file));
+        let diagnostic = FileDiagnostic {
             severity: "error",
             file,
             place: position,
             message: message.to_owned(),
             help: None,
         };
-        Self { summary, text }
+        Self { diagnostic, rendered_text }
     }
 
-    /// An error or a warning from the parser, about `file` or a value that was set for it.
+    /// Converts a parser diagnostic about `file`, or about a `--set` value that was applied to `file`.
     pub(crate) fn from_diagnostic(file: &str, diagnostic: &Diagnostic) -> Self {
-        let mut text = diagnostic.to_string();
+        let mut rendered_text = diagnostic.to_string();
         if diagnostic.file != file {
-            text += &format!("\n  = in: {file}");
+            rendered_text += &format!("\n  = in: {file}");
         }
         let Diagnostic { severity, line, column, message, help, .. } = diagnostic.clone();
         let severity = match severity {
@@ -61,14 +62,14 @@ impl FileError {
             Severity::Warning => "warning",
         };
         let position = Some((line, column));
-        let summary =
+        let file_diagnostic =
             FileDiagnostic { severity, file: diagnostic.file.clone(), place: position, message, help };
-        Self { summary, text }
+        Self { diagnostic: file_diagnostic, rendered_text }
     }
 }
 
 impl fmt::Display for FileError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "{}", self.text)
+        writeln!(f, "{}", self.rendered_text)
     }
 }

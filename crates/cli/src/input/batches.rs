@@ -1,11 +1,13 @@
 //! The scenarios for `run` and `fuzz`, each with its seeds and its system.
 
-use crate::args::{self, GlobalArgs, RunArgs};
-use crate::error::Error;
+use crate::args::{self, GlobalArgs, SharedRunArgs};
+use crate::error::CliError;
 use crate::input::load::{LoadRequest, LoadedScenario, load};
 use crate::input::overrides::ScenarioOverrides;
-use crate::input::systems::{find_system, no_such_system, require_support, unknown_bug, unsupported_message};
-use crate::output::{eprint, protect_inputs};
+use crate::input::systems::{
+    find_system, require_system_support, unknown_bug, unknown_system_message, unsupported_message,
+};
+use crate::output::{eprint, refuse_to_overwrite_input};
 use whitewater_campaign::batch::Batch;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_campaign::summary::Summary;
@@ -22,126 +24,140 @@ pub(crate) const DEFAULT_SEED_COUNT: u64 = 1_000;
 
 /// Loads the requested scenarios and checks the other arguments.
 pub(crate) fn load_scenarios(
-    runs: &RunArgs,
-    common: &GlobalArgs,
+    run_args: &SharedRunArgs,
+    global_args: &GlobalArgs,
     program: &str,
     systems: &[SystemEntry],
-) -> Result<Vec<LoadedScenario>, Error> {
-    let override_args = &runs.changes;
+) -> Result<Vec<LoadedScenario>, CliError> {
+    let override_args = &run_args.changes;
     let overrides = ScenarioOverrides::from_args(override_args, systems)?;
-    protect_inputs(runs.results.output.as_deref(), &runs.scenarios)?;
-    let selection = LoadRequest { paths: &runs.scenarios, only: &runs.only, overrides: Some(&overrides) };
-    let mut loaded = load(selection, common.quiet)?;
-    require_support(&loaded, &override_args.overrides(), program, systems)?;
-    let expects_its_failure = |scenario: &LoadedScenario| {
-        scenario.scenario.recorded_failure().is_some_and(|found| !found.is_unmet_expectation())
+    refuse_to_overwrite_input(run_args.results.output.as_deref(), &run_args.scenarios)?;
+    let load_request =
+        LoadRequest { paths: &run_args.scenarios, name_filters: &run_args.only, overrides: Some(&overrides) };
+    let mut scenarios = load(load_request, global_args.quiet)?;
+    require_system_support(&scenarios, &override_args.overrides(), program, systems)?;
+    let is_saved_violation = |scenario: &LoadedScenario| {
+        scenario.scenario.recorded_failure().is_some_and(|failure| !failure.is_unmet_expectation())
     };
-    if !common.quiet && loaded.iter().any(expects_its_failure) {
+    if !global_args.quiet && scenarios.iter().any(is_saved_violation) {
         eprint("note: as a scenario, a capsule expects its failure, so it passes while the bug exists");
         eprint(format_args!(
             "help: to test a fix, put it in the regressions folder and run `{program} test --regressions`"
         ));
     }
-    loaded.iter_mut().for_each(LoadedScenario::expect_recorded_failure);
-    if !common.quiet {
-        loaded.iter().flat_map(LoadedScenario::warnings).for_each(eprint);
+    scenarios.iter_mut().for_each(LoadedScenario::expect_recorded_failure);
+    if !global_args.quiet {
+        scenarios.iter().flat_map(LoadedScenario::warnings).for_each(eprint);
     }
-    Ok(loaded)
+    Ok(scenarios)
 }
 
-/// Returns an error if two scenarios have the same name, because the names of capsules are made from it.
-pub(crate) fn require_unique_names(loaded: Vec<LoadedScenario>) -> Result<Vec<LoadedScenario>, Error> {
+/// Returns an error if two scenarios have the same name, because the file names of saved failures
+/// are derived from scenario names.
+pub(crate) fn require_unique_names(scenarios: Vec<LoadedScenario>) -> Result<Vec<LoadedScenario>, CliError> {
     let duplicate_error = |(index, current): (usize, &LoadedScenario)| {
-        let other = loaded[..index].iter().find(|other| other.scenario.name() == current.scenario.name())?;
+        let other =
+            scenarios[..index].iter().find(|other| other.scenario.name() == current.scenario.name())?;
         Some(format!("{} and {} both have the name `{}`", other.file, current.file, current.scenario.name()))
     };
-    match loaded.iter().enumerate().find_map(duplicate_error) {
-        None => Ok(loaded),
-        Some(message) => Err(Error::usage(message)
+    match scenarios.iter().enumerate().find_map(duplicate_error) {
+        None => Ok(scenarios),
+        Some(message) => Err(CliError::usage(message)
             .with_help("give each scenario a unique `name`; capsule file names are derived from it")),
     }
 }
 
 /// A requested scenario, paired with its seeds and its system.
-pub(crate) struct ScenarioRow<'a> {
+pub(crate) struct PreparedScenario<'a> {
     /// The description of the scenario for reports.
-    pub(crate) subject: Subject,
-    /// The batch to run, or the reason why it cannot be run.
+    pub(crate) scenario_info: Subject,
+    /// The scenario with its seeds and runner, or the reason why the system under test cannot run it.
     pub(crate) batch: Result<Batch<'a>, String>,
 }
 
-impl<'a> ScenarioRow<'a> {
-    /// Combines a scenario with the requested seeds and one of these systems.
+impl<'a> PreparedScenario<'a> {
+    /// Pairs a scenario with the requested seeds and with its system under test, looked up in
+    /// `systems`.
     fn new(
-        loaded: &'a LoadedScenario,
-        requested: Option<SeedRange>,
+        loaded_scenario: &'a LoadedScenario,
+        seed_request: Option<SeedRange>,
         options: &'a CommandOptions,
         systems: &[SystemEntry],
     ) -> Self {
-        let scenario = &loaded.scenario;
-        let (seeds, fixed) = resolve_seeds(scenario.seeds(), requested);
-        let mut subject = Subject {
-            name: loaded.name.clone(),
-            file: loaded.file.clone(),
+        let scenario = &loaded_scenario.scenario;
+        let (seeds, ignores_requested_seeds) = resolve_seeds(scenario.seeds(), seed_request);
+        let mut scenario_info = Subject {
+            name: loaded_scenario.name.clone(),
+            file: loaded_scenario.file.clone(),
             scenario: scenario.clone(),
             seeds,
-            fixed,
+            fixed: ignores_requested_seeds,
             asked: options.clone(),
         };
         let overrides = &options.overrides;
         let default_system = || scenario.plan(seeds.first()).system.name;
         let system = overrides.system.clone().unwrap_or_else(default_system);
         let batch = match find_system(&system, systems) {
-            None => Err(loaded.skip_reason.clone().unwrap_or_else(|| no_such_system(&system, systems))),
+            None => Err(loaded_scenario
+                .skip_reason
+                .clone()
+                .unwrap_or_else(|| unknown_system_message(&system, systems))),
             Some(runner) => {
                 let batch = Batch { scenario, seeds, overrides, runner };
-                let refusal =
+                let unsupported_reason =
                     || Some(unsupported_message(batch.unsupported_reason()?, &batch, &options.program));
-                loaded.skip_reason.clone().or_else(refusal).map_or(Ok(batch), Err)
+                loaded_scenario.skip_reason.clone().or_else(unsupported_reason).map_or(Ok(batch), Err)
             }
         };
         if let Ok(batch) = &batch {
-            subject.scenario = subject.scenario.with_exemptions(&batch.system_waivers());
+            scenario_info.scenario = scenario_info.scenario.with_exemptions(&batch.system_waivers());
         }
-        Self { subject, batch }
+        Self { scenario_info, batch }
     }
 
-    /// The summary of a scenario that cannot be run.
+    /// Returns the result summary for a scenario that is skipped for `reason`.
     pub(crate) fn skipped_summary(&self, reason: &str) -> Summary {
-        let mut summary = Summary::new(self.subject.seeds);
+        let mut summary = Summary::new(self.scenario_info.seeds);
         summary.record_rejection(reason.to_owned());
         summary
     }
 }
 
-/// Builds a row for each scenario, with the requested seeds.
+/// Pairs each scenario with its seeds and its system under test.
 ///
 /// # Errors
 ///
-/// Returns an error if a scenario that the user named cannot be run.
-pub(crate) fn build_rows<'a>(
-    loaded: &'a [LoadedScenario],
-    requested: Option<SeedRange>,
+/// Returns an error if a scenario that the user named explicitly cannot be run.
+pub(crate) fn prepare_scenarios<'a>(
+    scenarios: &'a [LoadedScenario],
+    seed_request: Option<SeedRange>,
     options: &'a CommandOptions,
     systems: &[SystemEntry],
-) -> Result<Vec<ScenarioRow<'a>>, Error> {
-    let rows: Vec<ScenarioRow<'a>> =
-        loaded.iter().map(|scenario| ScenarioRow::new(scenario, requested, options, systems)).collect();
-    if let Some(reason) = unknown_bug_error(options, &rows) {
-        return Err(Error::usage(format!("--bug: {reason}")));
-    }
-    let named = loaded.iter().zip(&rows).filter(|(loaded, _)| loaded.is_explicit);
-    let refusals: Vec<String> = named
-        .filter_map(|(loaded, row)| Some(format!("error: {}: {}", loaded.file, row.batch.as_ref().err()?)))
+) -> Result<Vec<PreparedScenario<'a>>, CliError> {
+    let rows: Vec<PreparedScenario<'a>> = scenarios
+        .iter()
+        .map(|scenario| PreparedScenario::new(scenario, seed_request, options, systems))
         .collect();
-    if refusals.is_empty() { Ok(rows) } else { Err(Error::diagnostics(refusals)) }
+    if let Some(reason) = unknown_bug_error(options, &rows) {
+        return Err(CliError::usage(format!("--bug: {reason}")));
+    }
+    let explicit_scenarios = scenarios.iter().zip(&rows).filter(|(scenario, _)| scenario.is_named_explicitly);
+    let unsupported_errors: Vec<String> = explicit_scenarios
+        .filter_map(|(scenario, row)| {
+            Some(format!("error: {}: {}", scenario.file, row.batch.as_ref().err()?))
+        })
+        .collect();
+    if unsupported_errors.is_empty() { Ok(rows) } else { Err(CliError::diagnostics(unsupported_errors)) }
 }
 
-/// Resolves the requested seeds, using `count` if only the first is given. For random seeds, prints
-/// the option that reproduces them.
-pub(crate) fn requested_seeds(requested: Option<args::Seeds>, count: Option<u64>) -> Option<SeedRange> {
-    let seeds = requested?.range(count);
-    if let Some(args::Seeds::StartingAt(_)) = requested {
+/// Converts `--seeds` to a range. `count` is the length of the range for `--seeds new`, which
+/// picks a random first seed and prints the option that reproduces it.
+pub(crate) fn requested_seeds(
+    seed_request: Option<args::SeedSelection>,
+    count: Option<u64>,
+) -> Option<SeedRange> {
+    let seeds = seed_request?.range(count);
+    if let Some(args::SeedSelection::StartingAt(_)) = seed_request {
         let suffix = if count.is_none() { ", and the same --for" } else { "" };
         let (first, last) = (seeds.first(), seeds.last());
         eprint(format_args!("random seeds; to reproduce: --seeds {first}..{last}{suffix}"));
@@ -149,19 +165,21 @@ pub(crate) fn requested_seeds(requested: Option<args::Seeds>, count: Option<u64>
     Some(seeds)
 }
 
-/// The seeds to run. The flag is true if the scenario has a fixed seed that differs from the requested ones.
-fn resolve_seeds(declared: Seeds, requested: Option<SeedRange>) -> (SeedRange, bool) {
-    match declared {
-        Seeds::Fixed(seed) => {
-            (SeedRange::single(seed), requested.is_some_and(|requested| requested != SeedRange::single(seed)))
-        }
-        Seeds::Free(seed) => (requested.unwrap_or(SeedRange::single(seed.unwrap_or(DEFAULT_SEED))), false),
+/// Returns the seeds to run, and whether the scenario's fixed seed overrides different requested
+/// seeds.
+fn resolve_seeds(declared_seeds: Seeds, seed_request: Option<SeedRange>) -> (SeedRange, bool) {
+    match declared_seeds {
+        Seeds::Fixed(seed) => (
+            SeedRange::single(seed),
+            seed_request.is_some_and(|seed_request| seed_request != SeedRange::single(seed)),
+        ),
+        Seeds::Free(seed) => (seed_request.unwrap_or(SeedRange::single(seed.unwrap_or(DEFAULT_SEED))), false),
     }
 }
 
 /// Returns the error for an unknown name in `--bug`, if that is why no scenario can run.
-fn unknown_bug_error<'a>(options: &CommandOptions, rows: &'a [ScenarioRow<'_>]) -> Option<&'a String> {
-    let bug = format!("`{}`", unknown_bug(split_bugs(options.overrides.bug.as_deref()?))?);
-    let reasons: Option<Vec<&String>> = rows.iter().map(|row| row.batch.as_ref().err()).collect();
-    reasons?.into_iter().find(|reason| reason.contains(&bug))
+fn unknown_bug_error<'a>(options: &CommandOptions, rows: &'a [PreparedScenario<'_>]) -> Option<&'a String> {
+    let quoted_bug_name = format!("`{}`", unknown_bug(split_bugs(options.overrides.bug.as_deref()?))?);
+    let skip_reasons: Option<Vec<&String>> = rows.iter().map(|row| row.batch.as_ref().err()).collect();
+    skip_reasons?.into_iter().find(|reason| reason.contains(&quoted_bug_name))
 }

@@ -1,11 +1,13 @@
 //! Loads scenarios from paths and names, and collects all errors in them.
 
-use crate::error::Error;
+use crate::error::CliError;
 use crate::exit::Exit;
 use crate::files::error::FileError;
 use crate::files::file_kind::{describe_non_scenario, is_scenario};
 use crate::files::names::resolve_folder;
-use crate::files::{SCHEMA_SUFFIX, ScenarioSource, SearchResult, find, find_one};
+use crate::files::{
+    SCHEMA_SUFFIX, ScenarioSearchResult, ScenarioSource, find_scenarios, find_single_scenario,
+};
 use crate::input::overrides::ScenarioOverrides;
 use crate::output::eprint;
 use std::path::{Path, PathBuf};
@@ -20,15 +22,15 @@ pub(crate) struct LoadedScenario {
     /// The path of the file, or the name of a built-in scenario.
     pub(crate) file: String,
     /// Whether the user named this scenario, and not only its folder.
-    pub(crate) is_explicit: bool,
-    /// The scenario itself.
+    pub(crate) is_named_explicitly: bool,
     pub(crate) scenario: Scenario,
-    /// Why the system under test cannot run it.
+    /// Why the system under test cannot run the scenario. `None` if it can.
     pub(crate) skip_reason: Option<String>,
 }
 
 impl LoadedScenario {
-    /// Makes a capsule expect its recorded failure. Other scenarios are unchanged.
+    /// If the scenario is a capsule (saved failing run), adds the expectation that its recorded
+    /// failure occurs. Other scenarios are unchanged.
     pub(crate) fn expect_recorded_failure(&mut self) {
         self.scenario = self.scenario.clone().expect_recorded_failure();
     }
@@ -42,10 +44,11 @@ impl LoadedScenario {
 /// Specifies which scenarios to load.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct LoadRequest<'a> {
-    /// Paths and names.
+    /// The files, folders and scenario names to load.
     pub(crate) paths: &'a [PathBuf],
-    /// A scenario from a folder must have one of these words in its name. Empty if all are wanted.
-    pub(crate) only: &'a [String],
+    /// The `--only` filter. A scenario found in a folder is loaded only if its name contains one of
+    /// these words, or if there are no words.
+    pub(crate) name_filters: &'a [String],
     /// The overrides to apply to each scenario.
     pub(crate) overrides: Option<&'a ScenarioOverrides>,
 }
@@ -59,33 +62,38 @@ pub(crate) struct ScenarioReader<'a> {
     errors: vec::IntoIter<FileError>,
     overrides: Option<&'a ScenarioOverrides>,
     /// Files in the folders that are not scenarios.
-    skipped: Vec<PathBuf>,
+    skipped_paths: Vec<PathBuf>,
 }
 
 impl<'a> ScenarioReader<'a> {
-    /// Finds the files. A folder that cannot be read gives an error, like a file.
+    /// Finds the requested scenario files. The iterator reports an unreadable folder as an error, just
+    /// as it does an unreadable file.
     pub(crate) fn new(request: LoadRequest<'a>) -> Self {
-        let paths: Vec<PathBuf> = request.paths.iter().map(|path| locate(path, request.overrides)).collect();
-        let SearchResult { mut sources, skipped, errors } = find(&paths);
-        let matches_filter =
-            |name: &String| request.only.is_empty() || request.only.iter().any(|word| name.contains(word));
+        let paths: Vec<PathBuf> =
+            request.paths.iter().map(|path| resolve_project_path(path, request.overrides)).collect();
+        let ScenarioSearchResult { mut sources, skipped_paths, errors } = find_scenarios(&paths);
+        let matches_filter = |name: &String| {
+            request.name_filters.is_empty() || request.name_filters.iter().any(|word| name.contains(word))
+        };
         sources.retain(|source| source.relative_name.as_ref().is_none_or(matches_filter));
         let (sources, errors) = (sources.into_iter(), errors.into_iter());
-        Self { sources, errors, overrides: request.overrides, skipped }
+        Self { sources, errors, overrides: request.overrides, skipped_paths }
     }
 
     /// Prints the names of skipped files on one line. Prints nothing if all are schemas, which are often
     /// stored next to scenarios.
     pub(crate) fn print_skipped(&self) {
-        const MAX_NAMES: usize = 8;
+        const MAX_PRINTED_NAMES: usize = 8;
         let is_schema = |path: &PathBuf| path.to_string_lossy().ends_with(SCHEMA_SUFFIX);
-        if self.skipped.iter().all(is_schema) {
+        if self.skipped_paths.iter().all(is_schema) {
             return;
         }
-        let names = self.skipped.iter().take(MAX_NAMES).map(|path| path.display().to_string());
+        let names = self.skipped_paths.iter().take(MAX_PRINTED_NAMES).map(|path| path.display().to_string());
         let names = names.collect::<Vec<_>>().join(", ");
-        let (count, ellipsis) =
-            (self.skipped.len(), if self.skipped.len() > MAX_NAMES { ", ..." } else { "" });
+        let (count, ellipsis) = (
+            self.skipped_paths.len(),
+            if self.skipped_paths.len() > MAX_PRINTED_NAMES { ", ..." } else { "" },
+        );
         eprint(format_args!("note: ignored paths that are not scenarios ({count}): {names}{ellipsis}"));
     }
 }
@@ -96,48 +104,49 @@ impl Iterator for ScenarioReader<'_> {
     fn next(&mut self) -> Option<LoadResult> {
         for source in self.sources.by_ref() {
             let file = source.path.display().to_string();
-            match read_one(&source, &file, self.overrides) {
+            match load_source(&source, &file, self.overrides) {
                 Some(result) => return Some((file, result)),
-                None => self.skipped.push(source.path),
+                None => self.skipped_paths.push(source.path),
             }
         }
         let error = self.errors.next()?;
-        Some((error.summary.file.clone(), Err(vec![error])))
+        Some((error.diagnostic.file.clone(), Err(vec![error])))
     }
 }
 
-/// Reads a scenario, or all errors in it. Returns `None` for a file from a folder that is not a scenario.
-fn read_one(
+/// Loads one scenario, or returns all its errors. Returns `None` if the file was found in a folder
+/// and turns out not to be a scenario.
+fn load_source(
     source: &ScenarioSource,
     file: &str,
     overrides: Option<&ScenarioOverrides>,
 ) -> Option<Result<LoadedScenario, Vec<FileError>>> {
-    let is_explicit = source.relative_name.is_none();
+    let is_named_explicitly = source.relative_name.is_none();
     let suite_text =
-        overrides.filter(|_| !source.path.exists()).and_then(|overrides| overrides.suite_text(file));
-    let is_built_in = source.built_in.is_some() || suite_text.is_some();
-    let unsupported = suite_text.clone().and_then(Result::err);
+        overrides.filter(|_| !source.path.exists()).and_then(|overrides| overrides.suite_scenario_text(file));
+    let is_built_in = source.built_in_text.is_some() || suite_text.is_some();
+    let unsupported_reason = suite_text.clone().and_then(Result::err);
     let text = match suite_text.and_then(Result::ok).map_or_else(|| source.read(), Ok) {
         Ok(text) => text,
-        Err(error) => return (is_explicit || !source.is_too_large()).then(|| Err(vec![*error])),
+        Err(error) => return (is_named_explicitly || !source.is_too_large()).then(|| Err(vec![*error])),
     };
-    if !is_explicit && !is_scenario(&text) {
+    if !is_named_explicitly && !is_scenario(&text) {
         return None;
     }
     if let Some(description) = describe_non_scenario(&text) {
         return Some(Err(vec![FileError::for_file(&source.path, &description)]));
     }
-    let loaded = from_text(file, &text, is_built_in, overrides);
-    Some(loaded.map(|loaded| LoadedScenario {
-        name: source.relative_name.clone().unwrap_or(loaded.name),
-        is_explicit,
-        skip_reason: unsupported.or(loaded.skip_reason),
-        ..loaded
+    let loaded_scenario = from_text(file, &text, is_built_in, overrides);
+    Some(loaded_scenario.map(|loaded_scenario| LoadedScenario {
+        name: source.relative_name.clone().unwrap_or(loaded_scenario.name),
+        is_named_explicitly,
+        skip_reason: unsupported_reason.or(loaded_scenario.skip_reason),
+        ..loaded_scenario
     }))
 }
 
-fn locate(path: &Path, overrides: Option<&ScenarioOverrides>) -> PathBuf {
-    overrides.map_or_else(|| path.to_owned(), |overrides| overrides.locate(path))
+fn resolve_project_path(path: &Path, overrides: Option<&ScenarioOverrides>) -> PathBuf {
+    overrides.map_or_else(|| path.to_owned(), |overrides| overrides.resolve_scenario_path(path))
 }
 
 /// Parses a scenario and applies the overrides.
@@ -147,33 +156,33 @@ pub(crate) fn from_text(
     is_built_in: bool,
     overrides: Option<&ScenarioOverrides>,
 ) -> Result<LoadedScenario, Vec<FileError>> {
-    let parsed = match overrides {
+    let parse_result = match overrides {
         Some(overrides) => overrides.parse(file, text, is_built_in),
         None => Scenario::parse(file, text).map(|scenario| (scenario, None)),
     };
-    let (scenario, skip_reason) = parsed.map_err(|errors| {
+    let (scenario, skip_reason) = parse_result.map_err(|errors| {
         errors.iter().map(|error| FileError::from_diagnostic(file, error)).collect::<Vec<_>>()
     })?;
     Ok(LoadedScenario {
         name: scenario.name().to_owned(),
         file: file.to_owned(),
-        is_explicit: true,
+        is_named_explicitly: true,
         scenario,
         skip_reason,
     })
 }
 
-/// Loads a scenario that is part of this executable.
+/// Loads a scenario whose text is compiled into this executable.
 ///
 /// # Errors
 ///
-/// Returns all errors in the values, if there are any.
+/// Returns every error that the overrides cause in the scenario.
 pub(crate) fn load_text(
     name: &str,
     text: &str,
     overrides: &ScenarioOverrides,
-) -> Result<LoadedScenario, Error> {
-    from_text(name, text, true, Some(overrides)).map_err(Error::diagnostics)
+) -> Result<LoadedScenario, CliError> {
+    from_text(name, text, true, Some(overrides)).map_err(CliError::diagnostics)
 }
 
 /// Loads all requested scenarios.
@@ -181,27 +190,30 @@ pub(crate) fn load_text(
 /// # Errors
 ///
 /// Returns an error if any file has errors, or if there are no scenarios.
-pub(crate) fn load(request: LoadRequest<'_>, quiet: bool) -> Result<Vec<LoadedScenario>, Error> {
+pub(crate) fn load(request: LoadRequest<'_>, quiet: bool) -> Result<Vec<LoadedScenario>, CliError> {
     let mut reader = ScenarioReader::new(request);
     let results: Vec<LoadResult> = reader.by_ref().collect();
     if !quiet {
         reader.print_skipped();
-        request.paths.iter().for_each(|path| note_shadowed_folder(path));
+        request.paths.iter().for_each(|path| print_shadowed_folder_note(path));
     }
     if results.is_empty() {
-        return Err(Error::verbatim(Exit::NothingRan, [no_scenarios_message(request)]));
+        return Err(CliError::verbatim(Exit::NothingRan, [no_scenarios_message(request)]));
     }
-    if results.iter().any(|(_, loaded)| loaded.is_err()) {
-        return Err(Error::diagnostics(results.into_iter().filter_map(|(_, loaded)| loaded.err()).flatten()));
+    if results.iter().any(|(_, loaded_scenario)| loaded_scenario.is_err()) {
+        return Err(CliError::diagnostics(
+            results.into_iter().filter_map(|(_, loaded_scenario)| loaded_scenario.err()).flatten(),
+        ));
     }
-    Ok(results.into_iter().filter_map(|(_, loaded)| loaded.ok()).collect())
+    Ok(results.into_iter().filter_map(|(_, loaded_scenario)| loaded_scenario.ok()).collect())
 }
 
-/// A scenario takes precedence over a folder with the same name. Prints how to select the folder.
-fn note_shadowed_folder(path: &Path) {
+/// If `path` names both a scenario and a folder, the scenario wins. Prints a note on how to select
+/// the folder instead.
+fn print_shadowed_folder_note(path: &Path) {
     if !path.exists()
         && resolve_folder(path).is_some()
-        && let Ok(source) = find_one(path)
+        && let Ok(source) = find_single_scenario(path)
     {
         let (name, scenario) = (path.display(), source.path.display());
         eprint(format_args!("note: `{name}` is the scenario {scenario}; for the folder, write `{name}/`"));
@@ -212,21 +224,26 @@ fn note_shadowed_folder(path: &Path) {
 ///
 /// # Errors
 ///
-/// Returns all errors, if there are any.
-pub(crate) fn load_file(path: &Path, overrides: Option<&ScenarioOverrides>) -> Result<LoadedScenario, Error> {
-    let result = find_one(&locate(path, overrides)).map_err(|error| vec![*error]).and_then(|source| {
-        read_one(&source, &source.path.display().to_string(), overrides)
-            .expect("a file that is named is read")
-    });
-    result.map_err(Error::diagnostics)
+/// Returns an error if the scenario cannot be found or is invalid.
+pub(crate) fn load_file(
+    path: &Path,
+    overrides: Option<&ScenarioOverrides>,
+) -> Result<LoadedScenario, CliError> {
+    let result = find_single_scenario(&resolve_project_path(path, overrides))
+        .map_err(|error| vec![*error])
+        .and_then(|source| {
+            load_source(&source, &source.path.display().to_string(), overrides)
+                .expect("a file that is named is read")
+        });
+    result.map_err(CliError::diagnostics)
 }
 
-/// The message for paths without any scenario.
-pub(crate) fn no_scenarios_message(LoadRequest { paths, only, .. }: LoadRequest<'_>) -> String {
+/// Returns the error message for a request that matched no scenario.
+pub(crate) fn no_scenarios_message(LoadRequest { paths, name_filters, .. }: LoadRequest<'_>) -> String {
     let paths: Vec<String> = paths.iter().map(|path| path.display().to_string()).collect();
-    let filter = match only {
+    let filter_text = match name_filters {
         [] => String::new(),
         words => format!(" with `{}` in its name", words.join("` or `")),
     };
-    format!("nothing ran: no scenario{filter} (*.json, *.jsonc, *.json5) found in {}", paths.join(", "))
+    format!("nothing ran: no scenario{filter_text} (*.json, *.jsonc, *.json5) found in {}", paths.join(", "))
 }

@@ -1,14 +1,14 @@
 //! Everything that a command applies to the scenarios that it loads: the project file, `--set` and waivers.
 
 use crate::args::OverrideArgs;
-use crate::error::Error;
+use crate::error::CliError;
 use crate::files::names::resolve_name_in;
-use crate::input::project::Adaptation;
+use crate::input::project::ProjectAdaptation;
 use crate::input::selection::select_system;
 use crate::suite;
 use std::path::{Path, PathBuf};
 use whitewater_scenario::scenario::setting::Setting;
-use whitewater_scenario::scenario::{Diagnostic, Scenario, fields};
+use whitewater_scenario::scenario::{Diagnostic, Scenario, top_level_fields};
 use whitewater_systems::SystemEntry;
 use whitewater_systems::bugs::SYSTEM;
 
@@ -16,133 +16,157 @@ use whitewater_systems::bugs::SYSTEM;
 #[derive(Debug)]
 pub(crate) struct ScenarioOverrides {
     args: OverrideArgs,
-    /// The parsed form of `changes.settings`.
+    /// The parsed `--set` options.
     settings: Vec<Setting>,
-    /// The system to use, if the command does not have the default one.
-    system: Option<Setting>,
+    /// A setting that selects this executable's first system. `None` if the executable includes the
+    /// built-in Raft.
+    system_setting: Option<Setting>,
     /// The system under test.
-    selected: SystemEntry,
+    selected_system: SystemEntry,
 }
 
 impl ScenarioOverrides {
-    /// Parses the options of a command with these systems.
+    /// Parses the override options. `systems` lists the systems that this executable can test.
     ///
     /// # Errors
     ///
-    /// Returns all errors, if there are any.
-    pub(crate) fn from_args(args: &OverrideArgs, systems: &[SystemEntry]) -> Result<Self, Error> {
-        let (selected, settings) = (*select_system(args, systems)?, &args.settings);
-        let (valid, invalid): (Vec<_>, Vec<_>) = settings
+    /// Returns an error if the system is unknown, or if any `--set` option is invalid.
+    pub(crate) fn from_args(args: &OverrideArgs, systems: &[SystemEntry]) -> Result<Self, CliError> {
+        let (selected_system, settings) = (*select_system(args, systems)?, &args.settings);
+        let (valid_settings, invalid_settings): (Vec<_>, Vec<_>) = settings
             .iter()
             .map(|argument| Setting::parse(&normalize_boolean(argument)))
             .partition(Result::is_ok);
-        if !invalid.is_empty() {
-            return Err(Error::diagnostics(invalid.into_iter().filter_map(Result::err)));
+        if !invalid_settings.is_empty() {
+            return Err(CliError::diagnostics(invalid_settings.into_iter().filter_map(Result::err)));
         }
-        let system = custom_system(systems).map(|name| format!("system={{\"{name}\": {{}}}}"));
-        let system = system.and_then(|setting| Setting::parse(&setting).ok());
-        Ok(Self { settings: valid.into_iter().flatten().collect(), system, selected, args: args.clone() })
+        let system_setting = custom_binary_system(systems).map(|name| format!("system={{\"{name}\": {{}}}}"));
+        let system_setting = system_setting.and_then(|setting| Setting::parse(&setting).ok());
+        Ok(Self {
+            settings: valid_settings.into_iter().flatten().collect(),
+            system_setting,
+            selected_system,
+            args: args.clone(),
+        })
     }
 
-    /// The path of the project's scenario with this name, or else `path` itself.
-    pub(super) fn locate(&self, path: &Path) -> PathBuf {
+    /// If `path` is the name of one of the project's scenarios, returns that scenario's path.
+    /// Otherwise returns `path` unchanged.
+    pub(super) fn resolve_scenario_path(&self, path: &Path) -> PathBuf {
         let project_path =
-            self.args.project.as_ref().and_then(|project| resolve_name_in(path, &project.scenarios));
+            self.args.project.as_ref().and_then(|project| resolve_name_in(path, &project.scenario_paths));
         project_path.unwrap_or_else(|| path.to_owned())
     }
 
-    /// The text of a scenario such as `suite/small` for the system under test, or why it cannot run.
-    pub(super) fn suite_text(&self, name: &str) -> Option<Result<String, String>> {
-        suite::adapted_text(name, &self.selected, has_default_conditions(&self.args))
+    /// Returns the text of a suite scenario such as `suite/small`, adapted to the system under test,
+    /// or the reason why that system cannot run the scenario. `None` if `name` is not in the suite.
+    pub(super) fn suite_scenario_text(&self, name: &str) -> Option<Result<String, String>> {
+        suite::adapted_text(name, &self.selected_system, has_default_conditions(&self.args))
     }
 
-    /// Parses a scenario with all overrides. Also returns why the project's system cannot run it, if so.
+    /// Parses a scenario with all overrides applied. Also returns the reason to skip the scenario, if
+    /// the project's system cannot run it.
     pub(super) fn parse(
         &self,
         file: &str,
         text: &str,
         is_built_in: bool,
     ) -> Result<(Scenario, Option<String>), Vec<Diagnostic>> {
-        let adaptation = self.adaptation(file, text, is_built_in)?;
+        let adaptation = self.project_adaptation(file, text, is_built_in)?;
         let settings = match &adaptation {
-            None => self.default_settings(text, is_built_in && !suite::contains(file)),
+            None => self.default_settings(text, is_built_in && !suite::has_scenario(file)),
             Some(adaptation) => {
                 let project_settings =
                     adaptation.settings().into_iter().map(|setting| Setting::parse(&setting));
-                let all = project_settings.chain(self.settings.iter().cloned().map(Ok));
-                all.collect::<Result<_, _>>().map_err(|error| vec![*error])?
+                let all_settings = project_settings.chain(self.settings.iter().cloned().map(Ok));
+                all_settings.collect::<Result<_, _>>().map_err(|error| vec![*error])?
             }
         };
         let scenario = Scenario::parse_with(file, text, &settings)?;
-        let adaptation = adaptation.filter(|_| scenario.system_configs()[0].name == self.selected.name);
+        let adaptation =
+            adaptation.filter(|_| scenario.system_configs()[0].name == self.selected_system.name);
         let mut exemptions = self.args.exemptions.clone();
         if adaptation.is_none() && self.args.system.is_none() {
             exemptions.project = None;
         }
         let skip_reason = adaptation.and_then(|adaptation| adaptation.skip_reason(&scenario));
         let program = self.args.project.as_ref().and_then(|project| project.program.clone());
-        Ok((exemptions.apply(scenario).with_project_program(program), skip_reason))
+        Ok((exemptions.apply_to_scenario(scenario).with_project_program(program), skip_reason))
     }
 
-    /// Returns how the project adapts a scenario. It does not apply to a capsule, nor to a scenario for
-    /// another system: one that plants a bug in that system, or a user's file that selects it.
-    fn adaptation(
+    /// Returns the changes that the project file makes to a scenario. Returns `None` for a saved
+    /// failing run, and for a scenario that is tied to another system, either by planting a bug in
+    /// that system or by being a user's file that selects that system.
+    fn project_adaptation(
         &self,
         file: &str,
         text: &str,
         is_built_in: bool,
-    ) -> Result<Option<Adaptation<'_>>, Vec<Diagnostic>> {
+    ) -> Result<Option<ProjectAdaptation<'_>>, Vec<Diagnostic>> {
         let Some(project) = &self.args.project else { return Ok(None) };
-        // Skip `system` settings: they refer to the project's system, which the text may not name yet.
-        let others = self
+        // Leave out `--set system...` options. They refer to the project's system, which the scenario
+        // text may not name yet.
+        let non_system_settings = self
             .args
             .settings
             .iter()
             .zip(&self.settings)
             .filter(|(argument, _)| !argument.starts_with("system"));
-        let others: Vec<Setting> = others.map(|(_, setting)| setting.clone()).collect();
-        let original = Scenario::parse_with(file, text, &others)?;
-        let declared = &original.system_configs()[0];
-        let can_retarget =
-            declared.bug.is_none() && (is_built_in || declared.name == SYSTEM || self.args.system.is_some());
-        let applies =
-            original.recorded_failure().is_none() && (declared.name == self.selected.name || can_retarget);
-        Ok(applies.then_some(Adaptation { project, system: &self.selected, original, is_built_in }))
+        let non_system_settings: Vec<Setting> =
+            non_system_settings.map(|(_, setting)| setting.clone()).collect();
+        let original_scenario = Scenario::parse_with(file, text, &non_system_settings)?;
+        let declared_system = &original_scenario.system_configs()[0];
+        let can_switch_system = declared_system.bug.is_none()
+            && (is_built_in || declared_system.name == SYSTEM || self.args.system.is_some());
+        let should_adapt = original_scenario.recorded_failure().is_none()
+            && (declared_system.name == self.selected_system.name || can_switch_system);
+        Ok(should_adapt.then_some(ProjectAdaptation {
+            project,
+            system: &self.selected_system,
+            original_scenario,
+            is_built_in,
+        }))
     }
 
-    /// The settings for the scenario in this text. If the command does not have the default system, its own system is
-    /// used for scenarios that name none. It is also used for built-in scenarios, except those that show a planted bug.
+    /// Returns the settings for a scenario that no project file adapts. An executable without the
+    /// built-in Raft substitutes its own system in scenarios that name no system, and in built-in
+    /// scenarios that plant no bug.
     fn default_settings(&self, text: &str, is_built_in: bool) -> Vec<Setting> {
         let uses_default_system = || {
-            let fields = fields(text).unwrap_or_default();
+            let fields = top_level_fields(text).unwrap_or_default();
             let system = fields.iter().find(|field| field.name == "system");
             system.is_none_or(|system| is_built_in && !text[system.value.clone()].contains("\"bug\""))
         };
-        let system = self.system.iter().filter(|_| uses_default_system());
+        let system = self.system_setting.iter().filter(|_| uses_default_system());
         system.chain(&self.settings).cloned().collect()
     }
 }
 
-/// Returns true if the suite runs with the options and the network for which its performance bounds were
-/// measured. Other values can be slower and still correct.
+/// Returns true if the system options and network settings are the defaults, under which the
+/// suite's performance bounds were measured. With other values, a correct system may be slower.
 pub(crate) fn has_default_conditions(args: &OverrideArgs) -> bool {
-    // These settings change how runs are judged, not what happens in them.
-    let is_neutral = |setting: &String| ["min_runs", "expect"].iter().any(|field| setting.starts_with(field));
-    args.project.as_ref().is_none_or(|project| project.options.is_empty() && !project.ordered_links)
-        && args.settings.iter().all(is_neutral)
+    // `min_runs` and `expect` affect only how runs are checked, not how they execute.
+    let affects_only_checks =
+        |setting: &String| ["min_runs", "expect"].iter().any(|field| setting.starts_with(field));
+    args.project
+        .as_ref()
+        .is_none_or(|project| project.allowed_options.is_empty() && !project.assumes_ordered_links)
+        && args.settings.iter().all(affects_only_checks)
 }
 
 /// Replaces the value `on` or `off` by `true` or `false`, except in fields that hold free text.
 fn normalize_boolean(setting: &str) -> String {
-    let is_text = |path: &str| matches!(path.rsplit('.').next(), Some("name" | "about" | "note"));
+    let is_free_text_field = |path: &str| matches!(path.rsplit('.').next(), Some("name" | "about" | "note"));
     match setting.split_once('=') {
-        Some((path, value @ ("on" | "off"))) if !is_text(path) => format!("{path}={}", value == "on"),
+        Some((path, value @ ("on" | "off"))) if !is_free_text_field(path) => {
+            format!("{path}={}", value == "on")
+        }
         Some(_) | None => setting.to_owned(),
     }
 }
 
 /// The first system of an executable that does not include the built-in Raft.
-pub(crate) fn custom_system(systems: &[SystemEntry]) -> Option<&'static str> {
+pub(crate) fn custom_binary_system(systems: &[SystemEntry]) -> Option<&'static str> {
     let has_built_in = systems.iter().any(|system| system.name == SYSTEM);
     systems.first().filter(|_| !has_built_in).map(|system| system.name)
 }

@@ -13,96 +13,113 @@ use whitewater_systems::SystemEntry;
 /// The option with which built-in scenarios enable snapshots.
 const SNAPSHOT_OPTION: &str = "snapshot_every";
 
-/// A scenario that is to run on a project's system.
-pub(super) struct Adaptation<'a> {
+/// Adapts one scenario to the system, options and assumptions in the project file.
+pub(super) struct ProjectAdaptation<'a> {
     pub(super) project: &'a Project,
     pub(super) system: &'a SystemEntry,
     /// The scenario without the project's settings.
-    pub(super) original: Scenario,
-    /// The project's options replace those of a built-in scenario. In the user's own, they are defaults.
+    pub(super) original_scenario: Scenario,
+    /// Whether the scenario is built in. The project's options override those of a built-in scenario,
+    /// but are only defaults for a user's own scenario.
     pub(super) is_built_in: bool,
 }
 
-impl Adaptation<'_> {
-    /// The settings, as `PATH=VALUE`.
+impl ProjectAdaptation<'_> {
+    /// Returns the scenario overrides that the project implies, in the `PATH=VALUE` form of `--set`.
     pub(super) fn settings(&self) -> Vec<String> {
-        let (name, text) = (self.system.name, self.original.text());
+        let (name, text) = (self.system.name, self.original_scenario.text());
         let mut settings = Vec::new();
         let mut options = serde_json::from_str::<Value>(text).unwrap_or_default()["system"][name].clone();
         if !options.is_object() {
             options = adapted_options(text, self.system);
             settings.push(format!("system={}", json!({ name: options })));
         }
-        let (min_config, required) = (self.min_config(), self.required_features());
-        for (option, allowed) in &self.project.options {
-            let per_node =
-                min_config.options.keys().filter(|key| *key != option && strip_node_prefix(key) == option);
-            for key in per_node.chain([option]) {
+        let (min_system_config, required_options) = (self.min_system_config(), self.required_features());
+        for (option, allowed_values) in &self.project.allowed_options {
+            let per_node_keys = min_system_config
+                .options
+                .keys()
+                .filter(|key| *key != option && strip_node_prefix(key) == option);
+            for key in per_node_keys.chain([option]) {
                 if self.is_built_in || (key == option && options.get(option).is_none()) {
-                    let enabled = allowed.nonzero().filter(|_| required.contains(key));
+                    let nonzero_values =
+                        allowed_values.nonzero_values().filter(|_| required_options.contains(key));
                     settings.push(format!(
                         "system.{name}.{key}={}",
-                        enabled.as_ref().unwrap_or(allowed).to_json()
+                        nonzero_values.as_ref().unwrap_or(allowed_values).to_json()
                     ));
                 }
             }
         }
-        // A limit in the user's own scenario is kept. The limit of a built-in scenario is only ever raised.
-        let scenario_limit = || self.original.plan(0).settle_within;
-        let applies = |limit: &u64| {
-            scenario_limit().is_none_or(|scenario_limit| self.is_built_in && scenario_limit < *limit)
+        // The project's `settle_within` deadline never replaces the deadline in a user's own scenario,
+        // and only ever raises the deadline of a built-in scenario.
+        let scenario_settle_limit = || self.original_scenario.plan(0).settle_within;
+        let should_apply_limit = |limit: &u64| {
+            scenario_settle_limit()
+                .is_none_or(|scenario_settle_limit| self.is_built_in && scenario_settle_limit < *limit)
         };
         settings.extend(
-            self.project.settle_within.filter(applies).map(|limit| format!("settle_within={limit}ns")),
+            self.project
+                .recovery_deadline
+                .filter(should_apply_limit)
+                .map(|limit| format!("settle_within={limit}ns")),
         );
-        if self.project.ordered_links {
+        if self.project.assumes_ordered_links {
             settings.push("network.in_order=true".to_owned());
         }
-        // The user's own scenario reorders writes only if its author wants that.
-        let reorders_writes = || self.original.plan(0).disk.crash_leaves == CrashMode::Any;
-        if self.project.ordered_writes && self.is_built_in && reorders_writes() {
+        // The ordered-writes assumption changes only built-in scenarios. If a user's own scenario
+        // reorders disk writes, its author intends that.
+        let reorders_writes = || self.original_scenario.plan(0).disk.crash_leaves == CrashMode::Any;
+        if self.project.assumes_ordered_writes && self.is_built_in && reorders_writes() {
             settings.push("disk.crash_leaves=some".to_owned());
         }
         settings
     }
 
-    /// Why the system cannot run `adapted`, the scenario with all settings, although it has no error.
-    pub(super) fn skip_reason(&self, adapted: &Scenario) -> Option<String> {
-        let (original, choices) = (self.min_config(), adapted.system_configs());
-        let is_retargeted = original.name != self.system.name;
-        if is_retargeted && adapted.plan(0).selects_nth_message() {
-            let name = original.name;
+    /// Returns the reason why the project's system cannot run `adapted_scenario`, which is the valid scenario
+    /// with all settings applied. `None` if the system can run it.
+    pub(super) fn skip_reason(&self, adapted_scenario: &Scenario) -> Option<String> {
+        let (original_config, adapted_configs) =
+            (self.min_system_config(), adapted_scenario.system_configs());
+        let has_switched_system = original_config.name != self.system.name;
+        if has_switched_system && adapted_scenario.plan(0).selects_nth_message() {
+            let name = original_config.name;
             return Some(format!(
                 "this scenario depends on the message order of the system `{name}`; use `--system {name}`"
             ));
         }
-        let missing = self.required_features().into_iter().find_map(|key| {
-            let (option, value) = (strip_node_prefix(&key), choices[0].options.get(&key));
-            let is_disabled =
-                self.project.options.get(option).is_some_and(|allowed| allowed.nonzero().is_none());
+        let missing_feature_reason = self.required_features().into_iter().find_map(|key| {
+            let (option, value) = (strip_node_prefix(&key), adapted_configs[0].options.get(&key));
+            let is_disabled = self
+                .project
+                .allowed_options
+                .get(option)
+                .is_some_and(|allowed_values| allowed_values.nonzero_values().is_none());
             match value {
                 Some(0) if is_disabled => {
                     Some(format!("this scenario needs `{option}`, which {FILE_NAME} turns off"))
                 }
-                None if is_retargeted => self.option_rejection(adapted, &key, original.options[&key]),
+                None if has_switched_system => {
+                    self.option_rejection_reason(adapted_scenario, &key, original_config.options[&key])
+                }
                 Some(_) | None => None,
             }
         });
         let (seeds, runner) = (SeedRange::single(0), self.system.runner);
-        let batch = Batch { scenario: adapted, seeds, overrides: &Overrides::default(), runner };
-        missing.or_else(|| Some(is_retargeted.then(|| batch.unsupported_reason())??.0))
+        let batch = Batch { scenario: adapted_scenario, seeds, overrides: &Overrides::default(), runner };
+        missing_feature_reason.or_else(|| Some(has_switched_system.then(|| batch.unsupported_reason())??.0))
     }
 
     /// The system's reason for rejecting an option that the scenario needs.
-    fn option_rejection(&self, adapted: &Scenario, key: &str, value: u64) -> Option<String> {
-        let mut plan: Plan = adapted.plan(0);
-        // A system may have its own name for this option.
+    fn option_rejection_reason(&self, adapted_scenario: &Scenario, key: &str, value: u64) -> Option<String> {
+        let mut plan: Plan = adapted_scenario.plan(0);
+        // The project may enable snapshots through a differently named option, which is accepted instead.
         if key == SNAPSHOT_OPTION
             && plan
                 .system
                 .options
                 .keys()
-                .any(|option| self.project.options.contains_key(option) && option.contains("snap"))
+                .any(|option| self.project.allowed_options.contains_key(option) && option.contains("snap"))
         {
             return None;
         }
@@ -112,16 +129,17 @@ impl Adaptation<'_> {
     }
 
     /// The original scenario's system configuration, with the lowest value of each option.
-    fn min_config(&self) -> SystemConfig {
-        self.original.system_configs().swap_remove(0)
+    fn min_system_config(&self) -> SystemConfig {
+        self.original_scenario.system_configs().swap_remove(0)
     }
 
-    /// The features that the original enables for every seed, and that its expectations therefore rely on.
+    /// Returns the feature options that the unadapted scenario enables for every seed. The scenario's
+    /// expectations rely on these features.
     fn required_features(&self) -> Vec<String> {
-        let min_config = self.min_config();
-        let needs_snapshots =
-            min_config.options.contains_key(SNAPSHOT_OPTION) && self.original.plan(0).expects_snapshots();
-        let features = min_config.for_system(self.system.name).options.into_keys();
+        let min_system_config = self.min_system_config();
+        let needs_snapshots = min_system_config.options.contains_key(SNAPSHOT_OPTION)
+            && self.original_scenario.plan(0).expects_snapshots();
+        let features = min_system_config.for_system(self.system.name).options.into_keys();
         features.chain(needs_snapshots.then(|| SNAPSHOT_OPTION.to_owned())).collect()
     }
 }

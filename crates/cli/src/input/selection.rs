@@ -1,12 +1,12 @@
 //! Chooses the system under test.
 
 use crate::args::OverrideArgs;
-use crate::error::Error;
-use whitewater_scenario::predicate::nearest;
+use crate::error::CliError;
+use whitewater_scenario::predicate::closest_match;
 use whitewater_systems::SystemEntry;
 use whitewater_systems::bugs::SYSTEM;
 
-/// Systems that are only included in builds with the feature of the same name.
+/// Systems that are compiled in only if the Cargo feature of the same name is enabled.
 pub(super) const OPTIONAL_SYSTEMS: [&str; 2] = ["raft-rs", "raftbare"];
 
 /// The system that the command line names, or else the project file, or else the default of this executable.
@@ -17,27 +17,27 @@ pub(super) const OPTIONAL_SYSTEMS: [&str; 2] = ["raft-rs", "raftbare"];
 pub(crate) fn select_system<'a>(
     args: &OverrideArgs,
     systems: &'a [SystemEntry],
-) -> Result<&'a SystemEntry, Error> {
+) -> Result<&'a SystemEntry, CliError> {
     let project = args.project.as_deref().filter(|_| args.system.is_none());
-    let requested = args.system.as_deref().or_else(|| project?.system_name());
-    let name = requested.unwrap_or(SYSTEM);
-    let found = systems.iter().find(|system| system.name == name);
-    found.or(systems.first().filter(|_| requested.is_none())).ok_or_else(|| {
-        let message = no_such_system(name, systems);
-        let help = match nearest(name, systems.iter().map(|system| system.name)) {
+    let requested_name = args.system.as_deref().or_else(|| project?.system_name());
+    let name = requested_name.unwrap_or(SYSTEM);
+    let named_system = systems.iter().find(|system| system.name == name);
+    named_system.or(systems.first().filter(|_| requested_name.is_none())).ok_or_else(|| {
+        let message = unknown_system_message(name, systems);
+        let help = match closest_match(name, systems.iter().map(|system| system.name)) {
             Some(suggestion) => format!("did you mean `{suggestion}`?"),
             None => "a Rust adapter has its own executable: use `cargo run --` in place of `whitewater`"
                 .to_owned(),
         };
         match project {
-            Some(project) => Error::diagnostics([project.error("system", &message, Some(help))]),
-            None => Error::usage(message),
+            Some(project) => CliError::diagnostics([project.error_at_key("system", &message, Some(help))]),
+            None => CliError::usage(message),
         }
     })
 }
 
 /// The message for an unknown system. It lists the available ones.
-pub(crate) fn no_such_system(name: &str, systems: &[SystemEntry]) -> String {
+pub(crate) fn unknown_system_message(name: &str, systems: &[SystemEntry]) -> String {
     let names: Vec<&str> = systems.iter().map(|system| system.name).collect();
     let feature_hint = match OPTIONAL_SYSTEMS.contains(&name) {
         true => format!("; to add it, build with `--features {name}`"),

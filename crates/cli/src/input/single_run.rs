@@ -1,8 +1,10 @@
-//! Selects a single run of a file: its seed and its system.
+//! Prepares a single run of a scenario file, by choosing the seed and the system under test.
 
-use crate::error::Error;
+use crate::error::CliError;
 use crate::input::load::LoadedScenario;
-use crate::input::systems::{find_system, no_such_system, require_support, unsupported_message};
+use crate::input::systems::{
+    find_system, require_system_support, unknown_system_message, unsupported_message,
+};
 use std::slice;
 use whitewater_campaign::batch::{Batch, Overrides};
 use whitewater_campaign::seeds::SeedRange;
@@ -10,11 +12,12 @@ use whitewater_report::subject::{CommandOptions, Subject};
 use whitewater_scenario::scenario::Seeds;
 use whitewater_systems::SystemEntry;
 
-/// The seed of the run: a fixed seed of the scenario, or else the requested one, or else the default of the scenario.
-pub(crate) fn seed(loaded: &LoadedScenario, requested: Option<u64>) -> u64 {
-    match loaded.scenario.seeds() {
+/// Chooses the seed of the run: the scenario's fixed seed, else the requested seed, else the
+/// scenario's default.
+pub(crate) fn select_seed(loaded_scenario: &LoadedScenario, requested_seed: Option<u64>) -> u64 {
+    match loaded_scenario.scenario.seeds() {
         Seeds::Fixed(seed) => seed,
-        Seeds::Free(default) => requested.or(default).unwrap_or(1),
+        Seeds::Free(default_seed) => requested_seed.or(default_seed).unwrap_or(1),
     }
 }
 
@@ -23,36 +26,38 @@ pub(crate) fn seed(loaded: &LoadedScenario, requested: Option<u64>) -> u64 {
 /// # Errors
 ///
 /// Returns an error if the system does not exist, or does not support the scenario.
-pub(crate) fn batch<'a>(
-    loaded: &'a LoadedScenario,
+pub(crate) fn prepare_run<'a>(
+    loaded_scenario: &'a LoadedScenario,
     seed: u64,
     overrides: &'a Overrides,
     program: &str,
     systems: &[SystemEntry],
-) -> Result<Batch<'a>, Error> {
-    let scenario = &loaded.scenario;
-    if let Some(reason) = &loaded.skip_reason {
-        return Err(usage_error(loaded, reason));
+) -> Result<Batch<'a>, CliError> {
+    let scenario = &loaded_scenario.scenario;
+    if let Some(reason) = &loaded_scenario.skip_reason {
+        return Err(usage_error(loaded_scenario, reason));
     }
-    require_support(slice::from_ref(loaded), overrides, program, systems)?;
-    let declared = scenario.plan(seed).system.name;
-    let name = overrides.system.as_deref().unwrap_or(&declared);
-    let runner =
-        find_system(name, systems).ok_or_else(|| usage_error(loaded, &no_such_system(name, systems)))?;
+    require_system_support(slice::from_ref(loaded_scenario), overrides, program, systems)?;
+    let declared_system = scenario.plan(seed).system.name;
+    let name = overrides.system.as_deref().unwrap_or(&declared_system);
+    let runner = find_system(name, systems)
+        .ok_or_else(|| usage_error(loaded_scenario, &unknown_system_message(name, systems)))?;
     let batch = Batch { scenario, seeds: SeedRange::single(seed), overrides, runner };
     match batch.unsupported_reason() {
-        Some(refusal) => Err(usage_error(loaded, &unsupported_message(refusal, &batch, program))),
+        Some(unsupported) => {
+            Err(usage_error(loaded_scenario, &unsupported_message(unsupported, &batch, program)))
+        }
         None => Ok(batch),
     }
 }
 
 /// Describes the run for reports.
-pub(crate) fn subject(loaded: &LoadedScenario, seed: u64, options: CommandOptions) -> Subject {
-    let LoadedScenario { name, file, scenario, .. } = loaded.clone();
+pub(crate) fn scenario_info(loaded_scenario: &LoadedScenario, seed: u64, options: CommandOptions) -> Subject {
+    let LoadedScenario { name, file, scenario, .. } = loaded_scenario.clone();
     Subject { name, file, scenario, seeds: SeedRange::single(seed), fixed: false, asked: options }
 }
 
-/// The error that says why a file cannot be run.
-pub(crate) fn usage_error(loaded: &LoadedScenario, reason: &str) -> Error {
-    Error::usage(format!("{}: {reason}", loaded.file))
+/// Returns a usage error that gives the reason why a scenario file cannot be run.
+pub(crate) fn usage_error(loaded_scenario: &LoadedScenario, reason: &str) -> CliError {
+    CliError::usage(format!("{}: {reason}", loaded_scenario.file))
 }

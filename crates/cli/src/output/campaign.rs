@@ -2,9 +2,9 @@
 
 use crate::args::choices::RunFormat;
 use crate::args::{GithubEnv, GlobalArgs};
-use crate::error::Error;
+use crate::error::CliError;
 use crate::exit::Exit;
-use crate::output::{Output, print_early};
+use crate::output::{Output, print_and_silence};
 use std::time::Instant;
 use whitewater_campaign::group::FailureGroup;
 use whitewater_report::campaign_lines::FailedRun;
@@ -16,15 +16,13 @@ use whitewater_report::{campaign_lines, junit};
 
 /// The results of a campaign, and how to write them.
 pub(crate) struct CampaignOutput<'a> {
-    /// The results.
     pub(crate) report: &'a TestReport,
-    /// The options that all commands share.
-    pub(crate) common: &'a GlobalArgs,
+    pub(crate) global_args: &'a GlobalArgs,
     /// The format for standard output.
     pub(crate) format: RunFormat,
     /// The exit code of the command.
-    pub(crate) exit: Exit,
-    /// The values that depend on the machine and the time.
+    pub(crate) exit_code: Exit,
+    /// The report values that vary between invocations: version, thread count and elapsed time.
     pub(crate) env: Env,
 }
 
@@ -33,76 +31,90 @@ impl CampaignOutput<'_> {
     ///
     /// # Errors
     ///
-    /// Returns an error if that fails.
-    pub(crate) fn print(&self, mut output: Output) -> Result<(), Error> {
+    /// Returns an error if the results cannot be written.
+    pub(crate) fn print(&self, mut output: Output) -> Result<(), CliError> {
         match self.format {
             RunFormat::Human => {
                 let verbosity = Verbosity::from_flags(
-                    self.common.quiet,
-                    self.common.verbose,
+                    self.global_args.quiet,
+                    self.global_args.verbose,
                     self.report.record.subjects.len(),
                 );
                 output.write_styled(&self.report.render(verbosity));
             }
-            RunFormat::Json => output.text(&self.report.document(self.exit.code(), Some(self.env.clone()))),
-            RunFormat::Ndjson => self.ndjson_lines().for_each(|line| output.text(&line)),
-            RunFormat::Junit => output.text(&junit::report(self.report)),
-            RunFormat::Github => output.text(&self.common.github.document(self.report)),
+            RunFormat::Json => {
+                output.write_text(&self.report.document(self.exit_code.code(), Some(self.env.clone())))
+            }
+            RunFormat::Ndjson => self.ndjson_lines().for_each(|line| output.write_text(&line)),
+            RunFormat::Junit => output.write_text(&junit::report(self.report)),
+            RunFormat::Github => output.write_text(&self.global_args.github.format_report(self.report)),
         }
-        finish_report(output, self.format, &self.common.github, self.report)
+        finish_report(output, self.format, &self.global_args.github, self.report)
     }
 
-    /// The lines of JSON after those of [`LiveOutput`]: one for each scenario, one for each group of failures, and the end.
+    /// Returns the NDJSON lines that follow the streamed lines of [`NdjsonStream`]: one per scenario,
+    /// one per failure group, and a final summary line.
     fn ndjson_lines(&self) -> impl Iterator<Item = String> {
         let results = self.report.record.results().into_iter();
-        let scenarios = results.map(|(subject, summary)| campaign_lines::scenario_line(subject, summary));
-        let groups = self.report.record.groups.iter().map(campaign_lines::group_line);
-        let end = CommandSummary::from_report(self.report, false, self.exit.code(), self.env.clone());
-        scenarios.chain(groups).chain([campaign_lines::end_line(end)])
+        let scenario_lines =
+            results.map(|(scenario_info, summary)| campaign_lines::scenario_line(scenario_info, summary));
+        let group_lines = self.report.record.groups.iter().map(campaign_lines::group_line);
+        let command_summary =
+            CommandSummary::from_report(self.report, false, self.exit_code.code(), self.env.clone());
+        scenario_lines.chain(group_lines).chain([campaign_lines::end_line(command_summary)])
     }
 }
 
-/// Ends the output of a report, and passes the report to GitHub Actions even if that output failed.
+/// Finishes writing a report, then publishes the report to GitHub Actions, even if the writing
+/// failed.
 pub(crate) fn finish_report(
     output: Output,
     format: RunFormat,
     github: &GithubEnv,
     report: &TestReport,
-) -> Result<(), Error> {
+) -> Result<(), CliError> {
     let stdout_is_structured = format != RunFormat::Human && output.is_stdout();
-    let written = output.finish_result();
-    // Both errors are printed, and the first decides the exit code.
-    written.and(github.publish(stdout_is_structured, report).map_err(print_early))
+    let write_result = output.finish_result();
+    // If writing and publishing both fail, both errors are printed, and the write error decides the
+    // exit code.
+    write_result.and(github.publish(stdout_is_structured, report).map_err(print_and_silence))
 }
 
 /// Streams NDJSON lines while a campaign runs, if that is the requested format.
-pub(crate) struct LiveOutput<'a> {
-    subjects: Vec<&'a Subject>,
+pub(crate) struct NdjsonStream<'a> {
+    scenarios: Vec<&'a Subject>,
     output: Option<&'a mut Output>,
 }
 
-impl<'a> LiveOutput<'a> {
+impl<'a> NdjsonStream<'a> {
     /// Writes the opening line, which lists the scenarios.
-    pub(crate) fn begin(subjects: Vec<&'a Subject>, format: RunFormat, output: &'a mut Output) -> Self {
+    pub(crate) fn begin(scenarios: Vec<&'a Subject>, format: RunFormat, output: &'a mut Output) -> Self {
         let mut output = Some(output).filter(|_| format == RunFormat::Ndjson);
-        let header = || campaign_lines::begin_line(subjects.iter().copied());
-        output.iter_mut().for_each(|output| output.text(&header()));
-        Self { subjects, output }
+        let header_line = || campaign_lines::begin_line(scenarios.iter().copied());
+        output.iter_mut().for_each(|output| output.write_text(&header_line()));
+        Self { scenarios, output }
     }
 
-    /// Writes the line about a failure.
+    /// Writes the NDJSON line that announces a failed run.
     pub(crate) fn report_failure(&mut self, failure: &FailureGroup) {
-        let subject = self.subjects.iter().find(|subject| subject.file == failure.scenario);
-        if let (Some(output), Some(subject)) = (&mut self.output, subject) {
+        let scenario_info =
+            self.scenarios.iter().find(|scenario_info| scenario_info.file == failure.scenario);
+        if let (Some(output), Some(scenario_info)) = (&mut self.output, scenario_info) {
             let FailureGroup { seed, property, step, .. } = *failure;
             let capsule = failure.capsule.as_deref();
-            output.text(&campaign_lines::failed_line(FailedRun { subject, seed, property, step, capsule }));
+            output.write_text(&campaign_lines::failed_line(FailedRun {
+                subject: scenario_info,
+                seed,
+                property,
+                step,
+                capsule,
+            }));
         }
     }
 }
 
 /// Collects the machine-dependent values of a report: version, threads and elapsed time.
-pub(crate) fn run_env(threads: usize, started: Instant) -> Env {
-    let elapsed_ms = u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX);
+pub(crate) fn run_env(threads: usize, start_time: Instant) -> Env {
+    let elapsed_ms = u64::try_from(start_time.elapsed().as_millis()).unwrap_or(u64::MAX);
     Env { version: env!("CARGO_PKG_VERSION"), threads, elapsed_ms }
 }

@@ -1,6 +1,7 @@
-//! Stores the capsules of a campaign. A saved capsule that still reproduces is never replaced by a larger one.
+//! Stores a campaign's capsules (saved failing runs). A saved capsule that still reproduces is
+//! never replaced by a larger one.
 
-use crate::files::read_generated;
+use crate::files::read_generated_file;
 use crate::output::report_folder::ReportFolder;
 use std::collections::BTreeMap;
 use std::io;
@@ -8,73 +9,86 @@ use std::path::Path;
 use whitewater_campaign::group::FailureGroup;
 use whitewater_scenario::scenario::{Scenario, Seeds};
 
-/// The sort key of a capsule: shrunk ones first, then by the step of the failure, then by seed.
+/// Orders saved failing runs by size: shrunk runs first, then by the step of the failure, then by
+/// seed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct CapsuleSize {
     is_unshrunk: bool,
-    step: u64,
+    failure_step: u64,
     seed: u64,
 }
 
 impl CapsuleSize {
-    /// The size of a capsule. Any other text counts as larger than every capsule.
-    pub(crate) fn of(text: &str) -> Self {
+    /// Computes the size of a saved failing run from its file contents. Text that is not such a run
+    /// counts as larger than any run.
+    pub(crate) fn of_capsule_text(text: &str) -> Self {
         let scenario = Scenario::parse("capsule", text).ok();
         match scenario.as_ref().map(|scenario| (scenario.recorded_failure(), scenario.seeds())) {
             Some((Some(failure), Seeds::Fixed(seed))) => {
-                Self { is_unshrunk: failure.shrunk_from.is_none(), step: failure.step, seed }
+                Self { is_unshrunk: failure.shrunk_from.is_none(), failure_step: failure.step, seed }
             }
-            Some(_) | None => Self { is_unshrunk: true, step: u64::MAX, seed: u64::MAX },
+            Some(_) | None => Self { is_unshrunk: true, failure_step: u64::MAX, seed: u64::MAX },
         }
     }
 }
 
-/// A saved capsule that only a smaller one may replace.
+/// A capsule (saved failing run) whose file may be overwritten only by a smaller failing run.
 #[derive(Clone, Debug)]
 pub(crate) struct ProtectedCapsule {
     pub(crate) size: CapsuleSize,
-    /// The file that replays its failure on the current system.
+    /// The path of the file that reproduces the failure on the current system under test.
     pub(crate) path: String,
-    /// Whether a larger capsule is shrunk before it is compared. A resumed campaign does that with its own failures,
-    /// because it may have been killed while it was shrinking them.
-    pub(crate) is_provisional: bool,
+    /// Whether a larger new failing run is shrunk first, and only then compared with this saved run.
+    /// Set for the failures that a resumed campaign saved earlier, because their shrinking may have
+    /// been interrupted.
+    pub(crate) compare_after_shrinking: bool,
 }
 
-/// The capsules in a campaign folder.
+/// The capsules (saved failing runs) in a campaign's report folder.
 #[derive(Clone, Debug)]
 pub(crate) struct CapsuleStore {
     pub(crate) folder: ReportFolder,
-    /// The protected capsules, by file name.
-    pub(crate) protected: BTreeMap<String, ProtectedCapsule>,
+    /// The saved failing runs that only a smaller run may overwrite, by file name.
+    pub(crate) protected_capsules: BTreeMap<String, ProtectedCapsule>,
 }
 
 impl CapsuleStore {
-    /// Stores a capsule unless a smaller one is saved. Returns the path of the capsule to shrink and to show.
+    /// Saves a failing run under `name`, unless a smaller protected run has that name. Returns the
+    /// path of the file to shrink and to show in the report.
     pub(crate) fn store(&self, name: &str, text: &str) -> io::Result<String> {
-        match self.protected.get(name).filter(|saved| saved.size < CapsuleSize::of(text)) {
+        match self
+            .protected_capsules
+            .get(name)
+            .filter(|protected_capsule| protected_capsule.size < CapsuleSize::of_capsule_text(text))
+        {
             None => self.folder.save_capsule(name, text),
-            Some(saved) if saved.is_provisional => self.folder.save_side_copy(name, text),
-            Some(saved) => Ok(saved.path.clone()),
+            Some(protected_capsule) if protected_capsule.compare_after_shrinking => {
+                self.folder.save_separate_copy(name, text)
+            }
+            Some(protected_capsule) => Ok(protected_capsule.path.clone()),
         }
     }
 
-    /// After shrinking, compares the capsule of a group with the saved one again, and keeps the smaller.
-    pub(crate) fn keep_smaller(&self, group: &mut FailureGroup) -> io::Result<()> {
+    /// Compares a failure group's shrunk run with the protected run of the same name, and keeps the
+    /// smaller.
+    pub(crate) fn keep_smaller_capsule(&self, group: &mut FailureGroup) -> io::Result<()> {
         let Some(path) = group.capsule.clone() else { return Ok(()) };
         let name = file_name(&path);
-        let is_side_copy = Path::new(&path) != self.folder.failures().join(&name);
-        let Some(saved) = self.protected.get(&name).filter(|_| is_side_copy) else { return Ok(()) };
-        let text = read_generated(path.as_ref())?;
-        if group.shrunk.is_some() && CapsuleSize::of(&text) <= saved.size {
+        let is_separate_copy = Path::new(&path) != self.folder.failures_dir().join(&name);
+        let Some(protected_capsule) = self.protected_capsules.get(&name).filter(|_| is_separate_copy) else {
+            return Ok(());
+        };
+        let text = read_generated_file(path.as_ref())?;
+        if group.shrunk.is_some() && CapsuleSize::of_capsule_text(&text) <= protected_capsule.size {
             group.capsule = Some(self.folder.save_capsule(&name, &text)?);
-        } else if path != saved.path {
-            (group.capsule, group.shrunk) = (Some(saved.path.clone()), None);
+        } else if path != protected_capsule.path {
+            (group.capsule, group.shrunk) = (Some(protected_capsule.path.clone()), None);
         }
         Ok(())
     }
 }
 
-/// The last part of the path of a capsule.
+/// Returns the last component of a path, as a string.
 pub(crate) fn file_name(path: impl AsRef<Path>) -> String {
     path.as_ref().file_name().unwrap_or_default().to_string_lossy().into_owned()
 }

@@ -1,44 +1,44 @@
 //! The destination of output bytes: a stream, or a buffered file that is written at the end.
 
-use crate::atomic_file::{probe, write};
+use crate::atomic_file::{check_writable, write};
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-/// The largest number of links to follow.
+/// The max length of a chain of symbolic links to follow.
 const MAX_SYMLINKS: usize = 40;
 
-/// A destination for bytes.
-pub(crate) enum Destination {
+/// Where output is written: a stream, or a file that is buffered until the end.
+pub(crate) enum OutputDestination {
     /// Written immediately: standard output, a device or a pipe.
     Stream(Box<dyn Write>),
     /// Buffered in memory, and written to a file at the end.
     BufferedFile {
         /// The path of the file, with all links resolved.
         file: PathBuf,
-        /// The bytes so far.
+        /// The output buffered so far.
         bytes: Vec<u8>,
     },
 }
 
-impl Destination {
-    /// Opens standard output or `file`. A device or a pipe is written directly. For a symbolic link, its
-    /// target is written.
+impl OutputDestination {
+    /// Opens `file`, or standard output for `None`. A device or a pipe is written directly. For a
+    /// symbolic link, the link's target is written.
     ///
     /// # Errors
     ///
-    /// Returns an error if it cannot be opened, or its folder cannot be written to.
+    /// Returns an error if the file cannot be opened, or if its folder is not writable.
     pub(crate) fn open(file: Option<&Path>) -> io::Result<Self> {
         let Some(file) = file else { return Ok(Self::Stream(Box::new(io::stdout()))) };
         if fs::metadata(file).is_ok_and(|metadata| !metadata.is_file()) {
             return Ok(Self::Stream(Box::new(File::options().write(true).open(file)?)));
         }
         let file = resolve_symlinks(file)?;
-        probe(&file)?;
+        check_writable(&file)?;
         Ok(Self::BufferedFile { file, bytes: Vec::new() })
     }
 
-    /// Adds bytes.
+    /// Writes bytes to the stream, or appends them to the file's buffer.
     ///
     /// # Errors
     ///
@@ -50,11 +50,11 @@ impl Destination {
         }
     }
 
-    /// Writes the file.
+    /// Writes the buffered output to the file. Does nothing for a stream.
     ///
     /// # Errors
     ///
-    /// Returns an error if that fails. No partial file is left.
+    /// Returns an error if the file cannot be written. No partial file is left behind.
     pub(crate) fn finish(self) -> io::Result<()> {
         match self {
             Self::BufferedFile { file, bytes } => write(&file, bytes),

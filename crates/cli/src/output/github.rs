@@ -1,10 +1,10 @@
 //! Support for GitHub Actions, which reads annotations from standard output and a job summary from a file.
 
 use crate::args::GithubEnv;
-use crate::args::choices::Color;
-use crate::error::Error;
+use crate::args::choices::ColorMode;
+use crate::error::CliError;
 use crate::output::report_folder::normalized_components;
-use crate::output::{Output, report_write_error};
+use crate::output::{Output, write_error};
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::Path;
@@ -13,40 +13,43 @@ use whitewater_report::{github, markdown};
 
 impl GithubEnv {
     /// The output of `--format github`: the annotations and the result.
-    pub(crate) fn document(&self, report: &TestReport) -> String {
-        self.annotations(report) + &github::result_notice(report)
+    pub(crate) fn format_report(&self, report: &TestReport) -> String {
+        self.format_annotations(report) + &github::result_notice(report)
     }
 
-    fn annotations(&self, report: &TestReport) -> String {
-        github::report_at(report, |file| self.workspace_relative(file).unwrap_or_else(|| file.to_owned()))
+    fn format_annotations(&self, report: &TestReport) -> String {
+        github::report_with_paths(report, |file| {
+            self.workspace_relative_path(file).unwrap_or_else(|| file.to_owned())
+        })
     }
 
-    /// The path of a file relative to the root of the repository. `None` if the file is outside. GitHub resolves
-    /// relative paths from there, but a job may run in a subfolder.
-    fn workspace_relative(&self, file: &str) -> Option<String> {
-        let root = normalized_components(&self.workspace.as_ref()?.canonicalize().ok()?);
+    /// Returns a file's path relative to the repository root, or `None` if the file is outside the
+    /// repository. GitHub resolves annotation paths from the root, even if the job runs in a
+    /// subfolder.
+    fn workspace_relative_path(&self, file: &str) -> Option<String> {
+        let workspace_root = normalized_components(&self.workspace_dir.as_ref()?.canonicalize().ok()?);
         let file = normalized_components(&std::path::absolute(file).ok()?);
-        Some(file.strip_prefix(root.as_slice())?.join("/"))
+        Some(file.strip_prefix(workspace_root.as_slice())?.join("/"))
     }
 
-    /// Writes the annotations and the job summary. If `stdout_is_structured`, standard output is machine-readable, so
-    /// annotations are omitted.
+    /// Writes the GitHub annotations and the job summary. Annotations are omitted if
+    /// `stdout_is_structured`, because they would corrupt machine-readable output.
     ///
     /// # Errors
     ///
-    /// Returns an error if something cannot be written.
-    pub(crate) fn publish(&self, stdout_is_structured: bool, report: &TestReport) -> Result<(), Error> {
-        if self.annotations && !stdout_is_structured {
-            let mut output = Output::open(None, Color::Never)?;
-            output.text(&self.annotations(report));
+    /// Returns an error if the annotations or the job summary cannot be written.
+    pub(crate) fn publish(&self, stdout_is_structured: bool, report: &TestReport) -> Result<(), CliError> {
+        if self.emit_annotations && !stdout_is_structured {
+            let mut output = Output::open(None, ColorMode::Never)?;
+            output.write_text(&self.format_annotations(report));
             output.finish()?;
         }
-        let Some(file) = &self.summary else { return Ok(()) };
+        let Some(file) = &self.step_summary_file else { return Ok(()) };
         let existing_len = fs::metadata(file).map_or(0, |metadata| metadata.len());
-        let available =
+        let available_bytes =
             markdown::MAX_SUMMARY_BYTES.saturating_sub(usize::try_from(existing_len).unwrap_or(usize::MAX));
-        let text = markdown::report_within(report, available);
-        append(file, &text).map_err(|error| report_write_error(&file.display().to_string(), &error))
+        let text = markdown::report_within(report, available_bytes);
+        append(file, &text).map_err(|error| write_error(&file.display().to_string(), &error))
     }
 }
 

@@ -1,6 +1,7 @@
 //! Writes results to standard output or to a file, with or without colours.
 //!
-//! If the reader closes a pipe early, that is not an error. Any other error is kept and reported once, at the end.
+//! A pipe that the reader closes early is not treated as an error. Any other write error is
+//! remembered and reported once, when the output is finished.
 
 pub(crate) mod campaign;
 pub(crate) mod capsule_store;
@@ -11,11 +12,11 @@ pub(crate) mod progress;
 pub(crate) mod report_folder;
 pub(crate) mod wrap;
 
-use crate::args::choices::Color;
-use crate::error::Error;
+use crate::args::choices::ColorMode;
+use crate::error::CliError;
 use crate::exit::Exit;
 use crate::files::{is_input_file, is_stdio};
-use crate::output::destination::Destination;
+use crate::output::destination::OutputDestination;
 use anstream::stream::RawStream;
 use anstream::{AutoStream, ColorChoice};
 use anstyle::AnsiColor;
@@ -28,48 +29,55 @@ use whitewater_report::styled::{Style, StyledText};
 
 /// The destination of the results.
 pub(crate) struct Output {
-    destination: Destination,
-    color: bool,
-    /// The width of the terminal in columns, if it is one.
-    width: Option<usize>,
-    /// The first error.
-    error: Option<io::Error>,
+    destination: OutputDestination,
+    use_color: bool,
+    /// The width of the terminal in columns. `None` if the output is not a terminal.
+    terminal_width: Option<usize>,
+    /// The first write error. Once it is set, further output is dropped.
+    first_error: Option<io::Error>,
     /// The name of the destination in error messages.
-    name: String,
+    display_name: String,
     is_stdout: bool,
 }
 
 impl Output {
-    /// Opens standard output, which `-` also stands for, or `file`.
+    /// Opens `file` for writing. `None` and `-` both mean standard output.
     ///
     /// # Errors
     ///
     /// Returns an error if the file cannot be written.
-    pub(crate) fn open(file: Option<&Path>, color: Color) -> Result<Self, Error> {
+    pub(crate) fn open(file: Option<&Path>, color: ColorMode) -> Result<Self, CliError> {
         let file = file.filter(|file| !is_stdio(file));
         let name = file.map_or("standard output".to_owned(), |file| file.display().to_string());
-        let destination = Destination::open(file).map_err(|error| report_write_error(&name, &error))?;
-        let color = match color {
-            Color::Always => true,
-            Color::Never => false,
-            Color::Auto => file.is_none() && is_colored(&io::stdout()),
+        let destination = OutputDestination::open(file).map_err(|error| write_error(&name, &error))?;
+        let use_color = match color {
+            ColorMode::Always => true,
+            ColorMode::Never => false,
+            ColorMode::Auto => file.is_none() && is_colored(&io::stdout()),
         };
-        let width = if file.is_none() { wrap::width() } else { None };
-        Ok(Self { destination, color, width, error: None, name, is_stdout: file.is_none() })
+        let terminal_width = if file.is_none() { wrap::terminal_width() } else { None };
+        Ok(Self {
+            destination,
+            use_color,
+            terminal_width,
+            first_error: None,
+            display_name: name,
+            is_stdout: file.is_none(),
+        })
     }
 
     /// Writes styled text, wrapping lines that are too long for the terminal.
-    pub(crate) fn write_styled(&mut self, write_styled: &StyledText) {
-        let wrapped = self.width.map(|width| wrap::fit_to_width(write_styled, width));
-        let styled = wrapped.as_ref().unwrap_or(write_styled);
-        let text = if self.color { to_ansi(styled) } else { styled.to_string() };
-        self.text(&escape_ci_commands(&text));
+    pub(crate) fn write_styled(&mut self, styled_text: &StyledText) {
+        let wrapped_text = self.terminal_width.map(|width| wrap::fit_to_width(styled_text, width));
+        let final_text = wrapped_text.as_ref().unwrap_or(styled_text);
+        let text = if self.use_color { to_ansi(final_text) } else { final_text.to_string() };
+        self.write_text(&escape_ci_commands(&text));
     }
 
-    /// Writes text without changes.
-    pub(crate) fn text(&mut self, text: &str) {
-        if self.error.is_none() {
-            self.error = self.destination.write(text.as_bytes()).err();
+    /// Writes text as is, without wrapping, colouring or escaping.
+    pub(crate) fn write_text(&mut self, text: &str) {
+        if self.first_error.is_none() {
+            self.first_error = self.destination.write(text.as_bytes()).err();
         }
     }
 
@@ -78,81 +86,82 @@ impl Output {
         self.is_stdout
     }
 
-    /// Returns true after an error. More output would be lost.
+    /// Returns true if a write has failed, so that any further output would be lost.
     pub(crate) fn is_closed(&self) -> bool {
-        self.error.is_some()
+        self.first_error.is_some()
     }
 
-    /// Returns true after an error that decides the exit code. A closed pipe does not.
-    pub(crate) fn has_failed(&self) -> bool {
-        self.error.as_ref().is_some_and(|error| error.kind() != ErrorKind::BrokenPipe)
+    /// Returns true if a write has failed for any reason other than a closed pipe.
+    pub(crate) fn has_write_error(&self) -> bool {
+        self.first_error.as_ref().is_some_and(|error| error.kind() != ErrorKind::BrokenPipe)
     }
 
     /// Ends the output. Returns the first error, if there was one.
-    pub(crate) fn finish(self) -> Result<(), Error> {
-        let Self { destination, error, name, .. } = self;
-        let written = error.map_or_else(|| destination.finish(), Err);
-        match written {
-            Err(error) if error.kind() != ErrorKind::BrokenPipe => Err(report_write_error(&name, &error)),
+    pub(crate) fn finish(self) -> Result<(), CliError> {
+        let Self { destination, first_error: error, display_name: name, .. } = self;
+        let write_result = error.map_or_else(|| destination.finish(), Err);
+        match write_result {
+            Err(error) if error.kind() != ErrorKind::BrokenPipe => Err(write_error(&name, &error)),
             Ok(()) | Err(_) => Ok(()),
         }
     }
 
-    /// Like [`Output::finish`], for a test result. If the file cannot be written, removes any earlier
-    /// result from it.
-    pub(crate) fn finish_result(self) -> Result<(), Error> {
-        let file = if let Destination::BufferedFile { file, .. } = &self.destination {
+    /// Like [`Output::finish`], but for test results. If the output file cannot be written, deletes
+    /// the file, so that an earlier result is not mistaken for the current one.
+    pub(crate) fn finish_result(self) -> Result<(), CliError> {
+        let file = if let OutputDestination::BufferedFile { file, .. } = &self.destination {
             Some(file.clone())
         } else {
             None
         };
-        // The error precedes any warning about the earlier result.
+        // Print the write error first, before any warning about failing to delete the stale file.
         self.finish()
-            .map_err(print_early)
-            .inspect_err(|_| file.iter().for_each(|file| invalidate::discard(file)))
+            .map_err(print_and_silence)
+            .inspect_err(|_| file.iter().for_each(|file| invalidate::remove_stale_result(file)))
     }
 
     /// Ends the output. Returns `exit` if there was no error.
-    pub(crate) fn finish_with(self, exit: Exit) -> Result<Exit, Error> {
+    pub(crate) fn finish_with(self, exit: Exit) -> Result<Exit, CliError> {
         self.finish().map(|()| exit)
     }
 }
 
-/// Prints a message to standard error, without control characters. An error here is ignored, because it could not be
-/// reported.
+/// Prints a message to standard error, with control characters removed. A write error is ignored,
+/// because there is nowhere to report it.
 pub(crate) fn eprint(message: impl Display) {
     let _ = writeln!(io::stderr(), "{}", escape_ci_commands(&sanitize(message.to_string())));
 }
 
-/// Prints an error and returns its exit code. Only for an error that is not passed on.
-pub(crate) fn print_error(error: Error) -> Exit {
+/// Prints an error and returns its exit code. Use this only where the error is not propagated
+/// further.
+pub(crate) fn print_error(error: CliError) -> Exit {
     error.render().into_iter().for_each(eprint);
-    error.exit()
+    error.exit_code()
 }
 
 /// Prints an error that must precede further output. The returned error has only the exit code, so nothing is printed
 /// twice.
-pub(crate) fn print_early(error: Error) -> Error {
-    Error::silent(print_error(error))
+pub(crate) fn print_and_silence(error: CliError) -> CliError {
+    CliError::silent(print_error(error))
 }
 
 /// Returns true if a stream gets colours by default. `CLICOLOR_FORCE=0` must not force colours, although anstream
 /// treats it as if it did.
 pub(crate) fn is_colored(stream: &impl RawStream) -> bool {
-    let env_is = |name, value| env::var_os(name).is_some_and(|actual| actual == value);
+    let env_is = |name, value| env::var_os(name).is_some_and(|actual_value| actual_value == value);
     let supports_color = || stream.is_terminal() && !env_is("CLICOLOR", "0") && !env_is("TERM", "dumb");
     AutoStream::choice(stream) != ColorChoice::Never && (!env_is("CLICOLOR_FORCE", "0") || supports_color())
 }
 
-/// Checks that the output does not overwrite a scenario that the command reads.
+/// Checks that the output file is not one of the scenarios that the command reads.
 ///
 /// # Errors
 ///
-/// Returns an error if it does.
-pub(crate) fn protect_inputs(file: Option<&Path>, inputs: &[PathBuf]) -> Result<(), Error> {
+/// Returns an error if writing the output would overwrite an input scenario.
+pub(crate) fn refuse_to_overwrite_input(file: Option<&Path>, inputs: &[PathBuf]) -> Result<(), CliError> {
     match file.filter(|file| !is_stdio(file) && is_input_file(file, inputs)) {
         None => Ok(()),
-        Some(file) => Err(Error::usage(format!(
+        Some(file) => Err(CliError::usage(format!(
             "refusing to overwrite {}: it is an input of this command",
             file.display()
         ))),
@@ -160,30 +169,30 @@ pub(crate) fn protect_inputs(file: Option<&Path>, inputs: &[PathBuf]) -> Result<
 }
 
 /// The error for a failed write. A closed pipe ends the command silently, with exit code 0.
-pub(crate) fn report_write_error(name: &str, error: &io::Error) -> Error {
+pub(crate) fn write_error(name: &str, error: &io::Error) -> CliError {
     if error.kind() == ErrorKind::BrokenPipe {
-        return Error::silent(Exit::Held);
+        return CliError::silent(Exit::Held);
     }
-    Error::new(Exit::Output, format!("cannot write {name}: {error}"))
+    CliError::new(Exit::Output, format!("cannot write {name}: {error}"))
 }
 
 /// Adds a backslash to text that a CI runner would execute: `::` at the start of a line, even an indented one,
 /// and `##[` or `##vso[` anywhere.
 pub(crate) fn escape_ci_commands(text: &str) -> String {
-    let mut escaped = String::with_capacity(text.len());
+    let mut escaped_text = String::with_capacity(text.len());
     for line in text.split_inclusive('\n') {
         let (indent, rest) = line.split_at(line.len() - line.trim_start().len());
-        escaped.extend([indent, if rest.starts_with("::") { "\\" } else { "" }, rest]);
+        escaped_text.extend([indent, if rest.starts_with("::") { "\\" } else { "" }, rest]);
     }
-    escaped.replace("##[", "##\\[").replace("##vso[", "##vso\\[")
+    escaped_text.replace("##[", "##\\[").replace("##vso[", "##vso\\[")
 }
 
-fn to_ansi(styled: &StyledText) -> String {
-    let paint = |(style, text): (Style, &str)| {
+fn to_ansi(styled_text: &StyledText) -> String {
+    let colorize_span = |(style, text): (Style, &str)| {
         let style = ansi_style(style);
         format!("{style}{text}{style:#}")
     };
-    styled.spans().map(paint).collect()
+    styled_text.spans().map(colorize_span).collect()
 }
 
 fn ansi_style(style: Style) -> anstyle::Style {

@@ -11,11 +11,13 @@ use whitewater_campaign::fuzz;
 use whitewater_campaign::group::FailureGroup;
 use whitewater_report::format::format_number;
 
-/// The delay before the first progress line. The elapsed time doubles for each later line.
+/// The delay before the first plain progress line. Each later line is printed when the elapsed
+/// time has doubled.
 const FIRST_LINE_DELAY: Duration = Duration::from_secs(2);
 
-/// A campaign that ends sooner than this shows its failures only in its report.
-const FAILURE_DELAY: Duration = Duration::from_millis(500);
+/// Failures are announced live only after the campaign has run this long. A shorter campaign shows
+/// them only in its final report.
+const FAILURE_ANNOUNCEMENT_DELAY: Duration = Duration::from_millis(500);
 
 /// How progress is shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,23 +31,24 @@ pub(crate) enum ProgressKind {
 }
 
 impl ProgressKind {
-    /// The kind that the user requested. A bar falls back to lines without a terminal.
-    pub(crate) fn from_args(common: &GlobalArgs) -> Self {
-        let enabled = match common.progress {
-            ProgressMode::Auto => !common.quiet,
+    /// Returns the progress style that `--progress` and `--quiet` select. Without a terminal, plain
+    /// lines replace the bar.
+    pub(crate) fn from_args(global_args: &GlobalArgs) -> Self {
+        let is_enabled = match global_args.progress {
+            ProgressMode::Auto => !global_args.quiet,
             ProgressMode::Bar | ProgressMode::Plain => true,
             ProgressMode::None => false,
         };
-        match enabled {
+        match is_enabled {
             false => Self::Silent,
-            true if common.progress != ProgressMode::Plain && stderr().is_terminal() => Self::Bar,
+            true if global_args.progress != ProgressMode::Plain && stderr().is_terminal() => Self::Bar,
             true => Self::Lines,
         }
     }
 
-    /// The kind to use for `total` runs. A single run has no progress to show.
-    fn for_runs(total: u128, common: &GlobalArgs) -> Self {
-        if total < 2 { Self::Silent } else { Self::from_args(common) }
+    /// Returns the progress style for `total_runs` runs. No progress is shown for a single run.
+    fn for_runs(total_runs: u128, global_args: &GlobalArgs) -> Self {
+        if total_runs < 2 { Self::Silent } else { Self::from_args(global_args) }
     }
 }
 
@@ -53,7 +56,7 @@ impl ProgressKind {
 pub(crate) enum ProgressDisplay {
     Silent,
     Bar(ProgressBar),
-    /// Prints the next line after this time.
+    /// Prints plain lines. Holds the elapsed time at which the next line is due.
     Lines(Duration),
 }
 
@@ -62,11 +65,12 @@ impl ProgressDisplay {
         Self::with_template(kind, 1_000, "  {bar:20} {wide_msg}")
     }
 
-    fn with_template(kind: ProgressKind, length: u64, template: &str) -> Self {
+    fn with_template(kind: ProgressKind, bar_length: u64, template: &str) -> Self {
         match kind {
             ProgressKind::Silent => Self::Silent,
             ProgressKind::Bar => {
-                let bar = ProgressBar::with_draw_target(Some(length), ProgressDrawTarget::stderr_with_hz(10));
+                let bar =
+                    ProgressBar::with_draw_target(Some(bar_length), ProgressDrawTarget::stderr_with_hz(10));
                 let style = ProgressStyle::with_template(template);
                 Self::Bar(bar.with_style(style.unwrap_or_else(|_| ProgressStyle::default_bar())))
             }
@@ -75,11 +79,11 @@ impl ProgressDisplay {
     }
 
     /// Updates the display with the progress in thousandths, and a lazily built message.
-    pub(crate) fn update(&mut self, elapsed: Duration, permille: u64, message: impl FnOnce() -> String) {
+    pub(crate) fn update(&mut self, elapsed: Duration, done_permille: u64, message: impl FnOnce() -> String) {
         match self {
             Self::Silent => {}
             Self::Bar(bar) => {
-                bar.set_position(permille);
+                bar.set_position(done_permille);
                 bar.set_message(message());
             }
             Self::Lines(_) => self.print_if_due(elapsed, message),
@@ -95,11 +99,11 @@ impl ProgressDisplay {
 
     /// Prints a line if this display uses lines and one is due.
     fn print_if_due(&mut self, elapsed: Duration, message: impl FnOnce() -> String) {
-        if let Self::Lines(next) = self
-            && elapsed >= *next
+        if let Self::Lines(next_line_time) = self
+            && elapsed >= *next_line_time
         {
-            eprint(format_args!("  {}, after {} s", message(), next.as_secs()));
-            *next *= 2;
+            eprint(format_args!("  {}, after {} s", message(), next_line_time.as_secs()));
+            *next_line_time *= 2;
         }
     }
 }
@@ -113,43 +117,47 @@ impl Drop for ProgressDisplay {
 }
 
 /// The progress display of a fixed number of runs.
-pub(crate) struct Progress {
+pub(crate) struct RunProgress {
     display: ProgressDisplay,
-    started: Instant,
+    start_time: Instant,
 }
 
-impl Progress {
-    /// The display for `total` runs.
-    pub(crate) fn new(total: u128, common: &GlobalArgs) -> Self {
+impl RunProgress {
+    /// The display for `total_runs` runs.
+    pub(crate) fn new(total_runs: u128, global_args: &GlobalArgs) -> Self {
         let template = "  {bar:20} {human_pos} of {human_len} runs, eta {eta}{msg}";
-        let length = u64::try_from(total).unwrap_or(u64::MAX);
+        let bar_length = u64::try_from(total_runs).unwrap_or(u64::MAX);
         Self {
-            display: ProgressDisplay::with_template(ProgressKind::for_runs(total, common), length, template),
-            started: Instant::now(),
+            display: ProgressDisplay::with_template(
+                ProgressKind::for_runs(total_runs, global_args),
+                bar_length,
+                template,
+            ),
+            start_time: Instant::now(),
         }
     }
 
     /// Updates the display after a run.
-    pub(crate) fn update(&mut self, done: u128, total: u128, failed: u64) {
+    pub(crate) fn update(&mut self, finished_runs: u128, total_runs: u128, failed_runs: u64) {
         if let ProgressDisplay::Bar(bar) = &self.display {
             // The template formats the counts, so a passing run costs no allocation.
-            if failed > 0 {
-                bar.set_message(format!(", {} failed", format_number(failed)));
+            if failed_runs > 0 {
+                bar.set_message(format!(", {} failed", format_number(failed_runs)));
             }
-            bar.set_position(u64::try_from(done).unwrap_or(u64::MAX));
+            bar.set_position(u64::try_from(finished_runs).unwrap_or(u64::MAX));
         }
         let message = || {
             format!(
                 "{} of {} runs, {} failed",
-                format_number(done),
-                format_number(total),
-                format_number(failed)
+                format_number(finished_runs),
+                format_number(total_runs),
+                format_number(failed_runs)
             )
         };
-        self.display.print_if_due(self.started.elapsed(), message);
+        self.display.print_if_due(self.start_time.elapsed(), message);
     }
 
-    /// Prints something else without disturbing the bar.
+    /// Hides the progress bar while `print` writes other output.
     pub(crate) fn suspend(&self, print: impl FnOnce()) {
         self.display.suspend(print);
     }
@@ -158,25 +166,31 @@ impl Progress {
 /// The progress display of a campaign.
 pub(crate) struct CampaignProgress {
     display: ProgressDisplay,
-    started: Instant,
+    start_time: Instant,
     /// The time limit, if there is one.
-    limit: Option<Duration>,
+    time_limit: Option<Duration>,
     /// The progress restored from a checkpoint, which is excluded from the speed.
-    baseline: fuzz::Progress,
-    /// The kinds of failure found so far, each with its message until that has been printed.
-    failures: BTreeMap<&'static str, Option<String>>,
+    resumed_progress: fuzz::Progress,
+    /// The kinds of failure found so far. Each maps to its announcement, or to `None` once that is
+    /// printed.
+    failure_messages: BTreeMap<&'static str, Option<String>>,
 }
 
 impl CampaignProgress {
-    /// Creates the display for a campaign that starts from the progress `baseline`, with an optional time limit.
-    pub(crate) fn new(baseline: fuzz::Progress, limit: Option<Duration>, common: &GlobalArgs) -> Self {
-        let kind = ProgressKind::for_runs(baseline.total, common);
+    /// Creates the progress display for a campaign. `resumed_progress` is the progress restored from a
+    /// checkpoint.
+    pub(crate) fn new(
+        resumed_progress: fuzz::Progress,
+        time_limit: Option<Duration>,
+        global_args: &GlobalArgs,
+    ) -> Self {
+        let kind = ProgressKind::for_runs(resumed_progress.total, global_args);
         Self {
             display: ProgressDisplay::new(kind),
-            started: Instant::now(),
-            limit,
-            baseline,
-            failures: BTreeMap::new(),
+            start_time: Instant::now(),
+            time_limit,
+            resumed_progress,
+            failure_messages: BTreeMap::new(),
         }
     }
 
@@ -184,59 +198,66 @@ impl CampaignProgress {
     pub(crate) fn silent() -> Self {
         Self {
             display: ProgressDisplay::Silent,
-            started: Instant::now(),
-            limit: None,
-            baseline: fuzz::Progress::default(),
-            failures: BTreeMap::new(),
+            start_time: Instant::now(),
+            time_limit: None,
+            resumed_progress: fuzz::Progress::default(),
+            failure_messages: BTreeMap::new(),
         }
     }
 
-    /// Records a failed run. The next update shows it if it is the first violation of its property.
+    /// Records a failed run. If it is the first failure of its kind, the next update announces it.
     pub(crate) fn record_failure(&mut self, failure: &FailureGroup) {
         let FailureGroup { property, seed, scenario, capsule, .. } = failure;
-        let kind = if failure.is_unmet_expectation() { "an unmet expectation" } else { property.name() };
-        self.failures.entry(kind).or_insert_with(|| {
-            let saved = capsule.as_ref().map_or(String::new(), |file| format!(", saved as {file}"));
-            Some(format!("  found {kind} in seed {seed} of {scenario}{saved}"))
+        let failure_kind =
+            if failure.is_unmet_expectation() { "an unmet expectation" } else { property.name() };
+        self.failure_messages.entry(failure_kind).or_insert_with(|| {
+            let saved_file_text = capsule.as_ref().map_or(String::new(), |file| format!(", saved as {file}"));
+            Some(format!("  found {failure_kind} in seed {seed} of {scenario}{saved_file_text}"))
         });
     }
 
     /// Updates the display.
     pub(crate) fn update(&mut self, progress: &fuzz::Progress, now: Instant) {
-        let (elapsed, limit, baseline) = (now.duration_since(self.started), self.limit, &self.baseline);
-        if elapsed >= FAILURE_DELAY && !matches!(self.display, ProgressDisplay::Silent) {
-            let lines = self.failures.values_mut().filter_map(Option::take);
+        let (elapsed, time_limit, resumed_progress) =
+            (now.duration_since(self.start_time), self.time_limit, &self.resumed_progress);
+        if elapsed >= FAILURE_ANNOUNCEMENT_DELAY && !matches!(self.display, ProgressDisplay::Silent) {
+            let lines = self.failure_messages.values_mut().filter_map(Option::take);
             lines.for_each(|line| self.display.suspend(|| eprint(line)));
         }
-        let message = || status_text(progress, baseline, elapsed, limit);
-        self.display.update(elapsed, permille(progress, elapsed, limit), message);
+        let message = || status_text(progress, resumed_progress, elapsed, time_limit);
+        self.display.update(elapsed, done_permille(progress, elapsed, time_limit), message);
     }
 }
 
-/// The progress in thousandths, measured in runs or in time, whichever is further.
-fn permille(progress: &fuzz::Progress, elapsed: Duration, limit: Option<Duration>) -> u64 {
-    let fraction = |part: u128, whole: u128| part.min(whole) * 1_000 / whole.max(1);
-    let time = limit.map_or(0, |limit| fraction(elapsed.as_millis(), limit.as_millis()));
-    fraction(progress.done, progress.total).max(time) as u64
+/// Returns the campaign's progress in thousandths: the share of runs finished or the share of the
+/// time limit used, whichever is larger.
+fn done_permille(progress: &fuzz::Progress, elapsed: Duration, time_limit: Option<Duration>) -> u64 {
+    let to_permille = |part: u128, whole: u128| part.min(whole) * 1_000 / whole.max(1);
+    let time_permille =
+        time_limit.map_or(0, |time_limit| to_permille(elapsed.as_millis(), time_limit.as_millis()));
+    to_permille(progress.done, progress.total).max(time_permille) as u64
 }
 
-/// The number of runs, the time left, the failures and the speed. The end is cut off on a narrow terminal.
+/// Formats the progress line: runs finished, time left, failures and speed. The least important
+/// values come last, because a narrow terminal truncates the line.
 fn status_text(
     progress: &fuzz::Progress,
-    baseline: &fuzz::Progress,
+    resumed_progress: &fuzz::Progress,
     elapsed: Duration,
-    limit: Option<Duration>,
+    time_limit: Option<Duration>,
 ) -> String {
-    let millis = elapsed.as_millis().max(1);
-    let (new_runs, time) = (progress.done - baseline.done, u128::from(progress.time - baseline.time));
-    let mut text = match limit {
+    let elapsed_ms = elapsed.as_millis().max(1);
+    let (new_runs, simulated_ns) =
+        (progress.done - resumed_progress.done, u128::from(progress.time - resumed_progress.time));
+    let mut text = match time_limit {
         None => format!("{} of {} runs", format_number(progress.done), format_number(progress.total)),
         Some(_) => format!("{} runs", format_number(progress.done)),
     };
-    let remaining = (progress.total - progress.done.min(progress.total)) * millis / new_runs.max(1);
-    let remaining = limit.map_or(remaining, |limit| remaining.min(limit.saturating_sub(elapsed).as_millis()));
-    let remaining = Duration::from_secs(remaining.div_ceil(1_000).try_into().unwrap_or(u64::MAX));
-    text += &format!(", eta {:#}", HumanDuration(remaining));
+    let remaining_ms = (progress.total - progress.done.min(progress.total)) * elapsed_ms / new_runs.max(1);
+    let remaining_ms = time_limit
+        .map_or(remaining_ms, |time_limit| remaining_ms.min(time_limit.saturating_sub(elapsed).as_millis()));
+    let remaining_time = Duration::from_secs(remaining_ms.div_ceil(1_000).try_into().unwrap_or(u64::MAX));
+    text += &format!(", eta {:#}", HumanDuration(remaining_time));
     for (property, runs) in &progress.found {
         text += &format!(", {} {}", property.name(), format_number(*runs));
     }
@@ -246,11 +267,11 @@ fn status_text(
     if progress.found.is_empty() && progress.unmet == 0 {
         text += ", 0 failed";
     }
-    let simulated = time / 1_000_000 / millis;
+    let speedup = simulated_ns / 1_000_000 / elapsed_ms;
     text + &format!(
         ", {} seeds/s, {}x real time",
-        format_number(new_runs * 1_000 / millis),
-        format_number(simulated)
+        format_number(new_runs * 1_000 / elapsed_ms),
+        format_number(speedup)
     )
 }
 
@@ -260,15 +281,15 @@ mod tests {
     use whitewater_check::property::Property;
 
     #[test]
-    fn unmet_expectation_is_not_reported_as_a_stall() {
+    fn progress_output_distinguishes_unmet_expectation_from_liveness_failure() {
         let mut progress = CampaignProgress::silent();
-        for (seed, trail) in [(1, vec!["expectation", "finally"]), (2, Vec::new())] {
+        for (seed, failure_path) in [(1, vec!["expectation", "finally"]), (2, Vec::new())] {
             progress.record_failure(&FailureGroup {
                 scenario: "a.json".to_owned(),
                 system: String::new(),
                 bug: None,
                 property: Property::Progress,
-                trail,
+                trail: failure_path,
                 runs: 1,
                 seed,
                 step: 1,
@@ -279,33 +300,35 @@ mod tests {
             });
         }
         assert_eq!(
-            Vec::from_iter(progress.failures.into_values().flatten()),
+            Vec::from_iter(progress.failure_messages.into_values().flatten()),
             ["  found an unmet expectation in seed 1 of a.json", "  found progress in seed 2 of a.json"]
         );
     }
 
     #[test]
-    fn status_text_shows_speed_and_eta() {
+    fn campaign_progress_line_shows_speed_and_remaining_time() {
         let mut progress =
             fuzz::Progress { done: 500, total: 2_000, time: 5_000_000_000_000, ..fuzz::Progress::default() };
-        let (second, zero) = (Duration::from_secs(1), fuzz::Progress::default());
+        let (one_second, no_progress) = (Duration::from_secs(1), fuzz::Progress::default());
         assert_eq!(
-            status_text(&progress, &zero, second, None),
+            status_text(&progress, &no_progress, one_second, None),
             "500 of 2,000 runs, eta 3s, 0 failed, 500 seeds/s, 5,000x real time"
         );
         progress.found.insert(Property::LogMatching, 7);
         assert_eq!(
-            status_text(&progress, &zero, second, Some(2 * second)),
+            status_text(&progress, &no_progress, one_second, Some(2 * one_second)),
             "500 runs, eta 1s, log_matching 7, 500 seeds/s, 5,000x real time"
         );
         assert!(
-            status_text(&progress, &zero, 240 * second, None).starts_with("500 of 2,000 runs, eta 12m, ")
+            status_text(&progress, &no_progress, 240 * one_second, None)
+                .starts_with("500 of 2,000 runs, eta 12m, ")
         );
-        let baseline = fuzz::Progress { done: 400, ..zero };
+        let resumed_progress = fuzz::Progress { done: 400, ..no_progress };
         assert!(
-            status_text(&progress, &baseline, second, None).contains("eta 15s, log_matching 7, 100 seeds/s")
+            status_text(&progress, &resumed_progress, one_second, None)
+                .contains("eta 15s, log_matching 7, 100 seeds/s")
         );
-        assert_eq!(permille(&progress, second, None), 250);
-        assert_eq!(permille(&progress, second, Some(2 * second)), 500);
+        assert_eq!(done_permille(&progress, one_second, None), 250);
+        assert_eq!(done_permille(&progress, one_second, Some(2 * one_second)), 500);
     }
 }

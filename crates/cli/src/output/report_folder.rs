@@ -2,11 +2,11 @@
 //!
 //! | path | content |
 //! |---|---|
-//! | `failures` | the capsules of all campaigns, one for each group of failures |
-//! | `reproduced` | current recordings of failing regression tests and of saved failures that have changed |
-//! | `latest` | the report of the last campaign, with copies of its capsules; replaced as a whole |
-//! | `journal` | the seeds that are running |
-//! | `checkpoint_file` | the checkpoint of the last campaign, if it ran long enough or `--resume` was given |
+//! | failures/ | the capsules (saved failing runs) of all campaigns, one for each group of failures |
+//! | reproduced/ | new recordings of failing regression tests, and of saved failures that now run differently |
+//! | latest/ | the report of the last campaign, with copies of its capsules; replaced as a whole |
+//! | journal/ | the seed that each thread is running |
+//! | progress | the checkpoint of the last campaign, if it ran long enough or `--resume` was given |
 
 use crate::atomic_file::{prepare_folder, write};
 use std::fs;
@@ -17,34 +17,34 @@ use whitewater_report::run_json::Env;
 use whitewater_report::test_report::TestReport;
 use whitewater_report::{junit, markdown};
 
-/// The files in `latest` that describe the result.
+/// The report files that a campaign writes to the subfolder `latest`.
 pub(super) const RESULT_FILES: [&str; 4] = ["summary.json", "env.json", "summary.md", "junit.xml"];
 
-/// The folder in which campaigns store capsules, reports and checkpoints.
+/// The folder in which campaigns store saved failing runs, reports and checkpoints.
 #[derive(Clone, Debug)]
 pub(crate) struct ReportFolder {
     root: PathBuf,
 }
 
 impl ReportFolder {
-    /// Opens the folder, and creates it if needed.
+    /// Opens the report folder, and creates it if needed.
     ///
     /// # Errors
     ///
-    /// Returns an error if nothing can be written there.
+    /// Returns an error if the folder is not writable.
     pub(crate) fn open(root: &Path) -> io::Result<Self> {
         let folder = Self { root: root.to_owned() };
-        prepare_folder(&folder.failures())?;
+        prepare_folder(&folder.failures_dir())?;
         Ok(folder)
     }
 
-    /// The folder for capsules.
-    pub(crate) fn failures(&self) -> PathBuf {
+    /// Returns the subfolder for capsules (saved failing runs).
+    pub(crate) fn failures_dir(&self) -> PathBuf {
         self.root.join("failures")
     }
 
-    /// The folder for the journal.
-    pub(crate) fn journal(&self) -> PathBuf {
+    /// Returns the subfolder that records which seed each thread is running.
+    pub(crate) fn journal_dir(&self) -> PathBuf {
         self.root.join("journal")
     }
 
@@ -53,84 +53,87 @@ impl ReportFolder {
         self.root.join("progress")
     }
 
-    /// Writes a capsule and returns its path.
+    /// Writes a capsule (saved failing run) to the failures folder, and returns its path.
     ///
     /// # Errors
     ///
-    /// Returns an error if it cannot be written.
+    /// Returns an error if the file cannot be written.
     pub(crate) fn save_capsule(&self, name: &str, text: &str) -> io::Result<String> {
-        store(&self.failures().join(name), text)
+        write_and_return_path(&self.failures_dir().join(name), text)
     }
 
-    /// Writes a capsule that must not replace the saved one of the same name, and returns its path.
+    /// Writes a failing run to the subfolder `reproduced`, so that it does not overwrite the saved
+    /// failure of the same name. Returns the path of the new file.
     ///
     /// # Errors
     ///
-    /// Returns an error if it cannot be written.
-    pub(crate) fn save_side_copy(&self, name: &str, text: &str) -> io::Result<String> {
+    /// Returns an error if the file cannot be written.
+    pub(crate) fn save_separate_copy(&self, name: &str, text: &str) -> io::Result<String> {
         let folder = self.root.join("reproduced");
         fs::create_dir_all(&folder)?;
-        store(&folder.join(name), text)
+        write_and_return_path(&folder.join(name), text)
     }
 
-    /// Replaces the last report with a new one, and copies its capsules.
+    /// Replaces the previous report with a new one, including copies of the failing runs that it
+    /// refers to.
     ///
     /// # Errors
     ///
-    /// Returns an error if the report cannot be written. The last report is then still there.
-    pub(crate) fn write_report(&self, write_report: &TestReport, env: &Env) -> io::Result<()> {
-        let texts: [String; RESULT_FILES.len()] = [
-            write_report.document(write_report.status().exit_code(), None),
+    /// Returns an error if the report cannot be written. The previous report is then left in place.
+    pub(crate) fn write_report(&self, report: &TestReport, env: &Env) -> io::Result<()> {
+        let file_contents: [String; RESULT_FILES.len()] = [
+            report.document(report.status().exit_code(), None),
             env.to_json(),
-            markdown::report_within(write_report, markdown::MAX_SUMMARY_BYTES),
-            junit::report(write_report),
+            markdown::report_within(report, markdown::MAX_SUMMARY_BYTES),
+            junit::report(report),
         ];
-        let saved = write_report
+        let saved_paths = report
             .record
             .earlier
             .iter()
-            .filter(|entry| entry.fate == RetryResult::Fails)
-            .map(|entry| &entry.path);
-        let new_capsules = write_report.record.groups.iter().filter_map(|group| group.capsule.as_ref());
-        let regressions = write_report.regressions.iter().flat_map(|regressions| &regressions.results);
-        let saved = saved.chain(regressions.filter_map(|entry| entry.file.as_ref()));
-        // Reports of older versions have no copies of saved failures.
-        let capsules = saved.map(Path::new).filter(|file| file.exists()).chain(new_capsules.map(Path::new));
+            .filter(|retried_failure| retried_failure.fate == RetryResult::Fails)
+            .map(|retried_failure| &retried_failure.path);
+        let new_capsules = report.record.groups.iter().filter_map(|group| group.capsule.as_ref());
+        let regressions = report.regressions.iter().flat_map(|regressions| &regressions.results);
+        let saved_paths = saved_paths.chain(regressions.filter_map(|regression| regression.file.as_ref()));
+        // Skip missing files: reports written by older versions of Whitewater have no copies of saved
+        // failures.
+        let capsule_paths =
+            saved_paths.map(Path::new).filter(|file| file.exists()).chain(new_capsules.map(Path::new));
         fs::create_dir_all(&self.root)?;
-        let staging = tempfile::TempDir::with_prefix_in(".latest.", &self.root)?;
-        let (fresh, old) = (staging.path().join("new"), staging.path().join("old"));
-        let latest = self.root.join("latest");
-        fs::create_dir_all(fresh.join("failures"))?;
-        for (name, text) in RESULT_FILES.iter().zip(texts) {
-            write(&fresh.join(name), text)?;
+        let staging_dir = tempfile::TempDir::with_prefix_in(".latest.", &self.root)?;
+        let (new_dir, old_dir) = (staging_dir.path().join("new"), staging_dir.path().join("old"));
+        let latest_dir = self.root.join("latest");
+        fs::create_dir_all(new_dir.join("failures"))?;
+        for (name, text) in RESULT_FILES.iter().zip(file_contents) {
+            write(&new_dir.join(name), text)?;
         }
-        for capsule in capsules {
+        for capsule in capsule_paths {
             let name = capsule.file_name().unwrap_or_default();
-            write(&fresh.join("failures").join(name), fs::read(capsule)?)?;
+            write(&new_dir.join("failures").join(name), fs::read(capsule)?)?;
         }
-        if latest.exists() {
-            fs::rename(&latest, &old)?;
+        if latest_dir.exists() {
+            fs::rename(&latest_dir, &old_dir)?;
         }
-        fs::rename(&fresh, &latest)
+        fs::rename(&new_dir, &latest_dir)
     }
 }
 
-/// Writes a capsule and returns its path.
-fn store(file: &Path, text: &str) -> io::Result<String> {
+fn write_and_return_path(file: &Path, text: &str) -> io::Result<String> {
     write(file, text)?;
     Ok(file.display().to_string())
 }
 
-/// The path from `folder` to the schema that the scenario in `file` names.
+/// Converts `schema`, the `$schema` path in the scenario `file`, to a path relative to `folder`.
 pub(crate) fn relative_schema_path(folder: &Path, file: &Path, schema: &str) -> Option<String> {
     if schema.contains("://") {
         return Some(schema.to_owned());
     }
     let schema = normalized_components(&std::path::absolute(file.parent()?.join(schema)).ok()?);
     let folder = normalized_components(&std::path::absolute(folder).ok()?);
-    let shared_len = folder.iter().zip(&schema).take_while(|(a, b)| a == b).count();
-    let up = folder[shared_len..].iter().map(|_| "..".to_owned());
-    Some(up.chain(schema[shared_len..].iter().cloned()).collect::<Vec<_>>().join("/"))
+    let common_prefix_len = folder.iter().zip(&schema).take_while(|(a, b)| a == b).count();
+    let parent_segments = folder[common_prefix_len..].iter().map(|_| "..".to_owned());
+    Some(parent_segments.chain(schema[common_prefix_len..].iter().cloned()).collect::<Vec<_>>().join("/"))
 }
 
 /// The parts of a path, with every `..` resolved.
@@ -153,7 +156,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn schema_path_is_relative_to_the_capsule_folder() {
+    fn schema_path_in_saved_failure_is_relative_to_the_failures_folder() {
         let resolve = |folder: &str, file: &str, schema: &str| {
             relative_schema_path(Path::new(folder), Path::new(file), schema).unwrap()
         };

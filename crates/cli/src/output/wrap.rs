@@ -1,6 +1,7 @@
-//! Fits styled text to the terminal width: wraps long lines between words and indents the continuation.
+//! Fits styled text to the terminal width: wraps long lines between words and indents the
+//! continuation.
 //!
-//! In pipes and files each item stays on one line, because programs read them.
+//! Output to pipes and files is never wrapped, because other programs may parse it line by line.
 
 use console::Term;
 use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
@@ -9,14 +10,15 @@ use whitewater_report::styled::{Style, StyledText, Wrap};
 /// On a terminal with fewer columns than this, lines are not broken.
 const MIN_TERMINAL_WIDTH: usize = 40;
 
-/// Continuation lines are aligned with their column only if at least this much width remains.
+/// Continuation lines are aligned under the wrapped text only if at least this many columns remain
+/// there.
 const MIN_WRAP_WIDTH: usize = 24;
 
-/// A shortened text keeps at least this many columns.
+/// Optional text that would be truncated to fewer columns than this is dropped entirely.
 const MIN_TRUNCATED_WIDTH: usize = 20;
 
 /// The width of standard output in columns, if it is a terminal.
-pub(crate) fn width() -> Option<usize> {
+pub(crate) fn terminal_width() -> Option<usize> {
     let (_, columns) = Term::stdout().size_checked()?;
     Some(usize::from(columns)).filter(|columns| *columns >= MIN_TERMINAL_WIDTH)
 }
@@ -27,9 +29,9 @@ const NO_BREAK_SPACE: char = '\0';
 /// Wraps text to at most `width` columns. Only text that must stay on one line can be longer.
 pub(crate) fn fit_to_width(input: &StyledText, width: usize) -> StyledText {
     let mut output = StyledText::new();
-    let mut line = Line::default();
-    for (style, flow, text) in input.spans_with_wrap() {
-        if flow == Wrap::Soft {
+    let mut line = UnwrappedLine::default();
+    for (style, wrap_mode, text) in input.spans_with_wrap() {
+        if wrap_mode == Wrap::Soft {
             line.indent = Some(text.chars().count() - 1);
             line.spans.push((style, Wrap::Words, " ".to_owned()));
             continue;
@@ -39,71 +41,71 @@ pub(crate) fn fit_to_width(input: &StyledText, width: usize) -> StyledText {
                 std::mem::take(&mut line).write(width, &mut output);
                 output.end_line();
             }
-            line.spans.push((style, flow, part.to_owned()));
+            line.spans.push((style, wrap_mode, part.to_owned()));
         }
     }
     line.write(width, &mut output);
     output
 }
 
-/// A line before it is broken.
+/// One line of styled text, before wrapping.
 #[derive(Default)]
-struct Line {
+struct UnwrappedLine {
     spans: Vec<(Style, Wrap, String)>,
     /// The indentation of continuation lines, if the text sets one.
     indent: Option<usize>,
 }
 
-impl Line {
+impl UnwrappedLine {
     fn write(mut self, width: usize, output: &mut StyledText) {
-        self.shorten(width);
-        if self.length() <= width {
+        self.truncate_optional_text(width);
+        if self.display_length() <= width {
             self.spans.into_iter().for_each(|(style, _, text)| _ = output.add(style, text));
         } else {
             self.wrap(width, output);
         }
     }
 
-    /// Its width in columns, without spaces at the end.
-    fn length(&self) -> usize {
-        let joined: String = self.spans.iter().map(|(.., text)| text.as_str()).collect();
-        joined.trim_end().width()
+    /// Returns the line's width in columns, ignoring trailing spaces.
+    fn display_length(&self) -> usize {
+        let plain_text: String = self.spans.iter().map(|(.., text)| text.as_str()).collect();
+        plain_text.trim_end().width()
     }
 
     /// Shortens or removes less important text, from the end, until the line fits.
-    fn shorten(&mut self, width: usize) {
+    fn truncate_optional_text(&mut self, width: usize) {
         let is_optional = |index: &usize| self.spans[*index].1 == Wrap::Spare;
-        let optional: Vec<usize> = (0..self.spans.len()).rev().filter(is_optional).collect();
-        for index in optional {
-            let excess = self.length().saturating_sub(width);
-            if excess == 0 {
+        let optional_spans: Vec<usize> = (0..self.spans.len()).rev().filter(is_optional).collect();
+        for index in optional_spans {
+            let excess_width = self.display_length().saturating_sub(width);
+            if excess_width == 0 {
                 return;
             }
             let text = &mut self.spans[index].2;
-            let available = text.trim_end().width().saturating_sub(excess + 1);
-            *text = match available < MIN_TRUNCATED_WIDTH {
+            let available_width = text.trim_end().width().saturating_sub(excess_width + 1);
+            *text = match available_width < MIN_TRUNCATED_WIDTH {
                 true => String::new(),
-                false => truncated(text, available).trim_end().to_owned() + "…",
+                false => truncate_to_width(text, available_width).trim_end().to_owned() + "…",
             };
         }
     }
 
     fn wrap(&self, width: usize, output: &mut StyledText) {
-        let styled = |(style, flow, text): &(Style, Wrap, String)| {
-            let (style, is_unbreakable) = (*style, *flow == Wrap::Whole);
+        let to_styled_chars = |(style, wrap_mode, text): &(Style, Wrap, String)| {
+            let (style, is_unbreakable) = (*style, *wrap_mode == Wrap::Whole);
             let protect_space = |c| if c == ' ' && is_unbreakable { NO_BREAK_SPACE } else { c };
             text.chars().map(|c| (style, protect_space(c))).collect::<Vec<_>>()
         };
-        let line: Vec<(Style, char)> = self.spans.iter().flat_map(styled).collect();
-        let (indent, breaks_at) =
+        let line: Vec<(Style, char)> = self.spans.iter().flat_map(to_styled_chars).collect();
+        let (indent, forced_break) =
             self.indent.map_or_else(|| hanging_indent(&line, width), |indent| (indent, None));
         let is_space = |index: &usize| line[*index].1 == ' ';
         let (mut position, mut column) = (0, 0);
         while let Some(word_start) = (position..line.len()).find(|index| !is_space(index)) {
             let end = (word_start..line.len()).find(is_space).unwrap_or(line.len());
-            let fits_below = column + display_width(&line[position..end]) > width
+            let should_wrap = column + display_width(&line[position..end]) > width
                 && indent + display_width(&line[word_start..end]) <= width;
-            if column > 0 && (fits_below || breaks_at == Some(word_start)) {
+            if column > 0 && (should_wrap || forced_break == Some(word_start)) {
                 output.end_line().plain(" ".repeat(indent));
                 column = indent;
                 position = word_start;
@@ -121,46 +123,51 @@ fn display_width(text: &[(Style, char)]) -> usize {
 }
 
 /// The longest prefix that fits into `width` columns.
-fn truncated(text: &str, width: usize) -> &str {
-    let overflow = text.char_indices().find(|(position, c)| text[..position + c.len_utf8()].width() > width);
-    overflow.map_or(text, |(position, _)| &text[..position])
+fn truncate_to_width(text: &str, width: usize) -> &str {
+    let first_overflow =
+        text.char_indices().find(|(position, c)| text[..position + c.len_utf8()].width() > width);
+    first_overflow.map_or(text, |(position, _)| &text[..position])
 }
 
-/// The indentation of continuation lines: the start of the line's longest column. If too little width
-/// remains, that column moves to its own line, and its start is also returned.
+/// Returns the indentation of continuation lines, which align with the line's longest table
+/// column. If too little width remains for that column, it moves to a new line, and its start
+/// position is also returned.
 fn hanging_indent(line: &[(Style, char)], width: usize) -> (usize, Option<usize>) {
     let is_space = |index: usize| line[index].1 == ' ';
-    let margin = (0..line.len()).find(|index| !is_space(*index)).unwrap_or(0);
-    let after_label = |index: usize| {
-        line[margin].0 == Style::Dim && line[index - 1].0 == Style::Dim && line[index].0 != Style::Dim
+    let left_margin = (0..line.len()).find(|index| !is_space(*index)).unwrap_or(0);
+    let follows_label = |index: usize| {
+        line[left_margin].0 == Style::Dim && line[index - 1].0 == Style::Dim && line[index].0 != Style::Dim
     };
     let starts_column = |index: &usize| {
         !is_space(*index)
-            && (*index == margin || is_space(index - 1) && (is_space(index - 2) || after_label(*index)))
+            && (*index == left_margin
+                || is_space(index - 1) && (is_space(index - 2) || follows_label(*index)))
     };
-    let mut columns: Vec<usize> = (margin..line.len()).filter(starts_column).collect();
-    columns.push(line.len());
-    let longest = columns
+    let mut column_starts: Vec<usize> = (left_margin..line.len()).filter(starts_column).collect();
+    column_starts.push(line.len());
+    let longest_column = column_starts
         .windows(2)
         .map(|bounds| (display_width(&line[bounds[0]..bounds[1]]), bounds[0]))
         .max_by_key(|(length, _)| *length);
-    let (length, start) = longest.unwrap_or((0, margin));
+    let (length, start) = longest_column.unwrap_or((0, left_margin));
     let indent = display_width(&line[..start]);
-    let room = width.saturating_sub(indent);
-    if start == margin {
-        (margin + 2, None)
-    } else if room * 2 >= width || room >= MIN_WRAP_WIDTH && length <= 3 * room {
+    let remaining_width = width.saturating_sub(indent);
+    if start == left_margin {
+        (left_margin + 2, None)
+    } else if remaining_width * 2 >= width
+        || remaining_width >= MIN_WRAP_WIDTH && length <= 3 * remaining_width
+    {
         (indent, None)
     } else {
-        (margin + 4, Some(start))
+        (left_margin + 4, Some(start))
     }
 }
 
 /// Appends characters, merging adjacent ones with the same style into one span.
 fn append_spans(output: &mut StyledText, text: &[(Style, char)]) {
-    for run in text.chunk_by(|(a, _), (b, _)| a == b) {
-        let text: String = run.iter().map(|(_, c)| c).collect();
-        output.add(run[0].0, text.replace(NO_BREAK_SPACE, " "));
+    for same_style_chars in text.chunk_by(|(a, _), (b, _)| a == b) {
+        let text: String = same_style_chars.iter().map(|(_, c)| c).collect();
+        output.add(same_style_chars[0].0, text.replace(NO_BREAK_SPACE, " "));
     }
 }
 
@@ -175,15 +182,15 @@ mod tests {
     }
 
     #[test]
-    fn line_that_fits_is_unchanged() {
+    fn line_within_the_terminal_width_is_not_wrapped() {
         assert_eq!(wrap_plain("  one   two\n\nthree", 40), "  one   two\n\nthree");
     }
 
     #[test]
-    fn continuation_lines_align_with_their_column() {
+    fn wrapped_lines_are_aligned_with_the_start_of_their_text_column() {
         let text = "  why   0.01s   n1 is elected leader of term 2 with the votes of n1 and n2   <- §5.2\n";
-        let wrapped = "  why   0.01s   n1 is elected leader of\n                term 2 with the votes of\n                n1 and n2   <- §5.2\n";
-        assert_eq!(wrap_plain(text, 42), wrapped);
+        let expected = "  why   0.01s   n1 is elected leader of\n                term 2 with the votes of\n                n1 and n2   <- §5.2\n";
+        assert_eq!(wrap_plain(text, 42), expected);
         assert_eq!(
             wrap_plain("  a sentence without columns is indented a little", 40),
             "  a sentence without columns is indented\n    a little"
@@ -191,14 +198,14 @@ mod tests {
     }
 
     #[test]
-    fn long_column_without_room_moves_to_its_own_lines() {
+    fn text_column_too_far_right_is_wrapped_onto_its_own_lines() {
         let text = format!("{:<30}  {}", "name", "many words ".repeat(8).trim_end());
-        let wrapped = "name\n    many words many words many words\n    many words many words many words\n    many words many words";
-        assert_eq!(wrap_plain(&text, 40), wrapped);
+        let expected = "name\n    many words many words many words\n    many words many words many words\n    many words many words";
+        assert_eq!(wrap_plain(&text, 40), expected);
     }
 
     #[test]
-    fn commands_are_not_wrapped_and_optional_text_is_cut_first() {
+    fn long_line_drops_optional_text_and_never_splits_a_shell_command() {
         let mut input = StyledText::new();
         input.plain("  replay ").add_with_wrap(Style::Strong, Wrap::Whole, "x ".repeat(40)).end_line();
         assert_eq!(fit_to_width(&input, 40).to_string(), input.to_string());
@@ -219,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn wide_characters_take_two_columns() {
+    fn wrapping_counts_cjk_characters_as_two_terminal_columns() {
         let word = "語".repeat(10);
         assert_eq!(wrap_plain(&format!("日本  {word} {word}"), 40), format!("日本  {word}\n      {word}"));
         let mut input = StyledText::new();
@@ -228,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn soft_line_breaks_are_reflowed() {
+    fn text_with_soft_line_breaks_is_reflowed_to_the_terminal_width() {
         let mut input = StyledText::new();
         input
             .add(Style::Dim, "  seen ")

@@ -15,14 +15,15 @@ pub(crate) fn wait_for_debugger(pid: u32) {
     }
 }
 
-/// Stops in the debugger that is attached to this process. Returns false if none is detected.
+/// Raises `SIGTRAP` to break into a debugger attached to this process. Returns false if no
+/// debugger is detected.
 pub(crate) fn trap_if_debugged() -> bool {
     #[cfg(target_os = "linux")]
     {
         use nix::sys::signal::{Signal, raise};
         let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-        let tracer = status.lines().find_map(|line| line.strip_prefix("TracerPid:"));
-        tracer.is_some_and(|tracer| tracer.trim() != "0") && raise(Signal::SIGTRAP).is_ok()
+        let tracer_pid = status.lines().find_map(|line| line.strip_prefix("TracerPid:"));
+        tracer_pid.is_some_and(|tracer_pid| tracer_pid.trim() != "0") && raise(Signal::SIGTRAP).is_ok()
     }
     #[cfg(not(target_os = "linux"))]
     false

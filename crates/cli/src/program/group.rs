@@ -9,58 +9,63 @@ use std::sync::{Arc, Mutex, MutexGuard, Once, PoisonError, Weak};
 use std::thread;
 use std::time::{Duration, Instant};
 
-static RUNNING: Mutex<Vec<Weak<ProcessGroup>>> = Mutex::new(Vec::new());
+static RUNNING_GROUPS: Mutex<Vec<Weak<ProcessGroup>>> = Mutex::new(Vec::new());
 
-/// Kills all programs. One that loops would otherwise outlive this command.
-pub(crate) fn kill_all() {
-    for group in lock(&RUNNING).drain(..).filter_map(|group| group.upgrade()) {
+/// Kills all running external programs. A program stuck in an endless loop would otherwise outlive
+/// this process.
+pub(crate) fn kill_all_programs() {
+    for group in lock(&RUNNING_GROUPS).drain(..).filter_map(|group| group.upgrade()) {
         group.terminate(Duration::ZERO);
     }
 }
 
 /// A process and its descendants.
 pub(super) struct ProcessGroup {
-    leader: Mutex<Child>,
-    /// The group is killed only once, because its ID can then be reused.
-    killed: Once,
+    leader_process: Mutex<Child>,
+    /// Ensures that the process group is killed only once, because the OS may reuse its ID afterwards.
+    kill_once: Once,
 }
 
 impl ProcessGroup {
-    pub(super) fn new(leader: Child) -> Arc<Self> {
-        let group = Arc::new(Self { leader: Mutex::new(leader), killed: Once::new() });
-        let mut running = lock(&RUNNING);
-        running.retain(|other| other.strong_count() > 0);
-        running.push(Arc::downgrade(&group));
+    pub(super) fn new(leader_process: Child) -> Arc<Self> {
+        let group = Arc::new(Self { leader_process: Mutex::new(leader_process), kill_once: Once::new() });
+        let mut running_groups = lock(&RUNNING_GROUPS);
+        running_groups.retain(|other| other.strong_count() > 0);
+        running_groups.push(Arc::downgrade(&group));
         group
     }
 
     pub(super) fn id(&self) -> u32 {
-        lock(&self.leader).id()
+        lock(&self.leader_process).id()
     }
 
-    /// The exit status of the group leader, if it has exited.
-    pub(super) fn status(&self) -> Option<ExitStatus> {
-        lock(&self.leader).try_wait().ok().flatten()
+    /// Returns the exit status of the process group's leader, or `None` if that process is still
+    /// running.
+    pub(super) fn exit_status(&self) -> Option<ExitStatus> {
+        lock(&self.leader_process).try_wait().ok().flatten()
     }
 
-    /// Waits up to `grace` for the leader to exit, then kills every process that remains.
-    pub(super) fn terminate(&self, grace: Duration) {
-        self.killed.call_once(|| {
-            let started = Instant::now();
-            while self.status().is_none() && started.elapsed() < grace {
+    /// Waits up to `grace_period` for the main process to exit, then kills every process left in its group.
+    pub(super) fn terminate(&self, grace_period: Duration) {
+        self.kill_once.call_once(|| {
+            let start_time = Instant::now();
+            while self.exit_status().is_none() && start_time.elapsed() < grace_period {
                 thread::sleep(Duration::from_millis(1));
             }
             #[cfg(unix)]
             if let Ok(id) = i32::try_from(self.id()) {
                 let _ = killpg(Pid::from_raw(id), Signal::SIGKILL);
             }
-            if cfg!(windows) && self.status().is_none() {
-                let tree = ["/F", "/T", "/PID", &self.id().to_string()];
-                let _ =
-                    Command::new("taskkill").args(tree).stdout(Stdio::null()).stderr(Stdio::null()).status();
+            if cfg!(windows) && self.exit_status().is_none() {
+                let taskkill_args = ["/F", "/T", "/PID", &self.id().to_string()];
+                let _ = Command::new("taskkill")
+                    .args(taskkill_args)
+                    .stdout(Stdio::null())
+                    .stderr(Stdio::null())
+                    .status();
             }
-            let mut leader = lock(&self.leader);
-            let _ = leader.kill().and_then(|()| leader.wait());
+            let mut leader_process = lock(&self.leader_process);
+            let _ = leader_process.kill().and_then(|()| leader_process.wait());
         });
     }
 }

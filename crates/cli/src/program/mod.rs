@@ -7,95 +7,101 @@ mod process;
 mod stderr;
 
 use crate::Invocation;
-use crate::args::Command;
+use crate::args::CliCommand;
 use crate::command_line;
-use crate::program::process::{LaunchOptions, Process};
+use crate::program::process::{ExternalProcess, LaunchOptions};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
-use whitewater_report::subject::with_external;
+use whitewater_report::subject::with_external_program;
 use whitewater_systems::SystemEntry;
 use whitewater_systems::program::{self, Peer};
 
-pub(crate) use group::kill_all;
-pub(crate) use stderr::has_logged;
+pub(crate) use group::kill_all_programs;
+pub(crate) use stderr::has_written_to_stderr;
 
 /// The time limit for shrinking an external program's failure during a campaign.
-pub(crate) const CAMPAIGN_SHRINK_TIME: Duration = Duration::from_secs(15);
+pub(crate) const CAMPAIGN_SHRINK_TIME_LIMIT: Duration = Duration::from_secs(15);
 
 /// The time limit for shrinking an external program's failure with the `shrink` command.
-pub(crate) const COMMAND_SHRINK_TIME: Duration = Duration::from_secs(120);
+pub(crate) const SHRINK_COMMAND_TIME_LIMIT: Duration = Duration::from_secs(120);
 
-/// How often the time limit is checked.
+/// How often a background thread checks whether shrinking has exceeded its time limit.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Starts the external program and returns the systems with it added, or `None` if there is no
-/// program. It replaces the systems that scenarios name, and is included in suggested commands.
+/// Starts the external program, and returns `systems` with the program added. Returns `None` if no
+/// program is configured. A program given with `--program` replaces the system that scenarios
+/// name, and that option is added to suggested commands.
 ///
 /// # Errors
 ///
 /// Returns a message if the program cannot be started or does not follow the protocol.
-pub(crate) fn start_external(
+pub(crate) fn start_external_program(
     invocation: &mut Invocation,
     systems: &[SystemEntry],
 ) -> Result<Option<Vec<SystemEntry>>, String> {
-    let Some(command) = &invocation.args.common.program else { return Ok(None) };
-    let argv = command_line::split(command).filter(|argv| !argv.is_empty());
+    let Some(program_command) = &invocation.args.common.program else { return Ok(None) };
+    let argv = command_line::split(program_command).filter(|argv| !argv.is_empty());
     let argv = argv.ok_or_else(|| {
-        format!("invalid `--program {command}`: the command is empty or has an unclosed quote")
+        format!("invalid `--program {program_command}`: the command is empty or has an unclosed quote")
     })?;
     let is_debugged =
-        matches!(&invocation.args.command, Command::Replay(replay) if replay.pause_at.is_some());
-    let shows_startup = !is_debugged && is_single_run(&invocation.args.command);
-    let launch = LaunchOptions {
+        matches!(&invocation.args.command, CliCommand::Replay(replay_args) if replay_args.pause_at.is_some());
+    let prints_startup_output = !is_debugged && is_single_run(&invocation.args.command);
+    let launch_options = LaunchOptions {
         argv,
-        folder: invocation.args.common.program_folder.clone(),
-        shows_startup,
+        working_dir: invocation.args.common.program_folder.clone(),
+        prints_startup_output,
         is_debugged,
         timeouts: invocation.args.common.timeouts,
     };
-    let is_first = AtomicBool::new(true);
-    let start = move || {
-        Ok(Box::new(Process::start(&launch, is_first.swap(false, Ordering::Relaxed))?) as Box<dyn Peer>)
-    };
-    let entry = program::register(command, Box::new(start))?;
+    let is_first_process = AtomicBool::new(true);
+    let start_process =
+        move || {
+            Ok(Box::new(ExternalProcess::start(
+                &launch_options,
+                is_first_process.swap(false, Ordering::Relaxed),
+            )?) as Box<dyn Peer>)
+        };
+    let external_system = program::register(program_command, Box::new(start_process))?;
     // The project file selects its own program, so suggested commands need no `--program`.
     if invocation.args.common.program_folder.is_some() {
-        return Ok(Some([systems, &[entry]].concat()));
+        return Ok(Some([systems, &[external_system]].concat()));
     }
-    invocation.program = with_external(&invocation.program, command);
+    invocation.program_name = with_external_program(&invocation.program_name, program_command);
     if let Some(overrides) = invocation.args.command.override_args() {
-        if let Some(other) = &overrides.system {
-            return Err(format!("`--system {other}` and `--program` cannot be used together"));
+        if let Some(other_system) = &overrides.system {
+            return Err(format!("`--system {other_system}` and `--program` cannot be used together"));
         }
         overrides.system = Some(program::NAME.to_owned());
     }
-    Ok(Some([systems, &[entry]].concat()))
+    Ok(Some([systems, &[external_system]].concat()))
 }
 
-/// Calls `work` with a flag that is set when `stop` is, or when an external program exceeds `limit`.
-/// A step budget does not bound a program's time: one that dies in every run is restarted each time.
+/// Calls `work` with a stop flag that mirrors `stop_flag`. For an external program, the flag is also
+/// set after `time_limit`. A step budget alone does not bound the time, because a program that dies in
+/// every run has to be restarted each time.
 pub(crate) fn with_time_limit<T>(
-    limit: Duration,
-    system: &str,
-    stop: &AtomicBool,
+    time_limit: Duration,
+    system_name: &str,
+    stop_flag: &AtomicBool,
     work: impl FnOnce(&AtomicBool) -> T,
 ) -> T {
-    if system != program::NAME {
-        return work(stop);
+    if system_name != program::NAME {
+        return work(stop_flag);
     }
-    let (should_stop, started) = (AtomicBool::new(false), Instant::now());
+    let (should_stop, start_time) = (AtomicBool::new(false), Instant::now());
     let is_done = AtomicBool::new(false);
     thread::scope(|scope| {
         scope.spawn(|| {
             while !is_done.load(Ordering::Relaxed) {
-                if stop.load(Ordering::Relaxed) || started.elapsed() > limit {
+                if stop_flag.load(Ordering::Relaxed) || start_time.elapsed() > time_limit {
                     should_stop.store(true, Ordering::Relaxed);
                 }
                 thread::sleep(POLL_INTERVAL);
             }
         });
-        // Set the flag even on a panic, because the scope waits for the thread.
+        // Stop the timer thread even if `work` panics, because `thread::scope` waits for that thread.
         let _guard = SetOnDrop(&is_done);
         work(&should_stop)
     })
@@ -111,6 +117,7 @@ impl Drop for SetOnDrop<'_> {
 }
 
 /// Returns true if the command runs a single seed.
-fn is_single_run(command: &Command) -> bool {
-    matches!(command, Command::Replay(_)) || matches!(command, Command::Run(run) if run.seeds.is_none())
+fn is_single_run(command: &CliCommand) -> bool {
+    matches!(command, CliCommand::Replay(_))
+        || matches!(command, CliCommand::Run(run_args) if run_args.seeds.is_none())
 }

@@ -1,18 +1,20 @@
-//! A program's standard input and output, as pipes that return `WouldBlock` after a short wait.
+//! Wraps an external program's standard input and output in pipes that return `WouldBlock` after a
+//! short wait.
 //!
-//! Killing a program does not reliably end a blocking call: a process that it started may hold the pipe open.
+//! Blocking calls are avoided because killing the program may not end them: one of its child
+//! processes can keep the pipe open.
 
 #[cfg(unix)]
 pub(super) use polled::{Input, Output};
 #[cfg(not(unix))]
 pub(super) use threaded::{Input, Output};
 
-/// The longest wait in one call, in milliseconds.
-const WAIT_MS: u8 = 50;
+/// The max time that one pipe read or write waits before it returns `WouldBlock`, in milliseconds.
+const MAX_WAIT_MS: u8 = 50;
 
 #[cfg(unix)]
 mod polled {
-    use super::WAIT_MS;
+    use super::MAX_WAIT_MS;
     use nix::fcntl::{FcntlArg, OFlag, fcntl};
     use nix::poll::{PollFd, PollFlags, poll};
     use std::io::{self, ErrorKind, Read, Write};
@@ -28,11 +30,11 @@ mod polled {
         }
 
         pub(crate) fn send(&mut self, bytes: &[u8]) -> io::Result<usize> {
-            let written = self.0.write(bytes);
-            if written.as_ref().is_err_and(|error| error.kind() == ErrorKind::WouldBlock) {
-                wait(self.0.as_fd(), PollFlags::POLLOUT)?;
+            let write_result = self.0.write(bytes);
+            if write_result.as_ref().is_err_and(|error| error.kind() == ErrorKind::WouldBlock) {
+                wait_until_ready(self.0.as_fd(), PollFlags::POLLOUT)?;
             }
-            written
+            write_result
         }
     }
 
@@ -47,7 +49,7 @@ mod polled {
 
     impl Read for Output {
         fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-            wait(self.as_fd(), PollFlags::POLLIN)?;
+            wait_until_ready(self.as_fd(), PollFlags::POLLIN)?;
             self.0.read(buffer)
         }
     }
@@ -58,16 +60,17 @@ mod polled {
         }
     }
 
-    fn wait(pipe: BorrowedFd<'_>, event: PollFlags) -> io::Result<()> {
-        poll(&mut [PollFd::new(pipe, event)], WAIT_MS)?;
+    fn wait_until_ready(pipe: BorrowedFd<'_>, event: PollFlags) -> io::Result<()> {
+        poll(&mut [PollFd::new(pipe, event)], MAX_WAIT_MS)?;
         Ok(())
     }
 }
 
-/// Where pipes cannot be polled, threads make the blocking calls.
+/// A fallback for platforms that cannot poll pipes: background threads do the blocking reads and
+/// writes.
 #[cfg(any(test, not(unix)))]
 mod threaded {
-    use super::WAIT_MS;
+    use super::MAX_WAIT_MS;
     use std::collections::VecDeque;
     use std::io::{self, ErrorKind, Read, Write};
     use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel, sync_channel};
@@ -78,8 +81,8 @@ mod threaded {
 
     impl Input {
         pub(crate) fn new(mut pipe: impl Write + Send + 'static) -> io::Result<Self> {
-            let (sender, lines) = channel::<Vec<u8>>();
-            Builder::new().spawn(move || lines.iter().try_for_each(|line| pipe.write_all(&line)))?;
+            let (sender, line_receiver) = channel::<Vec<u8>>();
+            Builder::new().spawn(move || line_receiver.iter().try_for_each(|line| pipe.write_all(&line)))?;
             Ok(Self(sender))
         }
 
@@ -89,13 +92,13 @@ mod threaded {
     }
 
     pub(crate) struct Output {
-        chunks: Receiver<Vec<u8>>,
-        unread: VecDeque<u8>,
+        chunk_receiver: Receiver<Vec<u8>>,
+        unread_bytes: VecDeque<u8>,
     }
 
     impl Output {
         pub(crate) fn new(mut pipe: impl Read + Send + 'static) -> io::Result<Self> {
-            let (sender, chunks) = sync_channel(1);
+            let (sender, chunk_receiver) = sync_channel(1);
             Builder::new().spawn(move || {
                 let mut chunk = vec![0; 1 << 16];
                 while let Ok(length @ 1..) = pipe.read(&mut chunk) {
@@ -104,20 +107,21 @@ mod threaded {
                     }
                 }
             })?;
-            Ok(Self { chunks, unread: VecDeque::new() })
+            Ok(Self { chunk_receiver, unread_bytes: VecDeque::new() })
         }
     }
 
     impl Read for Output {
         fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-            if self.unread.is_empty() {
-                self.unread = match self.chunks.recv_timeout(Duration::from_millis(WAIT_MS.into())) {
-                    Ok(chunk) => chunk.into(),
-                    Err(RecvTimeoutError::Timeout) => return Err(ErrorKind::WouldBlock.into()),
-                    Err(RecvTimeoutError::Disconnected) => return Ok(0),
-                };
+            if self.unread_bytes.is_empty() {
+                self.unread_bytes =
+                    match self.chunk_receiver.recv_timeout(Duration::from_millis(MAX_WAIT_MS.into())) {
+                        Ok(chunk) => chunk.into(),
+                        Err(RecvTimeoutError::Timeout) => return Err(ErrorKind::WouldBlock.into()),
+                        Err(RecvTimeoutError::Disconnected) => return Ok(0),
+                    };
             }
-            self.unread.read(buffer)
+            self.unread_bytes.read(buffer)
         }
     }
 }
@@ -128,14 +132,14 @@ mod tests {
     use std::io::{ErrorKind, Read, pipe};
 
     #[test]
-    fn threaded_pipes_neither_block_nor_lose_data() {
+    fn thread_backed_pipe_transfers_large_input_without_blocking() {
         let (reader, writer) = pipe().unwrap();
         let (mut input, mut output) = (Input::new(writer).unwrap(), Output::new(reader).unwrap());
         assert_eq!(output.read(&mut [0]).unwrap_err().kind(), ErrorKind::WouldBlock);
-        let (sent, mut received) = (b"0123456".repeat(100_000), Vec::new());
-        assert_eq!(input.send(&sent).unwrap(), sent.len());
+        let (sent_bytes, mut received_bytes) = (b"0123456".repeat(100_000), Vec::new());
+        assert_eq!(input.send(&sent_bytes).unwrap(), sent_bytes.len());
         drop(input);
-        while output.read_to_end(&mut received).is_err() {}
-        assert!(received == sent);
+        while output.read_to_end(&mut received_bytes).is_err() {}
+        assert!(received_bytes == sent_bytes);
     }
 }

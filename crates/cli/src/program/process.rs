@@ -15,56 +15,59 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use whitewater_systems::program::Peer;
 
-/// How long a process may take to exit after it has closed a pipe.
-const CRASH_GRACE: Duration = Duration::from_secs(1);
+/// How long to wait for an external program to exit after it unexpectedly closes a pipe.
+const CRASH_GRACE_PERIOD: Duration = Duration::from_secs(1);
 
-/// How long a process may take to exit after the end of its input.
-const EXIT_GRACE: Duration = Duration::from_millis(100);
+/// How long to wait for an external program to exit after its standard input is closed.
+const EXIT_GRACE_PERIOD: Duration = Duration::from_millis(100);
 
-/// The longest response, in MiB.
+/// The max size of a response from the external program, in MiB.
 const MAX_RESPONSE_MIB: usize = 16;
 
 /// The environment variable that tells a client library to disable its own timeouts.
-const DEBUG_VARIABLE: &str = "WHITEWATER_DEBUG";
+const DEBUG_ENV_VAR: &str = "WHITEWATER_DEBUG";
 
-/// Passes the step timeout to a client library, so that it can report a hang before it is killed.
-const TIMEOUT_VARIABLE: &str = "WHITEWATER_STEP_TIMEOUT_MS";
+/// The environment variable that passes the step timeout to the program's client library, so that
+/// the library can report a hang before the program is killed.
+const STEP_TIMEOUT_ENV_VAR: &str = "WHITEWATER_STEP_TIMEOUT_MS";
 
 /// How to start a program.
 pub(super) struct LaunchOptions {
     /// The executable and its arguments.
     pub(super) argv: Vec<String>,
-    /// The working directory, if it is not ours.
-    pub(super) folder: Option<PathBuf>,
-    /// Whether to print its startup output, which belongs to no step.
-    pub(super) shows_startup: bool,
-    /// Whether it will stop in a debugger, and so needs the terminal and unlimited time.
+    /// The program's working directory. `None` means the working directory of this process.
+    pub(super) working_dir: Option<PathBuf>,
+    /// Whether to print what the program writes to standard error before its first step.
+    pub(super) prints_startup_output: bool,
+    /// Whether the program will be paused in a debugger, and so needs the terminal and no timeouts.
     pub(super) is_debugged: bool,
     pub(super) timeouts: Timeouts,
 }
 
 impl LaunchOptions {
-    fn command(&self) -> io::Result<Command> {
+    fn build_command(&self) -> io::Result<Command> {
         let executable = Path::new(&self.argv[0]);
-        let folder = self.folder.as_deref().filter(|folder| !folder.as_os_str().is_empty());
+        let working_dir =
+            self.working_dir.as_deref().filter(|working_dir| !working_dir.as_os_str().is_empty());
         // Platforms differ in whether they resolve a relative path before or after changing the directory.
-        let mut command = match folder.filter(|_| executable.components().count() > 1) {
-            Some(folder) => Command::new(absolute(folder.join(executable))?),
+        let mut command = match working_dir.filter(|_| executable.components().count() > 1) {
+            Some(working_dir) => Command::new(absolute(working_dir.join(executable))?),
             None => Command::new(executable),
         };
-        if let Some(folder) = folder {
-            command.current_dir(folder);
+        if let Some(working_dir) = working_dir {
+            command.current_dir(working_dir);
         }
         if self.is_debugged {
-            // It stays in our process group, because only the foreground group may read the terminal.
-            command.env(DEBUG_VARIABLE, "1");
+            // A debugged program stays in this process's group, because only the foreground process group may
+            // read from the terminal.
+            command.env(DEBUG_ENV_VAR, "1");
         } else {
-            command.env_remove(DEBUG_VARIABLE);
+            command.env_remove(DEBUG_ENV_VAR);
             #[cfg(unix)]
             command.process_group(0);
         }
-        command.env(TIMEOUT_VARIABLE, self.timeouts.program_step().as_millis().to_string());
-        // Otherwise Python's sets iterate in a different order in each process.
+        command.env(STEP_TIMEOUT_ENV_VAR, self.timeouts.program_step_timeout().as_millis().to_string());
+        // Fix Python's hash seed. Otherwise sets iterate in a different order in each process.
         command.env("PYTHONHASHSEED", "0");
         command.args(&self.argv[1..]).stdin(Stdio::piped()).stdout(Stdio::piped());
         Ok(command)
@@ -72,8 +75,8 @@ impl LaunchOptions {
 }
 
 /// A running program.
-pub(super) struct Process {
-    group: Arc<ProcessGroup>,
+pub(super) struct ExternalProcess {
+    process_group: Arc<ProcessGroup>,
     input: Option<Input>,
     output: BufReader<Output>,
     /// The part of the current response that has arrived.
@@ -81,32 +84,33 @@ pub(super) struct Process {
     /// `None` if standard error is not captured.
     stderr: Option<Arc<Stderr>>,
     /// Whether to print what the program writes to standard error before its first response.
-    shows_startup: bool,
-    /// `None` under a debugger.
+    prints_startup_output: bool,
+    /// The start and step timeouts. `None` if the program runs under a debugger.
     timeouts: Option<Timeouts>,
-    /// Whether it has responded at least once.
-    has_started: bool,
+    /// Whether the program has responded at least once.
+    has_responded: bool,
     has_timed_out: bool,
 }
 
 /// The reason why the program gave no response.
-enum ExchangeError {
+enum NoResponseReason {
     Exited,
     TimedOut(Duration),
-    TooLong,
+    ResponseTooLong,
 }
 
-impl Process {
-    /// Starts a program. The first process is used only for the handshake.
+impl ExternalProcess {
+    /// Starts the external program. `is_first_process` marks the first process, which is used only for the
+    /// handshake.
     ///
     /// # Errors
     ///
-    /// If it cannot be started.
-    pub(super) fn start(launch: &LaunchOptions, is_first: bool) -> Result<Self, String> {
-        let start_error = |error| format!("cannot start `{}`: {error}", launch.argv[0]);
-        let mut command = launch.command().map_err(start_error)?;
-        let is_captured = is_first || !launch.is_debugged;
-        let (stderr, pipe) = is_captured.then(Stderr::open).transpose().map_err(start_error)?.unzip();
+    /// Returns a message if the program cannot be started.
+    pub(super) fn start(launch_options: &LaunchOptions, is_first_process: bool) -> Result<Self, String> {
+        let start_error = |error| format!("cannot start `{}`: {error}", launch_options.argv[0]);
+        let mut command = launch_options.build_command().map_err(start_error)?;
+        let captures_stderr = is_first_process || !launch_options.is_debugged;
+        let (stderr, pipe) = captures_stderr.then(Stderr::open).transpose().map_err(start_error)?.unzip();
         let mut child =
             command.stderr(pipe.map_or_else(Stdio::inherit, Stdio::from)).spawn().map_err(start_error)?;
         let (input, output) = child
@@ -115,97 +119,109 @@ impl Process {
             .zip(child.stdout.take())
             .ok_or("cannot open the program's standard streams")?;
         Ok(Self {
-            group: ProcessGroup::new(child),
+            process_group: ProcessGroup::new(child),
             input: Some(Input::new(input).map_err(start_error)?),
             output: BufReader::with_capacity(1 << 16, Output::new(output).map_err(start_error)?),
             response: Vec::new(),
             stderr,
-            shows_startup: is_first && launch.shows_startup,
-            timeouts: (!launch.is_debugged).then_some(launch.timeouts),
-            has_started: false,
+            prints_startup_output: is_first_process && launch_options.prints_startup_output,
+            timeouts: (!launch_options.is_debugged).then_some(launch_options.timeouts),
+            has_responded: false,
             has_timed_out: false,
         })
     }
 
-    /// Writes `events`, and reads `lines` response lines into `response`.
-    fn exchange(&mut self, mut events: &[u8], mut lines: usize) -> Result<(), ExchangeError> {
-        let started = Instant::now();
-        let timeout = self.timeouts.map(if self.has_started {
-            Timeouts::program_step
+    /// Sends `request_bytes` to the program, and reads `pending_lines` lines into `self.response`.
+    fn send_and_receive(
+        &mut self,
+        mut request_bytes: &[u8],
+        mut pending_lines: usize,
+    ) -> Result<(), NoResponseReason> {
+        let start_time = Instant::now();
+        let timeout = self.timeouts.map(if self.has_responded {
+            Timeouts::program_step_timeout
         } else {
-            Timeouts::program_start
+            Timeouts::program_start_timeout
         });
-        let mut has_failed = false;
+        let mut has_crashed = false;
         self.response.clear();
         loop {
-            match self.transfer(&mut events, &mut lines) {
-                Ok(()) if self.response.len() > MAX_RESPONSE_MIB << 20 => return Err(ExchangeError::TooLong),
-                Ok(()) if lines == 0 => return Ok(()),
+            match self.transfer_some_bytes(&mut request_bytes, &mut pending_lines) {
+                Ok(()) if self.response.len() > MAX_RESPONSE_MIB << 20 => {
+                    return Err(NoResponseReason::ResponseTooLong);
+                }
+                Ok(()) if pending_lines == 0 => return Ok(()),
                 Ok(()) => {}
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
-                // One more read collects what it wrote before it failed. A launcher that exits with 0 may
-                // have handed the pipes to the real program.
-                Err(error) if error.kind() == ErrorKind::WouldBlock && !has_failed => {
-                    has_failed = self.group.status().is_some_and(|status| !status.success());
+                // If the program has exited with an error, read once more to collect its last output. Exit status
+                // 0 is not a failure, because a launcher may exit after handing the pipes to the real program.
+                Err(error) if error.kind() == ErrorKind::WouldBlock && !has_crashed => {
+                    has_crashed = self.process_group.exit_status().is_some_and(|status| !status.success());
                 }
-                // The last response before an exit needs no newline.
-                Err(_) if lines == 1 && self.response.ends_with(b"}") => return Ok(()),
-                Err(_) => return Err(ExchangeError::Exited),
+                // Accept a final response without a trailing newline if the program exits right after writing it.
+                Err(_) if pending_lines == 1 && self.response.ends_with(b"}") => return Ok(()),
+                Err(_) => return Err(NoResponseReason::Exited),
             }
-            if let Some(timeout) = timeout.filter(|timeout| started.elapsed() >= *timeout) {
+            if let Some(timeout) = timeout.filter(|timeout| start_time.elapsed() >= *timeout) {
                 return Err(self
-                    .group
-                    .status()
-                    .map_or(ExchangeError::TimedOut(timeout), |_| ExchangeError::Exited));
+                    .process_group
+                    .exit_status()
+                    .map_or(NoResponseReason::TimedOut(timeout), |_| NoResponseReason::Exited));
             }
         }
     }
 
     /// Writes more of the events and, once all are written, reads more of the responses.
-    fn transfer(&mut self, events: &mut &[u8], lines: &mut usize) -> io::Result<()> {
-        while !events.is_empty() {
-            match self.input.as_mut().ok_or(ErrorKind::BrokenPipe)?.send(events) {
-                Ok(length) => *events = &events[length..],
+    fn transfer_some_bytes(
+        &mut self,
+        request_bytes: &mut &[u8],
+        pending_lines: &mut usize,
+    ) -> io::Result<()> {
+        while !request_bytes.is_empty() {
+            match self.input.as_mut().ok_or(ErrorKind::BrokenPipe)?.send(request_bytes) {
+                Ok(length) => *request_bytes = &request_bytes[length..],
                 // The program may be unable to read more until its earlier responses are read.
-                Err(error) if error.kind() == ErrorKind::WouldBlock && *lines > 1 => break,
+                Err(error) if error.kind() == ErrorKind::WouldBlock && *pending_lines > 1 => break,
                 Err(error) => return Err(error),
             }
         }
-        let mut available = self.output.fill_buf()?;
-        let available_len = available.len();
-        while *lines > 0 && available.read_until(b'\n', &mut self.response)? > 0 {
-            *lines -= usize::from(self.response.ends_with(b"\n"));
+        let mut buffered_bytes = self.output.fill_buf()?;
+        let buffered_len = buffered_bytes.len();
+        while *pending_lines > 0 && buffered_bytes.read_until(b'\n', &mut self.response)? > 0 {
+            *pending_lines -= usize::from(self.response.ends_with(b"\n"));
         }
-        let length = available_len - available.len();
+        let length = buffered_len - buffered_bytes.len();
         self.output.consume(length);
         if length == 0 { Err(ErrorKind::UnexpectedEof.into()) } else { Ok(()) }
     }
 
-    /// Ends the program, and describes the failure with the last lines that it logged.
-    fn abort(&mut self, failure: &ExchangeError) -> String {
-        self.has_timed_out = matches!(failure, ExchangeError::TimedOut(_));
-        if matches!(failure, ExchangeError::Exited) {
+    /// Kills the program, and returns a failure message that includes its last lines of standard
+    /// error.
+    fn abort(&mut self, failure: &NoResponseReason) -> String {
+        self.has_timed_out = matches!(failure, NoResponseReason::TimedOut(_));
+        if matches!(failure, NoResponseReason::Exited) {
             self.input = None;
-            self.group.terminate(CRASH_GRACE);
+            self.process_group.terminate(CRASH_GRACE_PERIOD);
         } else {
-            self.group.terminate(Duration::ZERO);
+            self.process_group.terminate(Duration::ZERO);
         }
-        let cause = match (failure, self.group.status()) {
-            (ExchangeError::Exited, Some(status)) => format!("the program exited ({status})"),
-            (ExchangeError::Exited, None) => "the program exited".to_owned(),
-            (ExchangeError::TimedOut(timeout), _) => self.timeout_message(*timeout),
-            (ExchangeError::TooLong, _) => {
+        let cause = match (failure, self.process_group.exit_status()) {
+            (NoResponseReason::Exited, Some(status)) => format!("the program exited ({status})"),
+            (NoResponseReason::Exited, None) => "the program exited".to_owned(),
+            (NoResponseReason::TimedOut(timeout), _) => self.timeout_message(*timeout),
+            (NoResponseReason::ResponseTooLong, _) => {
                 format!("the response exceeds the limit of {MAX_RESPONSE_MIB} MiB; check for an endless loop")
             }
         };
-        let log = self.stderr.as_deref().map(Stderr::last_lines).unwrap_or_default();
-        log.lines()
+        let stderr_tail = self.stderr.as_deref().map(Stderr::last_lines).unwrap_or_default();
+        stderr_tail
+            .lines()
             .filter(|line| !line.trim().is_empty())
             .fold(cause, |text, line| text + "\n        " + line)
     }
 
     fn timeout_message(&self, timeout: Duration) -> String {
-        let phase = if self.has_started { "step" } else { "start" };
+        let phase = if self.has_responded { "step" } else { "start" };
         let advice = if self.response.is_empty() {
             "check for an endless loop or unflushed output"
         } else {
@@ -219,15 +235,15 @@ impl Process {
     }
 }
 
-impl Peer for Process {
+impl Peer for ExternalProcess {
     fn ask(&mut self, line: &[u8], response: &mut String) -> Result<(), String> {
         self.ask_all(line, 1, response)
     }
 
     fn ask_all(&mut self, lines: &[u8], count: usize, responses: &mut String) -> Result<(), String> {
-        self.exchange(lines, count).map_err(|failure| self.abort(&failure))?;
-        self.has_started = true;
-        if std::mem::take(&mut self.shows_startup) {
+        self.send_and_receive(lines, count).map_err(|failure| self.abort(&failure))?;
+        self.has_responded = true;
+        if std::mem::take(&mut self.prints_startup_output) {
             self.log().lines().for_each(eprint);
         }
         responses.push_str(str::from_utf8(&self.response).map_err(|error| {
@@ -241,11 +257,12 @@ impl Peer for Process {
     }
 
     fn unasked(&mut self) -> Option<String> {
-        let has_more = self.stderr.as_ref().is_some_and(|stderr| stderr.begin_step(self.output.get_ref()));
-        if self.output.buffer().is_empty() && !has_more {
+        let has_unread_stdout =
+            self.stderr.as_ref().is_some_and(|stderr| stderr.begin_step(self.output.get_ref()));
+        if self.output.buffer().is_empty() && !has_unread_stdout {
             return None;
         }
-        // The rest of the line may never arrive.
+        // Return only what is already buffered, because the rest of the line may never arrive.
         String::from_utf8_lossy(self.output.fill_buf().ok()?).lines().next().map(str::to_owned)
     }
 
@@ -254,13 +271,13 @@ impl Peer for Process {
     }
 
     fn wait_for_debugger(&mut self) {
-        wait_for_debugger(self.group.id());
+        wait_for_debugger(self.process_group.id());
     }
 }
 
-impl Drop for Process {
+impl Drop for ExternalProcess {
     fn drop(&mut self) {
         self.input = None;
-        self.group.terminate(EXIT_GRACE);
+        self.process_group.terminate(EXIT_GRACE_PERIOD);
     }
 }

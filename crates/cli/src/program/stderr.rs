@@ -1,8 +1,10 @@
-//! Captures a program's standard error, so that it can be attributed to the step that wrote it.
+//! Captures an external program's standard error, and attributes the output to the step that wrote
+//! it.
 //!
-//! A thread empties the pipe, so the program never blocks on it. On Unix every read happens under one lock.
-//! Once a response has arrived, all earlier output is therefore either in the buffer or still in the pipe.
-//! On other platforms, attribution is best effort.
+//! A background thread drains the pipe, so the program never blocks on a write. On Unix, every
+//! read holds the buffer's lock. When a step's response arrives, all of the step's output is
+//! therefore either in the buffer or still in the pipe. On other platforms, attribution is best
+//! effort.
 
 use crate::program::pipes::Output;
 use anstream::adapter::strip_str;
@@ -15,51 +17,51 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::thread;
 
-/// How much of a step's output is kept, in bytes from the end.
-const MAX_STEP_BYTES: usize = 256 << 10;
+/// The max number of bytes of standard error kept for one step. The most recent bytes are kept.
+const MAX_STDERR_BYTES_PER_STEP: usize = 256 << 10;
 
 /// The maximum number of bytes that a failure message quotes.
 const MAX_QUOTED_BYTES: usize = 2_000;
 
-/// The size of one read.
+/// The number of bytes to read from the standard error pipe at a time.
 const CHUNK: usize = 8 << 10;
 
-static HAS_LOGGED: AtomicBool = AtomicBool::new(false);
+static HAS_WRITTEN_TO_STDERR: AtomicBool = AtomicBool::new(false);
 
-/// The pipes that are still open.
+/// The standard error pipes of all external program processes that are still running.
 static OPEN_PIPES: Mutex<Vec<Weak<Stderr>>> = Mutex::new(Vec::new());
 
 /// Returns true if any process has written to standard error after its handshake.
-pub(crate) fn has_logged() -> bool {
-    let open = OPEN_PIPES.lock().unwrap_or_else(PoisonError::into_inner);
-    open.iter().filter_map(Weak::upgrade).for_each(|stderr| _ = stderr.drain());
-    HAS_LOGGED.load(Ordering::Relaxed)
+pub(crate) fn has_written_to_stderr() -> bool {
+    let open_pipes = OPEN_PIPES.lock().unwrap_or_else(PoisonError::into_inner);
+    open_pipes.iter().filter_map(Weak::upgrade).for_each(|stderr| _ = stderr.drain());
+    HAS_WRITTEN_TO_STDERR.load(Ordering::Relaxed)
 }
 
 /// The reading end of a program's standard error.
 pub(super) struct Stderr {
     pipe: PipeReader,
-    output: Mutex<Captured>,
+    captured: Mutex<CapturedStderr>,
 }
 
 #[derive(Default)]
-struct Captured {
-    current: Vec<u8>,
+struct CapturedStderr {
+    step_bytes: Vec<u8>,
     /// Whether the first step has begun.
-    is_running: bool,
+    has_begun_steps: bool,
 }
 
-impl Captured {
+impl CapturedStderr {
     /// Appends the result of a read. Returns false once the pipe is closed.
-    fn append(&mut self, read: io::Result<usize>, chunk: &[u8]) -> bool {
-        let Ok(length @ 1..) = read else {
-            return read.is_err_and(|error| error.kind() == ErrorKind::Interrupted);
+    fn append(&mut self, read_result: io::Result<usize>, chunk: &[u8]) -> bool {
+        let Ok(length @ 1..) = read_result else {
+            return read_result.is_err_and(|error| error.kind() == ErrorKind::Interrupted);
         };
-        if self.current.len() > 2 * MAX_STEP_BYTES {
-            self.current.drain(..MAX_STEP_BYTES);
+        if self.step_bytes.len() > 2 * MAX_STDERR_BYTES_PER_STEP {
+            self.step_bytes.drain(..MAX_STDERR_BYTES_PER_STEP);
         }
-        self.current.extend_from_slice(&chunk[..length]);
-        HAS_LOGGED.fetch_or(self.is_running, Ordering::Relaxed);
+        self.step_bytes.extend_from_slice(&chunk[..length]);
+        HAS_WRITTEN_TO_STDERR.fetch_or(self.has_begun_steps, Ordering::Relaxed);
         true
     }
 }
@@ -68,38 +70,39 @@ impl Stderr {
     /// Creates a pipe and starts reading it.
     pub(super) fn open() -> io::Result<(Arc<Self>, PipeWriter)> {
         let (pipe, writer) = io::pipe()?;
-        let stderr = Arc::new(Self { pipe, output: Mutex::default() });
-        let mut open = OPEN_PIPES.lock().unwrap_or_else(PoisonError::into_inner);
-        open.retain(|other| other.strong_count() > 0);
-        open.push(Arc::downgrade(&stderr));
-        let shared = Arc::clone(&stderr);
-        thread::Builder::new().spawn(move || while shared.wait_and_read() {})?;
+        let stderr = Arc::new(Self { pipe, captured: Mutex::default() });
+        let mut open_pipes = OPEN_PIPES.lock().unwrap_or_else(PoisonError::into_inner);
+        open_pipes.retain(|other| other.strong_count() > 0);
+        open_pipes.push(Arc::downgrade(&stderr));
+        let reader_handle = Arc::clone(&stderr);
+        thread::Builder::new().spawn(move || while reader_handle.wait_and_read() {})?;
         Ok((stderr, writer))
     }
 
-    /// Starts a new step. Returns true if `stdout` has unread data; one system call serves both.
+    /// Discards the previous step's standard error output. Returns true if `stdout` has unread data,
+    /// which is checked here so that one `poll` call covers both pipes.
     pub(super) fn begin_step(&self, stdout: &Output) -> bool {
         let has_stdout = self.drain_and_poll(stdout);
-        let Captured { current, is_running } = &mut *self.lock();
-        current.clear();
-        *is_running = true;
+        let CapturedStderr { step_bytes, has_begun_steps } = &mut *self.lock();
+        step_bytes.clear();
+        *has_begun_steps = true;
         has_stdout
     }
 
-    /// The output of the current step.
+    /// Returns what the program has written to standard error during the current step.
     pub(super) fn step_output(&self) -> String {
         self.drain();
-        tail(&self.lock().current, MAX_STEP_BYTES)
+        tail(&self.lock().step_bytes, MAX_STDERR_BYTES_PER_STEP)
     }
 
     /// The end of the current step's output, for a failure message.
     pub(super) fn last_lines(&self) -> String {
         self.drain();
-        tail(&self.lock().current, MAX_QUOTED_BYTES)
+        tail(&self.lock().step_bytes, MAX_QUOTED_BYTES)
     }
 
-    fn lock(&self) -> MutexGuard<'_, Captured> {
-        self.output.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, CapturedStderr> {
+        self.captured.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -111,15 +114,17 @@ impl Stderr {
     }
 
     fn is_readable(&self, timeout: PollTimeout) -> bool {
-        poll(&mut [PollFd::new(self.pipe.as_fd(), PollFlags::POLLIN)], timeout).is_ok_and(|ready| ready > 0)
+        poll(&mut [PollFd::new(self.pipe.as_fd(), PollFlags::POLLIN)], timeout)
+            .is_ok_and(|ready_count| ready_count > 0)
     }
 
-    /// Empties the pipe, up to a limit in case the program never stops. Returns false once it is closed.
+    /// Moves available data from the pipe to the buffer, up to a limit in case the program writes
+    /// endlessly. Returns false once the pipe is closed.
     fn drain(&self) -> bool {
-        let (mut output, mut chunk) = (self.lock(), [0; CHUNK]);
-        (0..MAX_STEP_BYTES / CHUNK)
+        let (mut captured, mut chunk) = (self.lock(), [0; CHUNK]);
+        (0..MAX_STDERR_BYTES_PER_STEP / CHUNK)
             .take_while(|_| self.is_readable(PollTimeout::ZERO))
-            .all(|_| output.append((&self.pipe).read(&mut chunk), &chunk))
+            .all(|_| captured.append((&self.pipe).read(&mut chunk), &chunk))
     }
 
     fn drain_and_poll(&self, stdout: &Output) -> bool {
@@ -142,7 +147,8 @@ impl Stderr {
         self.lock().append(read, &chunk)
     }
 
-    /// The pipe cannot be polled, so this gives the reading thread time to catch up.
+    /// Sleeps briefly so that the reader thread can catch up, because pipes cannot be polled on this
+    /// platform.
     fn drain(&self) {
         thread::sleep(std::time::Duration::from_millis(1));
     }
@@ -152,9 +158,9 @@ impl Stderr {
     }
 }
 
-/// The last `max` bytes as text, without colours and other terminal escape sequences.
-fn tail(output: &[u8], max: usize) -> String {
-    let text = String::from_utf8_lossy(&output[output.len().saturating_sub(max)..]);
+/// The last `max_bytes` bytes as text, without colours and other terminal escape sequences.
+fn tail(output: &[u8], max_bytes: usize) -> String {
+    let text = String::from_utf8_lossy(&output[output.len().saturating_sub(max_bytes)..]);
     let lines = text.lines().map(|line| format!("{}\n", strip_str(line)));
-    (output.len() > max).then(|| "…".to_owned()).into_iter().chain(lines).collect()
+    (output.len() > max_bytes).then(|| "…".to_owned()).into_iter().chain(lines).collect()
 }

@@ -5,19 +5,22 @@ use crate::project::FILE_NAME;
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
 
-/// How many directory entries the search of subfolders reads, so that it is quick in a home directory.
-const MAX_ENTRIES: usize = 20_000;
+/// The max number of directory entries to read when searching subfolders for a project file. The
+/// limit keeps the search fast even in a home directory.
+const MAX_DIR_ENTRIES_TO_SCAN: usize = 20_000;
 
 /// Folders that the search of subfolders skips.
 const SKIPPED_DIRS: [&str; 6] = [".git", ".hg", ".jj", ".cache", "target", "node_modules"];
 
-/// The nearest project file, relative to the current directory.
+/// Finds the nearest project file in or above the current directory, and returns its relative
+/// path.
 ///
 /// # Errors
 ///
-/// Returns an error if another user may have planted it. Ignoring it could pass a test of the wrong system.
-pub(crate) fn discover() -> Result<Option<PathBuf>, Box<FileError>> {
-    let depth = std::env::current_dir().map_or(1, |current| current.ancestors().count());
+/// Returns an error if the file belongs to another user, because a project file can run commands.
+/// Silently skipping the file could instead make a test pass on the wrong system.
+pub(crate) fn discover_project_file() -> Result<Option<PathBuf>, Box<FileError>> {
+    let depth = std::env::current_dir().map_or(1, |current_dir| current_dir.ancestors().count());
     let mut folder = PathBuf::new();
     for _ in 0..depth {
         let file = folder.join(FILE_NAME);
@@ -31,7 +34,7 @@ pub(crate) fn discover() -> Result<Option<PathBuf>, Box<FileError>> {
             return Err(Box::new(FileError::for_file(&file, message).with_help(&help)));
         }
         // In a worktree or a submodule, `.git` is a file.
-        if [".git", ".hg", ".jj"].iter().any(|marker| folder.join(marker).symlink_metadata().is_ok()) {
+        if [".git", ".hg", ".jj"].iter().any(|vcs_dir| folder.join(vcs_dir).symlink_metadata().is_ok()) {
             break;
         }
         folder.push("..");
@@ -39,40 +42,47 @@ pub(crate) fn discover() -> Result<Option<PathBuf>, Box<FileError>> {
     Ok(None)
 }
 
-/// The project file in the nearest subfolder of the current directory. It is never used, only reported.
-pub(crate) fn find_in_subfolder() -> Option<PathBuf> {
-    let (mut folders, mut budget) = (VecDeque::from([PathBuf::new()]), MAX_ENTRIES);
+/// Finds the nearest project file in a subfolder of the current directory. Such a file is only
+/// mentioned in a warning, never loaded.
+pub(crate) fn find_project_in_subfolder() -> Option<PathBuf> {
+    let (mut folders, mut remaining_entries) = (VecDeque::from([PathBuf::new()]), MAX_DIR_ENTRIES_TO_SCAN);
     while let Some(folder) = folders.pop_front() {
         let file = folder.join(FILE_NAME);
         if file.is_file() {
             return Some(file);
         }
-        let entries = folder.join(".").read_dir().into_iter().flatten().flatten();
-        let entries = Vec::from_iter(entries.take(budget));
-        budget -= entries.len();
+        let dir_entries = folder.join(".").read_dir().into_iter().flatten().flatten();
+        let dir_entries = Vec::from_iter(dir_entries.take(remaining_entries));
+        remaining_entries -= dir_entries.len();
         // Links are not followed: they can form cycles, or lead out of the repository.
-        let subfolders = entries.iter().filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
-        let mut names = Vec::from_iter(subfolders.map(|entry| entry.file_name()));
-        names.retain(|name| SKIPPED_DIRS.iter().all(|generated| name != generated));
+        let subfolders =
+            dir_entries.iter().filter(|dir_entry| dir_entry.file_type().is_ok_and(|kind| kind.is_dir()));
+        let mut names = Vec::from_iter(subfolders.map(|dir_entry| dir_entry.file_name()));
+        names.retain(|name| SKIPPED_DIRS.iter().all(|skipped_dir| name != skipped_dir));
         names.sort();
         folders.extend(names.iter().map(|name| folder.join(name)));
     }
     None
 }
 
-/// Checks the owner of the file, and of its target if it is a link. This also applies inside a repository,
-/// because anyone can create `/tmp/.git`.
+/// Returns true if the file, and its target if it is a link, belong to root, the current user or
+/// the owner of the current directory. Being inside a repository is not enough, because anyone can
+/// create `/tmp/.git`.
 #[cfg(unix)]
 fn is_trusted(file: &Path) -> bool {
     use std::os::unix::fs::MetadataExt;
-    let user = nix::unistd::geteuid().as_raw();
+    let user_id = nix::unistd::geteuid().as_raw();
     // A container often runs as another user than the one who owns the checkout.
-    let checkout_owner = Path::new(".").metadata().map_or(user, |folder| folder.uid());
-    let entries = [file.symlink_metadata(), file.metadata()];
-    entries.iter().flatten().all(|entry| [0, user, checkout_owner].contains(&entry.uid()))
+    let checkout_owner_id = Path::new(".").metadata().map_or(user_id, |folder| folder.uid());
+    let metadata_results = [file.symlink_metadata(), file.metadata()];
+    metadata_results
+        .iter()
+        .flatten()
+        .all(|metadata| [0, user_id, checkout_owner_id].contains(&metadata.uid()))
 }
 
-/// Trusts the current directory, the user's profile, and repositories below a drive's root.
+/// Returns true if the file is in the current directory, in the user's home directory, or in a Git
+/// repository other than a drive's root.
 #[cfg(not(unix))]
 fn is_trusted(file: &Path) -> bool {
     let Ok(absolute) = std::path::absolute(file) else { return false };

@@ -1,4 +1,5 @@
-//! The project file, `whitewater.toml`: the system that a repository tests, and how.
+//! The project file, `whitewater.toml`, which names the Raft implementation that a repository
+//! tests and configures the tests.
 
 pub(crate) mod discover;
 pub(crate) mod options;
@@ -21,50 +22,52 @@ use whitewater_scenario::scenario::Diagnostic;
 /// The name of the project file.
 pub(crate) const FILE_NAME: &str = "whitewater.toml";
 
-/// A parsed project file. Its paths can be used from the current directory.
+/// A parsed `whitewater.toml`. Paths in the file have been converted to be valid from the current
+/// directory.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Project {
     pub(crate) file: PathBuf,
-    /// The folder of the file; empty for the current directory.
+    /// The folder that contains the project file. Empty for the current directory.
     pub(crate) folder: PathBuf,
     pub(crate) program: Option<String>,
     pub(crate) system: Option<String>,
-    pub(crate) build: Option<String>,
+    pub(crate) build_command: Option<String>,
     pub(crate) timeouts: Timeouts,
-    /// The limit for each stage of the recovery check, in nanoseconds of virtual time.
-    pub(crate) settle_within: Option<u64>,
-    pub(crate) scenarios: Vec<PathBuf>,
-    pub(crate) regressions: PathBuf,
-    pub(crate) options: BTreeMap<String, AllowedValues>,
-    pub(crate) ordered_links: bool,
-    pub(crate) ordered_writes: bool,
+    /// The deadline for each stage of the liveness check that runs after faults end, in simulated
+    /// nanoseconds.
+    pub(crate) recovery_deadline: Option<u64>,
+    pub(crate) scenario_paths: Vec<PathBuf>,
+    pub(crate) regressions_dir: PathBuf,
+    pub(crate) allowed_options: BTreeMap<String, AllowedValues>,
+    pub(crate) assumes_ordered_links: bool,
+    pub(crate) assumes_ordered_writes: bool,
     pub(crate) exemptions: Exemptions,
-    pub(crate) profiles: BTreeMap<String, Profile>,
+    pub(crate) profiles: BTreeMap<String, TestProfile>,
     text: String,
     /// The position of each value in `text`, by dotted key.
-    spans: BTreeMap<String, Range<usize>>,
+    value_spans: BTreeMap<String, Range<usize>>,
 }
 
 /// A `[profile.NAME]` table. Omitted keys keep the value of the built-in profile.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Profile {
-    /// Simulated steps.
-    pub(crate) budget: Option<u64>,
+pub(crate) struct TestProfile {
+    /// The total number of simulated steps to divide among the scenarios.
+    pub(crate) step_budget: Option<u64>,
     /// Whether each invocation starts from a random seed.
-    pub(crate) new_seeds: Option<bool>,
+    pub(crate) uses_random_seeds: Option<bool>,
     /// Scenarios of the suite to leave out.
-    pub(crate) skip: Vec<String>,
+    pub(crate) skipped_scenarios: Vec<String>,
 }
 
 impl Project {
-    /// Reads a project file.
+    /// Reads and parses a project file.
     ///
     /// # Errors
     ///
-    /// Returns every error in it, in the order of the text.
+    /// Returns every error in the file, ordered by position.
     pub(crate) fn read(file: &Path) -> Result<Self, Vec<FileError>> {
         let text = read(file).map_err(|error| vec![*error])?;
-        parse::parse(file, text.trim_start_matches('\u{feff}')).map_err(|errors| {
+        parse::parse_project(file, text.trim_start_matches('\u{feff}')).map_err(|errors| {
             errors.iter().map(|error| FileError::from_diagnostic(&error.file, error)).collect()
         })
     }
@@ -75,27 +78,30 @@ impl Project {
     }
 
     /// An error at the value of a dotted key, such as `options.pre_vote` or `scenarios.0`.
-    pub(crate) fn error(&self, key: &str, message: &str, help: Option<String>) -> FileError {
-        let (file, span) = (self.file.display().to_string(), self.spans.get(key).cloned().unwrap_or(0..0));
+    pub(crate) fn error_at_key(&self, key: &str, message: &str, help: Option<String>) -> FileError {
+        let (file, span) =
+            (self.file.display().to_string(), self.value_spans.get(key).cloned().unwrap_or(0..0));
         FileError::from_diagnostic(&file, &Diagnostic::at(&file, &self.text, span, message, help))
     }
 
-    /// Applies the assumptions to a saved plan, and moves each option to the nearest allowed value.
-    pub(crate) fn constrain(&self, plan: &mut Plan) {
-        for name in self.options.keys() {
+    /// Adapts a saved run plan to the project: applies the `[assume]` settings, and changes each
+    /// system option to the nearest value that `[options]` allows.
+    pub(crate) fn constrain_plan(&self, plan: &mut Plan) {
+        for name in self.allowed_options.keys() {
             plan.system.options.entry(name.clone()).or_default();
         }
         for (name, value) in &mut plan.system.options {
-            if let Some(allowed) = self.options.get(options::strip_node_prefix(name)) {
-                *value = allowed.nearest(*value);
+            if let Some(allowed_values) = self.allowed_options.get(options::strip_node_prefix(name)) {
+                *value = allowed_values.nearest_allowed(*value);
             }
         }
-        // A stall that was saved before the limit was raised must be judged by the new one.
-        plan.settle_within = plan.settle_within.max(self.settle_within);
-        if self.ordered_links {
+        // If the project has raised the recovery deadline, a saved liveness failure is checked against
+        // the new one.
+        plan.settle_within = plan.settle_within.max(self.recovery_deadline);
+        if self.assumes_ordered_links {
             plan.network = plan.network.clone().in_order();
         }
-        if self.ordered_writes && plan.disk.crash_leaves == CrashMode::Any {
+        if self.assumes_ordered_writes && plan.disk.crash_leaves == CrashMode::Any {
             plan.disk.crash_leaves = CrashMode::Some;
         }
     }

@@ -3,7 +3,8 @@
 use serde_json::{Value, json};
 use whitewater_scenario::per_node::split_node_prefix;
 
-/// The values of one key in `[options]`. There is at least one.
+/// The non-empty set of values that the project file's `[options]` table allows for one system
+/// option.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum AllowedValues {
     /// A list, or a single fixed value.
@@ -13,7 +14,7 @@ pub(crate) enum AllowedValues {
 }
 
 impl AllowedValues {
-    /// The same values in the syntax of scenarios.
+    /// Converts the allowed values to the JSON syntax that scenario files use for a system option.
     pub(crate) fn to_json(&self) -> Value {
         match self {
             Self::OneOf(values) if values.len() == 1 => json!(values[0]),
@@ -23,7 +24,7 @@ impl AllowedValues {
     }
 
     /// The values to validate against the system: all of a list, and both ends of a range.
-    pub(crate) fn samples(&self) -> Vec<u64> {
+    pub(crate) fn values_to_validate(&self) -> Vec<u64> {
         match self {
             Self::OneOf(values) => values.clone(),
             Self::Between(min, max) => vec![*min, *max],
@@ -31,17 +32,20 @@ impl AllowedValues {
     }
 
     /// The allowed value that is closest to `value`.
-    pub(crate) fn nearest(&self, value: u64) -> u64 {
+    pub(crate) fn nearest_allowed(&self, value: u64) -> u64 {
         match self {
-            Self::OneOf(values) => {
-                values.iter().copied().min_by_key(|allowed| allowed.abs_diff(value)).unwrap_or(value)
-            }
+            Self::OneOf(values) => values
+                .iter()
+                .copied()
+                .min_by_key(|allowed_value| allowed_value.abs_diff(value))
+                .unwrap_or(value),
             Self::Between(min, max) => value.clamp(*min, *max),
         }
     }
 
-    /// The values that switch a feature on, if there are any.
-    pub(crate) fn nonzero(&self) -> Option<Self> {
+    /// Returns only the nonzero values, which enable a feature. `None` if zero is the only allowed
+    /// value.
+    pub(crate) fn nonzero_values(&self) -> Option<Self> {
         match self {
             Self::OneOf(values) => {
                 let values: Vec<u64> = values.iter().copied().filter(|value| *value > 0).collect();

@@ -4,24 +4,26 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
-use whitewater_scenario::predicate::nearest;
+use whitewater_scenario::predicate::closest_match;
 use whitewater_scenario::scenario::Diagnostic;
 
 /// A TOML value and its position.
-pub(super) type Item<'a> = Spanned<DeValue<'a>>;
+pub(super) type TomlItem<'a> = Spanned<DeValue<'a>>;
 
 /// Reads values from a TOML document. A method that returns `None` has recorded an error.
-pub(super) struct Reader<'a> {
+pub(super) struct TomlReader<'a> {
     pub(super) file: &'a str,
     pub(super) text: &'a str,
-    /// The keys of the top level, to recognise one that is below a table header by accident.
-    pub(super) top_level: &'a [&'a str],
+    /// The valid top-level keys, used to recognise such a key when it is placed under a table header
+    /// by mistake.
+    pub(super) top_level_keys: &'a [&'a str],
     pub(super) errors: Vec<Diagnostic>,
 }
 
-impl<'a> Reader<'a> {
-    /// Parses the syntax. Only the first error is recorded, because later ones often follow from it.
-    pub(super) fn document(&mut self) -> Option<Item<'a>> {
+impl<'a> TomlReader<'a> {
+    /// Parses the TOML text. Only the first syntax error is recorded, because later errors often
+    /// result from it.
+    pub(super) fn parse_document(&mut self) -> Option<TomlItem<'a>> {
         let error = match DeTable::parse(self.text) {
             Ok(table) => return Some(Spanned::new(table.span(), DeValue::Table(table.into_inner()))),
             Err(error) => error,
@@ -33,13 +35,13 @@ impl<'a> Reader<'a> {
         None
     }
 
-    pub(super) fn error(&mut self, span: Range<usize>, message: &str, help: Option<String>) {
+    pub(super) fn record_error(&mut self, span: Range<usize>, message: &str, help: Option<String>) {
         self.errors.push(Diagnostic::at(self.file, self.text, span, message, help));
     }
 
     /// Records that `item` has the wrong type.
-    pub(super) fn expected<T>(&mut self, item: &Item<'_>, description: &str) -> Option<T> {
-        self.error(
+    pub(super) fn record_type_error<T>(&mut self, item: &TomlItem<'_>, description: &str) -> Option<T> {
+        self.record_error(
             item.span(),
             &format!("expected {description}, found {}", item.get_ref().type_str()),
             None,
@@ -47,74 +49,88 @@ impl<'a> Reader<'a> {
         None
     }
 
-    /// A table with any keys.
-    pub(super) fn any_table<'t>(&mut self, item: &'t Item<'a>) -> Option<&'t DeTable<'a>> {
-        item.get_ref().as_table().or_else(|| self.expected(item, "a table"))
+    /// Reads a table without checking its keys.
+    pub(super) fn read_any_table<'t>(&mut self, item: &'t TomlItem<'a>) -> Option<&'t DeTable<'a>> {
+        item.get_ref().as_table().or_else(|| self.record_type_error(item, "a table"))
     }
 
-    /// A table that may only have these keys.
-    pub(super) fn table<'t>(&mut self, item: &'t Item<'a>, known: &[&str]) -> Option<&'t DeTable<'a>> {
-        let table = self.any_table(item)?;
-        for key in table.keys().filter(|key| !known.contains(&key.get_ref().as_ref())) {
+    /// Reads a table, and records an error for each key that is not in `known_names`.
+    pub(super) fn read_table<'t>(
+        &mut self,
+        item: &'t TomlItem<'a>,
+        known_names: &[&str],
+    ) -> Option<&'t DeTable<'a>> {
+        let table = self.read_any_table(item)?;
+        for key in table.keys().filter(|key| !known_names.contains(&key.get_ref().as_ref())) {
             let name = key.get_ref();
-            let message = format!("unknown key `{name}`, expected one of: {}", known.join(", "));
-            let help = self.misplaced_key_help(name).or_else(|| suggestion(name, known.iter().copied()));
-            self.error(key.span(), &message, help);
+            let message = format!("unknown key `{name}`, expected one of: {}", known_names.join(", "));
+            let help =
+                self.misplaced_key_help(name).or_else(|| suggest_spelling(name, known_names.iter().copied()));
+            self.record_error(key.span(), &message, help);
         }
         Some(table)
     }
 
     /// The advice for a top-level key that was found in a table.
     pub(super) fn misplaced_key_help(&self, key: &str) -> Option<String> {
-        self.top_level.contains(&key).then(|| format!("move `{key}` above the first table header"))
+        self.top_level_keys.contains(&key).then(|| format!("move `{key}` above the first table header"))
     }
 
     /// The value of a key that the table `item` must have.
-    pub(super) fn required<'t>(&mut self, item: &'t Item<'a>, key: &str) -> Option<&'t Item<'a>> {
+    pub(super) fn read_required<'t>(
+        &mut self,
+        item: &'t TomlItem<'a>,
+        key: &str,
+    ) -> Option<&'t TomlItem<'a>> {
         let value = item.get_ref().get(key);
         if value.is_none() {
-            self.error(item.span(), &format!("missing key `{key}`"), None);
+            self.record_error(item.span(), &format!("missing key `{key}`"), None);
         }
         value
     }
 
-    /// A string that is not blank.
-    pub(super) fn string(&mut self, item: &Item<'_>) -> Option<String> {
-        let text = item.get_ref().as_str().or_else(|| self.expected(item, "a string"))?;
+    /// Reads a string, which must not be blank.
+    pub(super) fn read_string(&mut self, item: &TomlItem<'_>) -> Option<String> {
+        let text = item.get_ref().as_str().or_else(|| self.record_type_error(item, "a string"))?;
         if text.trim().is_empty() {
-            self.error(item.span(), "this string must not be empty", None);
+            self.record_error(item.span(), "this string must not be empty", None);
             return None;
         }
         Some(text.to_owned())
     }
 
-    /// A whole number that is at least `min`.
-    pub(super) fn number(&mut self, item: &Item<'_>, min: u64) -> Option<u64> {
-        let integer = item.get_ref().as_integer().or_else(|| self.expected(item, "a whole number"))?;
+    /// Reads an integer, which must be at least `min`.
+    pub(super) fn read_number(&mut self, item: &TomlItem<'_>, min: u64) -> Option<u64> {
+        let integer =
+            item.get_ref().as_integer().or_else(|| self.record_type_error(item, "a whole number"))?;
         let number =
             u64::from_str_radix(integer.as_str(), integer.radix()).ok().filter(|number| *number >= min);
         if number.is_none() {
-            self.error(item.span(), &format!("expected a number from {min} to {}", u64::MAX), None);
+            self.record_error(item.span(), &format!("expected a number from {min} to {}", u64::MAX), None);
         }
         number
     }
 
-    /// The valid elements of an optional array. `description` describes the array.
-    pub(super) fn list<T>(
+    /// Reads an optional array, skipping invalid elements. `description` names the expected form in
+    /// the error for a value that is not an array.
+    pub(super) fn read_list<T>(
         &mut self,
-        item: Option<&Item<'a>>,
+        item: Option<&TomlItem<'a>>,
         description: &str,
-        mut element: impl FnMut(&mut Self, &Item<'a>) -> Option<T>,
+        mut read_element: impl FnMut(&mut Self, &TomlItem<'a>) -> Option<T>,
     ) -> Vec<T> {
-        let array =
-            item.and_then(|item| item.get_ref().as_array().or_else(|| self.expected(item, description)));
-        array.into_iter().flatten().filter_map(|item| element(self, item)).collect()
+        let array = item
+            .and_then(|item| item.get_ref().as_array().or_else(|| self.record_type_error(item, description)));
+        array.into_iter().flatten().filter_map(|item| read_element(self, item)).collect()
     }
 }
 
 /// Suggests the known word that is closest to an unknown one.
-pub(super) fn suggestion<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> Option<String> {
-    nearest(word, known)
+pub(super) fn suggest_spelling<'a>(
+    word: &str,
+    known_names: impl IntoIterator<Item = &'a str>,
+) -> Option<String> {
+    closest_match(word, known_names)
         .filter(|candidate| *candidate != word)
         .map(|candidate| format!("did you mean `{candidate}`?"))
 }
@@ -137,7 +153,7 @@ fn syntax_help(line: &str) -> Option<&'static str> {
 }
 
 /// Collects the position of every value below `item`, by dotted key.
-pub(super) fn collect_spans(item: &Item<'_>, prefix: &str, spans: &mut BTreeMap<String, Range<usize>>) {
+pub(super) fn collect_spans(item: &TomlItem<'_>, prefix: &str, spans: &mut BTreeMap<String, Range<usize>>) {
     let fields = item.get_ref().as_table().into_iter().flatten();
     let elements = item.get_ref().as_array().into_iter().flatten().enumerate();
     let fields = fields.map(|(key, value)| (format!("{prefix}{}", key.get_ref()), value));

@@ -5,16 +5,21 @@ use std::fs::File;
 use std::io::{self, Read, Write};
 use std::path::Path;
 
-const TEMPLATE: &str = include_str!("../../templates/project.toml");
+const PROJECT_FILE_TEMPLATE: &str = include_str!("../../templates/project.toml");
 
-/// Creates a project file with the line `system_config`, and makes Git ignore the reports and `ignore_pattern`.
+/// Creates a project file that contains `system_config`, and adds the reports folder and
+/// `ignore_pattern` to `.gitignore`.
 ///
 /// # Errors
 ///
-/// If the project file exists, or a file cannot be written.
-pub(crate) fn scaffold(folder: &Path, system_config: &str, ignore_pattern: &str) -> io::Result<()> {
+/// Returns an error if the project file already exists, or if a file cannot be written.
+pub(crate) fn write_project_files(
+    folder: &Path,
+    system_config: &str,
+    ignore_pattern: &str,
+) -> io::Result<()> {
     File::create_new(folder.join(FILE_NAME))?
-        .write_all(TEMPLATE.replace("SUBJECT", system_config).as_bytes())?;
+        .write_all(PROJECT_FILE_TEMPLATE.replace("SUBJECT", system_config).as_bytes())?;
     let mut file = File::options().read(true).append(true).create(true).open(folder.join(".gitignore"))?;
     let mut bytes = Vec::new();
     file.read_to_end(&mut bytes)?;

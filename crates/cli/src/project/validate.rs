@@ -1,8 +1,9 @@
-//! The checks of a project file that need its system, or files that the build may create.
+//! Project file checks that must run after the build, because they need the system under test or
+//! files that the build may create.
 
 use crate::files::error::FileError;
 use crate::project::Project;
-use crate::project::reader::suggestion;
+use crate::project::reader::suggest_spelling;
 use std::collections::BTreeMap;
 use whitewater_scenario::plan::{Plan, SystemConfig};
 use whitewater_scenario::scenario::Scenario;
@@ -13,34 +14,42 @@ const MINIMAL_SCENARIO: &str =
     r#"{ "version": 1, "name": "options", "about": "No faults.", "nodes": 5, "run_for": "1s" }"#;
 
 impl Project {
-    /// The entries of `scenarios` that do not exist.
-    pub(crate) fn missing_scenarios(&self) -> Vec<FileError> {
+    /// Returns an error for each path in the project's `scenarios` list that does not exist.
+    pub(crate) fn missing_scenario_errors(&self) -> Vec<FileError> {
         let help = || Some("paths are relative to the project file".to_owned());
-        let missing = self.scenarios.iter().enumerate().filter(|(_, path)| !path.exists());
-        missing
-            .map(|(index, _)| self.error(&format!("scenarios.{index}"), "no such file or folder", help()))
+        let missing_paths = self.scenario_paths.iter().enumerate().filter(|(_, path)| !path.exists());
+        missing_paths
+            .map(|(index, _)| {
+                self.error_at_key(&format!("scenarios.{index}"), "no such file or folder", help())
+            })
             .collect()
     }
 
-    /// The entries of `[options]` with a name or a value that the system rejects.
-    pub(crate) fn rejected_options(&self, system: &SystemEntry) -> Vec<FileError> {
+    /// Returns an error for each key in `[options]` whose name or value the system under test rejects.
+    pub(crate) fn rejected_option_errors(&self, system: &SystemEntry) -> Vec<FileError> {
         let plan = Scenario::parse("options", MINIMAL_SCENARIO).expect("the scenario is valid").plan(0);
         let mut runner = (system.runner)();
-        let mut refusal = |option: &String, value, mut options: BTreeMap<String, u64>| {
+        let mut rejection = |option: &String, value, mut options: BTreeMap<String, u64>| {
             options.insert(option.clone(), value);
             let system = SystemConfig { name: system.name.to_owned(), options, bug: None };
             runner.refusal(&Plan { system, ..plan.clone() })
         };
-        let max_options =
-            || self.options.iter().map(|(name, allowed)| (name.clone(), allowed.nearest(u64::MAX))).collect();
+        let max_options = || {
+            self.allowed_options
+                .iter()
+                .map(|(name, allowed_values)| (name.clone(), allowed_values.nearest_allowed(u64::MAX)))
+                .collect()
+        };
         let mut errors = Vec::new();
-        for (option, allowed) in &self.options {
-            // Options may depend on each other, so try a value both with and without the others.
-            let rejected =
-                |value| refusal(option, value, max_options()).and(refusal(option, value, BTreeMap::new()));
-            if let Some(reason) = allowed.samples().into_iter().find_map(rejected) {
-                let help = suggestion(option, program::declared_options().iter().map(String::as_str));
-                errors.push(self.error(&format!("options.{option}"), &reason.0, help));
+        for (option, allowed_values) in &self.allowed_options {
+            // Options may depend on each other. A value counts as rejected only if the system rejects it both
+            // alone and with all other options at their max.
+            let rejection_of = |value| {
+                rejection(option, value, max_options()).and(rejection(option, value, BTreeMap::new()))
+            };
+            if let Some(reason) = allowed_values.values_to_validate().into_iter().find_map(rejection_of) {
+                let help = suggest_spelling(option, program::declared_options().iter().map(String::as_str));
+                errors.push(self.error_at_key(&format!("options.{option}"), &reason.0, help));
             }
         }
         errors

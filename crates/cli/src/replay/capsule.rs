@@ -1,6 +1,6 @@
-//! Reads the failure that a capsule records, and explains it.
+//! Reads a capsule (saved failing run), and explains the failure that it records.
 
-use crate::error::Error;
+use crate::error::CliError;
 use crate::input::load::{LoadedScenario, load_file};
 use crate::input::single_run;
 use crate::output::{eprint, print_error};
@@ -18,71 +18,77 @@ use whitewater_sim::verdict::Verdict;
 use whitewater_systems::SystemEntry;
 
 /// A saved failing run: a scenario that records a failure.
-pub(crate) struct Capsule {
-    pub(crate) loaded: LoadedScenario,
+pub(crate) struct FailureCapsule {
+    pub(crate) loaded_scenario: LoadedScenario,
     pub(crate) failure: RecordedFailure,
-    pub(crate) ladder: Option<DigestLadder>,
+    pub(crate) step_digests: Option<DigestLadder>,
     pub(crate) seed: u64,
 }
 
-impl Capsule {
+impl FailureCapsule {
     /// The scenario with its seed and system, ready to run.
-    pub(crate) fn batch<'a>(
+    pub(crate) fn prepare_run<'a>(
         &'a self,
         overrides: &'a Overrides,
         program: &str,
         systems: &[SystemEntry],
-    ) -> Result<Batch<'a>, Error> {
-        single_run::batch(&self.loaded, self.seed, overrides, program, systems)
+    ) -> Result<Batch<'a>, CliError> {
+        single_run::prepare_run(&self.loaded_scenario, self.seed, overrides, program, systems)
     }
 
     /// Describes the run for reports.
-    pub(crate) fn subject(&self, program: &str) -> Subject {
-        single_run::subject(
-            &self.loaded,
+    pub(crate) fn scenario_info(&self, program: &str) -> Subject {
+        single_run::scenario_info(
+            &self.loaded_scenario,
             self.seed,
             CommandOptions { program: program.to_owned(), ..CommandOptions::default() },
         )
     }
 }
 
-/// Returns the capsule in a scenario, or an error if it is not one.
-pub(crate) fn into_capsule(loaded: LoadedScenario, quiet: bool, program: &str) -> Result<Capsule, Error> {
-    let invalid = |message: &str| single_run::usage_error(&loaded, message);
-    let Some(failure) = loaded.scenario.recorded_failure().cloned() else {
-        let file = &loaded.file;
-        return Err(invalid(&format!(
+/// Converts a loaded scenario to a capsule (saved failing run). Returns an error if the file has
+/// no recorded failure or no seed.
+pub(crate) fn into_capsule(
+    loaded_scenario: LoadedScenario,
+    quiet: bool,
+    program: &str,
+) -> Result<FailureCapsule, CliError> {
+    let invalid_file_error = |message: &str| single_run::usage_error(&loaded_scenario, message);
+    let Some(failure) = loaded_scenario.scenario.recorded_failure().cloned() else {
+        let file = &loaded_scenario.file;
+        return Err(invalid_file_error(&format!(
             "not a capsule: it has no `found` section; add -i to debug it, or run it: `{program} run {file}`"
         )));
     };
-    let (Seeds::Fixed(seed) | Seeds::Free(Some(seed))) = loaded.scenario.seeds() else {
-        return Err(invalid("invalid capsule: it has no `seed`"));
+    let (Seeds::Fixed(seed) | Seeds::Free(Some(seed))) = loaded_scenario.scenario.seeds() else {
+        return Err(invalid_file_error("invalid capsule: it has no `seed`"));
     };
     if !quiet {
-        loaded.warnings().for_each(eprint);
+        loaded_scenario.warnings().for_each(eprint);
     }
-    let ladder = failure.ladder.as_deref().and_then(decode);
-    Ok(Capsule { failure, ladder, seed, loaded })
+    let step_digests = failure.ladder.as_deref().and_then(decode);
+    Ok(FailureCapsule { failure, step_digests, seed, loaded_scenario })
 }
 
 /// Describes the faults that are required to trigger the violation.
-pub(crate) fn describe_required_faults(capsule: &Capsule, batch: &Batch<'_>) -> Option<Vec<String>> {
+pub(crate) fn describe_required_faults(capsule: &FailureCapsule, batch: &Batch<'_>) -> Option<Vec<String>> {
     needed_faults_of_capsule(&capsule.failure, batch)
-        .map(|indexes| describe_faults(&batch.plan(capsule.seed), &indexes))
+        .map(|fault_indexes| describe_faults(&batch.plan(capsule.seed), &fault_indexes))
 }
 
-/// The verdict and the explanation for a capsule. `None` if its run differs from the recorded one.
+/// Replays the saved failing run in `file`, and returns its verdict and explanation. Returns
+/// `None` if the file cannot be run, or if the replay differs from the recording.
 pub(crate) fn explain_capsule(
     file: &Path,
     program: &str,
     systems: &[SystemEntry],
 ) -> Option<(Verdict, Explanation)> {
     let capsule = load_file(file, None)
-        .and_then(|loaded| into_capsule(loaded, true, program))
+        .and_then(|loaded_scenario| into_capsule(loaded_scenario, true, program))
         .map_err(print_error)
         .ok()?;
     let overrides = Overrides::default();
-    let batch = capsule.batch(&overrides, program, systems).map_err(print_error).ok()?;
-    let replayed = replay_plan(&batch, &capsule.failure, capsule.ladder.as_ref()).ok()?;
-    replayed.is_identical().then_some((replayed.verdict, replayed.story))
+    let batch = capsule.prepare_run(&overrides, program, systems).map_err(print_error).ok()?;
+    let replay_result = replay_plan(&batch, &capsule.failure, capsule.step_digests.as_ref()).ok()?;
+    replay_result.is_identical().then_some((replay_result.verdict, replay_result.story))
 }

@@ -1,11 +1,11 @@
-//! Repeats a single run, for the commands that check, explain, shrink or draw it.
+//! Repeats a single run, for the subcommands that replay, explain, shrink or export one run.
 //!
 //! | job | module |
 //! |---|---|
 //! | select the run from the arguments | `selection` |
-//! | read and explain a capsule | `capsule` |
-//! | get the `RecordedRun` for a page or an export | `recorded_run` |
-//! | fetch the nodes' log lines | `node_logs` |
+//! | read and explain a capsule (saved failing run) | `capsule` |
+//! | get the `RecordedRun` for an HTML report or an export | `recorded_run` |
+//! | fetch the nodes' log output | `node_logs` |
 
 pub(crate) mod capsule;
 pub(crate) mod node_logs;

@@ -1,7 +1,8 @@
-//! Fetches the nodes' log lines for a run that is displayed. Ordinary runs do not record them.
+//! Fetches the nodes' diagnostic log output (not their Raft logs) by repeating a run that is about
+//! to be displayed. Ordinary runs do not record this output.
 
 use crate::output::eprint;
-use crate::program::has_logged;
+use crate::program::has_written_to_stderr;
 use whitewater_campaign::batch::Batch;
 use whitewater_campaign::recording::run_with_log;
 use whitewater_check::property::Property;
@@ -11,15 +12,19 @@ use whitewater_sim::verdict::Verdict;
 use whitewater_systems::program;
 
 /// Repeats the run of `verdict` to record its log lines.
-pub(crate) fn collect_logs(batch: &Batch<'_>, verdict: &Verdict, stop_early: bool) -> NodeLog {
+pub(crate) fn collect_node_logs(batch: &Batch<'_>, verdict: &Verdict, stop_early: bool) -> NodeLog {
     let plan = batch.plan(verdict.seed);
     // Repeating the run of a hung program takes seconds, so skip it if the program has logged nothing.
     let may_hang = plan.system.name == program::NAME && verdict.failure_of(Property::Panicked).is_some();
-    if verdict.trace.is_empty() || may_hang && !has_logged() {
+    if verdict.trace.is_empty() || may_hang && !has_written_to_stderr() {
         return NodeLog::default();
     }
     match run_with_log(batch.new_runner().as_mut(), plan, &Settings { stop_early, ..Settings::default() }) {
-        Ok((rerun, log)) if rerun.trace == verdict.trace || log.lines().next().is_none() => log,
+        Ok((rerun_verdict, node_log))
+            if rerun_verdict.trace == verdict.trace || node_log.lines().next().is_none() =>
+        {
+            node_log
+        }
         Ok(_) | Err(_) => {
             eprint(
                 "warning: log lines are not shown, because two runs of this seed differ; see `run --twice`",
@@ -29,9 +34,9 @@ pub(crate) fn collect_logs(batch: &Batch<'_>, verdict: &Verdict, stop_early: boo
     }
 }
 
-/// Tells the user where a program's output went, if there was any.
-pub(crate) fn note_hidden_lines() {
-    if has_logged() {
+/// If the external program wrote to standard error, prints a note on how to see that output.
+pub(crate) fn print_hidden_stderr_note() {
+    if has_written_to_stderr() {
         eprint("note: the program wrote to standard error; `--trace short` shows each line at its step");
     }
 }

@@ -1,7 +1,7 @@
 //! Resolves `CAPSULE|SCENARIO`, `--seed` and the overrides to a single run.
 
 use crate::args::RunSelector;
-use crate::error::Error;
+use crate::error::CliError;
 use crate::exit::Exit;
 use crate::input::load::{LoadedScenario, load_file};
 use crate::input::overrides::ScenarioOverrides;
@@ -15,56 +15,69 @@ use whitewater_sim::replica::Unsupported;
 use whitewater_sim::verdict::{Outcome, Verdict};
 use whitewater_systems::SystemEntry;
 
-/// The run of a capsule, or one seed of a scenario.
-pub(crate) struct Selection {
-    pub(crate) loaded: LoadedScenario,
+/// The single run that the command line selects: a saved failing run, or one seed of a scenario.
+pub(crate) struct SelectedRun {
+    pub(crate) loaded_scenario: LoadedScenario,
     pub(crate) seed: u64,
     overrides: Overrides,
 }
 
-impl Selection {
-    /// Loads the file and prints its warnings.
+impl SelectedRun {
+    /// Loads the selected file and prints its warnings.
     ///
     /// # Errors
     ///
-    /// Returns an error if the file is invalid, or an option would change a capsule.
-    pub(crate) fn load(selector: &RunSelector, quiet: bool, systems: &[SystemEntry]) -> Result<Self, Error> {
-        let loaded =
+    /// Returns an error if the file is invalid, or if it is a saved failing run and an option would
+    /// change it.
+    pub(crate) fn load(
+        selector: &RunSelector,
+        quiet: bool,
+        systems: &[SystemEntry],
+    ) -> Result<Self, CliError> {
+        let loaded_scenario =
             load_file(&selector.file, Some(&ScenarioOverrides::from_args(&selector.changes, systems)?))?;
-        let is_capsule = loaded.scenario.recorded_failure().is_some();
+        let is_capsule = loaded_scenario.scenario.recorded_failure().is_some();
         if is_capsule && selector.has_overrides() {
             let message =
                 "a capsule records one run; remove --seed, --system, --bug, --set and any waiver options";
-            return Err(single_run::usage_error(&loaded, message));
+            return Err(single_run::usage_error(&loaded_scenario, message));
         }
-        let seed = single_run::seed(&loaded, selector.seed);
-        if selector.seed.is_some_and(|requested| requested != seed) {
-            eprint(format_args!("note: {} has the fixed seed {seed}, so --seed is ignored", loaded.file));
+        let seed = single_run::select_seed(&loaded_scenario, selector.seed);
+        if selector.seed.is_some_and(|requested_seed| requested_seed != seed) {
+            eprint(format_args!(
+                "note: {} has the fixed seed {seed}, so --seed is ignored",
+                loaded_scenario.file
+            ));
         }
         if !quiet {
-            loaded.warnings().for_each(eprint);
+            loaded_scenario.warnings().for_each(eprint);
         }
         let overrides = if is_capsule { Overrides::default() } else { selector.changes.overrides() };
-        Ok(Self { loaded, seed, overrides })
+        Ok(Self { loaded_scenario, seed, overrides })
     }
 
     pub(crate) fn is_capsule(&self) -> bool {
-        self.loaded.scenario.recorded_failure().is_some()
+        self.loaded_scenario.scenario.recorded_failure().is_some()
     }
 
-    /// The run with its system, ready to start.
-    pub(crate) fn batch(&self, program: &str, systems: &[SystemEntry]) -> Result<Batch<'_>, Error> {
-        single_run::batch(&self.loaded, self.seed, &self.overrides, program, systems)
+    /// Pairs the selected scenario and seed with the system under test, ready to run.
+    pub(crate) fn prepare_run(&self, program: &str, systems: &[SystemEntry]) -> Result<Batch<'_>, CliError> {
+        single_run::prepare_run(&self.loaded_scenario, self.seed, &self.overrides, program, systems)
     }
 
-    /// The error that says why the system cannot do this run.
-    pub(crate) fn report_unsupported(&self, refusal: Unsupported, batch: &Batch<'_>, program: &str) -> Error {
-        single_run::usage_error(&self.loaded, &unsupported_message(refusal, batch, program))
+    /// Returns the usage error for a run that the system under test does not support.
+    pub(crate) fn unsupported_error(
+        &self,
+        unsupported: Unsupported,
+        batch: &Batch<'_>,
+        program: &str,
+    ) -> CliError {
+        single_run::usage_error(&self.loaded_scenario, &unsupported_message(unsupported, batch, program))
     }
 }
 
 /// The exit code for the run of a scenario.
-pub(crate) fn verdict_exit(verdict: &Verdict) -> Exit {
+pub(crate) fn exit_code_for_verdict(verdict: &Verdict) -> Exit {
     match verdict.outcome() {
         Outcome::Held => Exit::Held,
         Outcome::Unmet => Exit::Unmet,

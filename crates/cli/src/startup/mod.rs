@@ -2,155 +2,181 @@
 
 mod build;
 
-use crate::args::choices::Topic;
-use crate::args::{Args, Command, GlobalArgs};
-use crate::error::Error;
+use crate::args::choices::ListTopic;
+use crate::args::{CliArgs, CliCommand, GlobalArgs};
+use crate::error::CliError;
 use crate::files::error::FileError;
-use crate::files::find_one;
-use crate::input::overrides::custom_system;
+use crate::files::find_single_scenario;
+use crate::input::overrides::custom_binary_system;
 use crate::input::systems::select_system;
 use crate::output::eprint;
-use crate::output::invalidate::invalidate;
-use crate::project::discover::{discover, find_in_subfolder};
+use crate::output::invalidate::invalidate_previous_results;
+use crate::project::discover::{discover_project_file, find_project_in_subfolder};
 use crate::project::{FILE_NAME, Project};
-use crate::startup::build::build;
+use crate::startup::build::run_build_command;
 use crate::{Invocation, program};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
-use whitewater_report::subject::quoted;
+use whitewater_report::subject::shell_quote;
 use whitewater_scenario::plan::EXTERNAL_SYSTEM;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_systems::SystemEntry;
 
-/// Reads the project file into the arguments, and runs its build if the command runs a system.
+/// Loads the project file and applies it to the arguments. If the subcommand tests a system, also
+/// runs the project's build command.
 ///
 /// # Errors
 ///
 /// Returns an error if the file is invalid or the build fails.
-pub(crate) fn open_project(invocation: &mut Invocation, stop: &AtomicBool) -> Result<(), Error> {
+pub(crate) fn open_project(invocation: &mut Invocation, stop_flag: &AtomicBool) -> Result<(), CliError> {
     let file = locate_project(invocation);
-    let Args { command, common } = &mut invocation.args;
+    let CliArgs { command, common: global_args } = &mut invocation.args;
     if command.needs_system() {
-        invocation.program += &common.timeouts.flags();
+        invocation.program_name += &global_args.timeouts.to_cli_flags();
     }
     if let (Ok(Some(file)), Some(report_dir), true) =
-        (&file, command.report_dir(), invocation.default_report_dir)
+        (&file, command.report_dir(), invocation.uses_default_report_dir)
     {
         *report_dir = file.with_file_name(&*report_dir);
     }
     let project =
         file.map_err(|error| vec![*error]).and_then(|file| file.as_deref().map(Project::read).transpose());
-    // Invalidate the previous report first, so that a stale pass cannot survive a failed start.
-    if let Command::Fuzz(fuzz) = command {
-        invalidate(&fuzz.folder.report_dir, fuzz.runs.results.output.as_deref(), &invocation.program);
-    } else if let Command::Test(test) = command {
-        invalidate(&test.folder.report_dir, test.results.output.as_deref(), &invocation.program);
-    } else if let (Command::Merge(merge), Err(_)) = (&command, &project)
-        && !merge.shards.iter().any(|shard| paths_overlap(shard, &merge.folder.report_dir))
+    // Invalidate the previous report first, so that a failure during startup does not leave an old
+    // passing report behind.
+    if let CliCommand::Fuzz(fuzz_args) = command {
+        invalidate_previous_results(
+            &fuzz_args.folder.report_dir,
+            fuzz_args.runs.results.output.as_deref(),
+            &invocation.program_name,
+        );
+    } else if let CliCommand::Test(test_args) = command {
+        invalidate_previous_results(
+            &test_args.folder.report_dir,
+            test_args.results.output.as_deref(),
+            &invocation.program_name,
+        );
+    } else if let (CliCommand::Merge(merge_args), Err(_)) = (&command, &project)
+        && !merge_args.shards.iter().any(|shard_dir| paths_overlap(shard_dir, &merge_args.folder.report_dir))
     {
-        invalidate(&merge.folder.report_dir, merge.results.output.as_deref(), &invocation.program);
+        invalidate_previous_results(
+            &merge_args.folder.report_dir,
+            merge_args.results.output.as_deref(),
+            &invocation.program_name,
+        );
     }
-    let Some(project) = project.map_err(Error::diagnostics)? else { return Ok(()) };
-    if let Some(reason) = other_system_reason(command, &project).filter(|_| common.program.is_none()) {
+    let Some(project) = project.map_err(CliError::diagnostics)? else { return Ok(()) };
+    if let Some(reason) = other_system_reason(command, &project).filter(|_| global_args.program.is_none()) {
         eprint(format_args!("note: not using {}: {reason}", project.file.display()));
-        if let Command::Test(test) = command
-            && !test.changes.bugs.is_empty()
+        if let CliCommand::Test(test_args) = command
+            && !test_args.changes.bugs.is_empty()
         {
-            common.scratch_regressions = Some(test.folder.report_dir.join("regressions"));
+            global_args.scratch_regressions = Some(test_args.folder.report_dir.join("regressions"));
         }
         return Ok(());
     }
-    if !common.quiet {
-        let overridden = if common.program.is_some() { ", with the program from --program" } else { "" };
-        eprint(format_args!("Using {}{overridden}", project.file.display()));
+    if !global_args.quiet {
+        let override_note =
+            if global_args.program.is_some() { ", with the program from --program" } else { "" };
+        eprint(format_args!("Using {}{override_note}", project.file.display()));
     }
-    if command.needs_system() && !common.project_flags.no_build {
-        build(&project, common.quiet, stop)?;
+    if command.needs_system() && !global_args.project_flags.no_build {
+        run_build_command(&project, global_args.quiet, stop_flag)?;
     }
     apply_project(&mut invocation.args, project);
     Ok(())
 }
 
-/// Starts the external program, if there is one, and returns all systems.
+/// Starts the external program, if there is one, and returns all systems that can be tested.
 ///
 /// # Errors
 ///
-/// Returns an error if it does not start, or the system rejects the project file.
+/// Returns an error if the program does not start, or if the project file has missing scenarios or
+/// options that the system rejects.
 pub(crate) fn start_systems(
     invocation: &mut Invocation,
     systems: &[SystemEntry],
-) -> Result<Vec<SystemEntry>, Error> {
+) -> Result<Vec<SystemEntry>, CliError> {
     invocation.args.common.timeouts.make_current();
-    let extended = program::start_external(invocation, systems);
-    let Args { command, common } = &mut invocation.args;
-    let extended = extended.map_err(|message| match (&common.project, &common.program_folder) {
-        (Some(project), Some(_)) => Error::usage(format!(
-            "{message}\n  = help: check `program` in {}; it runs in that folder",
-            project.file.display()
-        )),
-        (_, _) => Error::usage(message),
-    })?;
-    let systems = extended.unwrap_or_else(|| systems.to_vec());
-    if let (Some(project), Some(overrides)) = (&common.project, command.override_args()) {
-        let errors =
-            [project.missing_scenarios(), project.rejected_options(select_system(overrides, &systems)?)]
-                .concat();
+    let extended_systems = program::start_external_program(invocation, systems);
+    let CliArgs { command, common: global_args } = &mut invocation.args;
+    let extended_systems =
+        extended_systems.map_err(|message| match (&global_args.project, &global_args.program_folder) {
+            (Some(project), Some(_)) => CliError::usage(format!(
+                "{message}\n  = help: check `program` in {}; it runs in that folder",
+                project.file.display()
+            )),
+            (_, _) => CliError::usage(message),
+        })?;
+    let systems = extended_systems.unwrap_or_else(|| systems.to_vec());
+    if let (Some(project), Some(overrides)) = (&global_args.project, command.override_args()) {
+        let errors = [
+            project.missing_scenario_errors(),
+            project.rejected_option_errors(select_system(overrides, &systems)?),
+        ]
+        .concat();
         if !errors.is_empty() {
-            return Err(Error::diagnostics(errors));
+            return Err(CliError::diagnostics(errors));
         }
     }
     Ok(systems)
 }
 
-/// Finds an unused project file in a subfolder, if the command silently falls back to the built-in Raft.
-pub(crate) fn unused_project(
-    Args { command, common }: &mut Args,
+/// If nothing selects a system, so that the built-in Raft is tested, looks in subfolders for a
+/// project file that the user may have meant.
+pub(crate) fn find_unused_project(
+    CliArgs { command, common: global_args }: &mut CliArgs,
     systems: &[SystemEntry],
 ) -> Option<PathBuf> {
-    let gives_verdict = matches!(
+    let tests_a_system = matches!(
         command,
-        Command::Test(_) | Command::Fuzz(_) | Command::Run(_) | Command::Explore(_) | Command::Check(_)
+        CliCommand::Test(_)
+            | CliCommand::Fuzz(_)
+            | CliCommand::Run(_)
+            | CliCommand::Explore(_)
+            | CliCommand::Check(_)
     );
-    let overrides = command.override_args().filter(|_| gives_verdict)?;
-    let is_chosen = common.project.is_some()
-        || common.project_flags.project.is_some()
-        || common.project_flags.no_project
-        || common.program.is_some()
+    let overrides = command.override_args().filter(|_| tests_a_system)?;
+    let is_system_chosen = global_args.project.is_some()
+        || global_args.project_flags.project.is_some()
+        || global_args.project_flags.no_project
+        || global_args.program.is_some()
         || overrides.system.is_some()
         || !overrides.bugs.is_empty()
-        || custom_system(systems).is_some();
-    if is_chosen { None } else { find_in_subfolder() }
+        || custom_binary_system(systems).is_some();
+    if is_system_chosen { None } else { find_project_in_subfolder() }
 }
 
-/// Warns that the system of [`unused_project`] is not the one under test.
-pub(crate) fn warn_of_unused_project(common: &GlobalArgs) {
-    let Some(file) = &common.unused_project else { return };
-    let file = quoted(&file.to_string_lossy());
+/// Warns that a project file was found in a subfolder, but that its system is not being tested.
+pub(crate) fn warn_of_unused_project(global_args: &GlobalArgs) {
+    let Some(file) = &global_args.unused_project else { return };
+    let file = shell_quote(&file.to_string_lossy());
     eprint(format_args!(
         "warning: {file} is NOT USED, because it is in a subfolder; its system is not tested"
     ));
     eprint(format_args!("help: pass `--project {file}`, or `--no-project` to test the built-in Raft"));
 }
 
-/// The path of the project file, if the command uses one. Printed commands repeat the flag that selected it.
+/// Returns the path of the project file, if the subcommand uses one. Also adds any `--project` or
+/// `--no-project` option to the commands that the output suggests.
 fn locate_project(invocation: &mut Invocation) -> Result<Option<PathBuf>, Box<FileError>> {
-    let Args { command, common } = &mut invocation.args;
-    let lists_scenarios = matches!(command, Command::List(list) if list.topic == Some(Topic::Scenarios));
-    if !(command.needs_system() || lists_scenarios || matches!(command, Command::Merge(_))) {
+    let CliArgs { command, common: global_args } = &mut invocation.args;
+    let lists_scenarios =
+        matches!(command, CliCommand::List(list_args) if list_args.topic == Some(ListTopic::Scenarios));
+    if !(command.needs_system() || lists_scenarios || matches!(command, CliCommand::Merge(_))) {
         return Ok(None);
     }
-    if common.project_flags.no_project {
-        invocation.program += " --no-project";
+    if global_args.project_flags.no_project {
+        invocation.program_name += " --no-project";
         return Ok(None);
     }
-    let Some(path) = &common.project_flags.project else { return discover() };
-    invocation.program += &format!(" --project {}", quoted(&path.to_string_lossy()));
+    let Some(path) = &global_args.project_flags.project else { return discover_project_file() };
+    invocation.program_name += &format!(" --project {}", shell_quote(&path.to_string_lossy()));
     Ok(Some(if path.is_dir() { path.join(FILE_NAME) } else { path.clone() }))
 }
 
 /// Returns why the command tests a system other than the project's, if it does. The project's options
 /// and waivers then do not apply.
-fn other_system_reason(command: &mut Command, project: &Project) -> Option<String> {
+fn other_system_reason(command: &mut CliCommand, project: &Project) -> Option<String> {
     let project_system = project.system_name()?;
     let overrides = command.override_args()?;
     if let Some(system) = &overrides.system {
@@ -159,40 +185,42 @@ fn other_system_reason(command: &mut Command, project: &Project) -> Option<Strin
     if project_system == EXTERNAL_SYSTEM && !overrides.bugs.is_empty() {
         return Some("--bug plants a bug in the built-in Raft".to_owned());
     }
-    let recorded =
-        command.inputs().iter().map(|path| recorded_system(path).filter(|system| system != project_system));
-    let system = recorded.collect::<Option<Vec<String>>>()?.pop()?;
+    let recorded_systems = command
+        .input_paths()
+        .iter()
+        .map(|path| recorded_system(path).filter(|system| system != project_system));
+    let system = recorded_systems.collect::<Option<Vec<String>>>()?.pop()?;
     Some(format!("the capsule was recorded with the system `{system}`"))
 }
 
-/// The system of the capsule at `path`, if it is one.
+/// If `path` is a saved failing run, returns the name of the system with which it was recorded.
 fn recorded_system(path: &Path) -> Option<String> {
-    let scenario = Scenario::parse("", &find_one(path).ok()?.read().ok()?).ok()?;
+    let scenario = Scenario::parse("", &find_single_scenario(path).ok()?.read().ok()?).ok()?;
     scenario.recorded_failure().map(|_| scenario.plan(0).system.name)
 }
 
 /// Fills in the arguments that the project file supplies.
-fn apply_project(Args { command, common }: &mut Args, mut project: Project) {
-    if common.program.is_some() {
+fn apply_project(CliArgs { command, common: global_args }: &mut CliArgs, mut project: Project) {
+    if global_args.program.is_some() {
         (project.program, project.system) = (None, None);
     } else if project.program.is_some() && command.needs_system() {
-        common.program.clone_from(&project.program);
-        common.program_folder = Some(project.folder.clone());
+        global_args.program.clone_from(&project.program);
+        global_args.program_folder = Some(project.folder.clone());
     }
-    if matches!(command, Command::Test(test) if test.record_known_failures) {
-        project.exemptions = project.exemptions.accepting_all();
+    if matches!(command, CliCommand::Test(test_args) if test_args.record_known_failures) {
+        project.exemptions = project.exemptions.accepting_all_causes();
     }
     if let Some(overrides) = command.override_args() {
         overrides.exemptions.project = Some(project.exemptions.clone());
         overrides.project = Some(Box::new(project.clone()));
     }
-    if let Command::List(list) = command
-        && list.paths.is_empty()
+    if let CliCommand::List(list_args) = command
+        && list_args.paths.is_empty()
     {
-        list.paths.clone_from(&project.scenarios);
+        list_args.paths.clone_from(&project.scenario_paths);
     }
-    common.timeouts = common.timeouts.or(project.timeouts);
-    common.project = Some(project);
+    global_args.timeouts = global_args.timeouts.with_defaults_from(project.timeouts);
+    global_args.project = Some(project);
 }
 
 /// Returns true if one of the paths contains the other.

@@ -1,118 +1,140 @@
 //! Rewrites a built-in scenario so that it applies to any correct Raft with a given set of features.
 
-use crate::suite::catalog::SuiteEntry;
-use crate::suite::probe::{Options, Probe};
+use crate::suite::catalog::SuiteScenario;
+use crate::suite::probe::{FeatureProbe, OptionValues};
 use serde_json::{Map, Value, json};
 use whitewater_scenario::plan::MEMBERS_OPTION;
 use whitewater_systems::SystemEntry;
 use whitewater_systems::bugs::SYSTEM;
 
-/// The longest initial log for other systems. Backing up one entry per round trip is correct (§5.3), and
-/// takes too long beyond this.
+/// The max length of a node's initial log when testing a system other than the built-in Raft. A
+/// leader may correctly decrement nextIndex by one per round trip (§5.3), which takes too long for
+/// a longer log.
 const MAX_INITIAL_ENTRIES: u64 = 1_000;
 
-/// Returns the text of the adapted scenario, or why the system cannot run it.
-pub(super) fn adapt(
-    entry: &SuiteEntry,
-    probe: &mut Probe,
+/// Returns the scenario's text, adapted to the system under test, or the reason why that system
+/// cannot run the scenario.
+pub(super) fn adapt_scenario(
+    suite_entry: &SuiteScenario,
+    probe: &mut FeatureProbe,
     has_default_conditions: bool,
 ) -> Result<String, String> {
-    if let Some(missing) = entry.missing_feature(probe) {
-        return Err(format!("this scenario needs {missing}, which the system does not declare"));
+    if let Some(missing_feature) = suite_entry.missing_feature(probe) {
+        return Err(format!("this scenario needs {missing_feature}, which the system does not declare"));
     }
-    let mut text = entry.text().to_owned();
+    let mut text = suite_entry.text().to_owned();
     json_strip_comments::strip(&mut text).expect("built-in scenarios are valid");
     let mut fields: Map<String, Value> = serde_json::from_str(&text).expect("built-in scenarios are valid");
     fields.remove("$schema");
     fields.remove("seeds");
-    // Expectations are tuned to the built-in node. The properties and the liveness check apply to every Raft.
-    if !(entry.has_performance_bounds(probe.system) && has_default_conditions) {
+    // A scenario's `expect` conditions are tuned to the built-in Raft, so remove them. The safety
+    // properties and the liveness check apply to every Raft.
+    if !(suite_entry.has_performance_bounds(probe.system_name) && has_default_conditions) {
         fields.remove("expect");
     }
-    let mut file = Value::Object(fields);
-    // Capsules are named after their scenario, so this must differ from the project's own names.
-    file["name"] = format!("suite-{}", entry.name()).into();
-    if probe.system != SYSTEM {
-        let options = supported_options(&file["system"][SYSTEM], probe);
-        let mut unsupported = vec!["transfer", "snapshot"];
-        unsupported.retain(|action| !probe.has_action(action));
+    let mut scenario_json = Value::Object(fields);
+    // Saved failures are named after their scenario, so add a prefix to avoid clashes with the
+    // project's own scenario names.
+    scenario_json["name"] = format!("suite-{}", suite_entry.name()).into();
+    if probe.system_name != SYSTEM {
+        let options = supported_options(&scenario_json["system"][SYSTEM], probe);
+        let mut unsupported_actions = vec!["transfer", "snapshot"];
+        unsupported_actions.retain(|action| !probe.supports_action(action));
         if !options.contains_key(MEMBERS_OPTION) {
-            unsupported.extend(["add", "remove", "replace", "members"]);
-            // The spare nodes would all be voters, and small clusters would go untested.
-            if let Some(initial_members) = file["system"][SYSTEM].get(MEMBERS_OPTION).cloned() {
-                file["nodes"] = initial_members;
+            unsupported_actions.extend(["add", "remove", "replace", "members"]);
+            // Without membership changes, the spare nodes would all be voters and small clusters would go
+            // untested. Use only the initial members.
+            if let Some(initial_members) = scenario_json["system"][SYSTEM].get(MEMBERS_OPTION).cloned() {
+                scenario_json["nodes"] = initial_members;
             }
         }
-        file["system"] = json!({ probe.system: options });
-        remove_actions(&mut file, &unsupported);
+        scenario_json["system"] = json!({ probe.system_name: options });
+        remove_actions(&mut scenario_json, &unsupported_actions);
         // With CheckQuorum, a leader may step down before its successor is elected.
-        for action in file.get_mut("timeline").and_then(Value::as_array_mut).into_iter().flatten() {
+        for action in scenario_json.get_mut("timeline").and_then(Value::as_array_mut).into_iter().flatten() {
             if action["when"] == "count(leaders) > 1" {
                 action["when"] = "leader elected".into();
             }
         }
-        retain_nested(&mut file, "start", "/entries/one_of", |count| {
-            count.as_u64() <= Some(MAX_INITIAL_ENTRIES)
+        filter_nested_lists(&mut scenario_json, "start", "/entries/one_of", |entry_count| {
+            entry_count.as_u64() <= Some(MAX_INITIAL_ENTRIES)
         });
     }
-    Ok(format!("{file:#}\n"))
+    Ok(format!("{scenario_json:#}\n"))
 }
 
-/// The options in a scenario's text, which has no comments, that another system accepts.
+/// Returns the system options in a scenario's text that `system` accepts. The text must have no
+/// comments.
 pub(crate) fn adapted_options(text: &str, system: &SystemEntry) -> Value {
-    let file: Value = serde_json::from_str(text).unwrap_or_default();
-    let options = file["system"].as_object().and_then(|systems| systems.values().next());
-    options.map(|options| supported_options(options, &mut Probe::new(system))).unwrap_or_default().into()
+    let scenario_json: Value = serde_json::from_str(text).unwrap_or_default();
+    let options = scenario_json["system"].as_object().and_then(|systems| systems.values().next());
+    options
+        .map(|options| supported_options(options, &mut FeatureProbe::new(system)))
+        .unwrap_or_default()
+        .into()
 }
 
-/// Removes these actions from `chaos`, and the streams that have no others.
-fn remove_actions(file: &mut Value, actions: &[&str]) {
-    retain_nested(file, "chaos", "/pick", |pick| {
-        actions.iter().all(|action| pick["do"].get(action).is_none())
+/// Removes `actions` from the scenario's random fault streams (`chaos`), and drops any stream left
+/// empty.
+fn remove_actions(scenario_json: &mut Value, actions: &[&str]) {
+    filter_nested_lists(scenario_json, "chaos", "/pick", |choice| {
+        actions.iter().all(|action| choice["do"].get(action).is_none())
     });
-    if let Some(streams) = file.get_mut("chaos").and_then(Value::as_array_mut) {
-        streams.retain(|stream| stream["pick"] != json!([]));
+    if let Some(fault_streams) = scenario_json.get_mut("chaos").and_then(Value::as_array_mut) {
+        fault_streams.retain(|fault_stream| fault_stream["pick"] != json!([]));
     }
 }
 
-/// Filters the list at `pointer` in each item of a top-level list.
-fn retain_nested(file: &mut Value, field: &str, pointer: &str, keep: impl Fn(&Value) -> bool) {
-    let items = file.get_mut(field).and_then(Value::as_array_mut).into_iter().flatten();
-    items.filter_map(|item| item.pointer_mut(pointer)?.as_array_mut()).for_each(|list| list.retain(&keep));
+/// For each element of the top-level JSON array `field`, filters the array found at the JSON
+/// pointer.
+fn filter_nested_lists(
+    scenario_json: &mut Value,
+    field: &str,
+    json_pointer: &str,
+    should_keep: impl Fn(&Value) -> bool,
+) {
+    let items = scenario_json.get_mut(field).and_then(Value::as_array_mut).into_iter().flatten();
+    items
+        .filter_map(|item| item.pointer_mut(json_pointer)?.as_array_mut())
+        .for_each(|list| list.retain(&should_keep));
 }
 
-/// The options and values that the system accepts. Options may depend on each other, so each value is tried
-/// with both the lowest and the highest values of the options that were kept before it.
-fn supported_options(options: &Value, probe: &mut Probe) -> Map<String, Value> {
-    let mut requested: Vec<(&String, &Value)> = options.as_object().into_iter().flatten().collect();
-    requested.sort_by_key(|(name, _)| (*name != MEMBERS_OPTION, *name));
-    let (mut accepted, mut lowest, mut highest) = (Map::new(), Options::new(), Options::new());
-    for (name, spec) in requested {
-        let number = |value: &Value| value.as_u64().or(value.as_bool().map(u64::from));
-        let kind = if spec["between"].is_array() { "between" } else { "one_of" };
-        let mut values: Vec<u64> = match (number(spec), spec[kind].as_array()) {
+/// Returns the options and values that the system accepts. Options may depend on each other, so
+/// each value must be accepted with both the lowest and the highest values of the options already
+/// kept.
+fn supported_options(options: &Value, probe: &mut FeatureProbe) -> Map<String, Value> {
+    let mut requested_options: Vec<(&String, &Value)> = options.as_object().into_iter().flatten().collect();
+    requested_options.sort_by_key(|(name, _)| (*name != MEMBERS_OPTION, *name));
+    let (mut accepted_options, mut lowest_values, mut highest_values) =
+        (Map::new(), OptionValues::new(), OptionValues::new());
+    for (name, value_spec) in requested_options {
+        let to_number = |value: &Value| value.as_u64().or(value.as_bool().map(u64::from));
+        let spec_key = if value_spec["between"].is_array() { "between" } else { "one_of" };
+        let mut values: Vec<u64> = match (to_number(value_spec), value_spec[spec_key].as_array()) {
             (Some(value), _) => vec![value],
-            (None, Some(values)) => values.iter().filter_map(number).collect(),
+            (None, Some(values)) => values.iter().filter_map(to_number).collect(),
             (None, None) => {
-                let node_options = supported_options(spec, probe);
-                accepted.extend((!node_options.is_empty()).then(|| (name.clone(), node_options.into())));
+                let node_options = supported_options(value_spec, probe);
+                accepted_options
+                    .extend((!node_options.is_empty()).then(|| (name.clone(), node_options.into())));
                 continue;
             }
         };
         values.retain(|&value| {
-            [lowest.clone(), highest.clone()].into_iter().all(|mut context| {
-                context.insert(name.clone(), value);
-                probe.accepts(context)
+            [lowest_values.clone(), highest_values.clone()].into_iter().all(|mut trial_options| {
+                trial_options.insert(name.clone(), value);
+                probe.accepts_options(trial_options)
             })
         });
         let Some((&min, &max)) = values.iter().min().zip(values.iter().max()) else { continue };
-        lowest.insert(name.clone(), min);
-        highest.insert(name.clone(), max);
-        accepted.insert(name.clone(), if min == max { json!(min) } else { json!({ kind: values }) });
+        lowest_values.insert(name.clone(), min);
+        highest_values.insert(name.clone(), max);
+        accepted_options
+            .insert(name.clone(), if min == max { json!(min) } else { json!({ spec_key: values }) });
     }
     // A lease is only safe if the system is told how far this scenario's clocks drift.
-    if options.get("lease_drift").is_some() && !accepted.contains_key("lease_drift") {
-        accepted.remove("lease_reads");
+    if options.get("lease_drift").is_some() && !accepted_options.contains_key("lease_drift") {
+        accepted_options.remove("lease_reads");
     }
-    accepted
+    accepted_options
 }

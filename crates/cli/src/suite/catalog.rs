@@ -1,126 +1,143 @@
-//! The scenarios in the suite, with their costs and their shares of the budget.
+//! The scenarios of `whitewater test`, each with its cost per run and its share of the step
+//! budget.
 //!
-//! The shares of the campaigns roughly minimise the expected number of missed bugs in `reports/zoo.json`. The
-//! cheap campaigns get more than that needs, because they find the most on the small budget of a program.
+//! The shares of the randomized scenarios roughly minimise the expected number of missed planted
+//! bugs, as measured in `reports/zoo.json`. Cheap scenarios get extra share, because they find the
+//! most bugs within the small step budget of an external program.
 
-use crate::suite::probe::Probe;
+use crate::suite::probe::FeatureProbe;
 use whitewater_scenario::plan::EXTERNAL_SYSTEM;
 use whitewater_systems::bugs::SYSTEM;
 
 /// A scenario of the suite.
 #[derive(Debug)]
-pub(crate) struct SuiteEntry {
-    /// The built-in scenario that it is made from.
-    source: &'static str,
+pub(crate) struct SuiteScenario {
+    /// The name of the built-in scenario from which this suite scenario is derived.
+    source_name: &'static str,
     /// The mean number of steps in a run of the built-in Raft.
-    cost: u64,
-    /// Whether requests pile up in it. Without flow control, a leader then resends many entries.
-    is_busy: bool,
-    /// The scenario's share of the budget, relative to the other entries.
-    pub(crate) share: u64,
-    /// Whether it is omitted if its share is too small for one run. Other entries always run at least once.
+    steps_per_run: u64,
+    /// Whether client requests pile up in this scenario. A leader without flow control then resends
+    /// many entries, so runs take more steps.
+    has_request_backlog: bool,
+    /// The scenario's share of the step budget, relative to the other scenarios of the suite.
+    pub(crate) budget_share: u64,
+    /// Whether the scenario is omitted when its budget share is too small for one run. Other scenarios
+    /// always run at least once.
     pub(crate) is_optional: bool,
-    requirement: Requirement,
-    /// Whether its script depends on the action `timeout`.
+    requirement: FeatureRequirement,
+    /// Whether the scenario's timeline forces an election timeout, with the `timeout` action.
     forces_timeout: bool,
 }
 
 /// What a system must declare for a scenario to be worth running.
 #[derive(Debug)]
-enum Requirement {
+enum FeatureRequirement {
     Nothing,
-    All(&'static [&'static str]),
-    Any(&'static [&'static str]),
+    AllOptions(&'static [&'static str]),
+    AnyOption(&'static [&'static str]),
     Action(&'static str),
 }
 
-const MEMBERS: Requirement = Requirement::All(&["members"]);
-const ANY_EXTENSION: Requirement =
-    Requirement::Any(&["pre_vote", "check_quorum", "read_index", "lease_reads"]);
+const NEEDS_MEMBERSHIP_CHANGES: FeatureRequirement = FeatureRequirement::AllOptions(&["members"]);
+const NEEDS_ANY_RAFT_EXTENSION: FeatureRequirement =
+    FeatureRequirement::AnyOption(&["pre_vote", "check_quorum", "read_index", "lease_reads"]);
 
-/// A scenario that scripts one situation. More seeds add little.
-const fn scenario(source: &'static str, cost: u64) -> SuiteEntry {
-    campaign(source, cost, 1)
+/// Defines a scenario that scripts one situation. It gets the smallest budget share, because more
+/// seeds add little coverage.
+const fn scripted(source_name: &'static str, steps_per_run: u64) -> SuiteScenario {
+    randomized(source_name, steps_per_run, 1)
 }
 
-const fn campaign(source: &'static str, cost: u64, share: u64) -> SuiteEntry {
-    let requirement = Requirement::Nothing;
-    SuiteEntry { source, cost, is_busy: false, share, is_optional: false, requirement, forces_timeout: false }
+const fn randomized(source_name: &'static str, steps_per_run: u64, budget_share: u64) -> SuiteScenario {
+    let requirement = FeatureRequirement::Nothing;
+    SuiteScenario {
+        source_name,
+        steps_per_run,
+        has_request_backlog: false,
+        budget_share,
+        is_optional: false,
+        requirement,
+        forces_timeout: false,
+    }
 }
 
-/// All entries, in the order in which they start.
-pub(crate) const ENTRIES: &[SuiteEntry] = &[
-    scenario("reads", 1_000),
-    scenario("election/first-leader", 1_200),
-    scenario("election/split-vote", 950).forcing_timeout(),
-    scenario("election/stale-log", 240).forcing_timeout(),
-    scenario("paper/figure-7", 350).forcing_timeout(),
-    scenario("client/impatient", 1_800),
-    scenario("client/retry-once", 2_000),
-    scenario("clock/fast-clock", 3_300),
-    scenario("disk/stalled-leader", 2_600),
-    scenario("disk/torn-writes", 4_400).busy().optional(),
-    scenario("partition/split-brain", 6_800),
-    scenario("power/storm", 5_500).busy().optional(),
-    scenario("process/leader-pause", 5_200),
-    scenario("leadership/deaf-leader", 4_800).requiring(Requirement::All(&["check_quorum"])),
-    scenario("leadership/rolling-upgrade", 5_300).requiring(Requirement::Action("transfer")),
-    scenario("membership/dead-server-replaced", 3_200).requiring(MEMBERS),
-    scenario("membership/from-one-to-five", 5_000).requiring(MEMBERS),
-    scenario("membership/removed-server-returns", 2_900).forcing_timeout().requiring(MEMBERS),
-    scenario("replication/snapshot-on-demand", 2_200).requiring(Requirement::Action("snapshot")),
-    scenario("client/hot-key", 5_400).optional(),
-    scenario("clock/drift", 6_800).optional(),
-    scenario("disk/damaged-log", 2_500).optional(),
-    scenario("disk/full-disks", 5_700).optional(),
-    scenario("disk/stalls", 5_900).optional(),
-    scenario("disk/write-errors", 6_700).optional(),
-    scenario("election/leader-crash", 9_200).optional(),
-    scenario("leadership/returning-node", 4_900).optional(),
-    scenario("network/clogged-leader", 5_300).optional(),
-    scenario("network/duplicates-and-reordering", 9_100).optional(),
-    scenario("network/flapping-link", 5_800).optional(),
-    scenario("network/long-tail", 8_200).optional(),
-    scenario("network/loss-20", 7_100).optional(),
-    scenario("network/swizzle", 8_800).optional(),
-    scenario("partition/bridge", 7_800).optional(),
-    scenario("partition/flapping", 8_600).optional(),
-    scenario("partition/halves", 7_600).optional(),
-    scenario("partition/majorities-ring", 7_100).optional(),
-    scenario("partition/one-way", 7_900).optional(),
-    scenario("power/total-loss", 10_000).optional(),
-    scenario("process/full-inbox", 8_100).optional(),
-    scenario("process/rolling-restarts", 6_600).optional(),
-    scenario("replication/slow-follower", 16_000).optional(),
-    campaign("campaign/small", 720, 50),
-    campaign("campaign/default", 2_000, 45),
-    campaign("campaign/snapshots", 940, 30).requiring(Requirement::All(&["snapshot_every"])),
-    campaign("campaign/disorder", 3_000, 65),
-    campaign("campaign/sizes", 3_300, 18),
-    campaign("campaign/one-node", 250, 3),
-    campaign("campaign/aged", 1_100, 12),
-    campaign("campaign/membership", 3_900, 40).requiring(MEMBERS),
-    campaign("campaign/liveness", 11_000, 25),
-    campaign("campaign/mixed", 9_400, 115).busy(),
-    campaign("campaign/late", 12_000, 180).busy(),
-    campaign("campaign/leases", 8_500, 25)
-        .busy()
-        .requiring(Requirement::All(&["lease_reads", "lease_drift"])),
-    campaign("campaign/production", 18_000, 180).busy().requiring(ANY_EXTENSION),
-    // Charged more than its steps, because its many actions and checks make each step slower.
-    campaign("campaign/combined", 6_500, 160).busy(),
-    campaign("campaign/lost-node", 600, 20).requiring(MEMBERS),
-    // Raft guarantees progress despite one-way links only with both options.
-    campaign("campaign/lost-links", 350, 10).requiring(Requirement::All(&["pre_vote", "check_quorum"])),
-    campaign("campaign/long", 54_000, 8).optional(),
+/// All scenarios of the suite, in the order in which they start.
+pub(crate) const SUITE_SCENARIOS: &[SuiteScenario] = &[
+    scripted("reads", 1_000),
+    scripted("election/first-leader", 1_200),
+    scripted("election/split-vote", 950).forcing_timeout(),
+    scripted("election/stale-log", 240).forcing_timeout(),
+    scripted("paper/figure-7", 350).forcing_timeout(),
+    scripted("client/impatient", 1_800),
+    scripted("client/retry-once", 2_000),
+    scripted("clock/fast-clock", 3_300),
+    scripted("disk/stalled-leader", 2_600),
+    scripted("disk/torn-writes", 4_400).with_backlog().optional(),
+    scripted("partition/split-brain", 6_800),
+    scripted("power/storm", 5_500).with_backlog().optional(),
+    scripted("process/leader-pause", 5_200),
+    scripted("leadership/deaf-leader", 4_800).requiring(FeatureRequirement::AllOptions(&["check_quorum"])),
+    scripted("leadership/rolling-upgrade", 5_300).requiring(FeatureRequirement::Action("transfer")),
+    scripted("membership/dead-server-replaced", 3_200).requiring(NEEDS_MEMBERSHIP_CHANGES),
+    scripted("membership/from-one-to-five", 5_000).requiring(NEEDS_MEMBERSHIP_CHANGES),
+    scripted("membership/removed-server-returns", 2_900)
+        .forcing_timeout()
+        .requiring(NEEDS_MEMBERSHIP_CHANGES),
+    scripted("replication/snapshot-on-demand", 2_200).requiring(FeatureRequirement::Action("snapshot")),
+    scripted("client/hot-key", 5_400).optional(),
+    scripted("clock/drift", 6_800).optional(),
+    scripted("disk/damaged-log", 2_500).optional(),
+    scripted("disk/full-disks", 5_700).optional(),
+    scripted("disk/stalls", 5_900).optional(),
+    scripted("disk/write-errors", 6_700).optional(),
+    scripted("election/leader-crash", 9_200).optional(),
+    scripted("leadership/returning-node", 4_900).optional(),
+    scripted("network/clogged-leader", 5_300).optional(),
+    scripted("network/duplicates-and-reordering", 9_100).optional(),
+    scripted("network/flapping-link", 5_800).optional(),
+    scripted("network/long-tail", 8_200).optional(),
+    scripted("network/loss-20", 7_100).optional(),
+    scripted("network/swizzle", 8_800).optional(),
+    scripted("partition/bridge", 7_800).optional(),
+    scripted("partition/flapping", 8_600).optional(),
+    scripted("partition/halves", 7_600).optional(),
+    scripted("partition/majorities-ring", 7_100).optional(),
+    scripted("partition/one-way", 7_900).optional(),
+    scripted("power/total-loss", 10_000).optional(),
+    scripted("process/full-inbox", 8_100).optional(),
+    scripted("process/rolling-restarts", 6_600).optional(),
+    scripted("replication/slow-follower", 16_000).optional(),
+    randomized("campaign/small", 720, 50),
+    randomized("campaign/default", 2_000, 45),
+    randomized("campaign/snapshots", 940, 30).requiring(FeatureRequirement::AllOptions(&["snapshot_every"])),
+    randomized("campaign/disorder", 3_000, 65),
+    randomized("campaign/sizes", 3_300, 18),
+    randomized("campaign/one-node", 250, 3),
+    randomized("campaign/aged", 1_100, 12),
+    randomized("campaign/membership", 3_900, 40).requiring(NEEDS_MEMBERSHIP_CHANGES),
+    randomized("campaign/liveness", 11_000, 25),
+    randomized("campaign/mixed", 9_400, 115).with_backlog(),
+    randomized("campaign/late", 12_000, 180).with_backlog(),
+    randomized("campaign/leases", 8_500, 25)
+        .with_backlog()
+        .requiring(FeatureRequirement::AllOptions(&["lease_reads", "lease_drift"])),
+    randomized("campaign/production", 18_000, 180).with_backlog().requiring(NEEDS_ANY_RAFT_EXTENSION),
+    // The cost is set above the real step count, because this scenario's many actions and checks slow
+    // each step.
+    randomized("campaign/combined", 6_500, 160).with_backlog(),
+    randomized("campaign/lost-node", 600, 20).requiring(NEEDS_MEMBERSHIP_CHANGES),
+    // Raft guarantees progress despite one-way links only with both PreVote and CheckQuorum.
+    randomized("campaign/lost-links", 350, 10)
+        .requiring(FeatureRequirement::AllOptions(&["pre_vote", "check_quorum"])),
+    randomized("campaign/long", 54_000, 8).optional(),
 ];
 
-impl SuiteEntry {
+impl SuiteScenario {
     const fn optional(self) -> Self {
         Self { is_optional: true, ..self }
     }
 
-    const fn requiring(self, requirement: Requirement) -> Self {
+    const fn requiring(self, requirement: FeatureRequirement) -> Self {
         Self { requirement, ..self }
     }
 
@@ -128,59 +145,65 @@ impl SuiteEntry {
         Self { forces_timeout: true, ..self }
     }
 
-    const fn busy(self) -> Self {
-        Self { is_busy: true, ..self }
+    const fn with_backlog(self) -> Self {
+        Self { has_request_backlog: true, ..self }
     }
 
-    /// The cost of one run in steps. The factors were measured with the Python example and noraft.
-    pub(crate) fn cost(&self, system: &str) -> u64 {
-        match (self.is_busy, system) {
-            (false, _) | (true, SYSTEM) => self.cost,
-            (true, EXTERNAL_SYSTEM) => 6 * self.cost,
-            (true, _) => 3 * self.cost,
+    /// Estimates the number of steps in one run on `system`. The multipliers for scenarios with a
+    /// request backlog were measured with the Python example Raft and the noraft library.
+    pub(crate) fn estimated_steps(&self, system: &str) -> u64 {
+        match (self.has_request_backlog, system) {
+            (false, _) | (true, SYSTEM) => self.steps_per_run,
+            (true, EXTERNAL_SYSTEM) => 6 * self.steps_per_run,
+            (true, _) => 3 * self.steps_per_run,
         }
     }
 
-    /// The name without a folder.
+    /// Returns the scenario's name without its folder, such as `small`.
     pub(crate) fn name(&self) -> &'static str {
-        self.source.split_once('/').map_or(self.source, |(_, name)| name)
+        self.source_name.split_once('/').map_or(self.source_name, |(_, name)| name)
     }
 
-    /// The name on the command line.
-    pub(crate) fn path(&self) -> String {
+    /// Returns the name by which the command line refers to the scenario, such as `suite/small`.
+    pub(crate) fn qualified_name(&self) -> String {
         format!("suite/{}", self.name())
     }
 
     /// Returns true if the scenario's performance bounds apply. They were measured for the built-in Raft.
     pub(crate) fn has_performance_bounds(&self, system: &str) -> bool {
-        self.source == "campaign/liveness" && system == SYSTEM
+        self.source_name == "campaign/liveness" && system == SYSTEM
     }
 
     /// The text of the built-in scenario, before it is adapted to a system.
     pub(super) fn text(&self) -> &'static str {
-        if self.source == "reads" {
+        if self.source_name == "reads" {
             return include_str!("reads.json");
         }
         whitewater_built_in::ALL
             .iter()
-            .find(|scenario| scenario.name == self.source)
+            .find(|scenario| scenario.name == self.source_name)
             .expect("it is built in")
             .text
     }
 
     /// Describes a feature that the scenario needs and the system lacks, if there is one.
-    pub(crate) fn missing_feature(&self, probe: &mut Probe) -> Option<String> {
-        if self.forces_timeout && probe.refuses_timeout() {
+    pub(crate) fn missing_feature(&self, probe: &mut FeatureProbe) -> Option<String> {
+        if self.forces_timeout && probe.rejects_forced_timeouts() {
             return Some("the action `timeout`".to_owned());
         }
         match self.requirement {
-            Requirement::Nothing => None,
-            Requirement::All(names) => {
-                names.iter().find(|name| !probe.has_option(name)).map(|name| format!("the option `{name}`"))
+            FeatureRequirement::Nothing => None,
+            FeatureRequirement::AllOptions(option_names) => option_names
+                .iter()
+                .find(|name| !probe.supports_option(name))
+                .map(|name| format!("the option `{name}`")),
+            FeatureRequirement::AnyOption(option_names) => {
+                (!option_names.iter().any(|name| probe.supports_option(name)))
+                    .then(|| format!("one of the options `{}`", option_names.join("`, `")))
             }
-            Requirement::Any(names) => (!names.iter().any(|name| probe.has_option(name)))
-                .then(|| format!("one of the options `{}`", names.join("`, `"))),
-            Requirement::Action(name) => (!probe.has_action(name)).then(|| format!("the action `{name}`")),
+            FeatureRequirement::Action(name) => {
+                (!probe.supports_action(name)).then(|| format!("the action `{name}`"))
+            }
         }
     }
 }

@@ -1,35 +1,39 @@
 //! The scenarios of `whitewater test`: built-in scenarios, adapted to the system under test.
 //!
-//! Every command loads them by name, such as `suite/small`, so a printed command reproduces the same run.
+//! Every subcommand can load these scenarios by name, such as `suite/small`, so that a command
+//! printed by the test reproduces the same run.
 
 mod adapt;
 mod catalog;
 mod probe;
 
 pub(crate) use adapt::adapted_options;
-pub(crate) use catalog::{ENTRIES, SuiteEntry};
-pub(crate) use probe::Probe;
+pub(crate) use catalog::{SUITE_SCENARIOS, SuiteScenario};
+pub(crate) use probe::FeatureProbe;
 
 use whitewater_systems::SystemEntry;
 
-/// The entry with a name such as `suite/small`.
-pub(crate) fn entry(name: &str) -> Option<&'static SuiteEntry> {
-    ENTRIES.iter().find(|entry| entry.path() == name)
+/// Finds a suite scenario by its full name, such as `suite/small`.
+pub(crate) fn find_scenario(name: &str) -> Option<&'static SuiteScenario> {
+    SUITE_SCENARIOS.iter().find(|suite_scenario| suite_scenario.qualified_name() == name)
 }
 
 /// Returns true if the suite has a scenario with this name.
-pub(crate) fn contains(name: &str) -> bool {
-    entry(name).is_some()
+pub(crate) fn has_scenario(name: &str) -> bool {
+    find_scenario(name).is_some()
 }
 
-/// The text of a scenario for this system, or why it cannot run there. `None` if the name is unknown.
-/// It has performance bounds only with `has_default_conditions`.
+/// Returns a suite scenario's text, adapted to `system`, or the reason why that system cannot run
+/// it. Returns `None` if the name is unknown. Performance bounds are kept only if
+/// `has_default_conditions` is set.
 pub(crate) fn adapted_text(
     name: &str,
     system: &SystemEntry,
     has_default_conditions: bool,
 ) -> Option<Result<String, String>> {
-    entry(name).map(|entry| adapt::adapt(entry, &mut Probe::new(system), has_default_conditions))
+    find_scenario(name).map(|suite_scenario| {
+        adapt::adapt_scenario(suite_scenario, &mut FeatureProbe::new(system), has_default_conditions)
+    })
 }
 
 #[cfg(test)]
@@ -42,9 +46,11 @@ mod tests {
     use whitewater_systems::SYSTEMS;
 
     #[test]
-    fn every_system_accepts_its_adapted_scenarios() {
+    fn every_bundled_system_supports_the_suite_scenarios_adapted_to_it() {
         for system in SYSTEMS {
-            for text in ENTRIES.iter().filter_map(|entry| adapted_text(&entry.path(), system, true)?.ok()) {
+            for text in SUITE_SCENARIOS.iter().filter_map(|suite_scenario| {
+                adapted_text(&suite_scenario.qualified_name(), system, true)?.ok()
+            }) {
                 let scenario = Scenario::parse("fitted", &text).unwrap();
                 assert_eq!(unsupported_parts(&scenario, system.runner), [], "{}: {text}", system.name);
             }
@@ -52,17 +58,23 @@ mod tests {
     }
 
     #[test]
-    fn built_in_raft_passes_every_entry_near_its_estimated_cost() {
-        for entry in ENTRIES {
-            let text = adapted_text(&entry.path(), &SYSTEMS[0], true).unwrap().unwrap();
+    fn built_in_raft_passes_each_suite_scenario_in_about_the_estimated_steps() {
+        for suite_scenario in SUITE_SCENARIOS {
+            let text = adapted_text(&suite_scenario.qualified_name(), &SYSTEMS[0], true).unwrap().unwrap();
             let scenario = Scenario::parse("fitted", &text).unwrap();
-            let run = |seed| {
+            let run_and_count_steps = |seed| {
                 let verdict = (SYSTEMS[0].runner)().run(scenario.plan(seed), &Settings::default()).unwrap();
-                assert_eq!(verdict.outcome(), Outcome::Held, "{entry:?}");
+                assert_eq!(verdict.outcome(), Outcome::Held, "{suite_scenario:?}");
                 u64::from(verdict.steps)
             };
-            let (steps, cost) = ((1..=3).map(run).sum::<u64>() / 3, entry.cost(SYSTEMS[0].name));
-            assert!((cost / 5..cost * 5).contains(&steps), "{entry:?}: {steps}");
+            let (mean_steps, estimated_steps) = (
+                (1..=3).map(run_and_count_steps).sum::<u64>() / 3,
+                suite_scenario.estimated_steps(SYSTEMS[0].name),
+            );
+            assert!(
+                (estimated_steps / 5..estimated_steps * 5).contains(&mean_steps),
+                "{suite_scenario:?}: {mean_steps}"
+            );
         }
     }
 }

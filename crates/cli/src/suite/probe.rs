@@ -8,59 +8,62 @@ use whitewater_sim::run::Runner;
 use whitewater_systems::SystemEntry;
 
 /// Option values by name.
-pub(super) type Options = BTreeMap<String, u64>;
+pub(super) type OptionValues = BTreeMap<String, u64>;
 
 /// Queries the features that one system supports.
-pub(crate) struct Probe {
-    pub(super) system: &'static str,
+pub(crate) struct FeatureProbe {
+    pub(super) system_name: &'static str,
     runner: Box<dyn Runner>,
     plan: Plan,
-    /// Whether the system accepts options that do not exist, so that accepting one proves nothing.
-    pub(crate) ignores_options: bool,
+    /// Whether the system accepts even a made-up option. If so, acceptance does not show that an
+    /// option is supported.
+    pub(crate) accepts_unknown_options: bool,
 }
 
-impl Probe {
+impl FeatureProbe {
     pub(crate) fn new(system: &SystemEntry) -> Self {
         let (runner, plan) = ((system.runner)(), probe_plan(system.name, &[]));
-        let mut probe = Self { system: system.name, runner, plan, ignores_options: false };
-        probe.ignores_options = probe.has_option("no_such_option");
+        let mut probe = Self { system_name: system.name, runner, plan, accepts_unknown_options: false };
+        probe.accepts_unknown_options = probe.supports_option("no_such_option");
         probe
     }
 
     /// Returns true if the system accepts these options together.
-    pub(super) fn accepts(&mut self, options: Options) -> bool {
+    pub(super) fn accepts_options(&mut self, options: OptionValues) -> bool {
         self.plan.system.options = options;
-        !self.ignores_options && self.runner.refusal(&self.plan).is_none()
+        !self.accepts_unknown_options && self.runner.refusal(&self.plan).is_none()
     }
 
-    /// Returns true if an option can be enabled, alone or with those that it usually depends on.
-    pub(crate) fn has_option(&mut self, name: &str) -> bool {
-        let contexts: [&[(&str, u64)]; 3] = [&[], &[("check_quorum", 1)], &[(MEMBERS_OPTION, 3)]];
-        contexts.into_iter().any(|context| {
+    /// Returns true if the system accepts a nonzero value for the option, either alone or together
+    /// with a common prerequisite (`check_quorum` or `members`).
+    pub(crate) fn supports_option(&mut self, name: &str) -> bool {
+        let prerequisite_sets: [&[(&str, u64)]; 3] = [&[], &[("check_quorum", 1)], &[(MEMBERS_OPTION, 3)]];
+        prerequisite_sets.into_iter().any(|prerequisites| {
             [1, 3, 10].into_iter().any(|value| {
-                let options = context.iter().copied().chain([(name, value)]);
-                self.accepts(options.map(|(name, value)| (name.to_owned(), value)).collect())
+                let options = prerequisites.iter().copied().chain([(name, value)]);
+                self.accepts_options(options.map(|(name, value)| (name.to_owned(), value)).collect())
             })
         })
     }
 
-    /// Returns true if the action `timeout` alone makes the system refuse a scenario.
-    pub(crate) fn refuses_timeout(&mut self) -> bool {
-        !self.has_action("timeout") && self.runner.refusal(&probe_plan(self.system, &[])).is_none()
+    /// Returns true if the system rejects a scenario solely because the scenario forces an election
+    /// timeout.
+    pub(crate) fn rejects_forced_timeouts(&mut self) -> bool {
+        !self.supports_action("timeout") && self.runner.refusal(&probe_plan(self.system_name, &[])).is_none()
     }
 
     /// Returns true if the system supports the action `transfer`, `snapshot` or `timeout`.
-    pub(crate) fn has_action(&mut self, name: &str) -> bool {
+    pub(crate) fn supports_action(&mut self, name: &str) -> bool {
         let action = json!({ "at": "1ms", "do": { name: { "node": "n1" } } });
-        self.runner.refusal(&probe_plan(self.system, &[action])).is_none()
+        self.runner.refusal(&probe_plan(self.system_name, &[action])).is_none()
     }
 }
 
 fn probe_plan(system: &str, timeline: &[Value]) -> Plan {
-    let file = json!({
+    let scenario_json = json!({
         "version": 1, "name": "probe", "about": "A probe.", "nodes": 7, "run_for": "1s", "timeline": timeline,
     });
-    let mut plan = Scenario::parse("probe", &file.to_string()).expect("the probe is valid").plan(1);
+    let mut plan = Scenario::parse("probe", &scenario_json.to_string()).expect("the probe is valid").plan(1);
     system.clone_into(&mut plan.system.name);
     plan
 }

@@ -17,46 +17,52 @@ const READY_TIMEOUT: Duration = Duration::from_secs(90);
 /// A browser with one window, closed on drop.
 pub(crate) struct Browser {
     driver: Child,
-    /// The driver's stdout. Kept open because the driver exits if the pipe is closed.
+    /// The stdout of chromedriver, kept open because chromedriver exits if the pipe is closed.
     _stdout: BufReader<ChildStdout>,
     port: u16,
-    session: String,
+    session_id: String,
 }
 
 impl Browser {
     /// Starts a browser with the given window size, in light or dark mode.
-    pub(crate) fn open(width: u32, height: u32, dark: bool) -> Self {
-        let program = std::env::var("CHROMEDRIVER").unwrap_or_else(|_| "chromedriver".to_owned());
-        let driver =
-            Command::new(&program).arg("--port=0").stdout(Stdio::piped()).stderr(Stdio::null()).spawn();
-        let mut driver = driver.unwrap_or_else(|error| panic!("{program} does not start: {error}"));
+    pub(crate) fn open(width: u32, height: u32, dark_mode: bool) -> Self {
+        let driver_program = std::env::var("CHROMEDRIVER").unwrap_or_else(|_| "chromedriver".to_owned());
+        let driver = Command::new(&driver_program)
+            .arg("--port=0")
+            .stdout(Stdio::piped())
+            .stderr(Stdio::null())
+            .spawn();
+        let mut driver = driver.unwrap_or_else(|error| panic!("{driver_program} does not start: {error}"));
         let mut output = BufReader::new(driver.stdout.take().expect("its output is piped"));
         let port = read_port(&mut output);
-        let mut browser = Self { driver, _stdout: output, port, session: String::new() };
-        let scheme = format!("--blink-settings=preferredColorScheme={}", u8::from(!dark));
-        let window = format!("--window-size={width},{height}");
+        let mut browser = Self { driver, _stdout: output, port, session_id: String::new() };
+        let color_scheme_arg = format!("--blink-settings=preferredColorScheme={}", u8::from(!dark_mode));
+        let window_size_arg = format!("--window-size={width},{height}");
         let args = [
             "--headless",
             "--no-sandbox",
             "--disable-dev-shm-usage",
             "--disable-gpu",
             "--hide-scrollbars",
-            &window,
-            &scheme,
+            &window_size_arg,
+            &color_scheme_arg,
         ];
-        let options = json!({ "browserName": "chrome", "goog:chromeOptions": { "args": args } });
-        let response =
-            browser.call("POST", "/session", &json!({ "capabilities": { "alwaysMatch": options } }));
-        browser.session = response["sessionId"].as_str().expect("a session has an id").to_owned();
+        let capabilities = json!({ "browserName": "chrome", "goog:chromeOptions": { "args": args } });
+        let response = browser.send_request(
+            "POST",
+            "/session",
+            &json!({ "capabilities": { "alwaysMatch": capabilities } }),
+        );
+        browser.session_id = response["sessionId"].as_str().expect("a session has an id").to_owned();
         browser
     }
 
-    /// Opens a file, waits until it is drawn, and returns the elapsed time.
+    /// Opens an HTML file, waits until the page is drawn, and returns the elapsed time.
     pub(crate) fn visit(&self, file: &Path) -> Duration {
         self.visit_url(&format!("file://{}", file.display()))
     }
 
-    /// Like [`Browser::visit`], for any address.
+    /// Opens `url`, waits until the page is drawn, and returns the elapsed time.
     pub(crate) fn visit_url(&self, url: &str) -> Duration {
         self.navigate(&json!({ "url": "about:blank" }));
         let start = Instant::now();
@@ -65,7 +71,7 @@ impl Browser {
         start.elapsed()
     }
 
-    /// Waits until the page has finished loading or has completed the last action.
+    /// Waits until the page sets its `data-ready` flag, after loading or after handling a user action.
     pub(crate) fn wait_until_ready(&self) {
         let start = Instant::now();
         while self.eval("return document.documentElement.dataset.ready || ''") != "yes" {
@@ -78,7 +84,11 @@ impl Browser {
 
     /// Evaluates a script and returns its result.
     pub(crate) fn eval(&self, script: &str) -> Value {
-        self.call("POST", &self.session_path("execute/sync"), &json!({ "script": script, "args": [] }))
+        self.send_request(
+            "POST",
+            &self.session_path("execute/sync"),
+            &json!({ "script": script, "args": [] }),
+        )
     }
 
     /// Evaluates a script and returns its result as a string.
@@ -96,24 +106,28 @@ impl Browser {
 
     /// Runs an asynchronous script and waits until it calls its completion callback.
     pub(crate) fn eval_async(&self, script: &str) {
-        self.call("POST", &self.session_path("execute/async"), &json!({ "script": script, "args": [] }));
+        self.send_request(
+            "POST",
+            &self.session_path("execute/async"),
+            &json!({ "script": script, "args": [] }),
+        );
     }
 
     /// Presses and releases a key.
-    pub(crate) fn press(&self, key: &str) {
+    pub(crate) fn press_key(&self, key: &str) {
         let actions = json!([{ "type": "keyDown", "value": key }, { "type": "keyUp", "value": key }]);
-        let keys = json!({ "actions": [{ "type": "key", "id": "keys", "actions": actions }] });
-        self.call("POST", &self.session_path("actions"), &keys);
+        let key_input = json!({ "actions": [{ "type": "key", "id": "keys", "actions": actions }] });
+        self.send_request("POST", &self.session_path("actions"), &key_input);
         self.wait_for_paint();
     }
 
     /// Clicks the centre of the first element that matches `selector`.
     pub(crate) fn click(&self, selector: &str) {
         let locator = json!({ "using": "css selector", "value": selector });
-        let element = self.call("POST", &self.session_path("element"), &locator);
+        let element = self.send_request("POST", &self.session_path("element"), &locator);
         let id = element.as_object().and_then(|element| element.values().next()?.as_str().map(str::to_owned));
         let id = id.expect("an element has an id");
-        self.call("POST", &self.session_path(&format!("element/{id}/click")), &json!({}));
+        self.send_request("POST", &self.session_path(&format!("element/{id}/click")), &json!({}));
         self.wait_for_paint();
     }
 
@@ -124,45 +138,45 @@ impl Browser {
             { "type": "pointerDown", "button": 0 },
             { "type": "pointerUp", "button": 0 },
         ]);
-        let pointer = json!({ "actions": [{ "type": "pointer", "id": "mouse", "actions": actions }] });
-        self.call("POST", &self.session_path("actions"), &pointer);
+        let pointer_input = json!({ "actions": [{ "type": "pointer", "id": "mouse", "actions": actions }] });
+        self.send_request("POST", &self.session_path("actions"), &pointer_input);
         self.wait_for_paint();
     }
 
     /// Saves a screenshot of the window to `file`.
     pub(crate) fn screenshot(&self, file: &Path) {
-        let response = self.call("GET", &self.session_path("screenshot"), &Value::Null);
+        let response = self.send_request("GET", &self.session_path("screenshot"), &Value::Null);
         let bytes = STANDARD.decode(response.as_str().unwrap()).unwrap();
         std::fs::write(file, bytes).unwrap();
     }
 
     fn navigate(&self, body: &Value) {
-        self.call("POST", &self.session_path("url"), body);
+        self.send_request("POST", &self.session_path("url"), body);
     }
 
-    fn session_path(&self, command: &str) -> String {
-        format!("/session/{}/{command}", self.session)
+    fn session_path(&self, endpoint: &str) -> String {
+        format!("/session/{}/{endpoint}", self.session_id)
     }
 
-    fn call(&self, method: &str, path: &str, body: &Value) -> Value {
+    fn send_request(&self, method: &str, path: &str, body: &Value) -> Value {
         let body = if body.is_null() { String::new() } else { body.to_string() };
         let mut stream = TcpStream::connect(("127.0.0.1", self.port)).unwrap();
-        let length = body.len();
+        let content_length = body.len();
         let headers = format!(
-            "{method} {path} HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\nContent-Length: {length}"
+            "{method} {path} HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\nContent-Length: {content_length}"
         );
         write!(stream, "{headers}\r\nContent-Type: application/json\r\n\r\n{body}").unwrap();
-        let document = read_body(BufReader::new(stream));
-        let document: Value = serde_json::from_slice(&document).unwrap();
-        assert!(document["value"]["error"].is_null(), "{method} {path} {body}: {}", document["value"]);
-        document["value"].clone()
+        let response = read_body(BufReader::new(stream));
+        let response: Value = serde_json::from_slice(&response).unwrap();
+        assert!(response["value"]["error"].is_null(), "{method} {path} {body}: {}", response["value"]);
+        response["value"].clone()
     }
 }
 
 impl Drop for Browser {
     fn drop(&mut self) {
         if !std::thread::panicking() {
-            self.call("DELETE", &format!("/session/{}", self.session), &Value::Null);
+            self.send_request("DELETE", &format!("/session/{}", self.session_id), &Value::Null);
         }
         let _ = self.driver.kill();
         let _ = self.driver.wait();
@@ -171,17 +185,17 @@ impl Drop for Browser {
 
 /// Reads an HTTP response and returns its body.
 fn read_body(mut response: impl BufRead) -> Vec<u8> {
-    let mut length = 0;
+    let mut content_length = 0;
     loop {
         let mut line = String::new();
         response.read_line(&mut line).unwrap();
         match line.to_ascii_lowercase().trim().split_once(':') {
-            Some(("content-length", value)) => length = value.trim().parse().unwrap(),
+            Some(("content-length", value)) => content_length = value.trim().parse().unwrap(),
             None if line.trim().is_empty() => break,
             Some(_) | None => {}
         }
     }
-    let mut body = vec![0; length];
+    let mut body = vec![0; content_length];
     response.read_exact(&mut body).unwrap();
     body
 }

@@ -1,29 +1,32 @@
 //! The page of a run fits on one screen, and draws Raft extensions such as pre-vote and snapshots.
 
 use crate::driver::Browser;
-use crate::run::{field, figure_8_page, shrunk_figure_8_page};
-use crate::{save_screenshot, write_page};
+use crate::run::{figure_8_page, node_table_cell, shrunk_figure_8_page};
+use crate::{save_screenshot, write_html_report};
 use serde_json::json;
 use std::path::PathBuf;
 
 fn stale_read_page() -> PathBuf {
-    write_page("stale-read.html", &["campaign/small", "--seed", "36", "--bug", "reads-locally"])
+    write_html_report("stale-read.html", &["campaign/small", "--seed", "36", "--bug", "reads-locally"])
 }
 
-fn membership_page() -> PathBuf {
-    write_page("membership.html", &["campaign/membership", "--seed", "1", "--bug", "changes-twice-at-once"])
+fn membership_bug_page() -> PathBuf {
+    write_html_report(
+        "membership.html",
+        &["campaign/membership", "--seed", "1", "--bug", "changes-twice-at-once"],
+    )
 }
 
 fn nine_node_page() -> PathBuf {
-    write_page(
+    write_html_report(
         "nine-nodes.html",
         &["campaign/small", "--seed", "3", "--set", "nodes=9", "--bug", "votes-twice"],
     )
 }
 
-/// A script that repaints and lists overlaps among the markers and the text on the canvas. It also
-/// lists the lines of the explanation that have no marker.
-const FIND_OVERLAPS: &str = "
+/// A script that repaints the diagram and lists the numbered labels and canvas texts that overlap.
+/// The script also lists the lines of the failure explanation that have no label in the diagram.
+const FIND_OVERLAPS_SCRIPT: &str = "
     const stage = document.getElementById('stage').getBoundingClientRect(), { g } = page.diagram, boxes = [];
     g.fillText = (text, x, y) => boxes.push({ text, left: x, right: x + g.measureText(text).width, top: y - 5, bottom: y + 5 });
     page.paint();
@@ -39,8 +42,9 @@ const FIND_OVERLAPS: &str = "
     return [boxes.flatMap((a, i) => boxes.slice(0, i).filter((b) => over(a, b)).map((b) => `${a.text} / ${b.text}`)),
       numbers.filter((number) => !markers.some((marker) => marker.textContent === number)), boxes.length > markers.length];";
 
-/// A script that lists the key elements that are visible only after scrolling.
-const FIND_OFFSCREEN: &str = "
+/// A script that lists the essential page elements (failure heading, diagram, tables) that are not
+/// visible without scrolling.
+const FIND_OFFSCREEN_SCRIPT: &str = "
     const parts = ['#finding strong', '#stage', '#story .broken', '#nodes tr:last-child', '#logs tr:last-child', '#step-title'];
     if (page.run.head.contested_index) parts.push('#logs .contested');
     return parts.filter((selector) => {
@@ -50,28 +54,28 @@ const FIND_OFFSCREEN: &str = "
     });";
 
 #[test]
-fn failure_cause_is_visible_without_scrolling_and_no_text_overlaps() {
+fn failure_pages_are_legible_at_every_window_size() {
     let pages = [
         figure_8_page("figure-8.html"),
         shrunk_figure_8_page("figure-8-shrunk"),
         stale_read_page(),
-        membership_page(),
+        membership_bug_page(),
         nine_node_page(),
     ];
     for (width, height) in [(1366, 768), (1600, 1250), (420, 900)] {
         let browser = Browser::open(width, height, false);
         for page in &pages {
             browser.visit(page);
-            let name = format!("{}-{width}.png", page.file_stem().unwrap().display());
-            save_screenshot(&browser, &name);
-            assert_eq!(browser.eval(FIND_OVERLAPS), json!([[], [], true]), "{name}");
+            let screenshot_name = format!("{}-{width}.png", page.file_stem().unwrap().display());
+            save_screenshot(&browser, &screenshot_name);
+            assert_eq!(browser.eval(FIND_OVERLAPS_SCRIPT), json!([[], [], true]), "{screenshot_name}");
             assert_eq!(
                 browser.eval("return document.documentElement.scrollWidth > innerWidth"),
                 false,
-                "{name}"
+                "{screenshot_name}"
             );
             if width > 1000 {
-                assert_eq!(browser.eval(FIND_OFFSCREEN), json!([]), "{name}");
+                assert_eq!(browser.eval(FIND_OFFSCREEN_SCRIPT), json!([]), "{screenshot_name}");
             }
         }
     }
@@ -92,7 +96,7 @@ fn stale_read_and_preceding_write_are_highlighted() {
 }
 
 #[test]
-fn configurations_groups_pre_votes_transfers_and_snapshots_are_drawn() {
+fn diagram_labels_raft_extensions_such_as_pre_vote_and_snapshots() {
     let file = format!("{}/features.json", env!("CARGO_TARGET_TMPDIR"));
     let scenario = r#"{ "version": 1, "name": "features", "about": "One of each.", "nodes": 5, "run_for": "900ms", "settle": false,
         "network": { "latency": "1ms" }, "system": { "whitewater": { "members": 3, "pre_vote": 1, "snapshot_every": 2 } },
@@ -103,8 +107,8 @@ fn configurations_groups_pre_votes_transfers_and_snapshots_are_drawn() {
             { "at": "600ms", "do": { "partition": { "groups": [["n1", "n4"], ["n2", "n3"]] } } }] }"#;
     std::fs::write(&file, scenario).unwrap();
     let browser = Browser::open(1600, 1000, false);
-    browser.visit(&write_page("features.html", &[&file]));
-    browser.press("l");
+    browser.visit(&write_html_report("features.html", &[&file]));
+    browser.press_key("l");
     browser.click("#last");
     save_screenshot(&browser, "features.png");
     let labels = diagram_text(&browser);
@@ -113,41 +117,48 @@ fn configurations_groups_pre_votes_transfers_and_snapshots_are_drawn() {
     {
         assert!(labels.contains(expected), "no {expected} in:\n{labels}");
     }
-    assert_eq!([field(&browser, "n4", "role"), field(&browser, "n5", "role")], ["learner", "non-member"]);
-    assert_eq!(field(&browser, "n1", "configuration"), "voters {n1, n2, n3}, learners {n4}");
+    assert_eq!(
+        [node_table_cell(&browser, "n4", "role"), node_table_cell(&browser, "n5", "role")],
+        ["learner", "non-member"]
+    );
+    assert_eq!(node_table_cell(&browser, "n1", "configuration"), "voters {n1, n2, n3}, learners {n4}");
 }
 
 #[test]
-fn the_diagram_returns_after_a_resize_to_zero() {
+fn diagram_is_redrawn_after_being_resized_to_zero_width() {
     let browser = Browser::open(1366, 768, false);
     browser.visit(&figure_8_page("resized.html"));
-    let pixels = "return document.getElementById('lanes').toDataURL()";
-    let before = browser.eval_text(pixels);
+    let canvas_image_script = "return document.getElementById('lanes').toDataURL()";
+    let original_image = browser.eval_text(canvas_image_script);
     for style in ["display: none", "width: 0; overflow: hidden"] {
         for style in [style, ""] {
             browser.eval(&format!("document.getElementById('screen').style = {style:?}"));
             browser.wait_for_paint();
         }
-        assert!(before.len() > 20_000 && browser.eval_text(pixels) == before, "after {style}");
+        assert!(
+            original_image.len() > 20_000 && browser.eval_text(canvas_image_script) == original_image,
+            "after {style}"
+        );
     }
 }
 
 #[test]
-fn heading_reports_expected_violations_and_skipped_checks() {
+fn page_heading_mentions_expected_violations_and_skipped_checks() {
     let browser = Browser::open(1366, 768, false);
     let heading = || browser.eval_text("return document.getElementById('finding').innerText");
-    browser.visit(&write_page("wiped.html", &["disk/wiped-voter"]));
+    browser.visit(&write_html_report("wiped.html", &["disk/wiped-voter"]));
     assert!(heading().starts_with("✓ as the scenario expects: "), "{}", heading());
-    let wipe_time_ms = "const { moment } = page.run.head.story.find(({ text }) => text.includes('wiped'));
+    let wipe_time_script =
+        "const { moment } = page.run.head.story.find(({ text }) => text.includes('wiped'));
         return page.run.c.moment_time[moment] / 1e6";
-    assert_eq!(browser.eval(wipe_time_ms), 150);
+    assert_eq!(browser.eval(wipe_time_script), 150);
 
     let file = format!("{}/unchecked.json", env!("CARGO_TARGET_TMPDIR"));
     let scenario = r#"{ "version": 1, "name": "unchecked", "about": "No quorum.", "nodes": 3, "run_for": "1s",
         "timeline": [{ "at": "0ms", "do": { "crash": { "node": ["n1", "n2"] } }, "standing": true }],
         "expect": [{ "sometimes": "term > 500" }] }"#;
     std::fs::write(&file, scenario).unwrap();
-    browser.visit(&write_page("unchecked.html", &[&file]));
+    browser.visit(&write_html_report("unchecked.html", &[&file]));
     assert!(
         heading().contains("liveness check skipped") && heading().contains("`sometimes term > 500`"),
         "{}",

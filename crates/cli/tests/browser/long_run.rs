@@ -1,18 +1,19 @@
-//! The page of a long run is small and draws at every scale. The benchmark `page` measures its speed.
+//! Tests that the HTML page of a long run is small and can be drawn at every zoom level.
+//! Drawing speed is measured separately, by the `page` benchmark.
 
 use crate::driver::Browser;
-use crate::{save_screenshot, write_page};
+use crate::{save_screenshot, write_html_report};
 use std::fs;
 
 #[test]
-fn page_of_100_000_steps_is_under_3_mb_and_draws_at_every_zoom() {
-    let page = write_page("long.html", &["scenarios/campaign/long.json", "--set", "run_for=112s"]);
-    let size = fs::metadata(&page).unwrap().len();
-    assert!(size <= 3_000_000, "the page has {size} bytes");
+fn html_page_of_a_100_000_step_run_is_under_3_mb() {
+    let page = write_html_report("long.html", &["scenarios/campaign/long.json", "--set", "run_for=112s"]);
+    let page_bytes = fs::metadata(&page).unwrap().len();
+    assert!(page_bytes <= 3_000_000, "the page has {page_bytes} bytes");
     let browser = Browser::open(1400, 1000, false);
     browser.visit(&page);
-    let steps = browser.eval("return page.run.head.steps").as_u64().unwrap();
-    assert!(steps >= 100_000, "these are only {steps} steps");
+    let step_count = browser.eval("return page.run.head.steps").as_u64().unwrap();
+    assert!(step_count >= 100_000, "these are only {step_count} steps");
     save_screenshot(&browser, "long-all.png");
     // Paints at three zoom levels, at twenty positions each. An exception fails the test.
     let script = "const { view, axis } = page;

@@ -17,20 +17,21 @@ use assert_cmd::Command;
 use driver::Browser;
 use std::path::{Path, PathBuf};
 
-const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
+const REPO_ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 
 /// Runs `whitewater report` with `args`, and returns the path of the generated page.
-fn write_page(name: &str, args: &[&str]) -> PathBuf {
-    let file = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name);
+fn write_html_report(file_name: &str, args: &[&str]) -> PathBuf {
+    let file = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(file_name);
     let mut command = Command::new(env!("CARGO_BIN_EXE_whitewater"));
-    let output = command.current_dir(ROOT).arg("report").args(args).arg("-o").arg(&file).output().unwrap();
+    let output =
+        command.current_dir(REPO_ROOT).arg("report").args(args).arg("-o").arg(&file).output().unwrap();
     assert!(output.status.success(), "{args:?}: {}", String::from_utf8_lossy(&output.stderr));
     file
 }
 
 /// Saves a screenshot if `WHITEWATER_PICTURES` is set.
-fn save_screenshot(browser: &Browser, name: &str) {
+fn save_screenshot(browser: &Browser, file_name: &str) {
     if let Some(folder) = std::env::var_os("WHITEWATER_PICTURES") {
-        browser.screenshot(&Path::new(&folder).join(name));
+        browser.screenshot(&Path::new(&folder).join(file_name));
     }
 }

@@ -1,4 +1,5 @@
-//! End-to-end tests of the playground. `make test-playground` builds it and runs them.
+//! End-to-end tests of the playground, the web page that runs the simulator as WebAssembly.
+//! `make test-playground` builds the playground and runs these tests.
 
 use crate::driver::Browser;
 use crate::{save_screenshot, server};
@@ -12,8 +13,8 @@ struct Playground {
 }
 
 impl Playground {
-    fn open(site: &Path) -> Self {
-        let (browser, url) = (Browser::open(1366, 768, false), server::serve(site));
+    fn open(site_dir: &Path) -> Self {
+        let (browser, url) = (Browser::open(1366, 768, false), server::serve(site_dir));
         browser.visit_url(&url);
         Self { browser, url }
     }
@@ -23,17 +24,17 @@ impl Playground {
         self.browser.wait_until_ready();
     }
 
-    fn set(&self, id: &str, value: &str) {
+    fn set_field(&self, element_id: &str, value: &str) {
         let script = "field.dispatchEvent(new Event('input')); field.dispatchEvent(new Event('change'))";
         self.browser.eval(&format!(
-            "const field = document.getElementById({id:?}); field.value = {}; {script}",
+            "const field = document.getElementById({element_id:?}); field.value = {}; {script}",
             json!(value)
         ));
         self.browser.wait_until_ready();
     }
 
-    fn get(&self, id: &str) -> String {
-        self.browser.eval_text(&format!("const part = document.getElementById({id:?}); return part.hidden ? '' : part.value ?? part.textContent"))
+    fn read_field(&self, element_id: &str) -> String {
+        self.browser.eval_text(&format!("const part = document.getElementById({element_id:?}); return part.hidden ? '' : part.value ?? part.textContent"))
     }
 
     /// Evaluates an expression in the iframe that displays the run.
@@ -41,7 +42,7 @@ impl Playground {
         self.browser.eval(&format!("const {{ page, document: inner }} = document.querySelector('iframe').contentWindow; return {expression}"))
     }
 
-    fn drop_file(&self, text: &str) {
+    fn drag_and_drop_file(&self, text: &str) {
         let script = format!(
             "const dataTransfer = new DataTransfer(); dataTransfer.items.add(new File([{}], 'dropped.json'));",
             json!(text)
@@ -50,7 +51,7 @@ impl Playground {
         self.browser.wait_until_ready();
     }
 
-    /// Presses "download", and returns the text that the browser is given to save.
+    /// Clicks the download button and returns the contents of the downloaded file.
     fn download(&self) -> String {
         self.browser.eval(
             "const create = URL.createObjectURL;
@@ -64,15 +65,16 @@ impl Playground {
         self.browser.eval_text("return window.saved")
     }
 
-    /// Runs the downloaded file with the CLI, and asserts the same digest and the given exit code.
+    /// Downloads the current run and replays the file with the CLI. Asserts that the CLI prints the
+    /// same run digest as the playground and exits with `exit_code`.
     fn assert_download_reproduces(&self, exit_code: i32) {
         let folder = tempfile::tempdir().unwrap();
-        let (text, status) = (self.download(), self.get("status"));
+        let (text, status) = (self.download(), self.read_field("status"));
         let arguments: Vec<_> = status.split_once(": whitewater ").unwrap().1.split(' ').collect();
         std::fs::write(folder.path().join(arguments[1]), text).unwrap();
         let mut command = Command::new(env!("CARGO_BIN_EXE_whitewater"));
         let output = command.current_dir(folder.path()).args(arguments).output().unwrap();
-        let (printed, digest) = (String::from_utf8_lossy(&output.stdout), self.get("digest"));
+        let (printed, digest) = (String::from_utf8_lossy(&output.stdout), self.read_field("digest"));
         assert!(digest.len() == 18 && printed.contains(&format!("digest {digest}")), "{digest}: {output:?}");
         assert_eq!(output.status.code(), Some(exit_code), "{printed}");
     }
@@ -80,61 +82,61 @@ impl Playground {
 
 #[test]
 #[ignore = "needs `make playground`"]
-fn fuzz_button_finds_and_explains_a_bug_that_the_cli_reproduces() {
+fn playground_fuzz_button_finds_a_bug_that_the_cli_reproduces() {
     let site = Playground::open(&server::playground_dir());
     save_screenshot(&site.browser, "playground.png");
     site.click("#fuzz");
     save_screenshot(&site.browser, "playground-failure.png");
-    assert!(site.get("status").contains("shrunk from"), "{}", site.get("status"));
-    let blamed_step = site.eval_in_viewer("inner.querySelector('#story .broken').textContent");
-    assert!(blamed_step.as_str().unwrap().contains("before persisting it"), "{blamed_step}");
+    assert!(site.read_field("status").contains("shrunk from"), "{}", site.read_field("status"));
+    let faulty_step_text = site.eval_in_viewer("inner.querySelector('#story .broken').textContent");
+    assert!(faulty_step_text.as_str().unwrap().contains("before persisting it"), "{faulty_step_text}");
     site.assert_download_reproduces(1);
 
-    let (capsule, digest) = (site.download(), site.get("digest"));
-    site.set("bug", "");
-    site.set("scenario", "campaign/combined");
-    site.set("seed", "18446744073709551615");
+    let (saved_failure, digest) = (site.download(), site.read_field("digest"));
+    site.set_field("bug", "");
+    site.set_field("scenario", "campaign/combined");
+    site.set_field("seed", "18446744073709551615");
     site.assert_download_reproduces(0);
-    site.drop_file(&capsule);
-    assert_eq!([site.get("digest"), site.get("trouble")], [digest, String::new()]);
-    let count_external_requests = "return performance.getEntriesByType('resource').filter(({ name }) => !name.includes(location.host)).length";
-    assert_eq!(site.browser.eval(count_external_requests), 0);
+    site.drag_and_drop_file(&saved_failure);
+    assert_eq!([site.read_field("digest"), site.read_field("trouble")], [digest, String::new()]);
+    let external_requests_script = "return performance.getEntriesByType('resource').filter(({ name }) => !name.includes(location.host)).length";
+    assert_eq!(site.browser.eval(external_requests_script), 0);
 }
 
 #[test]
 #[ignore = "needs `make playground`"]
-fn edited_run_supports_undo_download_and_share_links() {
+fn manually_injected_faults_can_be_undone_downloaded_and_shared() {
     let site = Playground::open(&server::playground_dir());
-    let mut digests = vec![site.get("digest")];
+    let mut digests = vec![site.read_field("digest")];
     for (action, node) in [("cut", "n1"), ("write", "n4"), ("crash", "n4"), ("isolate", "n2")] {
-        site.set("node", node);
+        site.set_field("node", node);
         site.click(&format!("[data-action={action}]"));
-        assert!(!digests.contains(&site.get("digest")), "{action}: {}", site.get("trouble"));
-        digests.push(site.get("digest"));
+        assert!(!digests.contains(&site.read_field("digest")), "{action}: {}", site.read_field("trouble"));
+        digests.push(site.read_field("digest"));
     }
     site.click("#undo");
-    assert_eq!(site.get("digest"), digests[3]);
-    let role = "inner.querySelector('#nodes [data-node=n4] [data-field=role]').textContent";
-    assert_eq!(site.eval_in_viewer(role), "down");
-    // The action and the crash that it causes are separate stops, so step back twice.
+    assert_eq!(site.read_field("digest"), digests[3]);
+    let role_script = "inner.querySelector('#nodes [data-node=n4] [data-field=role]').textContent";
+    assert_eq!(site.eval_in_viewer(role_script), "down");
+    // The viewer shows the crash request and the crash itself as two positions, so step back twice.
     (0..2).for_each(|_| _ = site.eval_in_viewer("inner.getElementById('back').click()"));
-    assert_eq!(site.eval_in_viewer(role), "leader");
+    assert_eq!(site.eval_in_viewer(role_script), "leader");
     site.assert_download_reproduces(0);
 
     site.eval_in_viewer("page.choose(200)");
     site.click("#share");
-    let link = site.browser.eval_text("return location.href");
-    site.browser.visit_url(&link);
-    assert_eq!(site.get("digest"), digests[3]);
+    let share_link = site.browser.eval_text("return location.href");
+    site.browser.visit_url(&share_link);
+    assert_eq!(site.read_field("digest"), digests[3]);
     assert_eq!(site.eval_in_viewer("page.run.c.moment_step[page.moment]"), 200);
-    site.browser.visit_url(&link[..link.len() - 9]);
-    assert!(site.get("trouble").contains("link is damaged"), "{}", site.get("trouble"));
-    assert_eq!(site.get("digest"), digests[0]);
+    site.browser.visit_url(&share_link[..share_link.len() - 9]);
+    assert!(site.read_field("trouble").contains("link is damaged"), "{}", site.read_field("trouble"));
+    assert_eq!(site.read_field("digest"), digests[0]);
 }
 
 #[test]
 #[ignore = "needs `make playground`"]
-fn invalid_input_keeps_the_scenario_and_markup_is_escaped() {
+fn invalid_input_shows_an_error_and_keeps_the_scenario_text() {
     let site = Playground::open(&server::playground_dir());
     let markup = "</script><img src=x onerror=top.taken=1>";
     let scenario =
@@ -145,11 +147,14 @@ fn invalid_input_keeps_the_scenario_and_markup_is_escaped() {
         (scenario.replace("nodes", markup), "unknown field `</script><img"),
         (scenario.clone(), ""),
     ] {
-        site.set("text", &text);
+        site.set_field("text", &text);
         site.click("#apply");
-        let trouble = site.get("trouble");
-        assert!(trouble.contains(expected) && trouble.is_empty() == expected.is_empty(), "{trouble}");
-        assert_eq!(site.get("text"), text);
+        let error_message = site.read_field("trouble");
+        assert!(
+            error_message.contains(expected) && error_message.is_empty() == expected.is_empty(),
+            "{error_message}"
+        );
+        assert_eq!(site.read_field("text"), text);
     }
     assert_eq!(
         site.eval_in_viewer(
@@ -157,62 +162,79 @@ fn invalid_input_keeps_the_scenario_and_markup_is_escaped() {
         ),
         json!([markup, 0])
     );
-    site.drop_file("not a scenario");
+    site.drag_and_drop_file("not a scenario");
     assert!(
-        site.get("trouble").starts_with("error: ") && site.get("text") == scenario,
+        site.read_field("trouble").starts_with("error: ") && site.read_field("text") == scenario,
         "{}",
-        site.get("trouble")
+        site.read_field("trouble")
     );
-    site.drop_file(&scenario.replace("mine", "theirs"));
-    assert!(site.get("text").contains("theirs"));
+    site.drag_and_drop_file(&scenario.replace("mine", "theirs"));
+    assert!(site.read_field("text").contains("theirs"));
     site.browser.visit_url(&format!("{}#v1.3.AAAA", site.url));
-    assert!(site.get("trouble").contains("link is damaged") && site.get("text") == scenario);
+    assert!(site.read_field("trouble").contains("link is damaged") && site.read_field("text") == scenario);
 }
 
-/// No known input makes the simulator panic, so the test patches a copy of the site to trap on
-/// one seed.
+/// No known input makes the simulator panic, so the test patches a copy of the playground to cause
+/// a WebAssembly trap on seed 13.
 #[test]
 #[ignore = "needs `make playground`"]
 fn wasm_trap_shows_an_error_and_the_next_run_works() {
-    let copy = tempfile::tempdir().unwrap();
+    let site_copy = tempfile::tempdir().unwrap();
     for file in std::fs::read_dir(server::playground_dir()).unwrap().map(Result::unwrap) {
-        std::fs::copy(file.path(), copy.path().join(file.file_name())).unwrap();
+        std::fs::copy(file.path(), site_copy.path().join(file.file_name())).unwrap();
     }
-    // Asking for 4 GB makes the module's allocation panic.
-    let worker = std::fs::read_to_string(copy.path().join("worker.js")).unwrap();
-    let trap = "if (request.setup?.seed === '13') module.whitewater_buffer(-1); module.whitewater_call();";
-    std::fs::write(copy.path().join("worker.js"), worker.replace("module.whitewater_call();", trap)).unwrap();
-    let site = Playground::open(copy.path());
-    let (scenario, digest) = (site.get("text"), site.get("digest"));
-    site.set("seed", "13");
-    assert!(site.get("trouble").starts_with("The simulator crashed: "), "{}", site.get("trouble"));
-    assert_eq!([site.get("text"), site.get("digest")], [scenario, digest.clone()]);
-    site.set("seed", "14");
-    assert!(site.get("trouble").is_empty() && site.get("digest") != digest, "{}", site.get("trouble"));
+    // Requesting a 4 GB buffer makes the WebAssembly module's allocator panic.
+    let worker_source = std::fs::read_to_string(site_copy.path().join("worker.js")).unwrap();
+    let trapping_call =
+        "if (request.setup?.seed === '13') module.whitewater_buffer(-1); module.whitewater_call();";
+    std::fs::write(
+        site_copy.path().join("worker.js"),
+        worker_source.replace("module.whitewater_call();", trapping_call),
+    )
+    .unwrap();
+    let site = Playground::open(site_copy.path());
+    let (scenario, digest) = (site.read_field("text"), site.read_field("digest"));
+    site.set_field("seed", "13");
+    assert!(
+        site.read_field("trouble").starts_with("The simulator crashed: "),
+        "{}",
+        site.read_field("trouble")
+    );
+    assert_eq!([site.read_field("text"), site.read_field("digest")], [scenario, digest.clone()]);
+    site.set_field("seed", "14");
+    assert!(
+        site.read_field("trouble").is_empty() && site.read_field("digest") != digest,
+        "{}",
+        site.read_field("trouble")
+    );
 }
 
 #[test]
 #[ignore = "needs `make playground`"]
-fn controls_show_the_planted_bug_and_do_not_drop_clicks() {
+fn playground_controls_stay_in_sync_with_the_selected_bug() {
     let site = Playground::open(&server::playground_dir());
-    let bug = || site.browser.eval_text("return document.getElementById('bug').selectedOptions[0].text");
-    site.set("scenario", "teaching/reads-locally");
-    assert_eq!(bug(), "reads-locally (from the scenario)");
-    site.set("scenario", "paper/figure-8");
-    site.set("bug", "commits-older-term");
-    assert_eq!([site.get("scenario"), bug()], ["paper/figure-8", "commits-older-term"]);
-    let before = site.eval_in_viewer("page.moment").as_u64();
+    let selected_bug =
+        || site.browser.eval_text("return document.getElementById('bug').selectedOptions[0].text");
+    site.set_field("scenario", "teaching/reads-locally");
+    assert_eq!(selected_bug(), "reads-locally (from the scenario)");
+    site.set_field("scenario", "paper/figure-8");
+    site.set_field("bug", "commits-older-term");
+    assert_eq!([site.read_field("scenario"), selected_bug()], ["paper/figure-8", "commits-older-term"]);
+    let initial_position = site.eval_in_viewer("page.moment").as_u64();
     site.click("#edit");
-    site.browser.press("\u{e012}");
-    assert!(site.eval_in_viewer("page.moment").as_u64() < before, "the arrow keys do not reach the run");
+    site.browser.press_key("\u{e012}");
+    assert!(
+        site.eval_in_viewer("page.moment").as_u64() < initial_position,
+        "the arrow keys do not reach the run"
+    );
 
-    site.set("scenario", "campaign/small");
-    site.set("bug", "next-index-stuck");
-    // Leaving the field starts a run, just before the click arrives.
+    site.set_field("scenario", "campaign/small");
+    site.set_field("bug", "next-index-stuck");
+    // Moving the focus out of the seed field starts a run just before the fuzz button is clicked.
     site.browser.click("#seed");
-    site.browser.press("7");
+    site.browser.press_key("7");
     site.click("#fuzz");
-    assert!(site.get("status").contains("shrunk from"), "{}", site.get("status"));
+    assert!(site.read_field("status").contains("shrunk from"), "{}", site.read_field("status"));
     let heading = site.eval_in_viewer("inner.querySelector('#finding strong').textContent");
     assert!(heading.as_str().unwrap().starts_with("✗ cluster did not make progress"), "{heading}");
 }

@@ -1,20 +1,20 @@
-//! The HTML page of a run. Most tests use Figure 8 of the paper, with a leader that commits an
-//! entry from an earlier term by counting replicas.
+//! Browser tests of the HTML page of a single run. Most tests use Figure 8 of the Raft paper, with
+//! a leader that commits an entry from an earlier term by counting replicas.
 
 use crate::driver::Browser;
-use crate::{ROOT, save_screenshot, write_page};
+use crate::{REPO_ROOT, save_screenshot, write_html_report};
 use assert_cmd::Command;
 use serde_json::Value;
 use std::path::PathBuf;
 
-const FIGURE_8: [&str; 3] = ["scenarios/paper/figure-8.json", "--bug", "commits-older-term"];
+const FIGURE_8_ARGS: [&str; 3] = ["scenarios/paper/figure-8.json", "--bug", "commits-older-term"];
 
-pub(crate) fn figure_8_page(name: &str) -> PathBuf {
-    write_page(name, &FIGURE_8)
+pub(crate) fn figure_8_page(page_name: &str) -> PathBuf {
+    write_html_report(page_name, &FIGURE_8_ARGS)
 }
 
-/// Finds the label that contains `needle`. Returns its step, its node, its vertical distance from
-/// the node's lane, and its horizontal distance from the step.
+/// Finds the diagram label that contains `needle`. Returns the label's simulation step and node,
+/// followed by its distance in pixels from that node's lane (vertical) and that step (horizontal).
 fn find_label(browser: &Browser, needle: &str) -> (u64, String, f64, f64) {
     let script = format!(
         "const label = [...document.querySelectorAll('.label')].find((label) => label.dataset.text.includes({needle:?}));
@@ -27,12 +27,12 @@ fn find_label(browser: &Browser, needle: &str) -> (u64, String, f64, f64) {
     );
     let fields = browser.eval(&script);
     assert!(fields.is_array(), "no label says {needle:?}");
-    let number = |index: usize| fields[index].as_f64().unwrap();
-    (fields[0].as_u64().unwrap(), fields[1].as_str().unwrap().to_owned(), number(2), number(3))
+    let number_at = |index: usize| fields[index].as_f64().unwrap();
+    (fields[0].as_u64().unwrap(), fields[1].as_str().unwrap().to_owned(), number_at(2), number_at(3))
 }
 
 #[test]
-fn figure_8_labels_are_drawn_next_to_their_node_and_step() {
+fn figure_8_diagram_draws_each_label_next_to_its_event() {
     let browser = Browser::open(1400, 1250, false);
     browser.visit(&figure_8_page("labels.html"));
     save_screenshot(&browser, "run-light-wide.png");
@@ -58,9 +58,9 @@ fn figure_8_labels_are_drawn_next_to_their_node_and_step() {
     assert!(title.contains("step 19 on n1"), "{title}");
 }
 
-/// Finds the Figure 8 bug in a campaign, shrinks the failure, and returns its page.
-pub(crate) fn shrunk_figure_8_page(name: &str) -> PathBuf {
-    let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name);
+/// Fuzzes until the Figure 8 bug causes a failure, and returns the HTML page of the shrunk run.
+pub(crate) fn shrunk_figure_8_page(page_name: &str) -> PathBuf {
+    let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(page_name);
     let _ = std::fs::remove_dir_all(&folder);
     let args = [
         "fuzz",
@@ -72,11 +72,12 @@ pub(crate) fn shrunk_figure_8_page(name: &str) -> PathBuf {
         "-q",
     ];
     let mut command = Command::new(env!("CARGO_BIN_EXE_whitewater"));
-    let output = command.current_dir(ROOT).args(args).arg("--report-dir").arg(&folder).output().unwrap();
+    let output = command.current_dir(REPO_ROOT).args(args).arg("--report-dir").arg(&folder).output().unwrap();
     assert_eq!(output.status.code(), Some(1), "{}", String::from_utf8_lossy(&output.stderr));
-    let mut capsules = std::fs::read_dir(folder.join("failures")).unwrap().map(|entry| entry.unwrap().path());
-    let capsule = capsules.next().expect("something was found");
-    write_page(&format!("{name}.html"), &[capsule.to_str().unwrap()])
+    let mut saved_failures =
+        std::fs::read_dir(folder.join("failures")).unwrap().map(|entry| entry.unwrap().path());
+    let saved_failure = saved_failures.next().expect("something was found");
+    write_html_report(&format!("{page_name}.html"), &[saved_failure.to_str().unwrap()])
 }
 
 #[test]
@@ -96,8 +97,8 @@ fn shrunk_figure_8_shows_commit_election_and_overwrite_in_order() {
     let required_faults = browser.eval_text("return document.querySelector('#needs ul').innerText");
     let (fault, _) = required_faults.split_once(" at ").expect("a fault has a time");
     let node = fault.strip_prefix("isolate ").expect("one node is cut off");
-    let (_, isolated, ..) = find_label(&browser, &format!("a partition isolates {node}"));
-    assert_eq!(isolated, node, "a cut is told of where it was made");
+    let (_, isolated_node, ..) = find_label(&browser, &format!("a partition isolates {node}"));
+    assert_eq!(isolated_node, node, "a cut is told of where it was made");
     browser.click("#needs a");
     let events = browser.eval_text("return document.getElementById('happened').innerText");
     assert!(events.contains(fault), "the link leads elsewhere: {events}");
@@ -106,16 +107,16 @@ fn shrunk_figure_8_shows_commit_election_and_overwrite_in_order() {
 }
 
 #[test]
-fn steps_after_violation_are_marked_and_play_restarts_from_the_end() {
+fn playback_restarts_from_the_beginning_when_at_the_last_step() {
     let browser = Browser::open(1400, 1000, false);
     browser.visit(&figure_8_page("after.html"));
-    let position = || browser.eval_text("return document.getElementById('where').textContent");
-    assert!(position().starts_with("step 34 of 34 "), "{}", position());
-    browser.press("\u{e010}");
-    assert!(position().contains(" after the violation"), "{}", position());
-    browser.press(" ");
-    let restarted = browser.eval("return page.moment < page.run.momentOf(page.run.head.finding.step)");
-    assert_eq!(restarted, Value::Bool(true), "it does not begin again: {}", position());
+    let position_text = || browser.eval_text("return document.getElementById('where').textContent");
+    assert!(position_text().starts_with("step 34 of 34 "), "{}", position_text());
+    browser.press_key("\u{e010}");
+    assert!(position_text().contains(" after the violation"), "{}", position_text());
+    browser.press_key(" ");
+    let has_restarted = browser.eval("return page.moment < page.run.momentOf(page.run.head.finding.step)");
+    assert_eq!(has_restarted, Value::Bool(true), "it does not begin again: {}", position_text());
 }
 
 #[test]
@@ -129,30 +130,34 @@ fn page_opens_at_the_violation_and_supports_stepping() {
     );
     assert_eq!(url_hash(), "#s=34");
     assert_eq!(browser.eval("return page.only && page.axis.mode === 'focus'"), Value::Bool(true));
-    assert_eq!(field(&browser, "n5", "role"), "leader");
-    assert_eq!(field(&browser, "n1", "role"), "down");
-    browser.press("[");
-    browser.press("[");
+    assert_eq!(node_table_cell(&browser, "n5", "role"), "leader");
+    assert_eq!(node_table_cell(&browser, "n1", "role"), "down");
+    browser.press_key("[");
+    browser.press_key("[");
     assert!(
         browser.eval_text("return document.getElementById('happened').innerText").contains("n1  crashes")
     );
-    browser.press("[");
+    browser.press_key("[");
     assert_eq!(url_hash(), "#s=19");
-    let current =
+    let current_step_text =
         browser.eval_text("return document.querySelector('#story li[aria-current=step]').innerText");
-    assert!(current.contains("n1 commits entry 2 (term 2) in term 4"), "a screen reader hears {current}");
-    assert_eq!(field(&browser, "n1", "commit"), "2");
-    let cell = "return document.querySelector('#logs tr[data-node=n1] td[data-index=\"2\"]').title";
-    assert_eq!(browser.eval_text(cell), "entry 2 (term 2): no command, committed, applied");
-    browser.press("c");
+    assert!(
+        current_step_text.contains("n1 commits entry 2 (term 2) in term 4"),
+        "a screen reader hears {current_step_text}"
+    );
+    assert_eq!(node_table_cell(&browser, "n1", "commit"), "2");
+    let cell_title_script =
+        "return document.querySelector('#logs tr[data-node=n1] td[data-index=\"2\"]').title";
+    assert_eq!(browser.eval_text(cell_title_script), "entry 2 (term 2): no command, committed, applied");
+    browser.press_key("c");
     assert_eq!(
         browser.eval_text("return document.getElementById('step-title').textContent.slice(0, 13)"),
         "step 18 on n3"
     );
-    browser.press("l");
-    browser.press("\u{e014}");
+    browser.press_key("l");
+    browser.press_key("\u{e014}");
     assert_eq!(url_hash(), "#s=19");
-    browser.press("v");
+    browser.press_key("v");
     assert_eq!(url_hash(), "#s=34");
     browser.click("#back");
     assert_ne!(url_hash(), "#s=34");
@@ -160,72 +165,76 @@ fn page_opens_at_the_violation_and_supports_stepping() {
     assert_eq!(url_hash(), "#s=34");
     browser.click("#links a");
     assert_eq!(url_hash(), "#s=31");
-    browser.press("\u{e011}");
+    browser.press_key("\u{e011}");
     assert_eq!(browser.eval("return page.moment"), Value::from(0));
-    browser.press(" ");
+    browser.press_key(" ");
     let sleep_script = "const done = arguments[0]; setTimeout(() => done(), 1200)";
     browser.eval_async(sleep_script);
     assert!(browser.eval("return page.moment").as_u64() > Some(0), "it does not play");
 }
 
 #[test]
-fn passing_run_opens_at_first_action_and_lists_faults_and_elections() {
+fn page_of_a_passing_run_lists_faults_and_elections() {
     let browser = Browser::open(1280, 900, false);
-    browser.visit(&write_page("held.html", &["scenarios/paper/figure-8.json"]));
+    browser.visit(&write_html_report("held.html", &["scenarios/paper/figure-8.json"]));
     save_screenshot(&browser, "run-held.png");
-    let text =
+    let text_of =
         |selector: &str| browser.eval_text(&format!("return document.querySelector({selector:?}).innerText"));
-    assert_eq!(text("#why-title"), "faults and elections");
-    let first = text("#story li[aria-current=step]");
-    assert!(first.ends_with(" crash n5. (c) n5 is down."), "it opens at {first}");
-    assert!(text("#story").contains("n1 becomes leader of term 4"), "{}", text("#story"));
-    let is_disabled = "const button = document.getElementById('violation');
+    assert_eq!(text_of("#why-title"), "faults and elections");
+    let initial_step_text = text_of("#story li[aria-current=step]");
+    assert!(initial_step_text.ends_with(" crash n5. (c) n5 is down."), "it opens at {initial_step_text}");
+    assert!(text_of("#story").contains("n1 becomes leader of term 4"), "{}", text_of("#story"));
+    let is_disabled_script = "const button = document.getElementById('violation');
         return button.disabled && Number(getComputedStyle(button).opacity) < 0.6";
-    assert_eq!(browser.eval(is_disabled), Value::Bool(true));
-    let count_red = "const bad = page.colours.bad;
+    assert_eq!(browser.eval(is_disabled_script), Value::Bool(true));
+    let count_red_script = "const bad = page.colours.bad;
         return [...document.querySelectorAll('main *')].filter((part) => getComputedStyle(part).color === bad).length";
-    assert_eq!(browser.eval(count_red), Value::from(0), "red is for what is wrong");
+    assert_eq!(browser.eval(count_red_script), Value::from(0), "red is for what is wrong");
 }
 
-pub(crate) fn field(browser: &Browser, node: &str, field: &str) -> String {
+pub(crate) fn node_table_cell(browser: &Browser, node: &str, column: &str) -> String {
     browser.eval_text(&format!(
-        "return document.querySelector('#nodes tr[data-node={node}] td[data-field={field}]').textContent"
+        "return document.querySelector('#nodes tr[data-node={node}] td[data-field={column}]').textContent"
     ))
 }
 
 #[test]
-fn url_hash_and_diagram_click_both_select_a_step() {
+fn simulation_step_can_be_selected_by_url_fragment_or_click() {
     let browser = Browser::open(1400, 1000, false);
     let file = figure_8_page("link.html");
     browser.visit(&file);
     browser.eval("location.hash = '#s=11'");
     browser.wait_for_paint();
-    assert_eq!(field(&browser, "n1", "role"), "leader");
-    let point = browser.eval(
+    assert_eq!(node_table_cell(&browser, "n1", "role"), "leader");
+    let click_point = browser.eval(
         "const { diagram, run, axis, view } = page, box = document.getElementById('stage').getBoundingClientRect();
          return [box.left + view.x(axis.pos[run.begin[18]]), box.top + diagram.y(run.c.node[run.begin[18]])];",
     );
-    browser.click_at(point[0].as_f64().unwrap(), point[1].as_f64().unwrap());
+    browser.click_at(click_point[0].as_f64().unwrap(), click_point[1].as_f64().unwrap());
     assert_eq!(browser.eval_text("return location.hash"), "#s=18");
 }
 
 #[test]
-fn entries_covered_by_a_snapshot_are_striped() {
+fn log_entries_covered_by_a_snapshot_are_drawn_striped() {
     let browser = Browser::open(1400, 1500, false);
-    browser.visit(&write_page("snapshot.html", &["scenarios/teaching/install-drops-tail.json"]));
-    let titles = |node: &str| {
+    browser.visit(&write_html_report("snapshot.html", &["scenarios/teaching/install-drops-tail.json"]));
+    let log_cell_titles = |node: &str| {
         let cells = format!("[...document.querySelectorAll('#logs tr[data-node={node}] .entry')]");
         browser.eval_text(&format!(
             "return {cells}.map((cell) => cell.className + ': ' + cell.title).join('\\n')"
         ))
     };
-    for (node, striped) in [("n1", 4), ("n2", 3), ("n3", 1)] {
-        let titles = titles(node);
+    for (node, snapshot_entries) in [("n1", 4), ("n2", 3), ("n3", 1)] {
+        let cell_titles = log_cell_titles(node);
         let is_striped = |line: &&str| line.starts_with("entry covered: ");
-        assert_eq!(titles.lines().filter(is_striped).count(), striped, "{node}: {titles}");
+        assert_eq!(cell_titles.lines().filter(is_striped).count(), snapshot_entries, "{node}: {cell_titles}");
         let is_in_snapshot = |line: &&str| line.ends_with(", in a snapshot");
-        assert_eq!(titles.lines().filter(is_in_snapshot).count(), striped, "{node}: {titles}");
-        assert!(titles.lines().count() >= 3, "{node}: {titles}");
+        assert_eq!(
+            cell_titles.lines().filter(is_in_snapshot).count(),
+            snapshot_entries,
+            "{node}: {cell_titles}"
+        );
+        assert!(cell_titles.lines().count() >= 3, "{node}: {cell_titles}");
     }
     save_screenshot(&browser, "snapshot.png");
 }
@@ -241,28 +250,29 @@ const VARIED_SCENARIOS: [&str; 4] = [
 #[test]
 fn page_trace_matches_cli_trace() {
     let browser = Browser::open(1000, 800, false);
-    for (number, scenario) in VARIED_SCENARIOS.iter().enumerate() {
-        browser.visit(&write_page(&format!("words-{number}.html"), &[scenario]));
+    for (i, scenario) in VARIED_SCENARIOS.iter().enumerate() {
+        browser.visit(&write_html_report(&format!("words-{i}.html"), &[scenario]));
         let end_step = browser.eval("return page.run.head.steps").as_u64().unwrap();
         let mut command = Command::new(env!("CARGO_BIN_EXE_whitewater"));
-        let output = command.current_dir(ROOT).args(["run", scenario, "--trace", "full"]).output().unwrap();
+        let output =
+            command.current_dir(REPO_ROOT).args(["run", scenario, "--trace", "full"]).output().unwrap();
         let printed = String::from_utf8(output.stdout).unwrap();
-        let lines: Vec<&str> = printed.lines().filter(|line| is_trace_line(line, end_step)).collect();
+        let cli_lines: Vec<&str> = printed.lines().filter(|line| is_trace_line(line, end_step)).collect();
         let page_lines = browser.eval_text(
             "return Array.from({ length: page.run.records }, (_, place) => page.run.line(place)).join('\\n')",
         );
         let page_lines: Vec<&str> = page_lines.lines().filter(|line| is_trace_line(line, end_step)).collect();
         assert!(page_lines.len() > 500, "{scenario} has only {} lines", page_lines.len());
-        assert_eq!(page_lines.len(), lines.len(), "{scenario}");
+        assert_eq!(page_lines.len(), cli_lines.len(), "{scenario}");
         page_lines
             .iter()
-            .zip(&lines)
-            .for_each(|(page_lines, printed)| assert_eq!(page_lines.trim(), printed.trim(), "{scenario}"));
+            .zip(&cli_lines)
+            .for_each(|(page_line, cli_line)| assert_eq!(page_line.trim(), cli_line.trim(), "{scenario}"));
     }
 }
 
 #[test]
-fn overlapping_partitions_have_their_own_bands() {
+fn overlapping_network_partitions_are_drawn_as_separate_bands() {
     let file = format!("{}/overlap.json", env!("CARGO_TARGET_TMPDIR"));
     let scenario = r#"{ "version": 1, "name": "overlap", "about": "Two cuts.", "nodes": 5, "run_for": "4s",
         "timeline": [
@@ -270,7 +280,7 @@ fn overlapping_partitions_have_their_own_bands() {
             { "at": "1500ms", "do": { "isolate": { "node": "n3" } }, "for": "500ms" }] }"#;
     std::fs::write(&file, scenario).unwrap();
     let browser = Browser::open(1400, 800, false);
-    browser.visit(&write_page("overlap.html", &[&file]));
+    browser.visit(&write_html_report("overlap.html", &[&file]));
     let script = "return page.diagram.bands.map(({ to, words }) =>
         `${words} until ${page.run.c.time[to] / 1e9}s`).join(', ')";
     assert_eq!(
@@ -296,13 +306,13 @@ fn run_page_fits_a_narrow_window_and_toggles_dark_mode() {
     let browser = Browser::open(420, 900, true);
     browser.visit(&figure_8_page("narrow.html"));
     save_screenshot(&browser, "run-dark-narrow.png");
-    let overflow =
+    let overflow_px =
         browser.eval("return document.documentElement.scrollWidth - document.documentElement.clientWidth");
-    assert_eq!(overflow, Value::from(0), "the page is wider than its window");
-    let background = "return getComputedStyle(document.body).backgroundColor";
-    assert_eq!(browser.eval_text(background), "rgb(20, 23, 26)");
-    browser.press("d");
-    assert_eq!(browser.eval_text(background), "rgb(255, 255, 255)");
+    assert_eq!(overflow_px, Value::from(0), "the page is wider than its window");
+    let background_script = "return getComputedStyle(document.body).backgroundColor";
+    assert_eq!(browser.eval_text(background_script), "rgb(20, 23, 26)");
+    browser.press_key("d");
+    assert_eq!(browser.eval_text(background_script), "rgb(255, 255, 255)");
 }
 
 #[test]
@@ -313,17 +323,17 @@ fn page_loads_no_external_resources() {
 }
 
 #[test]
-fn node_log_lines_appear_at_their_step_even_if_the_step_panics() {
+fn node_debug_output_is_shown_even_for_a_step_that_panics() {
     let program = "sh crates/cli/tests/command/program.sh catches logs";
     let browser = Browser::open(1280, 800, false);
-    browser.visit(&write_page("logs.html", &["election/first-leader", "--program", program]));
-    let lines = || {
+    browser.visit(&write_html_report("logs.html", &["election/first-leader", "--program", program]));
+    let node_log_text = || {
         browser
             .eval_text("return [...document.querySelectorAll('.logged')].map((li) => li.textContent).join()")
     };
     browser.click("#last");
-    assert!(lines().contains("log of step "), "{}", lines());
+    assert!(node_log_text().contains("log of step "), "{}", node_log_text());
     browser.eval("location.hash = '#s=2'");
     browser.wait_for_paint();
-    assert_eq!(lines(), "n2  log: event 2.");
+    assert_eq!(node_log_text(), "n2  log: event 2.");
 }

@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 
 /// The folder that `make playground` writes.
 pub(crate) fn playground_dir() -> PathBuf {
-    let site = Path::new(env!("CARGO_TARGET_TMPDIR")).with_file_name("playground");
-    assert!(site.join("whitewater.wasm").exists(), "run `make playground` first");
-    site
+    let site_dir = Path::new(env!("CARGO_TARGET_TMPDIR")).with_file_name("playground");
+    assert!(site_dir.join("whitewater.wasm").exists(), "run `make playground` first");
+    site_dir
 }
 
 /// Serves `folder` until the process exits, and returns its URL. The URL has a path prefix, as on
@@ -29,20 +29,20 @@ pub(crate) fn serve(folder: &Path) -> String {
 fn respond(mut stream: &TcpStream, folder: &Path) -> Option<()> {
     let request_lines: Vec<String> =
         BufReader::new(stream).lines().map_while(Result::ok).take_while(|line| !line.is_empty()).collect();
-    let name = request_lines
+    let file_name = request_lines
         .first()?
         .split(' ')
         .nth(1)?
         .strip_prefix("/site/")
-        .filter(|name| !name.contains('/'))?;
-    let name = if name.is_empty() { "index.html" } else { name };
-    let content_type = match name.rsplit('.').next() {
+        .filter(|file_name| !file_name.contains('/'))?;
+    let file_name = if file_name.is_empty() { "index.html" } else { file_name };
+    let content_type = match file_name.rsplit('.').next() {
         Some("html") => "text/html",
         Some("css") => "text/css",
         Some("js") => "text/javascript",
         _ => "application/octet-stream",
     };
-    let body = std::fs::read(folder.join(name)).ok()?;
+    let body = std::fs::read(folder.join(file_name)).ok()?;
     write!(
         stream,
         "HTTP/1.0 200 OK\r\nContent-Type: {content_type}\r\nContent-Length: {}\r\n\r\n",

@@ -1,16 +1,18 @@
 //! Invalid input: each bad file is rejected quickly, with the location and cause of the error.
 
-use crate::common::{CALM_JSON, cpu_limited, path_str, stderr, stdout, temp_dir, temp_dir_with, whitewater};
+use crate::common::{
+    FAULT_FREE_JSON, cpu_limited_command, path_str, stderr, stdout, temp_dir, temp_dir_with, whitewater,
+};
 use serde_json::Value;
 use std::fs::{self, File};
 use std::path::Path;
 use std::process::Command as Process;
 use whitewater_scenario::scenario::is_terminal_control;
 
-const BAD_DIR: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/bad");
+const BAD_FILES_DIR: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/bad");
 
-/// The CPU time limit for rejecting a file, which normally takes milliseconds.
-const CPU_SECONDS: u32 = 2;
+/// The CPU time allowed for rejecting a file. Rejection normally takes milliseconds.
+const CPU_LIMIT_SECONDS: u32 = 2;
 
 /// For each bad file: its name, the line and column of its first error, and part of the message.
 const BAD_FILES: &[(&str, usize, usize, &str)] = &[
@@ -69,8 +71,9 @@ const BAD_FILES: &[(&str, usize, usize, &str)] = &[
 ];
 
 /// Runs `check` on `path`, asserts that it exits with 2, and returns its stderr.
-fn check_errors(path: &str) -> String {
-    let output = cpu_limited(CPU_SECONDS, &["check", path]).output().expect("the command starts");
+fn stderr_of_failed_check(path: &str) -> String {
+    let output =
+        cpu_limited_command(CPU_LIMIT_SECONDS, &["check", path]).output().expect("the command starts");
     assert_eq!(output.status.code(), Some(2), "{path}: {}: {}", output.status, stdout(&output));
     stderr(&output)
 }
@@ -78,8 +81,8 @@ fn check_errors(path: &str) -> String {
 #[test]
 fn each_bad_file_is_rejected_with_line_and_column() {
     for (name, line, column, expected) in BAD_FILES {
-        let file = format!("{BAD_DIR}/{name}.json");
-        let errors = check_errors(&file);
+        let file = format!("{BAD_FILES_DIR}/{name}.json");
+        let errors = stderr_of_failed_check(&file);
         assert!(
             errors.starts_with("error: ") && errors.contains(expected),
             "{name}: {expected} is missing in\n{errors}"
@@ -89,14 +92,17 @@ fn each_bad_file_is_rejected_with_line_and_column() {
     }
 }
 
-/// A misspelt system name must not silently skip a scenario that is run as part of a folder. Nor
-/// may an invalid value of a randomized option skip some of its seeds.
+/// When a folder is run, a misspelt system name must be an error and must not silently skip the
+/// scenario. Likewise, a randomized option that is invalid for some seeds must not skip those
+/// seeds.
 #[test]
 fn invalid_system_settings_in_a_folder_are_an_error_not_a_skip() {
     for name in ["unknown-system", "unknown-option", "unknown-bug", "option-sometimes-out-of-range"] {
-        let invalid = fs::read_to_string(format!("{BAD_DIR}/{name}.json")).unwrap();
-        let folder =
-            temp_dir_with(&format!("slip-{name}"), &[("calm.json", CALM_JSON), ("wrong.json", &invalid)]);
+        let invalid_json = fs::read_to_string(format!("{BAD_FILES_DIR}/{name}.json")).unwrap();
+        let folder = temp_dir_with(
+            &format!("slip-{name}"),
+            &[("calm.json", FAULT_FREE_JSON), ("wrong.json", &invalid_json)],
+        );
         let folder = path_str(&folder);
         for subcommand in ["run", "fuzz"] {
             let output = whitewater(&[subcommand, folder, "--seeds", "1"]);
@@ -107,8 +113,8 @@ fn invalid_system_settings_in_a_folder_are_an_error_not_a_skip() {
 }
 
 #[test]
-fn table_covers_every_bad_file() {
-    let mut names: Vec<String> = fs::read_dir(BAD_DIR)
+fn every_invalid_fixture_file_has_an_expected_error() {
+    let mut names: Vec<String> = fs::read_dir(BAD_FILES_DIR)
         .unwrap()
         .map(|entry| entry.unwrap().path().file_stem().unwrap().to_str().unwrap().to_owned())
         .collect();
@@ -117,20 +123,24 @@ fn table_covers_every_bad_file() {
 }
 
 #[test]
-fn check_reports_all_errors_of_all_files() {
-    let output = whitewater(&["check", BAD_DIR, "--format", "json"]);
+fn check_subcommand_prints_every_error_in_every_file() {
+    let output = whitewater(&["check", BAD_FILES_DIR, "--format", "json"]);
     assert_eq!(output.status.code(), Some(2));
     let document: Value = serde_json::from_slice(&output.stdout).unwrap();
     // `list.json` has no scenario fields, so it is skipped when its folder is scanned.
     assert_eq!(document["summary"]["wrong"], BAD_FILES.len() - 1);
     assert_eq!(document["exit"], 2);
     let files = document["files"].as_array().unwrap();
-    let many_errors =
+    let multi_error_file =
         files.iter().find(|file| file["file"].as_str().unwrap().ends_with("many.json")).unwrap();
-    let lines: Vec<&Value> =
-        many_errors["remarks"].as_array().unwrap().iter().map(|remark| &remark["place"][0]).collect();
-    assert_eq!(lines, [6, 8, 9, 12, 14]);
-    let errors = stderr(&whitewater(&["check", BAD_DIR]));
+    let error_lines: Vec<&Value> = multi_error_file["remarks"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|diagnostic| &diagnostic["place"][0])
+        .collect();
+    assert_eq!(error_lines, [6, 8, 9, 12, 14]);
+    let errors = stderr(&whitewater(&["check", BAD_FILES_DIR]));
     assert!(
         BAD_FILES.iter().all(|(name, ..)| *name == "list" || errors.contains(&format!("/{name}.json:"))),
         "{errors}"
@@ -142,7 +152,7 @@ fn oversized_file_is_rejected_without_being_read() {
     let folder = temp_dir("gigabyte");
     let file = folder.join("a.json");
     File::create(&file).unwrap().set_len(1 << 30).unwrap();
-    assert!(check_errors(path_str(&file)).contains("larger than 1 MiB"));
+    assert!(stderr_of_failed_check(path_str(&file)).contains("larger than 1 MiB"));
     let folder_output = whitewater(&["check", path_str(&folder)]);
     assert_eq!(
         folder_output.status.code(),
@@ -167,7 +177,7 @@ fn invalid_encoding_is_reported_at_the_first_bad_byte() {
         ("nul.json", b"{\0}", "nul.json:1:2"),
     ] {
         fs::write(folder.join(name), bytes).unwrap();
-        let errors = check_errors(path_str(&folder.join(name)));
+        let errors = stderr_of_failed_check(path_str(&folder.join(name)));
         assert!(errors.contains(expected), "{expected} is missing in\n{errors}");
         assert!(errors.chars().all(|c| c == '\n' || !c.is_control()), "{errors:?}");
     }
@@ -176,11 +186,13 @@ fn invalid_encoding_is_reported_at_the_first_bad_byte() {
 #[cfg(unix)]
 #[test]
 fn control_characters_in_file_names_are_escaped() {
-    let unmet = CALM_JSON.replace("\"2s\"", "\"1ns\"");
-    let folder =
-        temp_dir_with("steering", &[("a\u{1b}[2J.json", &unmet), ("b\n::error::\u{202e}.json", &unmet)]);
-    let multiline_name = folder.join("b\n::error::\u{202e}.json");
-    let run_sanitized = |args: &[&str]| {
+    let failing_json = FAULT_FREE_JSON.replace("\"2s\"", "\"1ns\"");
+    let folder = temp_dir_with(
+        "steering",
+        &[("a\u{1b}[2J.json", &failing_json), ("b\n::error::\u{202e}.json", &failing_json)],
+    );
+    let multiline_path = folder.join("b\n::error::\u{202e}.json");
+    let run_checking_escapes = |args: &[&str]| {
         let output = whitewater(&[args, &[path_str(&folder)]].concat());
         let printed = stdout(&output) + &stderr(&output);
         assert!(printed.chars().all(|c| c == '\n' || !is_terminal_control(c)), "{printed:?}");
@@ -189,10 +201,10 @@ fn control_characters_in_file_names_are_escaped() {
     };
     for args in [&["run"][..], &["run", "--set", "nodes=none"], &["check"], &["list", "scenarios"], &["fuzz"]]
     {
-        assert!(run_sanitized(args).contains("the file name contains a line break"));
+        assert!(run_checking_escapes(args).contains("the file name contains a line break"));
     }
-    fs::remove_file(multiline_name).unwrap();
-    let printed = run_sanitized(&["run", "-v"]);
+    fs::remove_file(multiline_path).unwrap();
+    let printed = run_checking_escapes(&["run", "-v"]);
     assert!(printed.contains(r"a\u001b[2J.json' --seed 1"), "the line to paste names the file: {printed}");
 }
 
@@ -203,7 +215,7 @@ fn pipes_and_devices_are_not_opened() {
     let pipe = folder.join("pipe.json");
     assert!(Process::new("mkfifo").arg(&pipe).status().unwrap().success());
     for path in [path_str(&pipe), path_str(&folder), "/dev/zero"] {
-        assert!(check_errors(path).contains("not a regular file"), "{path}");
+        assert!(stderr_of_failed_check(path).contains("not a regular file"), "{path}");
     }
 }
 
@@ -211,23 +223,23 @@ fn pipes_and_devices_are_not_opened() {
 #[test]
 fn broken_symlinks_are_reported_only_if_named_like_scenarios() {
     use std::os::unix::fs::symlink;
-    let folder = temp_dir_with("nowhere", &[("calm.json", CALM_JSON)]);
+    let folder = temp_dir_with("nowhere", &[("calm.json", FAULT_FREE_JSON)]);
     symlink("/no/such/file", folder.join("gone.json")).unwrap();
     symlink("loop.json", folder.join("loop.json")).unwrap();
     symlink("other", folder.join("other")).unwrap();
-    let errors = check_errors(path_str(&folder));
+    let errors = stderr_of_failed_check(path_str(&folder));
     assert_eq!(errors.matches("error: ").count(), 2, "{errors}");
     assert!(errors.contains("gone.json") && errors.contains("loop.json"), "{errors}");
-    assert!(check_errors(path_str(&folder.join("loop.json"))).contains("cannot be read"));
-    assert!(check_errors("/no/such/file.json").contains("cannot be read"));
+    assert!(stderr_of_failed_check(path_str(&folder.join("loop.json"))).contains("cannot be read"));
+    assert!(stderr_of_failed_check("/no/such/file.json").contains("cannot be read"));
 }
 
 #[test]
 fn folder_without_scenarios_exits_with_4() {
     let folder = temp_dir_with("no-scenario", &[("a.txt", "x"), ("b.schema.json", "{}"), (".c.json", "{")]);
     fs::create_dir(folder.join("empty.json")).unwrap();
-    for command in ["check", "run"] {
-        let output = whitewater(&[command, path_str(&folder)]);
+    for subcommand in ["check", "run"] {
+        let output = whitewater(&[subcommand, path_str(&folder)]);
         assert_eq!(output.status.code(), Some(4));
         assert!(stderr(&output).starts_with("nothing ran: "), "{}", stderr(&output));
     }
@@ -236,9 +248,9 @@ fn folder_without_scenarios_exits_with_4() {
 
 #[test]
 fn one_bad_file_prevents_all_scenarios_from_running() {
-    let good = temp_dir_with("among", &[("calm.json", CALM_JSON)]);
-    let bad = Path::new(BAD_DIR).join("empty.json");
-    let output = whitewater(&["run", path_str(&good), path_str(&bad), "/no/such.json"]);
+    let valid_dir = temp_dir_with("among", &[("calm.json", FAULT_FREE_JSON)]);
+    let invalid_file = Path::new(BAD_FILES_DIR).join("empty.json");
+    let output = whitewater(&["run", path_str(&valid_dir), path_str(&invalid_file), "/no/such.json"]);
     assert_eq!(output.status.code(), Some(2));
     assert!(output.stdout.is_empty());
     assert_eq!(stderr(&output).matches("error: ").count(), 2, "{}", stderr(&output));

@@ -1,6 +1,8 @@
-//! Everyday use of the command: files, folders, pipes, colours and signals.
+//! Tests of everyday CLI use: files, folders, pipes, colours and signals.
 
-use crate::common::{CALM_JSON, SCENARIOS, cli_command, path_str, stderr, stdout, temp_dir_with, whitewater};
+use crate::common::{
+    FAULT_FREE_JSON, SCENARIOS_DIR, cli_command, path_str, stderr, stdout, temp_dir_with, whitewater,
+};
 use assert_cmd::Command;
 use serde_json::Value;
 use std::fs::{self, File};
@@ -9,49 +11,49 @@ use std::process::{Command as Process, Stdio};
 
 #[test]
 fn all_built_in_scenarios_pass() {
-    let output = whitewater(&["run", SCENARIOS]);
+    let output = whitewater(&["run", SCENARIOS_DIR]);
     let text = stdout(&output);
     assert_eq!(output.status.code(), Some(0), "{text}{}", stderr(&output));
-    let passed = text.lines().filter(|line| line.starts_with("PASS ")).count();
-    assert_eq!(passed, whitewater_built_in::ALL.len(), "{text}");
-    assert!(text.contains(&format!(": {passed} runs passed, 0 failed")), "{text}");
+    let passed_count = text.lines().filter(|line| line.starts_with("PASS ")).count();
+    assert_eq!(passed_count, whitewater_built_in::ALL.len(), "{text}");
+    assert!(text.contains(&format!(": {passed_count} runs passed, 0 failed")), "{text}");
     assert!(text.contains("PASS election/first-leader "), "{text}");
 }
 
 #[test]
-fn digest_is_independent_of_trace_and_runner_flags() {
-    let digest = |extra: &[&str]| {
-        let file = format!("{SCENARIOS}/partition/split-brain.json");
-        let output = whitewater(&[&["run", &file, "--seed", "7", "--format", "json"], extra].concat());
+fn run_digest_does_not_depend_on_trace_level_or_thread_count() {
+    let digest = |extra_args: &[&str]| {
+        let file = format!("{SCENARIOS_DIR}/partition/split-brain.json");
+        let output = whitewater(&[&["run", &file, "--seed", "7", "--format", "json"], extra_args].concat());
         assert_eq!(output.status.code(), Some(0), "{}", stderr(&output));
         let value: Value = serde_json::from_slice(&output.stdout).unwrap();
         value["scenarios"][0]["digest"].as_str().map(str::to_owned).unwrap()
     };
-    let baseline = digest(&[]);
-    assert!(baseline.starts_with("0x") && baseline.len() == 18, "{baseline}");
-    for extra in
+    let baseline_digest = digest(&[]);
+    assert!(baseline_digest.starts_with("0x") && baseline_digest.len() == 18, "{baseline_digest}");
+    for extra_args in
         [&["--trace", "full"][..], &["--trace", "none"], &["--twice"], &["-j", "1", "--stop", "early"]]
     {
-        assert_eq!(digest(extra), baseline, "{extra:?}");
+        assert_eq!(digest(extra_args), baseline_digest, "{extra_args:?}");
     }
 }
 
 #[test]
 fn planted_bug_is_found_and_the_printed_command_reproduces_it() {
-    let scenario = format!("{SCENARIOS}/campaign/default.json");
+    let scenario = format!("{SCENARIOS_DIR}/campaign/default.json");
     let output = whitewater(&["run", &scenario, "--seeds", "1..20", "--bug", "truncates-matching"]);
     assert_eq!(output.status.code(), Some(1), "{}", stderr(&output));
     let text = stdout(&output);
     let explanation = |text: &str| {
         let lines = text[text.rfind("  Seed ").unwrap()..].lines();
-        let steps =
+        let step_lines =
             lines.take_while(|line| !line.starts_with("  Also") && !line.starts_with("  whitewater "));
-        steps.map(str::to_owned).collect::<Vec<_>>()
+        step_lines.map(str::to_owned).collect::<Vec<_>>()
     };
-    let replay = text.lines().rev().find_map(|line| line.strip_prefix("  whitewater ")).unwrap();
-    let rerun = whitewater(&replay.split_whitespace().collect::<Vec<_>>());
-    assert_eq!(rerun.status.code(), Some(1));
-    assert_eq!(explanation(&stdout(&rerun)), explanation(&text));
+    let replay_command = text.lines().rev().find_map(|line| line.strip_prefix("  whitewater ")).unwrap();
+    let replay_output = whitewater(&replay_command.split_whitespace().collect::<Vec<_>>());
+    assert_eq!(replay_output.status.code(), Some(1));
+    assert_eq!(explanation(&stdout(&replay_output)), explanation(&text));
     assert!(explanation(&text).len() > 2, "{text}");
 }
 
@@ -59,12 +61,12 @@ fn planted_bug_is_found_and_the_printed_command_reproduces_it() {
 fn usage_errors_exit_with_2() {
     for args in [
         &["run"][..],
-        &["run", SCENARIOS, "--seed", "x"],
-        &["run", SCENARIOS, "--seeds", "5..1"],
-        &["run", SCENARIOS, "--seeds", "1..2", "--seed", "1"],
-        &["run", SCENARIOS, "--system", "unheard-of"],
+        &["run", SCENARIOS_DIR, "--seed", "x"],
+        &["run", SCENARIOS_DIR, "--seeds", "5..1"],
+        &["run", SCENARIOS_DIR, "--seeds", "1..2", "--seed", "1"],
+        &["run", SCENARIOS_DIR, "--system", "unheard-of"],
         &["run", "/no/such/file.json"],
-        &["run", SCENARIOS, "-j", "0"],
+        &["run", SCENARIOS_DIR, "-j", "0"],
         &["list", "everything"],
         &["list", "faults", "foo"],
         &[],
@@ -76,49 +78,50 @@ fn usage_errors_exit_with_2() {
 }
 
 #[test]
-fn an_unknown_bug_gets_a_suggestion_and_a_pointer_to_the_list() {
-    let scenario = format!("{SCENARIOS}/campaign/default.json");
-    let errors_for = |extra: &[&str]| {
-        let output = whitewater(&[&["run", &scenario], extra].concat());
+fn misspelt_bug_name_is_rejected_with_a_suggestion() {
+    let scenario = format!("{SCENARIOS_DIR}/campaign/default.json");
+    let stderr_for = |extra_args: &[&str]| {
+        let output = whitewater(&[&["run", &scenario], extra_args].concat());
         assert_eq!(output.status.code(), Some(2));
         stderr(&output)
     };
-    let typo = errors_for(&["--bug", "forget-vote"]);
-    assert!(typo.contains("did you mean `forgets-vote`? see `whitewater list bugs`"), "{typo}");
-    let node_typo = errors_for(&["--bug", "n2.forget-vote"]);
-    assert!(node_typo.contains("did you mean `forgets-vote`? "), "{node_typo}");
-    let unknown_node = errors_for(&["--bug", "n63.forgets-vote", "--seed", "1"]);
+    let typo_error = stderr_for(&["--bug", "forget-vote"]);
+    assert!(typo_error.contains("did you mean `forgets-vote`? see `whitewater list bugs`"), "{typo_error}");
+    let node_typo_error = stderr_for(&["--bug", "n2.forget-vote"]);
+    assert!(node_typo_error.contains("did you mean `forgets-vote`? "), "{node_typo_error}");
+    let unknown_node_error = stderr_for(&["--bug", "n63.forgets-vote", "--seed", "1"]);
     assert!(
-        unknown_node.contains("refers to a node outside this 5-node cluster")
-            && !unknown_node.contains("did you mean"),
-        "{unknown_node}"
+        unknown_node_error.contains("refers to a node outside this 5-node cluster")
+            && !unknown_node_error.contains("did you mean"),
+        "{unknown_node_error}"
     );
-    let no_match = errors_for(&["--bug", "x"]);
-    assert!(no_match.ends_with("has no bug `x`; see `whitewater list bugs`\n"), "{no_match}");
-    let other_system = errors_for(&["--bug", "forgets-vote", "--system", "noraft"]);
+    let no_match_error = stderr_for(&["--bug", "x"]);
+    assert!(no_match_error.ends_with("has no bug `x`; see `whitewater list bugs`\n"), "{no_match_error}");
+    let other_system_error = stderr_for(&["--bug", "forgets-vote", "--system", "noraft"]);
     assert!(
-        other_system.contains("noraft has no bug") && other_system.contains("see `whitewater list bugs`"),
-        "{other_system}"
+        other_system_error.contains("noraft has no bug")
+            && other_system_error.contains("see `whitewater list bugs`"),
+        "{other_system_error}"
     );
     for threads in ["0", "1025", "4000000000", "many"] {
-        let errors = errors_for(&["-j", threads]);
+        let errors = stderr_for(&["-j", threads]);
         assert!(errors.contains("a number of threads from 1 to 1024"), "{errors}");
     }
 }
 
 #[test]
-fn trace_flag_with_multiple_seeds_prints_a_note() {
-    let folder = temp_dir_with("many-traces", &[("calm.json", CALM_JSON)]);
-    let errors_for =
+fn trace_flag_with_multiple_seeds_warns_that_it_needs_one_seed() {
+    let folder = temp_dir_with("many-traces", &[("calm.json", FAULT_FREE_JSON)]);
+    let stderr_for =
         |seeds| stderr(&whitewater(&["run", path_str(&folder), "--trace", "full", "--seeds", seeds]));
-    assert!(errors_for("2").contains("note: --trace needs a single seed"), "{}", errors_for("2"));
-    assert_eq!(errors_for("1"), "");
+    assert!(stderr_for("2").contains("note: --trace needs a single seed"), "{}", stderr_for("2"));
+    assert_eq!(stderr_for("1"), "");
 }
 
 #[test]
 fn every_invalid_file_is_reported_and_nothing_runs() {
     let files = [
-        ("a.json", CALM_JSON),
+        ("a.json", FAULT_FREE_JSON),
         ("b.json", "{\n  \"version\": 1,\n  \"nodez\": 3\n}"),
         ("c/d.json", "{ \"version\": 1,"),
         ("empty.json", ""),
@@ -138,8 +141,10 @@ fn every_invalid_file_is_reported_and_nothing_runs() {
 
 #[test]
 fn scenarios_in_a_folder_are_named_and_sorted_by_path() {
-    let folder =
-        temp_dir_with("order", &[("b/z.json", CALM_JSON), ("a.json", CALM_JSON), ("b/a.json", CALM_JSON)]);
+    let folder = temp_dir_with(
+        "order",
+        &[("b/z.json", FAULT_FREE_JSON), ("a.json", FAULT_FREE_JSON), ("b/a.json", FAULT_FREE_JSON)],
+    );
     let output = stdout(&whitewater(&["run", path_str(&folder), path_str(&folder.join("a.json"))]));
     let names: Vec<&str> = output.lines().filter_map(|line| line.split_whitespace().nth(1)).collect();
     assert_eq!(names, ["a", "b/a", "b/z", "calm", "built-in"]);
@@ -148,7 +153,7 @@ fn scenarios_in_a_folder_are_named_and_sorted_by_path() {
 #[cfg(unix)]
 #[test]
 fn symlink_cycles_are_traversed_once() {
-    let folder = temp_dir_with("circle", &[("a/calm.json", CALM_JSON)]);
+    let folder = temp_dir_with("circle", &[("a/calm.json", FAULT_FREE_JSON)]);
     std::os::unix::fs::symlink(&folder, folder.join("a/up")).unwrap();
     std::os::unix::fs::symlink("self", folder.join("self")).unwrap();
     let output = whitewater(&["run", path_str(&folder)]);
@@ -158,10 +163,10 @@ fn symlink_cycles_are_traversed_once() {
 
 #[test]
 fn colour_follows_the_flag_and_environment_variables() {
-    let folder = temp_dir_with("colour", &[("calm.json", CALM_JSON)]);
-    let has_colour = |args: &[&str], variable: Option<(&str, &str)>| {
+    let folder = temp_dir_with("colour", &[("calm.json", FAULT_FREE_JSON)]);
+    let has_colour = |args: &[&str], env_var: Option<(&str, &str)>| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_whitewater"));
-        command.args(["run", path_str(&folder)]).args(args).envs(variable);
+        command.args(["run", path_str(&folder)]).args(args).envs(env_var);
         command.output().unwrap().stdout.contains(&0x1b)
     };
     assert!(!has_colour(&[], None));
@@ -169,40 +174,43 @@ fn colour_follows_the_flag_and_environment_variables() {
     assert!(has_colour(&[], Some(("CLICOLOR_FORCE", "1"))));
     assert!(!has_colour(&["--color", "never"], Some(("CLICOLOR_FORCE", "1"))));
     assert!(!has_colour(&[], Some(("CLICOLOR_FORCE", "0"))), "0 forces nothing");
-    let usage_error = |forced| {
-        cli_command(&["run", "--no-such-option"]).env("CLICOLOR_FORCE", forced).output().unwrap().stderr
+    let usage_error = |force_colour| {
+        cli_command(&["run", "--no-such-option"]).env("CLICOLOR_FORCE", force_colour).output().unwrap().stderr
     };
     assert!(usage_error("1").contains(&0x1b) && !usage_error("0").contains(&0x1b), "nor in messages");
     assert!(!has_colour(&[], Some(("NO_COLOR", "1"))));
 }
 
 #[test]
-fn quiet_prints_only_the_summary_and_verbose_adds_measurements() {
-    let folder = temp_dir_with("talk", &[("calm.json", CALM_JSON)]);
+fn quiet_and_verbose_flags_control_the_amount_of_output() {
+    let folder = temp_dir_with("talk", &[("calm.json", FAULT_FREE_JSON)]);
     assert_eq!(
         stdout(&whitewater(&["run", "-q", path_str(&folder)])),
         "PASSED built-in Raft: 1 run passed, 0 failed\n"
     );
-    let verbose = stdout(&whitewater(&["run", "-v", path_str(&folder)]));
+    let verbose_output = stdout(&whitewater(&["run", "-v", path_str(&folder)]));
     assert!(
-        verbose.contains("expect leader within 2.000s: 176.3ms") && verbose.contains("digest 0x"),
-        "{verbose}"
+        verbose_output.contains("expect leader within 2.000s: 176.3ms")
+            && verbose_output.contains("digest 0x"),
+        "{verbose_output}"
     );
 }
 
 #[test]
 fn higher_trace_levels_print_more_lines() {
-    let folder = temp_dir_with("trace", &[("calm.json", CALM_JSON)]);
-    let line_count =
-        |detail: &str| stdout(&whitewater(&["run", path_str(&folder), "--trace", detail])).lines().count();
-    let (none, short, full) = (line_count("none"), line_count("short"), line_count("full"));
-    assert_eq!(none, 2);
-    assert!(short > 20 && full > 2 * short, "{short} {full}");
+    let folder = temp_dir_with("trace", &[("calm.json", FAULT_FREE_JSON)]);
+    let line_count = |trace_level: &str| {
+        stdout(&whitewater(&["run", path_str(&folder), "--trace", trace_level])).lines().count()
+    };
+    let (untraced_lines, short_lines, full_lines) =
+        (line_count("none"), line_count("short"), line_count("full"));
+    assert_eq!(untraced_lines, 2);
+    assert!(short_lines > 20 && full_lines > 2 * short_lines, "{short_lines} {full_lines}");
 }
 
 #[test]
 fn seeds_0_and_u64_max_are_accepted() {
-    let folder = temp_dir_with("seeds", &[("calm.json", CALM_JSON)]);
+    let folder = temp_dir_with("seeds", &[("calm.json", FAULT_FREE_JSON)]);
     for (option, seeds) in [
         ("--seed", "0"),
         ("--seed", "0xffffffffffffffff"),
@@ -217,20 +225,22 @@ fn seeds_0_and_u64_max_are_accepted() {
 #[cfg(target_os = "linux")]
 #[test]
 fn full_disk_exits_with_74() {
-    let dev_full = || Stdio::from(File::options().write(true).open("/dev/full").unwrap());
-    let folder = temp_dir_with("full", &[("calm.json", CALM_JSON)]);
-    let run = ["run", path_str(&folder)];
-    for args in [&run[..], &["list", "markers"], &["--help"], &[&run[..], &["--format", "json"]].concat()] {
-        let status = cli_command(args).stdout(dev_full()).stderr(Stdio::null()).status().unwrap();
+    let open_dev_full = || Stdio::from(File::options().write(true).open("/dev/full").unwrap());
+    let folder = temp_dir_with("full", &[("calm.json", FAULT_FREE_JSON)]);
+    let run_args = ["run", path_str(&folder)];
+    for args in
+        [&run_args[..], &["list", "markers"], &["--help"], &[&run_args[..], &["--format", "json"]].concat()]
+    {
+        let status = cli_command(args).stdout(open_dev_full()).stderr(Stdio::null()).status().unwrap();
         assert_eq!(status.code(), Some(74), "{args:?}");
     }
-    let unwritable = whitewater(&["run", path_str(&folder), "-o", "/no/such/folder/out"]);
-    assert_eq!(unwritable.status.code(), Some(74));
+    let unwritable_output = whitewater(&["run", path_str(&folder), "-o", "/no/such/folder/out"]);
+    assert_eq!(unwritable_output.status.code(), Some(74));
 }
 
 #[test]
 fn closed_stdout_pipe_is_not_an_error() {
-    let folder = temp_dir_with("closed", &[("a.json", CALM_JSON), ("b.json", CALM_JSON)]);
+    let folder = temp_dir_with("closed", &[("a.json", FAULT_FREE_JSON), ("b.json", FAULT_FREE_JSON)]);
     let mut child = cli_command(&["run", path_str(&folder), "--trace", "full"])
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
@@ -246,7 +256,7 @@ fn closed_stdout_pipe_is_not_an_error() {
 #[cfg(unix)]
 #[test]
 fn sigint_exits_with_130_and_prints_partial_results() {
-    let folder = temp_dir_with("interrupted", &[("calm.json", CALM_JSON)]);
+    let folder = temp_dir_with("interrupted", &[("calm.json", FAULT_FREE_JSON)]);
     let mut child = cli_command(&["run", path_str(&folder), "--seeds", "0..0xffffffffffffffff"])
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
@@ -267,7 +277,7 @@ fn sigint_exits_with_130_and_prints_partial_results() {
 }
 
 #[test]
-fn list_prints_systems_bugs_properties_markers_and_scenarios() {
+fn list_subcommand_prints_the_items_of_each_topic() {
     for (topic, expected) in [
         ("systems", "noraft"),
         ("bugs", "commits-older-term"),
@@ -280,7 +290,7 @@ fn list_prints_systems_bugs_properties_markers_and_scenarios() {
     }
     let bugs = stdout(&whitewater(&["list", "bugs"]));
     assert!(bugs.contains("No public report found.") && !bugs.contains("Seen in ."), "{bugs}");
-    let scenarios = stdout(&whitewater(&["list", "scenarios", SCENARIOS]));
+    let scenarios = stdout(&whitewater(&["list", "scenarios", SCENARIOS_DIR]));
     assert!(scenarios.lines().any(|line| line.starts_with("campaign/default ")), "{scenarios}");
     assert_eq!(whitewater(&["list", "scenarios", "/no/such"]).status.code(), Some(2));
 }

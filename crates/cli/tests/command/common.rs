@@ -5,15 +5,15 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 /// The repository's scenario folder.
-pub(crate) const SCENARIOS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../scenarios");
+pub(crate) const SCENARIOS_DIR: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../scenarios");
 
 /// A short scenario without faults.
-pub(crate) const CALM_JSON: &str = r#"{ "version": 1, "name": "calm", "about": "Nothing happens.", "nodes": 3, "run_for": "3s",
+pub(crate) const FAULT_FREE_JSON: &str = r#"{ "version": 1, "name": "calm", "about": "Nothing happens.", "nodes": 3, "run_for": "3s",
     "clients": [{ "count": 1, "every": "100ms" }], "expect": [{ "leader_within": "2s" }] }"#;
 
-/// A scenario with many faults. Some client requests end with an unknown outcome, and all measures
-/// stay within their bounds.
-pub(crate) const STORMY_JSON: &str = r#"{ "version": 1, "name": "stormy", "about": "Leaders fall.", "nodes": { "one_of": [3, 5] },
+/// A scenario with random leader crashes, partitions and message loss. Some client requests end
+/// with an unknown outcome, but the scenario's election time and throughput bounds are met.
+pub(crate) const CHAOS_JSON: &str = r#"{ "version": 1, "name": "stormy", "about": "Leaders fall.", "nodes": { "one_of": [3, 5] },
     "run_for": "8s", "network": { "latency": { "uniform": ["1ms", "5ms"] }, "loss": 0.05, "duplicate": 0.05 },
     "clients": [{ "count": 4, "every": "40ms", "keys": 3, "reads": 0.3 }],
     "chaos": [{ "every": { "exponential": { "mean": "800ms" } }, "swarm": false, "pick": [
@@ -43,32 +43,34 @@ pub(crate) fn temp_dir_with(name: &str, files: &[(&str, &str)]) -> PathBuf {
     folder
 }
 
-/// Builds a `whitewater` command without starting it. GitHub Actions variables are removed.
+/// Builds a `whitewater` command without starting it. The GitHub Actions environment variables are
+/// removed from the command's environment.
 pub(crate) fn cli_command(args: &[&str]) -> Command {
     without_ci_env(Command::new(env!("CARGO_BIN_EXE_whitewater")), args)
 }
 
-/// Like [`cli_command`], but on Unix it is killed after `seconds` of CPU time. Waiting for a core does not count.
-pub(crate) fn cpu_limited(seconds: u32, args: &[&str]) -> Command {
-    with_ulimit(&format!("-t {seconds}"), args)
+/// Like [`cli_command`], but on Unix the process is killed after `seconds` of CPU time. Time spent
+/// waiting for a core does not count.
+pub(crate) fn cpu_limited_command(seconds: u32, args: &[&str]) -> Command {
+    ulimited_command(&format!("-t {seconds}"), args)
 }
 
-/// Like [`cli_command`], but on Unix it runs under `ulimit` with the arguments `limit`. A write beyond
-/// `-f` fails, as on a full disk.
-pub(crate) fn with_ulimit(limit: &str, args: &[&str]) -> Command {
+/// Like [`cli_command`], but on Unix the process runs under `ulimit` with the arguments `ulimit_args`.
+/// A write that exceeds a file size limit (`-f`) returns an error, as on a full disk.
+pub(crate) fn ulimited_command(ulimit_args: &str, args: &[&str]) -> Command {
     if !cfg!(unix) {
         return cli_command(args);
     }
     let mut shell = Command::new("sh");
-    let script = format!(r#"trap '' XFSZ; ulimit {limit} && exec "$0" "$@""#);
+    let script = format!(r#"trap '' XFSZ; ulimit {ulimit_args} && exec "$0" "$@""#);
     shell.args(["-c", &script, env!("CARGO_BIN_EXE_whitewater")]);
     without_ci_env(shell, args)
 }
 
 fn without_ci_env(mut command: Command, args: &[&str]) -> Command {
     command.args(args);
-    for variable in ["GITHUB_ACTIONS", "GITHUB_STEP_SUMMARY", "GITHUB_WORKSPACE"] {
-        command.env_remove(variable);
+    for env_var in ["GITHUB_ACTIONS", "GITHUB_STEP_SUMMARY", "GITHUB_WORKSPACE"] {
+        command.env_remove(env_var);
     }
     command
 }

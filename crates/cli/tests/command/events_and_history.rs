@@ -1,7 +1,8 @@
-//! The `--events` and `--history` files, parsed as plain NDJSON, as an external tool would.
+//! Tests of the files that `--events` and `--history` export. The tests parse the files as plain
+//! NDJSON, as an external tool would.
 
 use crate::common::{
-    CALM_JSON, SCENARIOS, STORMY_JSON, path_str, stderr, temp_dir, temp_dir_with, whitewater,
+    CHAOS_JSON, FAULT_FREE_JSON, SCENARIOS_DIR, path_str, stderr, temp_dir, temp_dir_with, whitewater,
 };
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,12 +15,14 @@ fn read_ndjson(file: &Path) -> Vec<Value> {
     text.lines().map(|line| serde_json::from_str(line).expect("every line is a document")).collect()
 }
 
-/// Runs a scenario with `option` (`--events` or `--history`), and returns the exported lines.
-fn run_and_export(name: &str, option: &str, scenario: &str, extra: &[&str]) -> Vec<Value> {
-    let (folder, source) = (temp_dir(name), temp_dir_with(&format!("{name}-in"), &[("a.json", scenario)]));
+/// Runs a scenario with `export_flag` (`--events` or `--history`), and returns the exported lines.
+fn run_and_export(test_name: &str, export_flag: &str, scenario: &str, extra_args: &[&str]) -> Vec<Value> {
+    let (folder, scenario_dir) =
+        (temp_dir(test_name), temp_dir_with(&format!("{test_name}-in"), &[("a.json", scenario)]));
     let file = folder.join("lines.ndjson");
-    let args = ["run", path_str(&source.join("a.json")), option, path_str(&file)].map(str::to_owned);
-    let args: Vec<&str> = args.iter().map(String::as_str).chain(extra.iter().copied()).collect();
+    let args =
+        ["run", path_str(&scenario_dir.join("a.json")), export_flag, path_str(&file)].map(str::to_owned);
+    let args: Vec<&str> = args.iter().map(String::as_str).chain(extra_args.iter().copied()).collect();
     let output = whitewater(&args);
     let outcome = match output.status.code() {
         Some(0) => "held",
@@ -35,59 +38,69 @@ fn run_and_export(name: &str, option: &str, scenario: &str, extra: &[&str]) -> V
 
 #[test]
 fn events_are_in_time_order_and_causes_precede_effects() {
-    let lines = run_and_export("events", "--events", STORMY_JSON, &["--seed", "3"]);
+    let lines = run_and_export("events", "--events", CHAOS_JSON, &["--seed", "3"]);
     let [header, events @ .., verdict] = &lines[..] else { panic!("{lines:?}") };
     assert_eq!((&header["format"], &header["version"]), (&"whitewater/events".into(), &1.into()));
     assert_eq!(
         (&header["scenario"], &header["seed"], &header["system"]),
         (&"stormy".into(), &"3".into(), &"whitewater".into())
     );
-    let (mut time, mut steps, mut with_cause) = (0, BTreeSet::new(), 0);
+    let (mut previous_time, mut seen_steps, mut caused_event_count) = (0, BTreeSet::new(), 0);
     for event in events {
         assert_eq!(event["line"], "event");
         let now = event["time_ns"].as_u64().expect("it has a time");
-        assert!(now >= time, "{event} after {time}");
-        time = now;
-        if let Some(cause) = event["cause"].as_u64() {
-            assert!(steps.contains(&cause), "nothing is known of the cause of {event}");
-            with_cause += 1;
+        assert!(now >= previous_time, "{event} after {previous_time}");
+        previous_time = now;
+        if let Some(cause_step) = event["cause"].as_u64() {
+            assert!(seen_steps.contains(&cause_step), "nothing is known of the cause of {event}");
+            caused_event_count += 1;
         }
-        steps.insert(event["step"].as_u64().expect("it has a step"));
-        let has_raw_field = ["a", "b"].iter().any(|name| event.get(name).is_some());
-        assert!(!has_raw_field && event["what"].is_string(), "{event}");
+        seen_steps.insert(event["step"].as_u64().expect("it has a step"));
+        let has_undecoded_field = ["a", "b"].iter().any(|name| event.get(name).is_some());
+        assert!(!has_undecoded_field && event["what"].is_string(), "{event}");
     }
-    assert_eq!(steps, (1..=verdict["steps"].as_u64().unwrap()).collect(), "no step is missing");
-    assert!(with_cause > events.len() / 10, "only {with_cause} of {} have a cause", events.len());
+    assert_eq!(seen_steps, (1..=verdict["steps"].as_u64().unwrap()).collect(), "no step is missing");
+    assert!(
+        caused_event_count > events.len() / 10,
+        "only {caused_event_count} of {} have a cause",
+        events.len()
+    );
     assert!(events.len() > 4_096, "the whole trace and not its end");
 }
 
 #[test]
 fn events_file_ends_with_a_verdict_that_names_the_violation() {
-    let figure_8 = fs::read_to_string(format!("{SCENARIOS}/paper/figure-8.json")).unwrap();
-    let bug = ["--bug", "commits-older-term", "--trace", "none"];
-    let verdict = run_and_export("events-violated", "--events", &figure_8, &bug).pop().unwrap();
+    let figure_8 = fs::read_to_string(format!("{SCENARIOS_DIR}/paper/figure-8.json")).unwrap();
+    let bug_args = ["--bug", "commits-older-term", "--trace", "none"];
+    let verdict = run_and_export("events-violated", "--events", &figure_8, &bug_args).pop().unwrap();
     assert_eq!(verdict["violation"], "leader_completeness", "{verdict}");
     assert_eq!(verdict["early"][0], "committed_by_the_rule");
 }
 
 #[test]
-fn events_flag_does_not_change_the_output() {
-    let folder = temp_dir_with("events-beside", &[("calm.json", CALM_JSON)]);
-    let (file, events) = (folder.join("calm.json"), folder.join("events.ndjson"));
-    let run = |extra: &[&str]| whitewater(&[&["run", path_str(&file)], extra].concat()).stdout;
-    assert_eq!(run(&["--events", path_str(&events)]), run(&[]));
-    assert_eq!(run(&["--events", path_str(&events), "--trace", "short"]), run(&["--trace", "short"]));
+fn exporting_events_does_not_change_the_printed_output() {
+    let folder = temp_dir_with("events-beside", &[("calm.json", FAULT_FREE_JSON)]);
+    let (file, events_file) = (folder.join("calm.json"), folder.join("events.ndjson"));
+    let run_with = |extra_args: &[&str]| whitewater(&[&["run", path_str(&file)], extra_args].concat()).stdout;
+    assert_eq!(run_with(&["--events", path_str(&events_file)]), run_with(&[]));
+    assert_eq!(
+        run_with(&["--events", path_str(&events_file), "--trace", "short"]),
+        run_with(&["--trace", "short"])
+    );
 }
 
 #[test]
-fn events_flag_requires_a_single_run() {
-    let folder = temp_dir_with("events-of-many", &[("a.json", CALM_JSON), ("b.json", CALM_JSON)]);
-    let (single, file) = (folder.join("a.json"), folder.join("x.ndjson"));
-    for (args, runs) in [(vec![path_str(&folder)], 2), (vec![path_str(&single), "--seeds", "1..7"], 7)] {
+fn exporting_events_of_more_than_one_run_is_rejected() {
+    let folder = temp_dir_with("events-of-many", &[("a.json", FAULT_FREE_JSON), ("b.json", FAULT_FREE_JSON)]);
+    let (single_scenario, file) = (folder.join("a.json"), folder.join("x.ndjson"));
+    for (args, run_count) in
+        [(vec![path_str(&folder)], 2), (vec![path_str(&single_scenario), "--seeds", "1..7"], 7)]
+    {
         let output = whitewater(&[&["run"], &args[..], &["--events", path_str(&file)]].concat());
         assert_eq!(output.status.code(), Some(2));
-        let expected =
-            format!("error: --events needs a single run, not {runs}; pass one scenario and one --seed\n");
+        let expected = format!(
+            "error: --events needs a single run, not {run_count}; pass one scenario and one --seed\n"
+        );
         assert_eq!(stderr(&output), expected);
         assert!(!file.exists());
     }
@@ -95,28 +108,28 @@ fn events_flag_requires_a_single_run() {
 
 #[test]
 fn unwritable_events_file_exits_with_74_and_a_one_line_error() {
-    let folder = temp_dir_with("events-nowhere", &[("a.json", CALM_JSON)]);
+    let folder = temp_dir_with("events-nowhere", &[("a.json", FAULT_FREE_JSON)]);
     let file = folder.join("a.json");
-    let run = |events: &str, extra: &[&str]| {
-        let output = whitewater(&[&["run", path_str(&file), "--events", events], extra].concat());
+    let run_with = |events_path: &str, extra_args: &[&str]| {
+        let output = whitewater(&[&["run", path_str(&file), "--events", events_path], extra_args].concat());
         (output.status.code(), stderr(&output))
     };
-    let (code, errors) = run("/no/such/folder/x", &[]);
-    assert_eq!(code, Some(74));
+    let (exit_code, errors) = run_with("/no/such/folder/x", &[]);
+    assert_eq!(exit_code, Some(74));
     assert!(
         errors.starts_with("error: cannot write /no/such/folder/x: ") && errors.lines().count() == 1,
         "{errors}"
     );
-    assert_eq!(run("/dev/full", &[]).0, Some(74));
-    assert_eq!(run(path_str(&file), &[]).0, Some(2), "the scenario stays");
-    assert_eq!(fs::read_to_string(&file).unwrap(), CALM_JSON);
-    let (code, errors) = run("-", &[]);
+    assert_eq!(run_with("/dev/full", &[]).0, Some(74));
+    assert_eq!(run_with(path_str(&file), &[]).0, Some(2), "the scenario stays");
+    assert_eq!(fs::read_to_string(&file).unwrap(), FAULT_FREE_JSON);
+    let (exit_code, errors) = run_with("-", &[]);
     assert_eq!(
-        (code, errors.as_str()),
+        (exit_code, errors.as_str()),
         (Some(2), "error: --events and the results cannot both be written to -\n")
     );
-    let results = folder.join("results.json");
-    assert_eq!(run("-", &["-o", path_str(&results)]).0, Some(0));
+    let results_file = folder.join("results.json");
+    assert_eq!(run_with("-", &["-o", path_str(&results_file)]).0, Some(0));
 }
 
 /// Parses a number that is encoded as a string because it may exceed 2^53.
@@ -124,28 +137,32 @@ fn parse_u64(value: &Value) -> u64 {
     value.as_str().and_then(|text| text.parse().ok()).expect("it is a number in a string")
 }
 
-/// An independent implementation of the key-value semantics that the file's header describes.
-/// Returns the key's new value and the operation's result.
-fn apply_to_model(stored: u64, line: &Value) -> (u64, u64) {
+/// Applies the operation in `line` to a key that holds `stored_value`. Returns the key's new value and
+/// the operation's result. Implements the key-value semantics in the history file's header,
+/// independently of the simulator.
+fn apply_to_model(stored_value: u64, line: &Value) -> (u64, u64) {
     match line["operation"].as_str().expect("it has a name") {
-        "get" => (stored, stored),
+        "get" => (stored_value, stored_value),
         "put" => (parse_u64(&line["value"]), 0),
         "append" => {
-            let appended =
-                stored.wrapping_mul(11_400_714_819_323_198_485).wrapping_add(parse_u64(&line["value"]));
-            (appended, appended)
+            let appended_value =
+                stored_value.wrapping_mul(11_400_714_819_323_198_485).wrapping_add(parse_u64(&line["value"]));
+            (appended_value, appended_value)
         }
-        "compare_and_set" if stored == parse_u64(&line["expected"]) => (parse_u64(&line["value"]), stored),
-        "compare_and_set" => (stored, stored),
+        "compare_and_set" if stored_value == parse_u64(&line["expected"]) => {
+            (parse_u64(&line["value"]), stored_value)
+        }
+        "compare_and_set" => (stored_value, stored_value),
         other => panic!("the header knows no operation {other}"),
     }
 }
 
-/// Applies `operations` in order, and returns the first whose result differs from the model's.
+/// Applies `operations` to the key-value model in order, and returns the first operation whose
+/// recorded result differs from the model's result.
 fn first_mismatch<'a>(operations: &[&'a Value]) -> Option<&'a Value> {
-    let mut stored: BTreeMap<u64, u64> = BTreeMap::new();
+    let mut store: BTreeMap<u64, u64> = BTreeMap::new();
     for line in operations {
-        let value = stored.entry(line["key"].as_u64().expect("it has a key")).or_default();
+        let value = store.entry(line["key"].as_u64().expect("it has a key")).or_default();
         let (new_value, result) = apply_to_model(*value, line);
         *value = new_value;
         if !line["result"].is_null() && parse_u64(&line["result"]) != result {
@@ -155,8 +172,8 @@ fn first_mismatch<'a>(operations: &[&'a Value]) -> Option<&'a Value> {
     None
 }
 
-/// The operations of a history, sorted by `field`. Those without the field are omitted.
-fn sorted_by<'a>(lines: &'a [Value], field: &str) -> Vec<&'a Value> {
+/// Returns the operations in a history, sorted by `field`. Operations that lack it are omitted.
+fn operations_sorted_by<'a>(lines: &'a [Value], field: &str) -> Vec<&'a Value> {
     let mut operations: Vec<&Value> =
         lines.iter().filter(|line| line["line"] == "operation" && line[field].is_u64()).collect();
     operations.sort_by_key(|line| line[field].as_u64());
@@ -165,35 +182,37 @@ fn sorted_by<'a>(lines: &'a [Value], field: &str) -> Vec<&'a Value> {
 
 #[test]
 fn single_client_history_matches_the_model_in_response_order() {
-    let slow_client = CALM_JSON.replace("\"every\": \"100ms\"", "\"every\": \"700ms\"").replace("3s", "30s");
-    let mut lines = run_and_export("history-alone", "--history", &slow_client, &["--seed", "2"]);
+    let slow_client_json =
+        FAULT_FREE_JSON.replace("\"every\": \"100ms\"", "\"every\": \"700ms\"").replace("3s", "30s");
+    let mut lines = run_and_export("history-alone", "--history", &slow_client_json, &["--seed", "2"]);
     assert_eq!((&lines[0]["format"], &lines[0]["seed"]), (&"whitewater/history".into(), &"2".into()));
     assert_eq!(lines[0]["operations"].as_object().map(serde_json::Map::len), Some(4));
-    let answered = sorted_by(&lines, "answered_order");
-    assert!(answered.len() > 30, "only {} answers", answered.len());
-    for pair in answered.windows(2) {
+    let answered_ops = operations_sorted_by(&lines, "answered_order");
+    assert!(answered_ops.len() > 30, "only {} answers", answered_ops.len());
+    for pair in answered_ops.windows(2) {
         assert!(pair[0]["answered_order"].as_u64() < pair[1]["invoked_order"].as_u64(), "{pair:?} overlap");
     }
-    assert_eq!(first_mismatch(&answered), None);
-    let forged =
+    assert_eq!(first_mismatch(&answered_ops), None);
+    let forged_op =
         lines.iter_mut().filter(|line| line["operation"] == "append").nth(2).expect("there are some");
-    forged["result"] = "7".into();
-    let forged = forged.clone();
-    assert_eq!(first_mismatch(&sorted_by(&lines, "answered_order")), Some(&forged));
+    forged_op["result"] = "7".into();
+    let forged_op = forged_op.clone();
+    assert_eq!(first_mismatch(&operations_sorted_by(&lines, "answered_order")), Some(&forged_op));
 }
 
 #[test]
 fn concurrent_history_is_linearizable_in_log_order() {
-    let lines = run_and_export("history-many", "--history", STORMY_JSON, &["--seed", "3"]);
-    let applied = sorted_by(&lines, "index");
-    assert!(applied.len() > 300, "only {} were applied", applied.len());
-    assert_eq!(first_mismatch(&applied), None);
-    let unknown = lines.iter().filter(|line| line["line"] == "operation" && line["result"].is_null()).count();
-    assert!(unknown > 0, "somebody never learnt what became of a request");
-    let answered = sorted_by(&lines, "answered_order");
-    let mut responses = answered.iter().peekable();
+    let lines = run_and_export("history-many", "--history", CHAOS_JSON, &["--seed", "3"]);
+    let applied_ops = operations_sorted_by(&lines, "index");
+    assert!(applied_ops.len() > 300, "only {} were applied", applied_ops.len());
+    assert_eq!(first_mismatch(&applied_ops), None);
+    let unknown_result_count =
+        lines.iter().filter(|line| line["line"] == "operation" && line["result"].is_null()).count();
+    assert!(unknown_result_count > 0, "somebody never learnt what became of a request");
+    let answered_ops = operations_sorted_by(&lines, "answered_order");
+    let mut responses = answered_ops.iter().peekable();
     let mut max_completed_index = 0;
-    for invocation in sorted_by(&lines, "invoked_order") {
+    for invocation in operations_sorted_by(&lines, "invoked_order") {
         while let Some(response) = responses
             .next_if(|response| response["answered_order"].as_u64() < invocation["invoked_order"].as_u64())
         {
@@ -210,14 +229,14 @@ fn concurrent_history_is_linearizable_in_log_order() {
 }
 
 #[test]
-fn judge_flag_adds_a_linearizability_search() {
-    let folder = temp_dir_with("judged", &[("calm.json", CALM_JSON)]);
-    let run = |extra: &[&str]| {
-        let output = whitewater(&[&["run", path_str(&folder.join("calm.json")), "-v"], extra].concat());
+fn full_linearizability_search_runs_only_when_requested() {
+    let folder = temp_dir_with("judged", &[("calm.json", FAULT_FREE_JSON)]);
+    let run_with = |extra_args: &[&str]| {
+        let output = whitewater(&[&["run", path_str(&folder.join("calm.json")), "-v"], extra_args].concat());
         (output.status.code(), String::from_utf8(output.stdout).expect("it is text"))
     };
     let expected = "expect linearizability search finishes: the history is linearizable";
-    let (code, text) = run(&["--judge"]);
-    assert!(code == Some(0) && text.contains(expected), "{text}");
-    assert!(!run(&[]).1.contains(expected));
+    let (exit_code, text) = run_with(&["--judge"]);
+    assert!(exit_code == Some(0) && text.contains(expected), "{text}");
+    assert!(!run_with(&[]).1.contains(expected));
 }

@@ -1,6 +1,7 @@
-//! Every exit code of `run`, tested with a stub system whose verdict is selected by `--bug`.
+//! Tests every exit code of `whitewater run`, using a stub system whose verdict is selected by
+//! the `--bug` flag.
 
-use crate::common::{CALM_JSON, temp_dir_with};
+use crate::common::{FAULT_FREE_JSON, temp_dir_with};
 use serde_json::Value;
 use std::ffi::OsString;
 use std::fs;
@@ -20,7 +21,8 @@ use whitewater_sim::run::{Runner, Settings};
 use whitewater_sim::verdict::{ExpectationResult, RecoveryOutcome, Verdict};
 use whitewater_systems::SystemEntry;
 
-/// A runner whose verdict is selected by the bug name.
+/// A runner that simulates nothing, and returns a canned verdict selected by the planted bug's
+/// name.
 struct StubRunner;
 
 static RUN_COUNT: AtomicU64 = AtomicU64::new(0);
@@ -29,25 +31,25 @@ impl Runner for StubRunner {
     fn run(&mut self, plan: Plan, settings: &Settings) -> Result<Verdict, Unsupported> {
         let bug = plan.system.bug.as_deref().unwrap_or("none");
         let is_startup_check = settings.max_events == 0;
-        let finding = |property| {
-            let at = At { time: 2, step: 2, ..At::default() };
-            Finding { property, at, facts: vec![Fact::new(at, "so it is")] }
+        let violation_of = |property| {
+            let position = At { time: 2, step: 2, ..At::default() };
+            Finding { property, at: position, facts: vec![Fact::new(position, "so it is")] }
         };
-        let expectation = |is_met, over_seeds| {
+        let expectation_results = |is_met, over_seeds| {
             let (description, measured) = ("much".to_owned(), "little".to_owned());
             vec![ExpectationResult { what: description, measured, held: is_met, over_seeds }]
         };
         let mut verdict = passing_verdict(&plan);
         match bug {
             "none" => {}
-            "violates" => verdict.violation = Some(finding(Property::LogMatching)),
+            "violates" => verdict.violation = Some(violation_of(Property::LogMatching)),
             "breaks-a-rule" => {
                 verdict.early =
-                    vec![InvariantViolation { finding: finding(Property::Monotonicity), count: 1 }]
+                    vec![InvariantViolation { finding: violation_of(Property::Monotonicity), count: 1 }]
             }
-            "panics" => verdict.violation = Some(finding(Property::Panicked)),
-            "disappoints" => verdict.expected = expectation(false, false),
-            "never-sees" => verdict.expected = expectation(false, true),
+            "panics" => verdict.violation = Some(violation_of(Property::Panicked)),
+            "disappoints" => verdict.expected = expectation_results(false, false),
+            "never-sees" => verdict.expected = expectation_results(false, true),
             "wavers" => verdict.digest = RUN_COUNT.fetch_add(1, Ordering::Relaxed),
             "breaks-the-tool" if !is_startup_check => panic!("a mistake of the tool"),
             "breaks-the-tool" => {}
@@ -100,59 +102,68 @@ pub(crate) const STUB_SYSTEMS: &[SystemEntry] = &[SystemEntry {
     runner: || Box::new(StubRunner),
 }];
 
-/// Runs the calm scenario on the stub system. Returns the exit status and the output file's text.
-pub(crate) fn run_stub(test: &str, args: &[&str]) -> (Exit, String) {
-    let folder = temp_dir_with(test, &[("calm.json", CALM_JSON)]);
+/// Runs a fault-free scenario on the stub system. Returns the exit status and the printed output.
+pub(crate) fn run_stub(test_name: &str, args: &[&str]) -> (Exit, String) {
+    let folder = temp_dir_with(test_name, &[("calm.json", FAULT_FREE_JSON)]);
     let scenario = folder.join("calm.json");
     run_scenarios(&folder, &[scenario], args)
 }
 
 fn run_scenarios(folder: &Path, scenarios: &[PathBuf], args: &[&str]) -> (Exit, String) {
-    let out = folder.join("out");
+    let output_file = folder.join("out");
     let mut argv: Vec<OsString> =
         ["whitewater", "run", "--system", "obedient", "-o"].map(OsString::from).to_vec();
-    argv.push(out.clone().into());
+    argv.push(output_file.clone().into());
     argv.extend(scenarios.iter().map(OsString::from));
     argv.extend(args.iter().map(OsString::from));
-    let exit = command(argv, STUB_SYSTEMS, &AtomicBool::new(false));
-    (exit, fs::read_to_string(out).unwrap_or_default())
+    let exit_status = command(argv, STUB_SYSTEMS, &AtomicBool::new(false));
+    (exit_status, fs::read_to_string(output_file).unwrap_or_default())
 }
 
 #[test]
 fn passing_run_exits_with_0() {
-    let (exit, text) = run_stub("held", &[]);
-    assert_eq!(exit.code(), 0);
+    let (exit_status, text) = run_stub("held", &[]);
+    assert_eq!(exit_status.code(), 0);
     assert_eq!(text, "PASS calm  seed 1\nPASSED obedient: 1 run passed, 0 failed\n");
 }
 
 #[test]
 fn violation_panic_or_broken_invariant_exits_with_1() {
     for bug in ["violates", "breaks-a-rule", "panics"] {
-        let (exit, text) = run_stub(bug, &["--bug", bug]);
-        assert_eq!(exit.code(), 1, "{bug}");
+        let (exit_status, text) = run_stub(bug, &["--bug", bug]);
+        assert_eq!(exit_status.code(), 1, "{bug}");
         let summary = format!("\nFAILED obedient (bug: {bug}): 0 runs passed, 1 failed\n");
         assert!(text.contains("so it is") && text.ends_with(&summary), "{text}");
-        let replay =
+        let replay_command =
             text.lines().map(str::trim).find(|line| line.starts_with("whitewater ")).unwrap_or_default();
         assert!(
-            replay.starts_with("whitewater run ") && replay.contains("--seed 1 --system obedient"),
-            "{replay}"
+            replay_command.starts_with("whitewater run ")
+                && replay_command.contains("--seed 1 --system obedient"),
+            "{replay_command}"
         );
     }
 }
 
 #[test]
-fn several_scenarios_list_their_failures_at_the_end_with_the_worst_last() {
-    let with_bug = |bug: &str| {
-        CALM_JSON.replace("\"nodes\"", &format!(r#""system": {{ "x": {{ "bug": "{bug}" }} }}, "nodes""#))
+fn failures_of_several_scenarios_are_listed_with_the_most_severe_last() {
+    let scenario_with_bug = |bug: &str| {
+        FAULT_FREE_JSON
+            .replace("\"nodes\"", &format!(r#""system": {{ "x": {{ "bug": "{bug}" }} }}, "nodes""#))
     };
-    let [a, b, c, d] = ["violates", "disappoints", "panics", "breaks-a-rule"].map(with_bug);
-    let files = [("a.json", &*a), ("b.json", &b), ("c.json", &c), ("d.json", &d), ("e.json", CALM_JSON)];
+    let [violation_json, unmet_json, panic_json, invariant_json] =
+        ["violates", "disappoints", "panics", "breaks-a-rule"].map(scenario_with_bug);
+    let files = [
+        ("a.json", &*violation_json),
+        ("b.json", &unmet_json),
+        ("c.json", &panic_json),
+        ("d.json", &invariant_json),
+        ("e.json", FAULT_FREE_JSON),
+    ];
     let folder = temp_dir_with("worst-last", &files);
-    let (exit, text) = run_scenarios(&folder, std::slice::from_ref(&folder), &[]);
-    assert_eq!(exit.code(), 1, "{text}");
-    let unindented: Vec<&str> = text.lines().filter(|line| line.starts_with(char::is_alphabetic)).collect();
-    let (summary, lines) = unindented.split_last().unwrap();
+    let (exit_status, text) = run_scenarios(&folder, std::slice::from_ref(&folder), &[]);
+    assert_eq!(exit_status.code(), 1, "{text}");
+    let headings: Vec<&str> = text.lines().filter(|line| line.starts_with(char::is_alphabetic)).collect();
+    let (summary, lines) = headings.split_last().unwrap();
     let expected = [
         "FAIL a  seed 1  failed",
         "FAIL b  seed 1  failed",
@@ -169,11 +180,11 @@ fn several_scenarios_list_their_failures_at_the_end_with_the_worst_last() {
 }
 
 #[test]
-fn unsupported_bug_exits_with_2_for_a_file_and_skips_in_a_folder() {
+fn unsupported_planted_bug_is_an_error_for_a_file_but_a_skip_in_a_folder() {
     assert_eq!(run_stub("lacking", &["--bug", "forgets-vote"]).0.code(), 2);
-    let folder = temp_dir_with("lacking-folder", &[("a/calm.json", CALM_JSON)]);
-    let (exit, text) = run_scenarios(&folder, &[folder.join("a")], &["--bug", "forgets-vote"]);
-    assert_eq!(exit.code(), 4);
+    let folder = temp_dir_with("lacking-folder", &[("a/calm.json", FAULT_FREE_JSON)]);
+    let (exit_status, text) = run_scenarios(&folder, &[folder.join("a")], &["--bug", "forgets-vote"]);
+    assert_eq!(exit_status.code(), 4);
     let skip_line = "SKIP calm  obedient has no bug `forgets-vote`; see `whitewater list bugs`";
     assert!(text.contains(skip_line), "{text}");
     assert!(
@@ -185,17 +196,18 @@ fn unsupported_bug_exits_with_2_for_a_file_and_skips_in_a_folder() {
 #[test]
 fn unknown_bug_exits_with_2_even_for_a_folder() {
     assert_eq!(run_stub("unknown-bug", &["--bug", "unheard-of"]).0.code(), 2);
-    let folder = temp_dir_with("unknown-bug-folder", &[("a/calm.json", CALM_JSON)]);
+    let folder = temp_dir_with("unknown-bug-folder", &[("a/calm.json", FAULT_FREE_JSON)]);
     assert_eq!(run_scenarios(&folder, &[folder.join("a")], &["--bug", "unheard-of"]).0.code(), 2);
 }
 
 #[test]
 fn scenario_with_unsupported_bug_is_skipped_and_others_run() {
-    let unknown_bug =
-        CALM_JSON.replace("\"nodes\"", r#""system": { "x": { "bug": "unheard-of" } }, "nodes""#);
-    let folder = temp_dir_with("mixed", &[("a/calm.json", CALM_JSON), ("a/b/strange.json", &unknown_bug)]);
-    let (exit, text) = run_scenarios(&folder, &[folder.join("a")], &[]);
-    assert_eq!(exit.code(), 0, "{text}");
+    let unknown_bug_json =
+        FAULT_FREE_JSON.replace("\"nodes\"", r#""system": { "x": { "bug": "unheard-of" } }, "nodes""#);
+    let folder =
+        temp_dir_with("mixed", &[("a/calm.json", FAULT_FREE_JSON), ("a/b/strange.json", &unknown_bug_json)]);
+    let (exit_status, text) = run_scenarios(&folder, &[folder.join("a")], &[]);
+    assert_eq!(exit_status.code(), 0, "{text}");
     assert!(
         text.contains("SKIP b/strange")
             && text.contains("\nPASSED obedient: 1 run passed, 0 failed, 1 skipped\n"),
@@ -205,8 +217,8 @@ fn scenario_with_unsupported_bug_is_skipped_and_others_run() {
 
 #[test]
 fn unmet_expectation_exits_with_3() {
-    let (exit, text) = run_stub("unmet", &["--bug", "disappoints"]);
-    assert_eq!(exit.code(), 3);
+    let (exit_status, text) = run_stub("unmet", &["--bug", "disappoints"]);
+    assert_eq!(exit_status.code(), 3);
     assert!(text.contains("expected much, measured little"), "{text}");
     assert_eq!(run_stub("never-many", &["--bug", "never-sees", "--seeds", "2"]).0.code(), 3);
     assert_eq!(run_stub("never-one", &["--bug", "never-sees"]).0.code(), 0);
@@ -214,15 +226,15 @@ fn unmet_expectation_exits_with_3() {
 
 #[test]
 fn nondeterministic_run_exits_with_6() {
-    let (exit, text) = run_stub("wavers", &["--bug", "wavers", "--twice"]);
-    assert_eq!(exit.code(), 6);
+    let (exit_status, text) = run_stub("wavers", &["--bug", "wavers", "--twice"]);
+    assert_eq!(exit_status.code(), 6);
     assert!(
         text.contains("two runs of seed 1 end with different digests") && text.contains("--twice\n"),
         "{text}"
     );
     assert!(text.contains("Determinism check failed (1 of 1 run)\n"), "{text}");
-    let (exit, text) = run_stub("steady", &["--twice"]);
-    assert_eq!(exit.code(), 0);
+    let (exit_status, text) = run_stub("steady", &["--twice"]);
+    assert_eq!(exit_status.code(), 0);
     assert!(
         text.contains("Determinism check passed (1 run)\nPASSED obedient: 1 run passed, 0 failed\n"),
         "{text}"
@@ -238,72 +250,86 @@ fn internal_error_exits_with_70() {
 
 #[test]
 fn interrupted_run_exits_with_130_and_writes_partial_results() {
-    let folder = temp_dir_with("raised", &[("calm.json", CALM_JSON)]);
-    let out = folder.join("out");
-    let args =
-        ["whitewater".into(), "run".into(), folder.join("calm.json").into(), "-o".into(), out.clone().into()];
+    let folder = temp_dir_with("raised", &[("calm.json", FAULT_FREE_JSON)]);
+    let output_file = folder.join("out");
+    let args = [
+        "whitewater".into(),
+        "run".into(),
+        folder.join("calm.json").into(),
+        "-o".into(),
+        output_file.clone().into(),
+    ];
     let args = args.into_iter().chain(["--system", "obedient", "--seeds", "9"].map(OsString::from));
     assert_eq!(command(args, STUB_SYSTEMS, &AtomicBool::new(true)), Exit::Interrupted);
-    let text = fs::read_to_string(out).unwrap();
+    let text = fs::read_to_string(output_file).unwrap();
     assert!(text.contains("\nINTERRUPTED obedient: 0 runs passed, 0 failed, 9 unfinished;"), "{text}");
 }
 
 #[test]
-fn interrupted_check_exits_with_130() {
-    let folder = temp_dir_with("check-raised", &[("calm.json", CALM_JSON)]);
-    let (scenario, out) = (folder.join("calm.json"), folder.join("out"));
-    let args =
-        || ["whitewater".into(), "check".into(), scenario.clone().into(), "-o".into(), out.clone().into()];
+fn interrupted_scenario_validation_exits_with_130() {
+    let folder = temp_dir_with("check-raised", &[("calm.json", FAULT_FREE_JSON)]);
+    let (scenario, output_file) = (folder.join("calm.json"), folder.join("out"));
+    let args = || {
+        [
+            "whitewater".into(),
+            "check".into(),
+            scenario.clone().into(),
+            "-o".into(),
+            output_file.clone().into(),
+        ]
+    };
     assert_eq!(command(args(), STUB_SYSTEMS, &AtomicBool::new(true)), Exit::Interrupted);
-    assert_eq!(fs::read_to_string(&out).unwrap(), "  0 files, 0 ok\n");
+    assert_eq!(fs::read_to_string(&output_file).unwrap(), "  0 files, 0 ok\n");
     assert_eq!(command(args(), STUB_SYSTEMS, &AtomicBool::new(false)), Exit::Held);
 }
 
 #[test]
-fn fixed_seed_scenario_runs_once_and_is_marked_fixed() {
-    let fixed_seed = CALM_JSON.replace("\"nodes\"", r#""seed": 8, "seeds": "fixed", "nodes""#);
-    let folder = temp_dir_with("story", &[("calm.json", &fixed_seed)]);
-    let (exit, text) = run_scenarios(&folder, &[folder.join("calm.json")], &["--seeds", "1..50"]);
-    assert_eq!(exit.code(), 0);
+fn fixed_seed_scenario_ignores_the_requested_seed_range() {
+    let fixed_seed_json = FAULT_FREE_JSON.replace("\"nodes\"", r#""seed": 8, "seeds": "fixed", "nodes""#);
+    let folder = temp_dir_with("story", &[("calm.json", &fixed_seed_json)]);
+    let (exit_status, text) = run_scenarios(&folder, &[folder.join("calm.json")], &["--seeds", "1..50"]);
+    assert_eq!(exit_status.code(), 0);
     assert!(text.contains("seed 8 (fixed)"), "{text}");
 }
 
 #[test]
 fn json_output_is_identical_for_any_thread_count() {
-    let document = |test: &str, threads: &str| {
-        let (exit, text) = run_stub(test, &["--format", "json", "--seeds", "0..99", "-j", threads]);
-        assert_eq!(exit.code(), 0);
+    let json_output_with = |test_name: &str, threads: &str| {
+        let (exit_status, text) =
+            run_stub(test_name, &["--format", "json", "--seeds", "0..99", "-j", threads]);
+        assert_eq!(exit_status.code(), 0);
         let mut value: Value = serde_json::from_str(&text).unwrap();
         let object = value.as_object_mut().unwrap();
         assert!(object.remove("env").is_some());
         assert_eq!(object["scenarios"][0]["total"]["runs"], 100);
-        value.to_string().replace(test, "")
+        value.to_string().replace(test_name, "")
     };
-    assert_eq!(document("json-1", "1"), document("json-4", "4"));
+    assert_eq!(json_output_with("json-1", "1"), json_output_with("json-4", "4"));
 }
 
 #[test]
 fn internal_error_leaves_no_partial_output_file() {
-    let folder = temp_dir_with("whole", &[("calm.json", CALM_JSON)]);
+    let folder = temp_dir_with("whole", &[("calm.json", FAULT_FREE_JSON)]);
     run_scenarios(&folder, &[folder.join("calm.json")], &["--bug", "breaks-the-tool"]);
     let names: Vec<_> = fs::read_dir(&folder).unwrap().map(|entry| entry.unwrap().file_name()).collect();
     assert_eq!(names, ["calm.json"]);
 }
 
-/// A binary that has only a custom system uses it for scenarios that name none, and names it in new
-/// scenarios.
+/// If a binary registers only a custom system, scenarios that specify no system run on the custom
+/// system, and the `new` subcommand writes that system's name into the scenarios it creates.
 #[test]
 fn binary_with_only_a_custom_system_uses_it_by_default() {
-    let folder = temp_dir_with("own-system", &[("calm.json", CALM_JSON)]);
+    let folder = temp_dir_with("own-system", &[("calm.json", FAULT_FREE_JSON)]);
     let file = folder.join("mine.json");
-    let path = |file: &Path| file.to_str().unwrap().to_owned();
-    let exit_of = |args: &[&str]| {
+    let path_string = |file: &Path| file.to_str().unwrap().to_owned();
+    let exit_status_of = |args: &[&str]| {
         let args = ["mine"].iter().chain(args).map(OsString::from);
         command(args, STUB_SYSTEMS, &AtomicBool::new(false))
     };
-    assert_eq!(exit_of(&["new", "mine", "-o", &path(&file)]), Exit::Held);
+    assert_eq!(exit_status_of(&["new", "mine", "-o", &path_string(&file)]), Exit::Held);
     assert!(fs::read_to_string(&file).unwrap().contains("\"system\": \"obedient\""));
-    for scenario in [path(&file), path(&folder.join("calm.json")), "campaign/small".to_owned()] {
-        assert_eq!(exit_of(&["run", &scenario]), Exit::Held, "{scenario}");
+    for scenario in [path_string(&file), path_string(&folder.join("calm.json")), "campaign/small".to_owned()]
+    {
+        assert_eq!(exit_status_of(&["run", &scenario]), Exit::Held, "{scenario}");
     }
 }

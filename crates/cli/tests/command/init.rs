@@ -1,14 +1,14 @@
-//! `init` creates a crate and never overwrites anything. The generated crate itself is tested in
-//! `crates/whitewater`, and against the packaged crates by `make packages`.
+//! Tests that `whitewater init` creates a crate and never overwrites existing files. The generated
+//! crate is tested in `crates/whitewater`, and against the packaged crates by `make packages`.
 
 use crate::common::{cli_command, stderr, stdout, temp_dir};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Output;
 
-const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
+const REPO_ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 
-fn init(folder: &Path, args: &[&str]) -> Output {
+fn run_init(folder: &Path, args: &[&str]) -> Output {
     cli_command(&["init"]).args(args).current_dir(folder).output().expect("the command starts")
 }
 
@@ -22,36 +22,40 @@ fn list_files(folder: &Path) -> Vec<PathBuf> {
 #[test]
 fn init_creates_the_named_crate_and_prints_the_next_steps() {
     let folder = temp_dir("init");
-    let output = init(&folder, &["etcd-test"]);
+    let output = run_init(&folder, &["etcd-test"]);
     assert_eq!(output.status.code(), Some(0), "{}", stderr(&output));
     assert!(stdout(&output).ends_with("\n\n  cd etcd-test\n  cargo test\n"), "{}", stdout(&output));
-    let texts: Vec<String> =
+    let file_contents: Vec<String> =
         list_files(&folder.join("etcd-test")).iter().map(|file| fs::read_to_string(file).unwrap()).collect();
-    assert_eq!(texts.len(), 7);
-    let read = |file: &str| fs::read_to_string(folder.join("etcd-test").join(file)).unwrap();
-    assert!(read("whitewater.toml").contains("\nsystem = \"etcd-test\"\n"));
-    assert_eq!(read(".gitignore"), "/target\n/reports\n");
-    assert!(texts.iter().all(|text| !text.contains("my-raft") && !text.contains("SOURCE")));
-    assert!(texts.iter().any(|text| text.contains("\"system\": \"etcd-test\"")));
+    assert_eq!(file_contents.len(), 7);
+    let read_file = |file: &str| fs::read_to_string(folder.join("etcd-test").join(file)).unwrap();
+    assert!(read_file("whitewater.toml").contains("\nsystem = \"etcd-test\"\n"));
+    assert_eq!(read_file(".gitignore"), "/target\n/reports\n");
+    assert!(file_contents.iter().all(|text| !text.contains("my-raft") && !text.contains("SOURCE")));
+    assert!(file_contents.iter().any(|text| text.contains("\"system\": \"etcd-test\"")));
 }
 
 #[test]
 fn init_uses_the_given_git_or_path_dependency() {
     let folder = temp_dir("init-source");
-    let dependency_line = |name: &str, args: &[&str]| {
-        let output = init(&folder, &[&[name], args].concat());
+    let dependency_line = |crate_name: &str, args: &[&str]| {
+        let output = run_init(&folder, &[&[crate_name], args].concat());
         assert_eq!(output.status.code(), Some(0), "{}", stderr(&output));
-        let manifest = fs::read_to_string(folder.join(name).join("Cargo.toml")).unwrap();
+        let manifest = fs::read_to_string(folder.join(crate_name).join("Cargo.toml")).unwrap();
         manifest.lines().find(|line| line.starts_with("whitewater = ")).unwrap().to_owned()
     };
     let url = "https://example.com/whitewater";
-    let git = format!("whitewater = {{ git = \"{url}\", features = [\"command\"] }}");
-    assert_eq!(dependency_line("git", &["--git", url]), git);
-    let root = fs::canonicalize(ROOT).unwrap();
-    let by_root = dependency_line("root", &["--path", root.to_str().unwrap()]);
-    let by_crate = dependency_line("crate", &["--path", root.join("crates/whitewater").to_str().unwrap()]);
-    assert_eq!(by_root, by_crate);
-    assert!(by_root.contains(&format!("path = {:?}", root.join("crates/whitewater"))), "{by_root}");
+    let git_dependency = format!("whitewater = {{ git = \"{url}\", features = [\"command\"] }}");
+    assert_eq!(dependency_line("git", &["--git", url]), git_dependency);
+    let repo_root = fs::canonicalize(REPO_ROOT).unwrap();
+    let line_from_repo_path = dependency_line("root", &["--path", repo_root.to_str().unwrap()]);
+    let line_from_crate_path =
+        dependency_line("crate", &["--path", repo_root.join("crates/whitewater").to_str().unwrap()]);
+    assert_eq!(line_from_repo_path, line_from_crate_path);
+    assert!(
+        line_from_repo_path.contains(&format!("path = {:?}", repo_root.join("crates/whitewater"))),
+        "{line_from_repo_path}"
+    );
 }
 
 #[test]
@@ -59,7 +63,7 @@ fn init_rejects_existing_or_invalid_names_and_writes_nothing() {
     let folder = temp_dir("init-refused");
     fs::create_dir(folder.join("mine")).unwrap();
     fs::write(folder.join("file"), "").unwrap();
-    for (args, code, message) in [
+    for (args, expected_code, message) in [
         (&["mine"][..], 2, "error: mine already exists; choose another name"),
         (&["file"], 2, "error: file already exists"),
         (&["9lives"], 2, "use a to z, 0 to 9 and dashes, beginning with a letter"),
@@ -68,8 +72,8 @@ fn init_rejects_existing_or_invalid_names_and_writes_nothing() {
         (&["whitewater"], 2, "names that start with `whitewater` are reserved; choose another name"),
         (&["new", "--path", "mine"], 2, "error: mine does not contain the crate whitewater; pass a checkout"),
     ] {
-        let output = init(&folder, args);
-        assert_eq!(output.status.code(), Some(code), "{args:?}");
+        let output = run_init(&folder, args);
+        assert_eq!(output.status.code(), Some(expected_code), "{args:?}");
         assert!(stderr(&output).contains(message), "{}", stderr(&output));
     }
     assert_eq!(list_files(&folder), [folder.join("file")]);
@@ -78,7 +82,7 @@ fn init_rejects_existing_or_invalid_names_and_writes_nothing() {
 #[test]
 #[cfg(target_os = "linux")]
 fn init_in_an_unwritable_folder_exits_with_74() {
-    let output = init(Path::new("/proc"), &["mine"]);
+    let output = run_init(Path::new("/proc"), &["mine"]);
     assert_eq!(output.status.code(), Some(74));
     assert!(stderr(&output).starts_with("error: cannot create the folder mine: "), "{}", stderr(&output));
     assert!(stderr(&output).ends_with("; run the command in a writable folder\n"));

@@ -1,18 +1,18 @@
 //! End-to-end tests of the `whitewater` command: arguments, output and exit codes.
 
-mod artefacts;
 mod bad_input;
 mod basics;
 mod campaigns;
 mod common;
-mod debug;
+mod debugger;
 mod events_and_history;
 mod exit_codes;
 mod explore;
 mod export_formats;
 mod init;
-mod judge;
+mod linearizability;
 mod memory;
+mod output_documentation;
 mod partitions;
 mod program;
 mod project;

@@ -1,7 +1,9 @@
 //! Finding and reading scenarios: by name, in empty folders, among unrelated files, and in various
 //! encodings.
 
-use crate::common::{CALM_JSON, cli_command, path_str, stderr, stdout, temp_dir, temp_dir_with, whitewater};
+use crate::common::{
+    FAULT_FREE_JSON, cli_command, path_str, stderr, stdout, temp_dir, temp_dir_with, whitewater,
+};
 use std::fs;
 use std::path::Path;
 use std::process::Output;
@@ -12,11 +14,11 @@ fn run_in(folder: &Path, args: &[&str]) -> Output {
 }
 
 /// Runs the command in `folder` and asserts its exit code. Returns stdout and stderr.
-fn assert_exit(folder: &Path, args: &[&str], exit: i32) -> (String, String) {
+fn assert_exit(folder: &Path, args: &[&str], expected_code: i32) -> (String, String) {
     let output = run_in(folder, args);
-    let (out, messages) = (stdout(&output), stderr(&output));
-    assert_eq!(output.status.code(), Some(exit), "{args:?}: {out}{messages}");
-    (out, messages)
+    let (printed, messages) = (stdout(&output), stderr(&output));
+    assert_eq!(output.status.code(), Some(expected_code), "{args:?}: {printed}{messages}");
+    (printed, messages)
 }
 
 #[test]
@@ -38,7 +40,7 @@ fn built_in_and_new_scenarios_run_in_an_empty_folder() {
 #[test]
 fn folder_scan_ignores_files_that_are_not_scenarios() {
     let files = [
-        ("a.json", CALM_JSON),
+        ("a.json", FAULT_FREE_JSON),
         ("package.json", r#"{ "name": "x", "version": "1.0.0", "main": "index.js" }"#),
         ("tsconfig.json", "{ \"compilerOptions\": {} } // a comment"),
         (".vscode/settings.json", "{"),
@@ -46,7 +48,7 @@ fn folder_scan_ignores_files_that_are_not_scenarios() {
         ("target/x.json", "{"),
     ];
     let folder = temp_dir_with("mixed", &files);
-    fs::write(folder.join("b.jsonc"), CALM_JSON.replace("calm", "b")).unwrap();
+    fs::write(folder.join("b.jsonc"), FAULT_FREE_JSON.replace("calm", "b")).unwrap();
     fs::write(
         folder.join("C.JSON5"),
         "{ version: 1, name: 'c', about: 'It\\'s calm.', nodes: +3, run_for: '1s' }",
@@ -54,14 +56,17 @@ fn folder_scan_ignores_files_that_are_not_scenarios() {
     .unwrap();
     assert_exit(&folder, &["fuzz", "a.json", "--seeds", "5"], 0);
     assert_exit(&folder, &["schema", "-o", "scenario.schema.json"], 0);
-    for results in ["results.json", "results.json"] {
-        let (_, messages) = assert_exit(&folder, &["run", ".", "--format", "json", "-o", results], 0);
-        let ignored = messages.lines().find(|line| line.starts_with("note: ignored paths")).unwrap();
+    for results_file in ["results.json", "results.json"] {
+        let (_, messages) = assert_exit(&folder, &["run", ".", "--format", "json", "-o", results_file], 0);
+        let ignored_note = messages.lines().find(|line| line.starts_with("note: ignored paths")).unwrap();
         for name in ["package.json", "tsconfig.json", "node_modules", "reports", "target", "schema.json"] {
-            assert!(ignored.contains(name), "{ignored}");
+            assert!(ignored_note.contains(name), "{ignored_note}");
         }
-        let results = fs::read_to_string(folder.join(results)).unwrap();
-        assert!(results.contains("\"scenarios\": 3") && results.contains("C.JSON5"), "{results}");
+        let results_json = fs::read_to_string(folder.join(results_file)).unwrap();
+        assert!(
+            results_json.contains("\"scenarios\": 3") && results_json.contains("C.JSON5"),
+            "{results_json}"
+        );
     }
     let (report, _) = assert_exit(&folder, &["run", ".", "-k", "b", "-k", "C"], 0);
     assert!(report.contains("PASSED built-in Raft: 2 runs passed, 0 failed"), "{report}");
@@ -74,9 +79,11 @@ fn folder_scan_ignores_files_that_are_not_scenarios() {
 }
 
 #[test]
-fn a_scenario_is_found_by_its_name() {
-    let folder =
-        temp_dir_with("names", &[("scenarios/mine/first.json", CALM_JSON), ("beside.json", CALM_JSON)]);
+fn scenario_can_be_selected_by_name_instead_of_path() {
+    let folder = temp_dir_with(
+        "names",
+        &[("scenarios/mine/first.json", FAULT_FREE_JSON), ("beside.json", FAULT_FREE_JSON)],
+    );
     for (name, file) in [
         ("first", "scenarios/mine/first.json"),
         ("mine/first", "scenarios/mine/first.json"),
@@ -93,14 +100,14 @@ fn a_scenario_is_found_by_its_name() {
     let (report, _) = assert_exit(&folder, &["run", "built-in/partition"], 0);
     assert!(report.contains("PASS partition/bridge "), "{report}");
     assert_exit(&folder, &["new", "copy", "--from", "campaign/small"], 0);
-    let copy = fs::read_to_string(folder.join("copy.json")).unwrap();
-    assert!(copy.contains(r#""name": "copy""#) && !copy.contains("$schema"), "{copy}");
+    let copied_json = fs::read_to_string(folder.join("copy.json")).unwrap();
+    assert!(copied_json.contains(r#""name": "copy""#) && !copied_json.contains("$schema"), "{copied_json}");
     assert_exit(&folder, &["run", "copy"], 0);
 }
 
 #[test]
 fn summary_or_schema_passed_as_a_scenario_gets_a_specific_error() {
-    let folder = temp_dir_with("others", &[("a.json", CALM_JSON)]);
+    let folder = temp_dir_with("others", &[("a.json", FAULT_FREE_JSON)]);
     assert_exit(&folder, &["fuzz", "a.json", "--seeds", "2"], 0);
     assert_exit(&folder, &["schema", "-o", "schema.json"], 0);
     for (file, description) in
@@ -114,13 +121,13 @@ fn summary_or_schema_passed_as_a_scenario_gets_a_specific_error() {
 #[test]
 fn utf_8_and_utf_16_files_are_read_and_latin_1_is_rejected() {
     let folder = temp_dir("encodings");
-    let non_ascii = CALM_JSON.replace("Nothing", "N\u{f6}thing");
-    let units = || non_ascii.encode_utf16();
+    let non_ascii_json = FAULT_FREE_JSON.replace("Nothing", "N\u{f6}thing");
+    let utf16_units = || non_ascii_json.encode_utf16();
     let files = [
-        ("bom", [&[0xef, 0xbb, 0xbf], non_ascii.as_bytes()].concat()),
-        ("little", [0xfeff].into_iter().chain(units()).flat_map(u16::to_le_bytes).collect()),
-        ("big", [0xfeff].into_iter().chain(units()).flat_map(u16::to_be_bytes).collect()),
-        ("windows", non_ascii.replace('\n', "\r\n").into_bytes()),
+        ("bom", [&[0xef, 0xbb, 0xbf], non_ascii_json.as_bytes()].concat()),
+        ("little", [0xfeff].into_iter().chain(utf16_units()).flat_map(u16::to_le_bytes).collect()),
+        ("big", [0xfeff].into_iter().chain(utf16_units()).flat_map(u16::to_be_bytes).collect()),
+        ("windows", non_ascii_json.replace('\n', "\r\n").into_bytes()),
     ];
     for (name, bytes) in files {
         let file = folder.join(format!("{name}.json"));
@@ -133,8 +140,9 @@ fn utf_8_and_utf_16_files_are_read_and_latin_1_is_rejected() {
             stderr(&output)
         );
     }
-    let latin: Vec<u8> = non_ascii.chars().map(|c| u8::try_from(u32::from(c)).unwrap()).collect();
-    fs::write(folder.join("latin.json"), latin).unwrap();
+    let latin_1_bytes: Vec<u8> =
+        non_ascii_json.chars().map(|c| u8::try_from(u32::from(c)).unwrap()).collect();
+    fs::write(folder.join("latin.json"), latin_1_bytes).unwrap();
     let (_, messages) = assert_exit(&folder, &["check", "latin.json"], 2);
     assert!(messages.contains("Windows-1252") && messages.contains("latin.json:1:"), "{messages}");
 }

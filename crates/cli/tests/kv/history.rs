@@ -1,4 +1,5 @@
-//! Records the clients' operations, and has `whitewater judge` check them.
+//! Records the clients' operations, and checks the history for linearizability by running
+//! `whitewater judge`.
 
 use std::path::Path;
 use std::process::{Command, Output};
@@ -17,11 +18,12 @@ pub(crate) struct History {
     clock: AtomicU64,
     operations: Mutex<Vec<Value>>,
     /// The number of acknowledged writes.
-    pub(crate) writes: AtomicU64,
+    pub(crate) acknowledged_writes: AtomicU64,
 }
 
 impl History {
-    /// Returns true if the write was acknowledged. Otherwise it is recorded with an unknown outcome.
+    /// Sends a put request and records it in the history. Returns true if the write was acknowledged.
+    /// An unacknowledged write is recorded with an unknown outcome.
     pub(crate) fn put(&self, client: &mut Client, key: &str, value: &str) -> bool {
         let mut operation =
             json!({"operation": "put", "key": key, "value": value, "invoked_order": self.next_timestamp()});
@@ -29,20 +31,20 @@ impl History {
             client.call(&Request::Put(Put { key: key.into(), value: value.into() })).is_ok();
         if is_acknowledged {
             operation["answered_order"] = self.next_timestamp().into();
-            self.writes.fetch_add(1, Ordering::SeqCst);
+            self.acknowledged_writes.fetch_add(1, Ordering::SeqCst);
         }
         self.record(operation);
         is_acknowledged
     }
 
     pub(crate) fn get(&self, client: &mut Client, key: &str) -> Result<Option<String>, String> {
-        let invoked = self.next_timestamp();
+        let invoked_at = self.next_timestamp();
         let result = client.call(&Request::Get(key.into()))?;
-        self.record(json!({"operation": "get", "key": key, "result": result, "invoked_order": invoked, "answered_order": self.next_timestamp()}));
+        self.record(json!({"operation": "get", "key": key, "result": result, "invoked_order": invoked_at, "answered_order": self.next_timestamp()}));
         Ok(result)
     }
 
-    pub(crate) fn judge(&self, folder: &Path) -> Output {
+    pub(crate) fn check_linearizability(&self, folder: &Path) -> Output {
         let header = json!({"format": "whitewater/history", "version": 1, "line": "header"});
         let operations = self.operations.lock().expect("no client has panicked");
         let lines: Vec<_> = [&header].into_iter().chain(operations.iter()).map(Value::to_string).collect();

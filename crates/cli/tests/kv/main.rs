@@ -1,7 +1,9 @@
-//! Tests the node crate's key-value example on real processes: concurrent clients, `kill -9` of leaders, and a history
-//! that `whitewater judge` checks. `KV_KILLS` sets the number of kills.
+//! Tests the `raft` crate's key-value example on real processes. Clients run concurrently while
+//! leaders are killed with SIGKILL, and the client history is then checked for linearizability.
+//! The environment variable `KV_KILLS` sets the number of kills.
 //!
-//! The test waits for acknowledged writes, never for a fixed time. Its only deadline bounds a cluster that hangs.
+//! The tests wait for acknowledged writes, never for a fixed time. The only timeout detects a
+//! cluster that hangs.
 
 #![allow(
     clippy::disallowed_types,
@@ -30,14 +32,15 @@ use crate::kv::disk::Disk;
 use crate::kv::store::Put;
 use crate::kv::wire::{self, Request};
 
-const CLIENTS: usize = 4;
+const CLIENT_COUNT: usize = 4;
 const WRITES_PER_KILL: u64 = 40;
-const TIMEOUT: Duration = Duration::from_secs(120);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// The example's storage with a bug: it stores the term and the vote, but no entries.
-struct WithoutLog(Disk);
+/// The example's disk storage with a planted bug: it persists the term and the vote, but discards
+/// log entries.
+struct LogDroppingStorage(Disk);
 
-impl Storage<Put> for WithoutLog {
+impl Storage<Put> for LogDroppingStorage {
     fn load(&mut self) -> Result<Saved<Put>, BoxError> {
         self.0.load()
     }
@@ -53,43 +56,44 @@ impl Storage<Put> for WithoutLog {
     }
 }
 
-fn eventually<T>(description: &str, mut attempt: impl FnMut() -> Option<T>) -> T {
+fn retry_until_some<T>(description: &str, mut attempt: impl FnMut() -> Option<T>) -> T {
     let start = Instant::now();
     loop {
         if let Some(result) = attempt() {
             return result;
         }
         assert!(
-            start.elapsed() < TIMEOUT,
+            start.elapsed() < WAIT_TIMEOUT,
             "gave up waiting for {description}; set KV_LOG=1 to see the nodes' errors"
         );
         thread::sleep(Duration::from_millis(2));
     }
 }
 
-/// Repeatedly writes and reads a shared key, and writes unique keys. Returns the unique keys whose
-/// writes were acknowledged.
+/// Until `is_stopped` is set, writes and reads a key that all clients share, and writes keys that
+/// are unique to this client. Returns the unique keys whose writes were acknowledged.
 fn run_client(
     client_id: usize,
     mut client: Client,
     history: &History,
     is_stopped: &AtomicBool,
 ) -> Vec<String> {
-    let mut acknowledged = Vec::new();
+    let mut acknowledged_keys = Vec::new();
     for round in (0..).take_while(|_| !is_stopped.load(Ordering::SeqCst)) {
-        // Rotate the shared key: each write with an unknown outcome makes its history harder to check.
-        let shared = format!("shared-{}", history.writes.load(Ordering::SeqCst) / 200);
-        let unique = format!("{client_id}-{round}");
-        history.put(&mut client, &shared, &unique);
-        _ = history.get(&mut client, &shared);
-        if history.put(&mut client, &unique, "kept") {
-            acknowledged.push(unique);
+        // Switch to a new shared key every 200 writes. Each write with an unknown outcome makes the
+        // linearizability check of its key more expensive.
+        let shared_key = format!("shared-{}", history.acknowledged_writes.load(Ordering::SeqCst) / 200);
+        let unique_key = format!("{client_id}-{round}");
+        history.put(&mut client, &shared_key, &unique_key);
+        _ = history.get(&mut client, &shared_key);
+        if history.put(&mut client, &unique_key, "kept") {
+            acknowledged_keys.push(unique_key);
         }
     }
-    acknowledged
+    acknowledged_keys
 }
 
-/// Stops the clients, also when the test fails.
+/// Sets the clients' stop flag on drop, so that the client threads end even if the test panics.
 struct StopOnDrop<'a>(&'a AtomicBool);
 
 impl Drop for StopOnDrop<'_> {
@@ -98,69 +102,86 @@ impl Drop for StopOnDrop<'_> {
     }
 }
 
-/// Kills leaders under load, and then all nodes. Returns the number of lost writes and the exit code of `judge`.
-fn kill_under_load(storage: &'static str, kills: u32) -> (usize, Option<i32>) {
+/// Kills the leader (or, every fourth time, all nodes) `kill_count` times while clients are writing, and
+/// finally restarts all nodes. Returns the number of acknowledged writes that were lost, and the
+/// exit code of the linearizability check.
+fn kill_under_load(storage_kind: &'static str, kill_count: u32) -> (usize, Option<i32>) {
     let (mut cluster, history, is_stopped) =
-        (Cluster::start(storage), &History::default(), &AtomicBool::new(false));
-    let mut admin = cluster.client();
+        (Cluster::start(storage_kind), &History::default(), &AtomicBool::new(false));
+    let mut admin_client = cluster.client();
     let await_writes = || {
-        let goal = history.writes.load(Ordering::SeqCst) + WRITES_PER_KILL;
-        eventually("writes", || (history.writes.load(Ordering::SeqCst) >= goal).then_some(()));
+        let target_write_count = history.acknowledged_writes.load(Ordering::SeqCst) + WRITES_PER_KILL;
+        retry_until_some("writes", || {
+            (history.acknowledged_writes.load(Ordering::SeqCst) >= target_write_count).then_some(())
+        });
     };
-    let acknowledged: Vec<String> = thread::scope(|scope| {
-        let stop = StopOnDrop(is_stopped);
-        let clients: Vec<_> = (0..CLIENTS)
+    let acknowledged_keys: Vec<String> = thread::scope(|scope| {
+        let stop_guard = StopOnDrop(is_stopped);
+        let client_threads: Vec<_> = (0..CLIENT_COUNT)
             .map(|client_id| (client_id, cluster.client()))
             .map(|(client_id, client)| {
                 scope.spawn(move || run_client(client_id, client, history, is_stopped))
             })
             .collect();
-        for kill in 1..=kills {
+        for kill_number in 1..=kill_count {
             await_writes();
-            eventually("a leader", || admin.call(&Request::Status).ok());
-            if kill.is_multiple_of(4) {
+            retry_until_some("a leader", || admin_client.call(&Request::Status).ok());
+            if kill_number.is_multiple_of(4) {
                 cluster.restart_all();
             } else {
-                // The node stays down for a while, so that it must catch up.
-                cluster.kill(admin.next_node);
+                // Keep the leader down while more writes commit, so that it must catch up after restarting.
+                cluster.kill(admin_client.next_node);
                 await_writes();
-                cluster.restart(admin.next_node);
+                cluster.restart(admin_client.next_node);
             }
         }
         await_writes();
-        drop(stop);
-        clients.into_iter().flat_map(|client| client.join().expect("no client panics")).collect()
+        drop(stop_guard);
+        client_threads.into_iter().flat_map(|client| client.join().expect("no client panics")).collect()
     });
     cluster.restart_all();
-    let is_lost = |key: &&String| eventually("a read", || history.get(&mut admin, key).ok()).is_none();
-    let lost = acknowledged.iter().filter(is_lost).count();
-    let verdict = history.judge(cluster.folder.path());
-    println!("{storage}: {kills} kills; {lost} of {} acknowledged keys lost", acknowledged.len());
-    println!("{}{}", String::from_utf8_lossy(&verdict.stdout), String::from_utf8_lossy(&verdict.stderr));
-    (lost, verdict.status.code())
+    let is_lost =
+        |key: &&String| retry_until_some("a read", || history.get(&mut admin_client, key).ok()).is_none();
+    let lost_count = acknowledged_keys.iter().filter(is_lost).count();
+    let check_output = history.check_linearizability(cluster.folder.path());
+    println!(
+        "{storage_kind}: {kill_count} kills; {lost_count} of {} acknowledged keys lost",
+        acknowledged_keys.len()
+    );
+    println!(
+        "{}{}",
+        String::from_utf8_lossy(&check_output.stdout),
+        String::from_utf8_lossy(&check_output.stderr)
+    );
+    (lost_count, check_output.status.code())
 }
 
 fn killed_nodes_lose_no_acknowledged_write() {
-    let kills = std::env::var("KV_KILLS").map_or(4, |kills| kills.parse().expect("KV_KILLS is a number"));
-    assert_eq!(kill_under_load("disk", kills), (0, Some(0)));
+    let kill_count =
+        std::env::var("KV_KILLS").map_or(4, |kill_count| kill_count.parse().expect("KV_KILLS is a number"));
+    assert_eq!(kill_under_load("disk", kill_count), (0, Some(0)));
 }
 
 fn storage_that_drops_the_log_is_detected() {
-    let (lost, verdict) = kill_under_load("without-log", 0);
-    assert!(lost > 0 && verdict == Some(1), "{lost} writes lost; judge exited with {verdict:?}");
+    let (lost_count, check_exit_code) = kill_under_load("without-log", 0);
+    assert!(
+        lost_count > 0 && check_exit_code == Some(1),
+        "{lost_count} writes lost; judge exited with {check_exit_code:?}"
+    );
 }
 
 fn new_nodes_can_replace_all_founding_nodes() {
     let (mut cluster, history) = (Cluster::start("disk"), History::default());
     let mut client = cluster.client();
     let run_until_ok = |cluster: &Cluster, arguments: &[&str]| {
-        let run = || cluster.command(arguments).output().ok().filter(|output| output.status.success());
-        String::from_utf8_lossy(&eventually(arguments[0], run).stdout).into_owned()
+        let try_command =
+            || cluster.example_command(arguments).output().ok().filter(|output| output.status.success());
+        String::from_utf8_lossy(&retry_until_some(arguments[0], try_command).stdout).into_owned()
     };
-    // The new node needs a snapshot, and this one has two chunks.
+    // Write enough data that the new node must receive a snapshot, and the snapshot needs two chunks.
     let value = "x".repeat(12_000);
     for key in 0..110 {
-        eventually("a write", || history.put(&mut client, &key.to_string(), &value).then_some(()));
+        retry_until_some("a write", || history.put(&mut client, &key.to_string(), &value).then_some(()));
     }
     cluster.restart(3);
     run_until_ok(&cluster, &["add", "4"]);
@@ -180,7 +201,7 @@ fn new_nodes_can_replace_all_founding_nodes() {
 
 fn main() -> ExitCode {
     match std::env::var(STORAGE_ENV).as_deref() {
-        Ok("without-log") => return kv::main_with(|path| Disk::open(path).map(WithoutLog)),
+        Ok("without-log") => return kv::main_with(|path| Disk::open(path).map(LogDroppingStorage)),
         Ok(_) => return kv::main(),
         Err(_) => {}
     }
@@ -189,15 +210,15 @@ fn main() -> ExitCode {
         ("storage_that_drops_the_log_is_detected", storage_that_drops_the_log_is_detected),
         ("new_nodes_can_replace_all_founding_nodes", new_nodes_can_replace_all_founding_nodes),
     ];
-    // The arguments of Rust's test harness that Cargo and nextest rely on.
+    // This binary has no test harness, so it handles the harness arguments that Cargo and nextest use.
     let (flags, filters): (Vec<_>, Vec<_>) =
         std::env::args().skip(1).partition(|argument| argument.starts_with('-'));
     let has_flag = |flag: &str| flags.iter().any(|arg| arg == flag);
-    for (name, test) in tests.into_iter().filter(|_| !has_flag("--ignored")) {
+    for (name, test_fn) in tests.into_iter().filter(|_| !has_flag("--ignored")) {
         if has_flag("--list") {
             println!("{name}: test");
         } else if filters.is_empty() || filters.iter().any(|filter| name.contains(filter)) {
-            test();
+            test_fn();
             println!("test {name} ... ok");
         }
     }

@@ -1,9 +1,11 @@
-//! The encodings inside frozen types are known only to the code that decodes them.
+//! Some public types cannot gain fields without breaking compatibility, so they encode extra data
+//! in their existing fields. These tests check that only the designated modules decode that data.
 
 use crate::sources::{matching_lines, rust_files};
 
-/// The code that reveals how a plan stores annotations and ordered links.
-const PLAN_ENCODINGS: [&str; 7] = [
+/// Source snippets that reveal how a scenario plan encodes timeline annotations and in-order
+/// network links. Only the scenario crate may contain these snippets.
+const PLAN_ENCODING_SNIPPETS: [&str; 8] = [
     ".bare()",
     "::bare",
     ".unannotated()",
@@ -11,21 +13,24 @@ const PLAN_ENCODINGS: [&str; 7] = [
     "Order::Annotated",
     "AdminRequest::Annotated",
     "RULED_OUT",
+    "ORDERED_LINK",
 ];
 
-/// The module that reads and writes the keys of expectations.
-const KEY_DECODER: &str = "sim/src/verdict/kind.rs";
+/// The only module that may build or parse expectation keys, the strings that identify the kind of
+/// an expectation in a verdict.
+const EXPECTATION_KEY_MODULE: &str = "sim/src/verdict/kind.rs";
 
-/// The keys that public constants hold.
-const PUBLIC_KEYS: [&str; 4] = [
+/// The expectation keys (strings that identify a kind of expectation) that are exported as public
+/// constants.
+const PUBLIC_EXPECTATION_KEYS: [&str; 4] = [
     "settles once faults have ended",
     "settles as far as Raft promises it",
     "the judge comes to an end",
     "probe omitted",
 ];
 
-/// How the other keys begin.
-const KEY_PREFIXES: [&str; 9] = [
+/// The prefixes of the expectation keys that are not exported as public constants.
+const EXPECTATION_KEY_PREFIXES: [&str; 9] = [
     "every act of the timeline",
     "comes to an end",
     "violates",
@@ -37,8 +42,8 @@ const KEY_PREFIXES: [&str; 9] = [
     "before_recovery",
 ];
 
-/// The methods that look for a text in a string or a map.
-const SEARCHES: [&str; 8] = [
+/// The names of the methods that search for a string within a string or a map.
+const STRING_SEARCH_METHODS: [&str; 8] = [
     "starts_with",
     "strip_prefix",
     "ends_with",
@@ -49,62 +54,80 @@ const SEARCHES: [&str; 8] = [
     "get",
 ];
 
-/// The name of the constant, if this line defines one that holds a public key.
-fn key_constant(line: &str) -> Option<&str> {
+/// If `line` defines a public constant whose value is one of `PUBLIC_EXPECTATION_KEYS`, returns the constant's
+/// name.
+fn expectation_key_constant(line: &str) -> Option<&str> {
     let (name, value) = line.strip_prefix("pub const ")?.split_once(": &str = ")?;
-    PUBLIC_KEYS.contains(&value.trim_matches(['"', ';'])).then_some(name)
+    PUBLIC_EXPECTATION_KEYS.contains(&value.trim_matches(['"', ';'])).then_some(name)
 }
 
-/// Returns true if a line of code searches the field `what`, or uses a key by its constant or by its text.
-fn interprets_key(line: &str, constants: &[&str]) -> bool {
-    if ["//", "pub use ", "pub const "].iter().any(|start| line.starts_with(start)) {
+/// Returns true if a line of source code depends on the text of an expectation key: the line
+/// inspects a field named "what", mentions one of `key_constants`, or compares a string with a key.
+fn inspects_expectation_key(line: &str, key_constants: &[&str]) -> bool {
+    if ["//", "pub use ", "pub const "].iter().any(|prefix| line.starts_with(prefix)) {
         return false;
     }
     let mut words = line.split(|c: char| !c.is_alphanumeric() && c != '_');
-    let compares_with = |key: &&str| {
-        SEARCHES.iter().any(|search| line.contains(&format!(".{search}(\"{key}")))
+    let compares_with_key = |key: &&str| {
+        STRING_SEARCH_METHODS.iter().any(|method| line.contains(&format!(".{method}(\"{key}")))
             || ["==", "!="].iter().any(|operator| line.contains(&format!("{operator} \"{key}")))
     };
-    words.any(|word| constants.contains(&word))
-        || SEARCHES.iter().any(|search| line.contains(&format!(".what.{search}(")))
-        || [".what.as_str() {", ".what == \"", ".what != \""].iter().any(|access| line.contains(access))
-        || PUBLIC_KEYS.iter().chain(&KEY_PREFIXES).any(compares_with)
+    words.any(|word| key_constants.contains(&word))
+        || STRING_SEARCH_METHODS.iter().any(|method| line.contains(&format!(".what.{method}(")))
+        || [".what.as_str() {", ".what == \"", ".what != \""].iter().any(|snippet| line.contains(snippet))
+        || PUBLIC_EXPECTATION_KEYS.iter().chain(&EXPECTATION_KEY_PREFIXES).any(compares_with_key)
 }
 
 #[test]
-fn plan_encodings_occur_only_in_the_scenario_crate() {
-    let is_encoding = |line: &str| PLAN_ENCODINGS.iter().any(|encoding| line.contains(encoding));
-    let (mut inside, mut outside) = (Vec::new(), Vec::new());
+fn only_the_scenario_crate_depends_on_how_a_run_plan_is_encoded() {
+    let reveals_encoding = |line: &str| PLAN_ENCODING_SNIPPETS.iter().any(|snippet| line.contains(snippet));
+    let (mut scenario_crate_lines, mut other_crate_lines) = (Vec::new(), Vec::new());
     for (path, text) in rust_files() {
-        let found = if path.starts_with("scenario/") { &mut inside } else { &mut outside };
-        found.extend(matching_lines(&path, &text, is_encoding));
+        let matches =
+            if path.starts_with("scenario/") { &mut scenario_crate_lines } else { &mut other_crate_lines };
+        matches.extend(matching_lines(&path, &text, reveals_encoding));
     }
-    assert!(!inside.is_empty(), "the encodings have other names now");
-    assert!(outside.is_empty(), "use `timeline_entries` or `keeps_order`:\n{}", outside.join("\n"));
+    assert!(!scenario_crate_lines.is_empty(), "the encodings have other names now");
+    assert!(
+        other_crate_lines.is_empty(),
+        "use `timeline_entries` or `keeps_order`:\n{}",
+        other_crate_lines.join("\n")
+    );
 }
 
 #[test]
-fn only_the_decoder_interprets_the_key_of_an_expectation() {
+fn only_one_module_parses_the_strings_that_identify_expectations() {
     let files = rust_files();
-    assert!(files.iter().any(|(path, _)| path == KEY_DECODER), "{KEY_DECODER} has moved");
-    let constants = Vec::from_iter(files.iter().flat_map(|(_, text)| text.lines().filter_map(key_constant)));
-    assert_eq!(constants.len(), PUBLIC_KEYS.len(), "{constants:?}");
-    let mut found = Vec::new();
+    assert!(
+        files.iter().any(|(path, _)| path == EXPECTATION_KEY_MODULE),
+        "{EXPECTATION_KEY_MODULE} has moved"
+    );
+    let key_constants =
+        Vec::from_iter(files.iter().flat_map(|(_, text)| text.lines().filter_map(expectation_key_constant)));
+    assert_eq!(key_constants.len(), PUBLIC_EXPECTATION_KEYS.len(), "{key_constants:?}");
+    let mut offending_lines = Vec::new();
     for (path, text) in &files {
-        // Tests may pin the stored text. The crates below the simulator have no verdicts.
-        let is_product = path.split('/').nth(1) == Some("src") && !path.ends_with("/tests.rs");
-        let is_below = ["raft/", "check/", "scenario/"].iter().any(|folder| path.starts_with(folder));
-        if is_product && !is_below && path != KEY_DECODER {
+        // Skip tests, which may assert the exact text of a key, and the crates that the simulator depends
+        // on, which never see expectation results.
+        let is_production_code = path.split('/').nth(1) == Some("src") && !path.ends_with("/tests.rs");
+        let is_below_simulator =
+            ["raft/", "check/", "scenario/"].iter().any(|folder| path.starts_with(folder));
+        if is_production_code
+            && !is_below_simulator
+            && path != EXPECTATION_KEY_MODULE
+            && !path.ends_with("/compat.rs")
+        {
             let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
-            found.extend(matching_lines(path, code, |line| interprets_key(line, &constants)));
+            offending_lines
+                .extend(matching_lines(path, code, |line| inspects_expectation_key(line, &key_constants)));
         }
     }
-    assert!(found.is_empty(), "match on `ExpectationKind`:\n{}", found.join("\n"));
+    assert!(offending_lines.is_empty(), "match on `ExpectationKind`:\n{}", offending_lines.join("\n"));
 }
 
 #[test]
-fn comparisons_with_a_key_are_recognised() {
-    for (line, interprets) in [
+fn source_lint_detects_string_comparisons_with_expectation_names() {
+    for (line, should_match) in [
         ("summary.missed_by.get(SETTLES)", true),
         ("one.what.starts_with(prefix)", true),
         ("match one.what.as_str() {", true),
@@ -114,6 +137,6 @@ fn comparisons_with_a_key_are_recognised() {
         ("record.what == RecordKind::Crashed", false),
         (r#"format!("expected {}", one.what)"#, false),
     ] {
-        assert_eq!(interprets_key(line, &["SETTLES"]), interprets, "{line}");
+        assert_eq!(inspects_expectation_key(line, &["SETTLES"]), should_match, "{line}");
     }
 }

@@ -6,10 +6,10 @@
 mod ci_steps;
 mod encodings;
 mod imports;
-mod names;
 mod pages;
+mod retired_names;
 mod sources;
 mod workflows;
 
 /// The root of the repository.
-const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
+const REPO_ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");

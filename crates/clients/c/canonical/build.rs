@@ -12,14 +12,16 @@ fn main() {
     let mut archiver = Command::new("ar");
     archiver.arg("crs").arg(out_dir.join("libserver.a"));
     for file_stem in ["heap", "words", "server"] {
-        let object = out_dir.join(file_stem).with_extension("o");
+        let object_file = out_dir.join(file_stem).with_extension("o");
         let mut compiler = Command::new("cc");
-        compiler.args(["-std=c11", "-O2", "-g", "-Wall", "-Wextra", "-pthread", "-c", "-o"]).arg(&object);
+        compiler
+            .args(["-std=c11", "-O2", "-g", "-Wall", "-Wextra", "-pthread", "-c", "-o"])
+            .arg(&object_file);
         let install_hint = "check that libraft is installed. On Debian: apt-get install libraft-dev";
-        run(compiler.arg(format!("src/{file_stem}.c")), install_hint);
-        archiver.arg(object);
+        run_or_panic(compiler.arg(format!("src/{file_stem}.c")), install_hint);
+        archiver.arg(object_file);
     }
-    run(&mut archiver, "cannot archive the object files");
+    run_or_panic(&mut archiver, "cannot archive the object files");
 
     println!("cargo:rustc-link-search=native={}", out_dir.display());
     println!("cargo:rustc-link-lib=static=server");
@@ -27,7 +29,7 @@ fn main() {
     println!("cargo:rerun-if-changed=src");
 }
 
-fn run(command: &mut Command, failure_hint: &str) {
+fn run_or_panic(command: &mut Command, failure_hint: &str) {
     let status = command.status().unwrap_or_else(|error| panic!("{command:?}: {error}"));
     assert!(status.success(), "{command:?} failed: {failure_hint}");
 }

@@ -8,15 +8,16 @@ use super::wire::{self, Frame, Request, Response};
 
 pub(crate) struct Client {
     pub(crate) addresses: Vec<SocketAddr>,
-    /// The index in `addresses` of the node to try first: after a success, the one that replied.
+    /// The position in `addresses` of the node to try first. After a successful request, this is the
+    /// node that replied.
     pub(crate) next_node: usize,
 }
 
 impl Client {
     pub(crate) fn call(&mut self, request: &Request) -> Result<Option<String>, String> {
-        let (start, is_read) = (Instant::now(), matches!(request, Request::Get(_) | Request::Status));
+        let (started_at, is_read) = (Instant::now(), matches!(request, Request::Get(_) | Request::Status));
         let mut last_refusal = None;
-        while start.elapsed() < wire::TIMEOUT {
+        while started_at.elapsed() < wire::TIMEOUT {
             let address = self.addresses[self.next_node];
             let mut leader = None;
             if let Ok(stream) = wire::connect(address) {
@@ -24,8 +25,8 @@ impl Client {
                 {
                     Ok(Response::Ok(value)) => return Ok(value),
                     Ok(Response::Error(reason)) => return Err(reason),
-                    Ok(Response::Retry { leader: hint, reason }) => {
-                        (leader, last_refusal) = (hint, Some(format!("{address}: {reason}")))
+                    Ok(Response::Retry { leader: leader_hint, reason }) => {
+                        (leader, last_refusal) = (leader_hint, Some(format!("{address}: {reason}")))
                     }
                     // A read changes nothing, so it is safe to retry. A write may already have been applied.
                     Err(_) if is_read => {}

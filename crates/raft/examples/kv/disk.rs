@@ -9,17 +9,18 @@ use whitewater_raft::service::{BoxError, Index, Saved, Storage, Update};
 
 use super::store::Put;
 
-const LOG: TableDefinition<Index, Vec<u8>> = TableDefinition::new("log");
-const STATE: TableDefinition<&str, Vec<u8>> = TableDefinition::new("state");
+const LOG_TABLE: TableDefinition<Index, Vec<u8>> = TableDefinition::new("log");
+const STATE_TABLE: TableDefinition<&str, Vec<u8>> = TableDefinition::new("state");
 
 pub(crate) struct Disk {
-    // Dropping a database waits for its transaction, so this field comes first.
+    // Declared before `database`, so that it is dropped first: dropping a database blocks until the
+    // open transaction ends.
     transaction: Option<WriteTransaction>,
     database: Database,
 }
 
 impl Disk {
-    /// Opens or creates the file, and locks it against other processes.
+    /// Opens or creates the database file, and locks the file against other processes.
     pub(crate) fn open(path: &Path) -> Result<Self, BoxError> {
         if !path.exists() {
             // A crash during creation must not leave a file that cannot be opened.
@@ -31,7 +32,7 @@ impl Disk {
             #[cfg(unix)]
             fs::File::open(folder)?.sync_all()?;
         }
-        // redb panics on some kinds of damage.
+        // redb panics on some corrupt files, so convert the panic into an error.
         let database =
             std::panic::catch_unwind(|| Database::open(path)).map_err(|_| "the file is damaged")??;
         Ok(Self { transaction: None, database })
@@ -52,14 +53,14 @@ impl Disk {
 impl Storage<Put> for Disk {
     fn load(&mut self) -> Result<Saved<Put>, BoxError> {
         let transaction = self.transaction()?;
-        let (state, mut saved) = (transaction.open_table(STATE)?, Saved::default());
-        if let Some(bytes) = state.get("hard_state")? {
+        let (state_table, mut saved) = (transaction.open_table(STATE_TABLE)?, Saved::default());
+        if let Some(bytes) = state_table.get("hard_state")? {
             saved.hard_state = from_bytes(&bytes.value())?;
         }
-        if let Some(bytes) = state.get("snapshot")? {
+        if let Some(bytes) = state_table.get("snapshot")? {
             saved.snapshot = Some(from_bytes(&bytes.value())?);
         }
-        for row in transaction.open_table(LOG)?.iter()? {
+        for row in transaction.open_table(LOG_TABLE)?.iter()? {
             let (index, bytes) = row?;
             saved.entries.push((index.value(), from_bytes(&bytes.value())?));
         }
@@ -68,19 +69,20 @@ impl Storage<Put> for Disk {
 
     fn write(&mut self, update: Update<'_, Put>) -> Result<(), BoxError> {
         let transaction = self.transaction()?;
-        let (mut state, mut log) = (transaction.open_table(STATE)?, transaction.open_table(LOG)?);
+        let (mut state_table, mut log_table) =
+            (transaction.open_table(STATE_TABLE)?, transaction.open_table(LOG_TABLE)?);
         if let Some(hard_state) = update.hard_state() {
-            state.insert("hard_state", to_stdvec(&hard_state)?)?;
+            state_table.insert("hard_state", to_stdvec(&hard_state)?)?;
         }
         if let Some(snapshot) = update.snapshot() {
-            state.insert("snapshot", to_stdvec(snapshot)?)?;
-            log.retain_in(..=snapshot.last_index, |_, _| false)?;
+            state_table.insert("snapshot", to_stdvec(snapshot)?)?;
+            log_table.retain_in(..=snapshot.last_index, |_, _| false)?;
         }
-        if let Some(from) = update.truncate_from() {
-            log.retain_in(from.., |_, _| false)?;
+        if let Some(from_index) = update.truncate_from() {
+            log_table.retain_in(from_index.., |_, _| false)?;
         }
         for (index, entry) in update.entries() {
-            log.insert(index, to_stdvec(entry)?)?;
+            log_table.insert(index, to_stdvec(entry)?)?;
         }
         Ok(())
     }

@@ -28,7 +28,7 @@ use self::disk::Disk;
 use self::store::Put;
 use self::wire::Request;
 
-/// The nodes that bootstrap the cluster. Later ones wait for `kv add`.
+/// The number of nodes that bootstrap the cluster. Other nodes must be added with `kv add`.
 const INITIAL_VOTERS: u8 = 3;
 
 /// A replicated key-value store.
@@ -76,18 +76,18 @@ enum Command {
 }
 
 impl Arguments {
-    fn node_id(&self, number: u8) -> Result<NodeId, String> {
-        let id = number.checked_sub(1).filter(|id| usize::from(*id) < self.addresses.len());
-        id.map(NodeId).ok_or(format!("node {number} has no address; see --addresses"))
+    fn node_id(&self, node_number: u8) -> Result<NodeId, String> {
+        let id = node_number.checked_sub(1).filter(|id| usize::from(*id) < self.addresses.len());
+        id.map(NodeId).ok_or(format!("node {node_number} has no address; see --addresses"))
     }
 
     fn serve<S: Storage<Put>>(
         &self,
-        number: u8,
+        node_number: u8,
         open_storage: fn(&Path) -> Result<S, BoxError>,
     ) -> Result<(), BoxError> {
         // All initial voters need an address.
-        let (id, _) = (self.node_id(number)?, self.node_id(INITIAL_VOTERS)?);
+        let (id, _) = (self.node_id(node_number)?, self.node_id(INITIAL_VOTERS)?);
         let address = self.addresses[usize::from(id.0)];
         let listener =
             TcpListener::bind(address).map_err(|error| format!("cannot listen on {address}: {error}"))?;
@@ -130,8 +130,8 @@ fn run<S: Storage<Put> + 'static>(open_storage: fn(&Path) -> Result<S, BoxError>
         Command::Status => println!("{}", client.call(&Request::Status)?.unwrap_or_default()),
         Command::Add { node } => {
             client.call(&Request::AddLearner(arguments.node_id(*node)?))?;
-            let promoted = client.call(&Request::Promote(arguments.node_id(*node)?));
-            promoted
+            let promote_result = client.call(&Request::Promote(arguments.node_id(*node)?));
+            promote_result
                 .map_err(|error| format!("node {node} was added as a learner, but not promoted: {error}"))?;
         }
         Command::Remove { node } => _ = client.call(&Request::Remove(arguments.node_id(*node)?))?,

@@ -28,33 +28,33 @@ pub(crate) fn run(
     listener: TcpListener,
     addresses: &[SocketAddr],
 ) -> Result<(), BoxError> {
-    let clock = Instant::now();
-    let mut raft = builder.start(clock.elapsed(), storage, Store::default())?;
-    let peers: Vec<_> = addresses.iter().copied().map(spawn_sender).collect();
+    let started_at = Instant::now();
+    let mut raft = builder.start(started_at.elapsed(), storage, Store::default())?;
+    let peer_senders: Vec<_> = addresses.iter().copied().map(spawn_sender).collect();
     let (inbox, inputs) = mpsc::sync_channel(QUEUE_LENGTH);
-    thread::spawn(move || accept(&listener, inbox));
-    let mut pending: BTreeMap<RequestId, (Request, Sender<Response>)> = BTreeMap::new();
+    thread::spawn(move || accept_connections(&listener, inbox));
+    let mut pending_requests: BTreeMap<RequestId, (Request, Sender<Response>)> = BTreeMap::new();
     loop {
         // The requests of one batch share an fsync.
-        let first = inputs.recv_timeout(raft.deadline().saturating_sub(clock.elapsed()));
-        for (frame, client) in first.into_iter().chain(inputs.try_iter().take(QUEUE_LENGTH)) {
+        let first_input = inputs.recv_timeout(raft.deadline().saturating_sub(started_at.elapsed()));
+        for (frame, response_sender) in first_input.into_iter().chain(inputs.try_iter().take(QUEUE_LENGTH)) {
             let result = match frame {
-                Frame::Raft(envelope) => raft.receive(clock.elapsed(), envelope),
-                Frame::Client(request) => submit(&mut raft, clock.elapsed(), &request)
-                    .map(|id| _ = pending.insert(id, (request, client.clone()))),
+                Frame::Raft(envelope) => raft.receive(started_at.elapsed(), envelope),
+                Frame::Client(request) => submit(&mut raft, started_at.elapsed(), &request)
+                    .map(|id| _ = pending_requests.insert(id, (request, response_sender.clone()))),
             };
             match result {
                 Err(error) if error.is_fatal() => return Err(error.into()),
-                Err(error) => _ = client.send(error_response(&error, raft.leader())),
+                Err(error) => _ = response_sender.send(error_response(&error, raft.leader())),
                 Ok(()) => {}
             }
         }
-        raft.tick(clock.elapsed())?;
+        raft.tick(started_at.elapsed())?;
         while let Some(output) = raft.poll()? {
             let (id, error) = match output {
                 Output::Send(envelope) => {
                     // Raft tolerates lost messages, so a full queue drops them.
-                    _ = peers.get(usize::from(envelope.to().0)).map(|peer| peer.try_send(envelope));
+                    _ = peer_senders.get(usize::from(envelope.to().0)).map(|peer| peer.try_send(envelope));
                     continue;
                 }
                 Output::Applied { request, .. } | Output::Readable { request } | Output::Done { request } => {
@@ -63,9 +63,10 @@ pub(crate) fn run(
                 Output::Failed { request, error } => (request, Some(error)),
                 _ => continue,
             };
-            if let Some((request, client)) = pending.remove(&id) {
-                let success = || Response::Ok(response_value(&raft, &request));
-                _ = client.send(error.map_or_else(success, |error| error_response(&error, raft.leader())));
+            if let Some((request, response_sender)) = pending_requests.remove(&id) {
+                let success_response = || Response::Ok(response_value(&raft, &request));
+                _ = response_sender
+                    .send(error.map_or_else(success_response, |error| error_response(&error, raft.leader())));
             }
         }
     }
@@ -122,10 +123,11 @@ fn error_response(error: &Error, leader: Option<NodeId>) -> Response {
     }
 }
 
-fn accept(listener: &TcpListener, inbox: SyncSender<Input>) {
+fn accept_connections(listener: &TcpListener, inbox: SyncSender<Input>) {
     let inbox = Arc::new(inbox);
     for stream in listener.incoming().flatten() {
-        // Each connection thread holds a clone of the `Arc`, so its count limits the connections.
+        // Each connection thread holds a clone of the `Arc`, so the reference count tracks the number of
+        // open connections.
         if Arc::strong_count(&inbox) <= MAX_CONNECTIONS {
             let inbox = Arc::clone(&inbox);
             thread::spawn(move || serve_connection(&stream, &inbox));
@@ -137,11 +139,11 @@ fn accept(listener: &TcpListener, inbox: SyncSender<Input>) {
 fn serve_connection(stream: &TcpStream, inbox: &SyncSender<Input>) -> io::Result<()> {
     wire::configure(stream)?;
     loop {
-        let (frame, (client, response)) = (wire::read(stream)?, mpsc::channel());
+        let (frame, (response_sender, response_receiver)) = (wire::read(stream)?, mpsc::channel());
         let is_request = matches!(frame, Frame::Client(_));
-        inbox.send((frame, client)).map_err(io::Error::other)?;
+        inbox.send((frame, response_sender)).map_err(io::Error::other)?;
         if is_request {
-            wire::write(stream, &response.recv_timeout(wire::TIMEOUT).map_err(io::Error::other)?)?;
+            wire::write(stream, &response_receiver.recv_timeout(wire::TIMEOUT).map_err(io::Error::other)?)?;
         }
     }
 }
@@ -150,17 +152,18 @@ fn serve_connection(stream: &TcpStream, inbox: &SyncSender<Input>) -> io::Result
 fn spawn_sender(address: SocketAddr) -> SyncSender<Envelope<Put>> {
     let (sender, envelopes) = mpsc::sync_channel(QUEUE_LENGTH);
     thread::spawn(move || {
-        while let Ok(first) = envelopes.recv() {
+        while let Ok(first_envelope) = envelopes.recv() {
             let Ok(stream) = wire::connect(address) else {
                 // The peer is unreachable. Drop the backlog: Raft resends whatever is still needed.
                 envelopes.try_iter().for_each(drop);
                 continue;
             };
-            // An idle connection is closed here before the peer closes it, which would lose the next message.
-            let remaining = std::iter::from_fn(|| envelopes.recv_timeout(wire::TIMEOUT / 2).ok());
-            _ = [first]
+            // Close an idle connection before the peer's read timeout does. A message written to a
+            // connection that the peer has closed would be lost.
+            let later_envelopes = std::iter::from_fn(|| envelopes.recv_timeout(wire::TIMEOUT / 2).ok());
+            _ = [first_envelope]
                 .into_iter()
-                .chain(remaining)
+                .chain(later_envelopes)
                 .try_for_each(|envelope| wire::write(&stream, &Frame::Raft(envelope)));
         }
     });

@@ -13,7 +13,7 @@ use super::store::Put;
 /// The max combined size of a key and its value.
 pub(crate) const MAX_PUT_BYTES: usize = 64 << 10;
 
-/// Enough for a message with 64 of the largest entries, or with a snapshot chunk.
+/// The max frame size. It fits a message with 64 entries of the max size, or with a snapshot chunk.
 const MAX_FRAME_BYTES: usize = 5 << 20;
 
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(10);
@@ -63,9 +63,9 @@ pub(crate) fn write(mut stream: &TcpStream, value: &impl Serialize) -> io::Resul
 }
 
 pub(crate) fn read<T: DeserializeOwned>(mut stream: &TcpStream) -> io::Result<T> {
-    let mut length = [0; 4];
-    stream.read_exact(&mut length)?;
-    let length = u32::from_be_bytes(length) as usize;
+    let mut length_bytes = [0; 4];
+    stream.read_exact(&mut length_bytes)?;
+    let length = u32::from_be_bytes(length_bytes) as usize;
     if length > MAX_FRAME_BYTES {
         return Err(io::Error::other(format!(
             "a frame of {length} bytes exceeds the limit of {MAX_FRAME_BYTES}"

@@ -21,6 +21,6 @@ pub fn is_in_touch(last_contact: Time, now: Time, timeout: Time) -> bool {
 
 /// §6.2, CheckQuorum: a leader remains leader only while a majority is active.
 #[must_use]
-pub fn leads_on(active_voters: usize, voters: usize) -> bool {
-    active_voters >= quorum::majority(voters)
+pub fn leads_on(active_voter_count: usize, voter_count: usize) -> bool {
+    active_voter_count >= quorum::majority(voter_count)
 }

@@ -17,8 +17,8 @@ pub fn may_change<C>(state: &State<C>) -> bool {
 
 /// §4.2.1: a learner may be promoted when it has all committed entries. Otherwise it could stall commits.
 #[must_use]
-pub fn has_caught_up(learner: &Progress, commit_index: Index) -> bool {
-    learner.match_index >= commit_index
+pub fn has_caught_up(learner_progress: &Progress, commit_index: Index) -> bool {
+    learner_progress.match_index >= commit_index
 }
 
 /// §6: the voter sets that each need a majority: the voters and, in a joint configuration, the old voters.
@@ -43,7 +43,7 @@ pub fn retires<C>(state: &State<C>) -> bool {
 
 /// §6: a configuration is rolled back if its entry is removed from the log.
 #[must_use]
-pub fn takes_back<C>(_state: &State<C>, _from: Index) -> bool {
+pub fn takes_back<C>(_state: &State<C>, _from_index: Index) -> bool {
     true
 }
 
@@ -60,7 +60,8 @@ pub fn may_stand<C>(state: &State<C>, configs_since_commit: &[IndexedMembers]) -
     configs_since_commit.iter().any(|config| config.members.is_voter(state.id))
 }
 
-/// thesis §4.1: until the final configuration is committed, a new leader may overwrite it.
+/// A membership change is complete once its final (non-joint) configuration is committed. Until
+/// then, a new leader may overwrite that configuration (thesis §4.1).
 pub(super) fn change_is_complete<C>(state: &State<C>) -> bool {
     state.members_since <= state.commit_index && !state.members.is_joint()
 }

@@ -43,18 +43,18 @@ pub struct View<'a, C> {
     pub durable_index: Index,
 }
 
-/// How the entries of an AppendEntries change the log.
+/// The change that an AppendEntries makes to a follower's log: which entries are written, and where.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Splice {
     /// The first index that changes. It is above the snapshot and at most one past the end of the log.
     pub from: Index,
     /// The number of entries at the start of the message that the log already has.
     pub skip: usize,
-    /// Whether the entries after the new ones stay. Figure 2 deletes them.
+    /// Whether existing log entries after the new ones are kept. The paper deletes them (figure 2).
     pub keep_tail: bool,
 }
 
-/// What a leader does after a rejection.
+/// A leader's response to a rejected AppendEntries: how far it backtracks nextIndex.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BackUp {
     /// The new nextIndex for the node that rejected.
@@ -157,7 +157,7 @@ pub struct Rules<C> {
     pub retires: fn(&State<C>) -> bool,
     /// Returns true if the configurations from this index on are rolled back when their entries are replaced.
     pub takes_back: fn(&State<C>, Index) -> bool,
-    /// Returns the active configuration among these, which are in log order.
+    /// Returns the active configuration, given the node's known configurations in log order.
     pub in_force: fn(&State<C>, &[IndexedMembers]) -> IndexedMembers,
     /// Returns true if a node may start an election. The second argument is the last configuration that
     /// it knows to be committed, and all later ones.
@@ -276,8 +276,11 @@ pub fn grant_vote<C>(view: &View<'_, C>) -> bool {
 pub fn log_up_to_date<C>(view: &View<'_, C>) -> bool {
     let log = &view.state.log;
     // Tuples compare lexicographically: by last term first, then by length.
-    let own_log = (log.last_term(), log.last_index());
-    view.message.body.candidate_log().is_some_and(|candidate| candidate >= own_log)
+    let own_last_entry = (log.last_term(), log.last_index());
+    view.message
+        .body
+        .candidate_log()
+        .is_some_and(|candidate_last_entry| candidate_last_entry >= own_last_entry)
 }
 
 /// §5.2: a candidate counts the nodes that voted for it in its current term, each of them once.
@@ -315,8 +318,12 @@ pub fn splice<C>(view: &View<'_, C>) -> Option<Splice> {
     let has_entry =
         |(index, term): (Index, Term)| index <= snapshot_index || log.term_at(index) == Some(term);
     let terms = entries.iter().map(|entry| entry.term);
-    let skip = (prev_log_index + 1..).zip(terms).position(|entry| !has_entry(entry))?;
-    Some(Splice { from: prev_log_index + 1 + skip as Index, skip, keep_tail: false })
+    let existing_count = (prev_log_index + 1..).zip(terms).position(|entry| !has_entry(entry))?;
+    Some(Splice {
+        from: prev_log_index + 1 + existing_count as Index,
+        skip: existing_count,
+        keep_tail: false,
+    })
 }
 
 /// Figure 2, AppendEntries: a follower adopts the leader's commit index only up to the last entry that
@@ -379,15 +386,15 @@ pub fn back_up<C>(view: &View<'_, C>) -> BackUp {
     else {
         return BackUp { next_index, cut_log_to: None };
     };
-    let last_common = conflict_term.and_then(|term| view.state.log.last_index_of(term));
-    let hint = match last_common {
+    let last_index_of_conflict_term = conflict_term.and_then(|term| view.state.log.last_index_of(term));
+    let next_index_hint = match last_index_of_conflict_term {
         // The leader also has entries of the conflicting term, so the logs may match up to its last one.
         Some(index) if index < prev_log_index => index + 1,
         // Otherwise skip the whole conflicting term, or go to the end of the follower's log.
         Some(_) | None => conflict_index,
     };
     // Clamp the hint: the retry must start before the rejected request, but after matchIndex.
-    BackUp { next_index: hint.min(prev_log_index).max(match_index + 1), cut_log_to: None }
+    BackUp { next_index: next_index_hint.min(prev_log_index).max(match_index + 1), cut_log_to: None }
 }
 
 /// §5.2: a node resets its election timer when it hears from the current leader or grants a vote.

@@ -7,7 +7,7 @@ use crate::message::{Body, Extension};
 use crate::state::State;
 use crate::types::NodeId;
 
-/// Clock drift is given in percent.
+/// The denominator for clock drift, which is given in percent.
 const PERCENT: u64 = 100;
 
 /// §6.4.1: a restarted node assumes recent leader contact if leases are enabled. It may have confirmed
@@ -45,7 +45,8 @@ pub(super) fn counts_for_reads(_members: &Members, voters: NodeSet, node: NodeId
     voters.contains(node)
 }
 
-/// thesis §6.4.1: a reply may answer any copy of the heartbeat, so the lease starts with the first.
-pub(super) fn round_start(first_sent: Time, _resent: Time) -> Time {
-    first_sent
+/// A lease starts when the heartbeat was first sent, not when it was resent, because a reply may
+/// answer any copy of the heartbeat (thesis §6.4.1).
+pub(super) fn round_start(first_sent_at: Time, _resent_at: Time) -> Time {
+    first_sent_at
 }

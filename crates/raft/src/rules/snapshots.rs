@@ -9,7 +9,7 @@ use crate::types::Index;
 /// How a snapshot from a leader changes the log (§7).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Install {
-    /// Whether the entries after the snapshot stay.
+    /// Whether the log entries after the snapshot's last index are kept.
     pub keep_tail: bool,
 }
 
@@ -27,9 +27,11 @@ pub fn install<C>(view: &View<'_, C>) -> Option<Install> {
 
 /// Figure 13: returns the number of chunks received. Chunks of a different snapshot do not count.
 #[must_use]
-pub fn arrived<C>(view: &View<'_, C>, partial: Option<&PartialSnapshot>) -> u32 {
+pub fn arrived<C>(view: &View<'_, C>, partial_snapshot: Option<&PartialSnapshot>) -> u32 {
     let Body::InstallSnapshot(snapshot) = view.message.body else { return 0 };
-    partial.filter(|partial| partial.snapshot == snapshot).map_or(0, |partial| partial.arrived)
+    partial_snapshot
+        .filter(|partial_snapshot| partial_snapshot.snapshot == snapshot)
+        .map_or(0, |partial_snapshot| partial_snapshot.arrived)
 }
 
 /// Figure 13: the leader resumes at the chunk that the follower reports. A lower number than before

@@ -7,8 +7,8 @@ use crate::types::Index;
 
 /// §3.10: the transfer target must have the leader's whole log, or it might not be elected.
 #[must_use]
-pub fn may_take_over(target: &Progress, last_index: Index) -> bool {
-    target.match_index == last_index
+pub fn may_take_over(target_progress: &Progress, last_index: Index) -> bool {
+    target_progress.match_index == last_index
 }
 
 /// §3.10: a transfer that takes longer than an election timeout has failed.

@@ -11,7 +11,7 @@ use crate::message::Message;
 use crate::node::Node;
 use crate::service::envelope::Envelope;
 use crate::service::error::Error;
-use crate::service::snapshots::{Chunk, Snapshots};
+use crate::service::snapshots::{SnapshotChunk, SnapshotStore};
 use crate::service::storage::{LogEntry, Payload, Storage, Update, checksum};
 use crate::service::{Output, RequestId, StateMachine};
 use crate::types::{Index, NodeId, Refused, Role, Snapshot};
@@ -21,24 +21,24 @@ use crate::types::{Index, NodeId, Refused, Role, Snapshot};
 pub(super) struct Timers {
     pub(super) now: Time,
     pub(super) deadline: Time,
-    heartbeat: Time,
-    election_timeout: (Time, Time),
+    heartbeat_interval: Time,
+    election_timeout_range: (Time, Time),
     rng_state: u64,
 }
 
 impl Timers {
-    pub(super) fn new(now: Time, heartbeat: Time, features: &Features, seed: u64) -> Self {
-        let election_timeout = (features.election_timeout_min, features.election_timeout_max);
-        Self { now, deadline: now, heartbeat, election_timeout, rng_state: seed }
+    pub(super) fn new(now: Time, heartbeat_interval: Time, features: &Features, seed: u64) -> Self {
+        let election_timeout_range = (features.election_timeout_min, features.election_timeout_max);
+        Self { now, deadline: now, heartbeat_interval, election_timeout_range, rng_state: seed }
     }
 
     /// Draws a random election timeout with SplitMix64, mixing the current time into its state.
     fn draw_election_timeout(&mut self) -> Time {
         self.rng_state = self.rng_state.wrapping_add(0x9e37_79b9_7f4a_7c15).wrapping_add(self.now);
-        let z = (self.rng_state ^ self.rng_state >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        let z = (z ^ z >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
-        let (min, max) = self.election_timeout;
-        min + (z ^ z >> 31) % (max - min + 1)
+        let mixed = (self.rng_state ^ self.rng_state >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        let mixed = (mixed ^ mixed >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
+        let (min, max) = self.election_timeout_range;
+        min + (mixed ^ mixed >> 31) % (max - min + 1)
     }
 }
 
@@ -48,19 +48,19 @@ pub(super) struct Driver<M: StateMachine, S> {
     pub(super) storage: S,
     pub(super) state_machine: M,
     pub(super) timers: Timers,
-    pub(super) snapshots: Snapshots,
+    pub(super) snapshots: SnapshotStore,
     pub(super) outputs: VecDeque<Output<M::Command, M::Output>>,
-    /// The leader's writes that wait for a sync, by their last index.
-    pub(super) unsynced: VecDeque<Index>,
-    is_dirty: bool,
+    /// The last log index of each of the leader's writes that await an fsync.
+    pub(super) unsynced_indexes: VecDeque<Index>,
+    has_unsynced_writes: bool,
     /// The commit index before this step.
     commit_index: Index,
     /// The pending proposals, in log order.
     pub(super) proposals: VecDeque<(Index, RequestId)>,
-    pub(super) changes: Vec<(Members, RequestId)>,
-    pub(super) transfer: Option<RequestId>,
+    pub(super) membership_changes: Vec<(Members, RequestId)>,
+    pub(super) transfer_request: Option<RequestId>,
     /// The result of the last applied command.
-    last_result: Option<M::Output>,
+    last_apply_result: Option<M::Output>,
     /// A fatal error. Once it is set, the node finishes its step, but no effect becomes visible.
     fatal_error: Option<Error>,
 }
@@ -71,7 +71,7 @@ impl<M: StateMachine, S: Storage<M::Command>> Driver<M, S> {
         storage: S,
         state_machine: M,
         timers: Timers,
-        snapshots: Snapshots,
+        snapshots: SnapshotStore,
     ) -> Self {
         Self {
             id,
@@ -80,13 +80,13 @@ impl<M: StateMachine, S: Storage<M::Command>> Driver<M, S> {
             timers,
             snapshots,
             outputs: VecDeque::new(),
-            unsynced: VecDeque::new(),
-            is_dirty: false,
+            unsynced_indexes: VecDeque::new(),
+            has_unsynced_writes: false,
             commit_index: 0,
             proposals: VecDeque::new(),
-            changes: Vec::new(),
-            transfer: None,
-            last_result: None,
+            membership_changes: Vec::new(),
+            transfer_request: None,
+            last_apply_result: None,
             fatal_error: None,
         }
     }
@@ -104,15 +104,17 @@ impl<M: StateMachine, S: Storage<M::Command>> Driver<M, S> {
         self.commit_index = node.commit_index();
         let (is_leader, outputs) = (node.role() == Role::Leader, &mut self.outputs);
         let outcome_unknown = |request| Output::Failed { request, error: Error::OutcomeUnknown };
-        self.changes.retain(|&(members, request)| {
-            // A leader that has committed its own removal no longer leads.
+        self.membership_changes.retain(|&(members, request)| {
+            // Check for completion first: a leader that commits its own removal steps down, but its
+            // membership change has succeeded.
             let is_done = node.committed_members() == Some(&members);
             if is_done || !is_leader {
                 outputs.push_back(if is_done { Output::Done { request } } else { outcome_unknown(request) });
             }
             !is_done && is_leader
         });
-        // The next leader may commit or overwrite these entries, so their outcome is unknown.
+        // After a step-down, the next leader may commit or overwrite the pending proposals, so their
+        // outcome is unknown.
         if !is_leader && !self.proposals.is_empty() {
             outputs.extend(self.proposals.drain(..).map(|(_, request)| outcome_unknown(request)));
         }
@@ -125,27 +127,30 @@ impl<M: StateMachine, S: Storage<M::Command>> Driver<M, S> {
 impl<M: StateMachine, S: Storage<M::Command>> Effects<Payload<M::Command>> for Driver<M, S> {
     fn write(&mut self, Record { hard_state, snapshot, suffix }: Record<'_, Payload<M::Command>>) {
         // Committed entries are never overwritten unless some node has lost its stored state.
-        if let Some(from) = suffix.map(|suffix| suffix.from).filter(|from| *from <= self.commit_index) {
-            self.fatal_error.get_or_insert(Error::Diverged(from));
+        if let Some(from_index) =
+            suffix.map(|suffix| suffix.from).filter(|from_index| *from_index <= self.commit_index)
+        {
+            self.fatal_error.get_or_insert(Error::Diverged(from_index));
         }
         if self.fatal_error.is_none() {
-            let snapshot = snapshot.and_then(|metadata| self.snapshots.retain_current(self.id, metadata));
+            let snapshot =
+                snapshot.and_then(|metadata| self.snapshots.retain_current_snapshot(self.id, metadata));
             self.fatal_error =
                 self.storage.write(Update { hard_state, snapshot, suffix }).err().map(Error::Storage);
-            self.is_dirty = true;
+            self.has_unsynced_writes = true;
         }
     }
 
     fn sync(&mut self) {
         // Skip the fsync if an earlier one has already covered all writes.
-        if self.fatal_error.is_none() && core::mem::take(&mut self.is_dirty) {
+        if self.fatal_error.is_none() && core::mem::take(&mut self.has_unsynced_writes) {
             self.fatal_error = self.storage.sync().err().map(Error::Storage);
         }
     }
 
-    fn sync_async(&mut self, up_to: Index) {
+    fn sync_async(&mut self, last_index: Index) {
         // Defer the fsync to `Raft::poll`, so that a batch of proposals shares it.
-        self.unsynced.push_back(up_to);
+        self.unsynced_indexes.push_back(last_index);
     }
 
     fn send(&mut self, to: NodeId, message: Message<'_, Payload<M::Command>>) {
@@ -156,30 +161,31 @@ impl<M: StateMachine, S: Storage<M::Command>> Effects<Payload<M::Command>> for D
     fn set_timer(&mut self, timer: Timer, _: Reason) {
         let delay = match timer {
             Timer::Election => self.timers.draw_election_timeout(),
-            Timer::Heartbeat => self.timers.heartbeat,
+            Timer::Heartbeat => self.timers.heartbeat_interval,
         };
         self.timers.deadline = self.timers.now.saturating_add(delay);
     }
 
-    /// The node sets the other timer in the same step, which replaces this one.
+    /// Does nothing. The driver keeps a single deadline, and the node overwrites it in the same step by
+    /// setting the other timer.
     fn cancel_timer(&mut self, _: Timer) {}
 
-    fn apply(&mut self, first: Index, entries: &[LogEntry<M::Command>]) {
+    fn apply(&mut self, first_index: Index, entries: &[LogEntry<M::Command>]) {
         // After a fatal error, memory and storage may differ, so the state machine must not advance.
-        for (index, entry) in (first..).zip(entries).filter(|_| self.fatal_error.is_none()) {
+        for (index, entry) in (first_index..).zip(entries).filter(|_| self.fatal_error.is_none()) {
             // No-ops and configurations are internal to Raft, and never reach the state machine.
             if let Some(Payload::Command(command)) = &entry.command {
-                self.last_result = Some(self.state_machine.apply(index, command));
+                self.last_apply_result = Some(self.state_machine.apply(index, command));
             }
         }
     }
 
     fn reply(&mut self, index: Index, _: &Payload<M::Command>) {
-        // Proposals are applied in log order, so only the oldest can match. A configuration entry
-        // matches none.
+        // Proposals are applied in log order, so only the oldest pending proposal can have this index.
+        // A configuration entry matches no proposal.
         if let Some(&(_, request)) =
             self.proposals.front().filter(|(proposed_index, _)| *proposed_index == index)
-            && let Some(result) = self.last_result.take()
+            && let Some(result) = self.last_apply_result.take()
         {
             self.proposals.pop_front();
             self.outputs.push_back(Output::Applied { request, index, result });
@@ -190,12 +196,12 @@ impl<M: StateMachine, S: Storage<M::Command>> Effects<Payload<M::Command>> for D
         let request = RequestId(token);
         self.outputs.push_back(match outcome {
             Ok(_) => Output::Readable { request },
-            Err(refused) => Output::Failed { request, error: refused.into() },
+            Err(refusal) => Output::Failed { request, error: refusal.into() },
         });
     }
 
     fn transferred(&mut self, _: NodeId, succeeded: bool) {
-        self.outputs.extend(self.transfer.take().map(|request| match succeeded {
+        self.outputs.extend(self.transfer_request.take().map(|request| match succeeded {
             true => Output::Done { request },
             false => Output::Failed { request, error: Error::TransferAborted },
         }));
@@ -215,17 +221,17 @@ impl<M: StateMachine, S: Storage<M::Command>> Effects<Payload<M::Command>> for D
     }
 
     fn snapshot_with(&mut self, members: &Members) -> u64 {
-        let chunk = Chunk { members: *members, data: self.state_machine.snapshot() };
-        checksum(&self.snapshots.current.insert(chunk).data)
+        let chunk = SnapshotChunk { members: *members, data: self.state_machine.snapshot() };
+        checksum(&self.snapshots.current_chunk.insert(chunk).data)
     }
 
     fn members_of(&self, metadata: &Snapshot) -> Option<Members> {
-        self.snapshots.get(metadata).map(|saved| saved.members)
+        self.snapshots.get(metadata).map(|saved_snapshot| saved_snapshot.members)
     }
 
     fn restore(&mut self, metadata: &Snapshot) {
-        if let Some(saved) = self.snapshots.get(metadata).filter(|_| self.fatal_error.is_none()) {
-            self.fatal_error = self.state_machine.restore(&saved.data).err().map(Error::Restore);
+        if let Some(saved_snapshot) = self.snapshots.get(metadata).filter(|_| self.fatal_error.is_none()) {
+            self.fatal_error = self.state_machine.restore(&saved_snapshot.data).err().map(Error::Restore);
         }
     }
 
@@ -234,6 +240,6 @@ impl<M: StateMachine, S: Storage<M::Command>> Effects<Payload<M::Command>> for D
     }
 
     fn keep_piece_of(&mut self, _: &Snapshot, chunk_index: u32, chunk_count: u32) {
-        self.snapshots.assemble(chunk_index, chunk_count);
+        self.snapshots.append_chunk(chunk_index, chunk_count);
     }
 }

@@ -1,10 +1,10 @@
-//! Messages that own their contents.
+//! Owned Raft messages with their sender and recipient, for sending over a network.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 use crate::message::{Body, Extension, Message, Verdict};
-use crate::service::snapshots::Chunk;
+use crate::service::snapshots::SnapshotChunk;
 use crate::service::storage::{LogEntry, Payload};
 use crate::types::{Index, NodeId, Snapshot, Term};
 
@@ -15,15 +15,15 @@ pub struct Envelope<C> {
     from: NodeId,
     to: NodeId,
     term: Term,
-    content: Content<C>,
+    content: OwnedBody<C>,
     /// The snapshot data, if the message is an InstallSnapshot or a chunk.
-    pub(super) chunk: Option<Box<Chunk>>,
+    pub(super) chunk: Option<Box<SnapshotChunk>>,
 }
 
 /// An owned version of [`Body`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-enum Content<C> {
+enum OwnedBody<C> {
     RequestVote {
         last_log_index: Index,
         last_log_term: Term,
@@ -47,24 +47,24 @@ impl<C: Clone> Envelope<C> {
         from: NodeId,
         to: NodeId,
         message: Message<'_, Payload<C>>,
-        chunk: Option<Box<Chunk>>,
+        chunk: Option<Box<SnapshotChunk>>,
     ) -> Self {
         let content = match message.body {
             Body::RequestVote { last_log_index, last_log_term } => {
-                Content::RequestVote { last_log_index, last_log_term }
+                OwnedBody::RequestVote { last_log_index, last_log_term }
             }
-            Body::RequestVoteReply { granted } => Content::RequestVoteReply { granted },
+            Body::RequestVoteReply { granted } => OwnedBody::RequestVoteReply { granted },
             Body::AppendEntries { prev_log_index, prev_log_term, entries, leader_commit } => {
-                Content::AppendEntries {
+                OwnedBody::AppendEntries {
                     prev_log_index,
                     prev_log_term,
                     entries: entries.to_vec(),
                     leader_commit,
                 }
             }
-            Body::AppendEntriesReply(verdict) => Content::AppendEntriesReply(verdict),
-            Body::InstallSnapshot(snapshot) => Content::InstallSnapshot(snapshot),
-            Body::Extension(extension) => Content::Extension(extension),
+            Body::AppendEntriesReply(verdict) => OwnedBody::AppendEntriesReply(verdict),
+            Body::InstallSnapshot(snapshot) => OwnedBody::InstallSnapshot(snapshot),
+            Body::Extension(extension) => OwnedBody::Extension(extension),
         };
         Self { from, to, term: message.term, content, chunk }
     }
@@ -77,7 +77,7 @@ impl<C> Envelope<C> {
         self.from
     }
 
-    /// The node to deliver it to.
+    /// The recipient of the message.
     #[must_use]
     pub fn to(&self) -> NodeId {
         self.to
@@ -87,16 +87,16 @@ impl<C> Envelope<C> {
     #[must_use]
     pub fn message(&self) -> Message<'_, Payload<C>> {
         let body = match self.content {
-            Content::RequestVote { last_log_index, last_log_term } => {
+            OwnedBody::RequestVote { last_log_index, last_log_term } => {
                 Body::RequestVote { last_log_index, last_log_term }
             }
-            Content::RequestVoteReply { granted } => Body::RequestVoteReply { granted },
-            Content::AppendEntries { prev_log_index, prev_log_term, ref entries, leader_commit } => {
+            OwnedBody::RequestVoteReply { granted } => Body::RequestVoteReply { granted },
+            OwnedBody::AppendEntries { prev_log_index, prev_log_term, ref entries, leader_commit } => {
                 Body::AppendEntries { prev_log_index, prev_log_term, entries, leader_commit }
             }
-            Content::AppendEntriesReply(verdict) => Body::AppendEntriesReply(verdict),
-            Content::InstallSnapshot(snapshot) => Body::InstallSnapshot(snapshot),
-            Content::Extension(extension) => Body::Extension(extension),
+            OwnedBody::AppendEntriesReply(verdict) => Body::AppendEntriesReply(verdict),
+            OwnedBody::InstallSnapshot(snapshot) => Body::InstallSnapshot(snapshot),
+            OwnedBody::Extension(extension) => Body::Extension(extension),
         };
         Message { term: self.term, body }
     }

@@ -19,7 +19,7 @@ pub enum Error {
     Invalid(String),
     /// `now` is earlier than in a previous call. The call had no effect.
     ClockWentBack {
-        /// The difference.
+        /// How far the clock went back.
         by: Duration,
     },
     /// Only the leader accepts requests. The request had no effect, so it can be retried.

@@ -88,7 +88,7 @@ pub enum Output<C, R> {
     Applied {
         /// What [`Raft::propose`] returned.
         request: RequestId,
-        /// The index of its entry.
+        /// The log index of the command.
         index: Index,
         /// What the state machine returned.
         result: R,
@@ -105,7 +105,7 @@ pub enum Output<C, R> {
     },
     /// A request has failed, or its outcome is [unknown](Error::OutcomeUnknown).
     Failed {
-        /// The request.
+        /// The ID of the request that failed.
         request: RequestId,
         /// The reason, which is never fatal.
         error: Error,
@@ -156,16 +156,16 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
         self.step(now, |node, driver| {
             // The node sees only snapshot metadata, so hand the data to the driver for this step.
             if let Some(chunk) = envelope.chunk.take() {
-                driver.snapshots.current = Some(*chunk);
+                driver.snapshots.current_chunk = Some(*chunk);
             }
             let message = envelope.message();
-            // A joining node starts as a learner, so a vote request to an empty node means that it has
-            // lost its storage. It may have voted before, so it must not vote now.
-            let is_new = || node.log().last_index() == 0 && node.state().members.voters.is_empty();
-            if message.body.candidate_log().is_some() && is_new() {
+            // A joining node starts as a learner and is not asked for votes. So an empty node that is
+            // asked has lost its storage. It may have voted before, and must not vote again.
+            let is_empty_node = || node.log().last_index() == 0 && node.state().members.voters.is_empty();
+            if message.body.candidate_log().is_some() && is_empty_node() {
                 return;
             }
-            if driver.snapshots.accepts(&message.body, node.snapshot_transfers.incoming) {
+            if driver.snapshots.accepts_message(&message.body, node.snapshot_transfers.incoming) {
                 node.receive(envelope.from(), message, driver);
             } else {
                 // Discard the partial snapshot. The leader resends the chunk and learns that it must start over.
@@ -180,7 +180,7 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
     ///
     /// [`Error::NotLeader`], also during a leadership transfer.
     pub fn propose(&mut self, now: Duration, command: M::Command) -> Result<RequestId, Error> {
-        self.request(now, |node, driver, request| {
+        self.submit_request(now, |node, driver, request| {
             let index = node.request(Payload::Command(command), driver)?;
             driver.proposals.push_back((index, request));
             Ok(())
@@ -193,7 +193,7 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
     ///
     /// [`Error::NotLeader`].
     pub fn read(&mut self, now: Duration) -> Result<RequestId, Error> {
-        self.request(now, |node, driver, request| Ok(node.read(request.0, driver)?))
+        self.submit_request(now, |node, driver, request| Ok(node.read(request.0, driver)?))
     }
 
     /// Replaces the configuration. [`Output::Done`] or [`Output::Failed`] follows. A new node must be a learner and catch
@@ -209,10 +209,10 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
         learners: impl IntoIterator<Item = NodeId>,
     ) -> Result<RequestId, Error> {
         let (voters, learners) = (NodeSet::from_iter(voters), NodeSet::from_iter(learners));
-        self.request(now, |node, driver, request| {
+        self.submit_request(now, |node, driver, request| {
             let members = node.state().members.all_nodes();
-            // Only the leader checks this. Other nodes may have a stale configuration, and return
-            // `NotLeader` below.
+            // Only the leader checks that new voters are already members. Other nodes may have a stale
+            // configuration, and return `NotLeader` below.
             if let Some(non_member) =
                 voters.iter().find(|voter| node.role() == Role::Leader && !members.contains(*voter))
             {
@@ -221,7 +221,7 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
                 )));
             }
             node.change_members(voters, learners, driver)?;
-            driver.changes.push((Members { voters, learners, ..Members::default() }, request));
+            driver.membership_changes.push((Members { voters, learners, ..Members::default() }, request));
             Ok(())
         })
     }
@@ -232,11 +232,11 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
     ///
     /// [`Error::NotLeader`], [`Error::Busy`] or [`Error::Invalid`].
     pub fn transfer(&mut self, now: Duration, to: NodeId) -> Result<RequestId, Error> {
-        self.request(now, |node, driver, request| {
+        self.submit_request(now, |node, driver, request| {
             if node.role() != Role::Leader {
                 return Err(Error::NotLeader { hint: node.leader_hint() });
             }
-            if driver.transfer.is_some() {
+            if driver.transfer_request.is_some() {
                 return Err(Error::Busy);
             }
             if !node.transfer(to, driver) {
@@ -244,7 +244,7 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
                     "cannot transfer leadership to {to}; choose another voter"
                 )));
             }
-            driver.transfer = Some(request);
+            driver.transfer_request = Some(request);
             Ok(())
         })
     }
@@ -279,12 +279,16 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
         let Self { node, driver, .. } = self;
         driver.take_fatal_error()?;
         // Sync only when no output is queued, so that messages are sent before the fsync blocks.
-        while driver.outputs.is_empty() && !driver.unsynced.is_empty() {
+        while driver.outputs.is_empty() && !driver.unsynced_indexes.is_empty() {
             driver.sync();
             driver.take_fatal_error()?;
-            // A commit can append an entry, which this sync does not cover.
-            for _ in 0..driver.unsynced.len() {
-                driver.unsynced.pop_front().into_iter().for_each(|up_to| node.durable(up_to, driver));
+            // Report only the writes that the fsync covered. A commit in this loop can append another entry.
+            for _ in 0..driver.unsynced_indexes.len() {
+                driver
+                    .unsynced_indexes
+                    .pop_front()
+                    .into_iter()
+                    .for_each(|synced_index| node.durable(synced_index, driver));
             }
             driver.end_step(node);
             driver.take_fatal_error()?;
@@ -292,21 +296,25 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
         Ok(driver.outputs.pop_front())
     }
 
-    fn request(
+    fn submit_request(
         &mut self,
         now: Duration,
-        start: impl FnOnce(&mut Node<Payload<M::Command>>, &mut Driver<M, S>, RequestId) -> Result<(), Error>,
+        start_request: impl FnOnce(
+            &mut Node<Payload<M::Command>>,
+            &mut Driver<M, S>,
+            RequestId,
+        ) -> Result<(), Error>,
     ) -> Result<RequestId, Error> {
         self.last_request_id += 1;
         let request = RequestId(self.last_request_id);
-        self.step(now, |node, driver| start(node, driver, request))?.map(|()| request)
+        self.step(now, |node, driver| start_request(node, driver, request))?.map(|()| request)
     }
 
     /// Passes the time and one event to the node.
     fn step<T>(
         &mut self,
         now: Duration,
-        event: impl FnOnce(&mut Node<Payload<M::Command>>, &mut Driver<M, S>) -> T,
+        handle_event: impl FnOnce(&mut Node<Payload<M::Command>>, &mut Driver<M, S>) -> T,
     ) -> Result<T, Error> {
         let (Self { node, driver, .. }, now) = (self, to_nanos(now)?);
         driver.take_fatal_error()?;
@@ -315,7 +323,7 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
         }
         driver.timers.now = now;
         node.set_clock(now);
-        let result = event(node, driver);
+        let result = handle_event(node, driver);
         driver.end_step(node);
         driver.take_fatal_error().map(|()| result)
     }

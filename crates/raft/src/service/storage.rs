@@ -51,7 +51,8 @@ pub trait Storage<C> {
     fn sync(&mut self) -> Result<(), BoxError>;
 }
 
-/// One atomic change of the stored state. Carry out its parts in the order of these methods.
+/// One atomic change of the stored state. Apply its parts in this order: hard state, snapshot,
+/// truncation, new entries.
 #[derive(Debug)]
 pub struct Update<'a, C> {
     pub(super) hard_state: Option<HardState>,
@@ -80,8 +81,8 @@ impl<'a, C> Update<'a, C> {
 
     /// The entries to append, with their indexes.
     pub fn entries(&self) -> impl Iterator<Item = (Index, &'a LogEntry<C>)> + use<'a, C> {
-        let Suffix { from, entries } = self.suffix.unwrap_or(Suffix { from: 0, entries: &[] });
-        (from..).zip(entries)
+        let Suffix { from: from_index, entries } = self.suffix.unwrap_or(Suffix { from: 0, entries: &[] });
+        (from_index..).zip(entries)
     }
 }
 
@@ -91,17 +92,17 @@ impl<'a, C> Update<'a, C> {
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub struct SavedSnapshot {
-    /// The last index that it covers.
+    /// The last log index that the snapshot covers.
     pub last_index: Index,
-    /// The term of that entry.
+    /// The term of the entry at `last_index`.
     pub last_term: Term,
-    /// The configuration at that index.
+    /// The cluster configuration as of `last_index`.
     pub members: Members,
     /// The result of [`StateMachine::snapshot`](crate::service::StateMachine::snapshot).
     pub data: Vec<u8>,
-    /// The node that stored it. Another node refuses to start from it.
+    /// The node that stored the snapshot. Any other node refuses to start from it.
     pub node: Option<NodeId>,
-    /// The value of [`compute_checksum`](Self::compute_checksum) when it was written.
+    /// The value of [`compute_checksum`](Self::compute_checksum) when the snapshot was written.
     pub checksum: u64,
 }
 
@@ -122,9 +123,10 @@ impl SavedSnapshot {
         let Members { voters, outgoing, learners } = self.members;
         // Prefix each node with 1 and end each set with 0, so that the encoding is unambiguous.
         let encode_nodes = |set: NodeSet| set.iter().flat_map(|node| [1, node.0]).chain([0]);
-        let position = [self.last_index, self.last_term].into_iter().flat_map(u64::to_le_bytes);
-        let header: Vec<u8> =
-            position.chain([voters, outgoing, learners].into_iter().flat_map(encode_nodes)).collect();
+        let index_and_term_bytes = [self.last_index, self.last_term].into_iter().flat_map(u64::to_le_bytes);
+        let header: Vec<u8> = index_and_term_bytes
+            .chain([voters, outgoing, learners].into_iter().flat_map(encode_nodes))
+            .collect();
         checksum(header.iter().chain(&self.data))
     }
 }
@@ -156,33 +158,42 @@ impl<C> Default for Saved<C> {
 impl<C> Saved<C> {
     /// Returns an error if the stored state is incomplete, inconsistent, or belongs to another node.
     pub(super) fn validate(&self, id: NodeId) -> Result<(), Error> {
-        let corrupt = |reason| Err(Error::Corrupt(reason));
+        let corruption_error = |reason| Err(Error::Corrupt(reason));
         let Some(snapshot) = &self.snapshot else {
             // The first start always stores a snapshot, so any other state without one is incomplete.
             let is_new = self.hard_state == HardState::default() && self.entries.is_empty();
-            return if is_new { Ok(()) } else { corrupt("there is a term or a log, but no snapshot".into()) };
+            return if is_new {
+                Ok(())
+            } else {
+                corruption_error("there is a term or a log, but no snapshot".into())
+            };
         };
         if snapshot.checksum != snapshot.compute_checksum() || snapshot.node.is_none() {
-            return corrupt("the snapshot differs from what was written; store all of its fields".into());
+            return corruption_error(
+                "the snapshot differs from what was written; store all of its fields".into(),
+            );
         }
-        if let Some(other) = snapshot.node.filter(|node| *node != id) {
-            return corrupt(format!("it belongs to {other}, and this node is {id}"));
+        if let Some(owner) = snapshot.node.filter(|node| *node != id) {
+            return corruption_error(format!("it belongs to {owner}, and this node is {id}"));
         }
         let (mut last_index, mut last_term) = (snapshot.last_index, snapshot.last_term);
         for (index, entry) in self.entries.iter().skip_while(|(index, _)| *index <= snapshot.last_index) {
             // A Raft log has no gaps, and its terms never decrease.
             if Some(*index) != last_index.checked_add(1) || entry.term < last_term {
                 let term = entry.term;
-                return corrupt(format!(
+                return corruption_error(format!(
                     "entry {index} (term {term}) follows index {last_index} (term {last_term})"
                 ));
             }
             (last_index, last_term) = (*index, entry.term);
         }
         let term = self.hard_state.current_term;
-        // A term is persisted no later than its entries, so a lower one means that a write was lost.
+        // A term is persisted no later than its entries, so a current term below the last entry's term
+        // means that a write was lost.
         if term < last_term {
-            return corrupt(format!("the current term is {term}, but the log ends in term {last_term}"));
+            return corruption_error(format!(
+                "the current term is {term}, but the log ends in term {last_term}"
+            ));
         }
         Ok(())
     }
@@ -210,8 +221,8 @@ impl<C: Clone> Storage<C> for MemoryStorage<C> {
             entries.retain(|(index, _)| *index > new_snapshot.last_index);
             *snapshot = Some(new_snapshot.clone());
         }
-        if let Some(from) = update.truncate_from() {
-            while entries.pop_if(|(index, _)| *index >= from).is_some() {}
+        if let Some(from_index) = update.truncate_from() {
+            while entries.pop_if(|(index, _)| *index >= from_index).is_some() {}
         }
         entries.extend(update.entries().map(|(index, entry)| (index, entry.clone())));
         Ok(())

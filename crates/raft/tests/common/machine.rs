@@ -4,11 +4,12 @@ use whitewater_raft::{Entry, Index, Snapshot};
 
 use super::{Command, members};
 
-/// The modulus of the state. It is prime, so every entry keeps affecting the state, and large, so
-/// a short log can be read from the state's digits.
+/// The state is kept modulo this number. The number is prime, so that every applied entry keeps
+/// affecting the state, and large, so that the state's decimal digits spell out a short log.
 const STATE_MODULUS: u64 = 999_999_999_989;
 
-/// Appends one decimal digit per entry: no-ops of terms 1, 1 and 2 give state 112.
+/// A state machine that appends each applied no-op's term to its state as a decimal digit: terms
+/// 1, 1 and 2 give state 112. An entry with a command also mixes in the command's bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct TestStateMachine {
     pub(crate) last_applied: Index,
@@ -23,7 +24,8 @@ impl TestStateMachine {
     pub(crate) fn apply(&mut self, index: Index, entry: &Entry<Command>) {
         assert_eq!(index, self.last_applied + 1, "an entry is applied out of order");
         let bytes = entry.command.iter().flat_map(|command| command.bytes());
-        let digit = bytes.fold(entry.term, |digit, byte| (digit * 256 + u64::from(byte)) % STATE_MODULUS);
-        *self = Self { last_applied: index, state: (self.state * 10 + digit) % STATE_MODULUS };
+        let entry_digest = bytes
+            .fold(entry.term, |entry_digest, byte| (entry_digest * 256 + u64::from(byte)) % STATE_MODULUS);
+        *self = Self { last_applied: index, state: (self.state * 10 + entry_digest) % STATE_MODULUS };
     }
 }

@@ -1,4 +1,4 @@
-//! The compact notation of effects, messages and nodes, for golden scripts and for readable assertions.
+//! Formats effects, messages and nodes in a compact notation, for golden scripts and assertions.
 //!
 //! `3@2` is index 3 in term 2, and `Accepted@2` is a message of term 2. `[1 2:x]` is a no-op of
 //! term 1 followed by command x of term 2. `3@2:112` is a snapshot up to index 3 in term 2, with
@@ -13,29 +13,29 @@ use whitewater_raft::{
 use super::disk::WriteRecord;
 use super::{Command, Effect, Envelope, members};
 
-pub(crate) fn entry(entry: &Entry<Command>) -> String {
+pub(crate) fn format_entry(entry: &Entry<Command>) -> String {
     match &entry.command {
         None => entry.term.to_string(),
         Some(command) => format!("{}:{command}", entry.term),
     }
 }
 
-pub(crate) fn entries(list: &[Entry<Command>]) -> String {
-    format!("[{}]", list.iter().map(entry).collect::<Vec<_>>().join(" "))
+pub(crate) fn format_entries(entries: &[Entry<Command>]) -> String {
+    format!("[{}]", entries.iter().map(format_entry).collect::<Vec<_>>().join(" "))
 }
 
-fn hard_state(HardState { current_term, voted_for }: &HardState) -> String {
+fn format_hard_state(HardState { current_term, voted_for }: &HardState) -> String {
     format!("term={current_term} vote={}", voted_for.map_or("-".to_owned(), |vote| vote.to_string()))
 }
 
-fn timer(timer: Timer) -> &'static str {
+fn format_timer(timer: Timer) -> &'static str {
     match timer {
         Timer::Election => "election",
         Timer::Heartbeat => "heartbeat",
     }
 }
 
-fn verdict(term: Term, verdict: &Verdict) -> String {
+fn format_append_reply(term: Term, verdict: &Verdict) -> String {
     match verdict {
         Verdict::Accepted { match_index } => format!("Accepted@{term} match={match_index}"),
         Verdict::Rejected { prev_log_index, conflict_term, conflict_index } => {
@@ -45,7 +45,7 @@ fn verdict(term: Term, verdict: &Verdict) -> String {
     }
 }
 
-pub(crate) fn message(message: &Message<'_, Command>) -> String {
+pub(crate) fn format_message(message: &Message<'_, Command>) -> String {
     let term = message.term;
     match message.body {
         Body::RequestVote { last_log_index, last_log_term } => {
@@ -53,12 +53,14 @@ pub(crate) fn message(message: &Message<'_, Command>) -> String {
         }
         Body::RequestVoteReply { granted: true } => format!("Vote@{term} granted"),
         Body::RequestVoteReply { granted: false } => format!("Vote@{term} refused"),
-        Body::AppendEntries { prev_log_index, prev_log_term, entries: list, leader_commit } => format!(
+        Body::AppendEntries { prev_log_index, prev_log_term, entries, leader_commit } => format!(
             "AppendEntries@{term} prev={prev_log_index}@{prev_log_term} {} commit={leader_commit}",
-            entries(list)
+            format_entries(entries)
         ),
-        Body::InstallSnapshot(ref sent) => format!("InstallSnapshot@{term} {}", snapshot(sent)),
-        Body::AppendEntriesReply(ref reply) => verdict(term, reply),
+        Body::InstallSnapshot(ref sent_snapshot) => {
+            format!("InstallSnapshot@{term} {}", format_snapshot(sent_snapshot))
+        }
+        Body::AppendEntriesReply(ref reply) => format_append_reply(term, reply),
         Body::Extension(Extension::PreVote { last_log_index, last_log_term }) => {
             format!("PreVote@{term} last={last_log_index}@{last_log_term}")
         }
@@ -66,27 +68,30 @@ pub(crate) fn message(message: &Message<'_, Command>) -> String {
     }
 }
 
-fn snapshot(Snapshot { last_index, last_term, state }: &Snapshot) -> String {
+fn format_snapshot(Snapshot { last_index, last_term, state }: &Snapshot) -> String {
     format!("{last_index}@{last_term}:{}", format_state(*state))
 }
 
-fn format_state(packed: u64) -> String {
-    let (state, members) = members::unpack_snapshot(packed);
+fn format_state(packed_snapshot: u64) -> String {
+    let (state, members) = members::unpack_snapshot(packed_snapshot);
     members.map_or(state.to_string(), |members| format!("{state} {}", members::format_members(&members)))
 }
 
 fn format_write(record: &WriteRecord) -> String {
-    let hard_state_text = record.hard_state.as_ref().map(hard_state);
-    let snapshot_part =
-        record.snapshot.as_ref().map(|snapshot_part| format!("snapshot={}", snapshot(snapshot_part)));
-    let suffix = record.suffix.as_ref().map(|(from, list)| format!("log[{from}..]={}", entries(list)));
-    let parts: Vec<String> = hard_state_text.into_iter().chain(snapshot_part).chain(suffix).collect();
+    let hard_state_text = record.hard_state.as_ref().map(format_hard_state);
+    let snapshot_text =
+        record.snapshot.as_ref().map(|snapshot| format!("snapshot={}", format_snapshot(snapshot)));
+    let suffix_text = record
+        .log_suffix
+        .as_ref()
+        .map(|(first_index, entries)| format!("log[{first_index}..]={}", format_entries(entries)));
+    let parts: Vec<String> = hard_state_text.into_iter().chain(snapshot_text).chain(suffix_text).collect();
     format!("write {}", parts.join(" "))
 }
 
 impl fmt::Display for Envelope {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "-> {} {}", self.to, message(&self.message()))
+        write!(f, "-> {} {}", self.to, format_message(&self.message()))
     }
 }
 
@@ -95,22 +100,22 @@ impl fmt::Display for Effect {
         match self {
             Effect::Write(record) => f.write_str(&format_write(record)),
             Effect::Sync => f.write_str("sync"),
-            Effect::SyncAsync(up_to) => write!(f, "sync_async {up_to}"),
+            Effect::SyncAsync(last_index) => write!(f, "sync_async {last_index}"),
             Effect::Send(envelope) => envelope.fmt(f),
-            Effect::SetTimer(kind, reason) => write!(f, "set {} ({reason:?})", timer(*kind)),
-            Effect::CancelTimer(kind) => write!(f, "cancel {}", timer(*kind)),
-            Effect::Apply(index, applied) => write!(f, "apply {index} {}", entry(applied)),
+            Effect::SetTimer(timer, reason) => write!(f, "set {} ({reason:?})", format_timer(*timer)),
+            Effect::CancelTimer(timer) => write!(f, "cancel {}", format_timer(*timer)),
+            Effect::Apply(index, entry) => write!(f, "apply {index} {}", format_entry(entry)),
             Effect::Reply(index, command) => write!(f, "reply {index} {command}"),
-            Effect::Read(token, outcome) => write!(f, "read {token} {outcome:?}"),
-            Effect::Transferred(to, succeeded) => write!(f, "transferred {to} {succeeded}"),
+            Effect::Read(read_id, outcome) => write!(f, "read {read_id} {outcome:?}"),
+            Effect::TransferFinished(to, succeeded) => write!(f, "transferred {to} {succeeded}"),
             Effect::Snapshot(state) => write!(f, "snapshot {}", format_state(*state)),
-            Effect::Restore(restored) => write!(f, "restore {}", snapshot(restored)),
+            Effect::Restore(snapshot) => write!(f, "restore {}", format_snapshot(snapshot)),
         }
     }
 }
 
 /// Formats a node as `n1@2 leader last=3@2 commit=2`, plus `snapshot=1@1:1` if it has a snapshot.
-pub(crate) fn node(id: NodeId, node: &Node<Command>) -> String {
+pub(crate) fn format_node(id: NodeId, node: &Node<Command>) -> String {
     let role = match node.role() {
         Role::Follower => "follower",
         Role::Candidate => "candidate",
@@ -119,14 +124,14 @@ pub(crate) fn node(id: NodeId, node: &Node<Command>) -> String {
     let (index, term) = (node.log().last_index(), node.log().last_term());
     let snapshot_text = match node.log().snapshot() {
         Snapshot { last_index: 0, .. } => String::new(),
-        latest => format!(" snapshot={}", snapshot(latest)),
+        snapshot => format!(" snapshot={}", format_snapshot(snapshot)),
     };
-    let (current_term, commit) = (node.current_term(), node.commit_index());
-    format!("{id}@{current_term} {role} last={index}@{term} commit={commit}{snapshot_text}")
+    let (current_term, commit_index) = (node.current_term(), node.commit_index());
+    format!("{id}@{current_term} {role} last={index}@{term} commit={commit_index}{snapshot_text}")
 }
 
 /// Formats a follower's progress as `n2 match=3 next=4 Replicate`.
-pub(crate) fn progress(leader: &Node<Command>, peer: NodeId) -> Option<String> {
+pub(crate) fn format_progress(leader: &Node<Command>, peer: NodeId) -> Option<String> {
     let progress = leader.progress(peer)?;
     Some(format!("{peer} match={} next={} {:?}", progress.match_index, progress.next_index, progress.mode))
 }

@@ -1,45 +1,47 @@
-//! What must be durable before each message: figure 2 ("updated on stable storage before
-//! responding to RPCs") and thesis §10.2.1.
+//! Tests what must be durable before a node sends each message: figure 2 ("updated on stable
+//! storage before responding to RPCs") and thesis §10.2.1.
 
 use whitewater_raft::{Body, Effects, Message, Role, Timer};
 
-use crate::common::{EffectSink, Server, accepted, append, n, no_ops, request_vote, vote_reply};
+use crate::common::{
+    EffectSink, TestServer, append_accepted, append_entries, no_ops, node_id, request_vote, vote_reply,
+};
 
 #[test]
 fn candidate_persists_term_and_vote_before_requesting_votes() {
-    let mut server = Server::with_log(3, &[]);
-    server.timeout();
+    let mut server = TestServer::with_log(3, &[]);
+    server.election_timeout();
     assert_eq!(server.effects()[..2], ["write term=1 vote=n1", "sync"]);
 }
 
 #[test]
 fn a_vote_is_durable_before_it_is_sent() {
-    let mut server = Server::with_log(3, &[]);
+    let mut server = TestServer::with_log(3, &[]);
     server.receive(2, request_vote(1, 0, 0));
     assert_eq!(server.effects()[..3], ["write term=1 vote=n2", "sync", "-> n2 Vote@1 granted"]);
 }
 
 #[test]
-fn a_follower_applies_writes_syncs_and_then_acknowledges() {
-    let mut server = Server::at_term(3, &[], 1);
-    server.receive(2, append(1, (0, 0), &no_ops(&[1]), 1));
+fn follower_fsyncs_new_entries_before_acknowledging_them() {
+    let mut server = TestServer::at_term(3, &[], 1);
+    server.receive(2, append_entries(1, (0, 0), &no_ops(&[1]), 1));
     let expected =
         ["set election (HeardLeader)", "apply 1 1", "write log[1..]=[1]", "sync", "-> n2 Accepted@1 match=1"];
     assert_eq!(server.effects(), expected);
 }
 
 #[test]
-fn new_term_and_entries_are_written_in_one_record() {
-    let mut server = Server::at_term(3, &[1, 1], 1);
-    server.receive(2, append(4, (1, 1), &no_ops(&[3, 4]), 0));
+fn new_term_and_entries_are_persisted_in_one_disk_write() {
+    let mut server = TestServer::at_term(3, &[1, 1], 1);
+    server.receive(2, append_entries(4, (1, 1), &no_ops(&[3, 4]), 0));
     let writes: Vec<String> =
         server.effects().into_iter().filter(|effect| effect.starts_with("write")).collect();
     assert_eq!(writes, ["write term=4 vote=- log[2..]=[3 4]"]);
 }
 
 #[test]
-fn a_new_term_in_a_reply_is_durable_when_the_step_ends() {
-    let mut leader = Server::leader(3, &[]);
+fn higher_term_in_reply_is_persisted_immediately() {
+    let mut leader = TestServer::leader(3, &[]);
     leader.receive(2, vote_reply(6, false));
     assert_eq!(
         leader.effects(),
@@ -48,20 +50,20 @@ fn a_new_term_in_a_reply_is_durable_when_the_step_ends() {
 }
 
 #[test]
-fn leader_replicates_in_parallel_with_its_own_sync() {
-    let mut leader = Server::leader(3, &[]);
-    leader.receive(2, accepted(1, 1));
-    leader.request("x").unwrap();
+fn leader_replicates_in_parallel_with_its_own_fsync() {
+    let mut leader = TestServer::leader(3, &[]);
+    leader.receive(2, append_accepted(1, 1));
+    leader.propose("x").unwrap();
     assert_eq!(leader.node.durable_index(), 1);
     assert_eq!(leader.effects()[1..], ["sync_async 2", "-> n2 AppendEntries@1 prev=1@1 [1:x] commit=1"]);
 }
 
 #[test]
 fn leader_counts_its_own_entry_only_once_durable() {
-    let mut leader = Server::leader(3, &[]);
-    leader.receive(2, accepted(1, 1));
-    leader.request("x").unwrap();
-    leader.receive(2, accepted(1, 2));
+    let mut leader = TestServer::leader(3, &[]);
+    leader.receive(2, append_accepted(1, 1));
+    leader.propose("x").unwrap();
+    leader.receive(2, append_accepted(1, 2));
     assert_eq!(leader.node.commit_index(), 1, "one durable copy of three");
     leader.finish_sync();
     assert_eq!(leader.effects(), ["apply 2 1:x", "reply 2 x"]);
@@ -69,22 +71,22 @@ fn leader_counts_its_own_entry_only_once_durable() {
 
 #[test]
 fn follower_quorum_commits_before_leader_has_synced() {
-    let mut leader = Server::leader(3, &[]);
-    leader.receive(2, accepted(1, 1));
-    leader.request("x").unwrap();
-    leader.receive(2, accepted(1, 2));
-    leader.receive(3, accepted(1, 2));
+    let mut leader = TestServer::leader(3, &[]);
+    leader.receive(2, append_accepted(1, 1));
+    leader.propose("x").unwrap();
+    leader.receive(2, append_accepted(1, 2));
+    leader.receive(3, append_accepted(1, 2));
     assert_eq!((leader.node.commit_index(), leader.node.durable_index()), (2, 1));
 }
 
-/// n1 writes as leader, steps down, and is re-elected before the old write's sync completes.
+/// Node n1 writes an entry as leader, steps down, and is re-elected before that write's fsync ends.
 #[test]
-fn sync_from_earlier_term_does_not_advance_durable_index() {
-    let mut server = Server::leader(3, &[]);
-    server.request("old").unwrap();
-    server.receive(2, append(2, (0, 0), &no_ops(&[2]), 0));
+fn fsync_from_earlier_term_does_not_advance_durable_index() {
+    let mut server = TestServer::leader(3, &[]);
+    server.propose("old").unwrap();
+    server.receive(2, append_entries(2, (0, 0), &no_ops(&[2]), 0));
     assert_eq!((server.log_terms(), server.node.durable_index()), (vec![2], 1));
-    server.timeout();
+    server.election_timeout();
     server.receive(3, vote_reply(3, true));
     assert_eq!((server.node.role(), server.log_terms()), (Role::Leader, vec![2, 3]));
     assert!(server.finish_sync(), "the old write reports index 2");
@@ -95,36 +97,40 @@ fn sync_from_earlier_term_does_not_advance_durable_index() {
 
 #[test]
 fn restarted_node_recovers_term_vote_and_log() {
-    let mut server = Server::with_log(3, &[]);
-    server.receive(2, append(1, (0, 0), &no_ops(&[1, 1]), 2));
+    let mut server = TestServer::with_log(3, &[]);
+    server.receive(2, append_entries(1, (0, 0), &no_ops(&[1, 1]), 2));
     server.receive(3, request_vote(2, 2, 1));
-    let stored = server.sink.disk.durable.clone();
-    let mut restarted = Server::start(crate::common::config(1, 3), whitewater_raft::Rules::PAPER, stored);
-    assert_eq!((restarted.node.current_term(), restarted.node.voted_for()), (2, Some(n(3))));
-    assert_eq!((restarted.log_terms(), restarted.node.durable_index()), (vec![1, 1], 2));
-    assert_eq!((restarted.node.role(), restarted.node.commit_index()), (Role::Follower, 0));
-    restarted.receive(2, request_vote(2, 9, 1));
-    assert_eq!(restarted.effects(), ["-> n2 Vote@2 refused"], "one vote a term, across restarts");
+    let stored_state = server.sink.disk.durable_state.clone();
+    let mut restarted_server =
+        TestServer::start(crate::common::config(1, 3), whitewater_raft::Rules::PAPER, stored_state);
+    assert_eq!(
+        (restarted_server.node.current_term(), restarted_server.node.voted_for()),
+        (2, Some(node_id(3)))
+    );
+    assert_eq!((restarted_server.log_terms(), restarted_server.node.durable_index()), (vec![1, 1], 2));
+    assert_eq!((restarted_server.node.role(), restarted_server.node.commit_index()), (Role::Follower, 0));
+    restarted_server.receive(2, request_vote(2, 9, 1));
+    assert_eq!(restarted_server.effects(), ["-> n2 Vote@2 refused"], "one vote a term, across restarts");
 }
 
 #[test]
 #[should_panic(expected = "a term that is not durable")]
 fn harness_panics_on_sending_non_durable_term() {
-    let mut sink = EffectSink::new(n(1), whitewater_raft::Stored::default());
+    let mut sink = EffectSink::new(node_id(1), whitewater_raft::Stored::default());
     sink.set_timer(Timer::Election, whitewater_raft::Reason::Started);
-    sink.send(n(2), Message { term: 1, body: Body::RequestVoteReply { granted: false } });
+    sink.send(node_id(2), Message { term: 1, body: Body::RequestVoteReply { granted: false } });
 }
 
 #[test]
 #[should_panic(expected = "its vote is not durable")]
 fn harness_panics_on_sending_non_durable_vote() {
-    let mut sink = EffectSink::new(n(1), whitewater_raft::Stored::default());
-    sink.send(n(2), vote_reply(0, true));
+    let mut sink = EffectSink::new(node_id(1), whitewater_raft::Stored::default());
+    sink.send(node_id(2), vote_reply(0, true));
 }
 
 #[test]
 #[should_panic(expected = "acknowledges 1, durable is 0")]
 fn harness_panics_on_acknowledging_non_durable_entry() {
-    let mut sink = EffectSink::new(n(1), whitewater_raft::Stored::default());
-    sink.send(n(2), accepted(0, 1));
+    let mut sink = EffectSink::new(node_id(1), whitewater_raft::Stored::default());
+    sink.send(node_id(2), append_accepted(0, 1));
 }

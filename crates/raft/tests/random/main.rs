@@ -3,8 +3,8 @@
 //! is checked after every step.
 //!
 //! The random number generator is defined here, so that a seed always gives the same run. The
-//! checker that passes the paper's rules must also detect each planted bug, which shows that it
-//! can fail. In every test, the harness also checks that nothing is sent before it is durable.
+//! safety checker must accept correct Raft and detect each injected bug, which shows that the
+//! checker can fail. The harness also checks that no message depends on state that is not durable.
 #![expect(clippy::unwrap_used, reason = "a test may fail where it stands")]
 
 #[path = "../common/mod.rs"]
@@ -15,70 +15,72 @@ mod members;
 mod planted_bugs;
 
 use checker::{SafetyChecker, has_just_started};
-use common::cluster::Cluster;
+use common::cluster::TestCluster;
 use common::disk::WriteRecord;
 use common::members::parse_members;
-use common::{Command, Effect, Server};
+use common::{Command, Effect, TestServer};
 use whitewater_raft::{Index, NodeId, Rules, Stored, Timer};
 
 /// The `SplitMix64` random number generator.
 struct Rng(u64);
 
 impl Rng {
-    fn below(&mut self, bound: usize) -> usize {
+    fn next_below(&mut self, bound: usize) -> usize {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut mixed = self.0;
-        mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        usize::try_from((mixed ^ (mixed >> 31)) % bound as u64).unwrap()
+        let mut mixed_bits = self.0;
+        mixed_bits = (mixed_bits ^ (mixed_bits >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        mixed_bits = (mixed_bits ^ (mixed_bits >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+        usize::try_from((mixed_bits ^ (mixed_bits >> 31)) % bound as u64).unwrap()
     }
 }
 
 /// Event counts, used to assert that the runs exercised each kind of behaviour.
 #[derive(Default, Debug)]
-struct Coverage {
+struct EventCounts {
     elections: usize,
     commits: usize,
-    replies: usize,
-    lost_records: usize,
+    client_replies: usize,
+    lost_writes: usize,
     truncations: usize,
     crashed_leaders: usize,
     snapshots: usize,
     lost_snapshots: usize,
-    installs: usize,
-    kept_tails: usize,
-    restores: usize,
+    snapshot_installs: usize,
+    installs_keeping_suffix: usize,
+    snapshot_restores: usize,
     config_changes: usize,
 }
 
-impl Coverage {
+impl EventCounts {
     fn add(&mut self, other: &Self) {
         self.elections += other.elections;
         self.commits += other.commits;
-        self.replies += other.replies;
-        self.lost_records += other.lost_records;
+        self.client_replies += other.client_replies;
+        self.lost_writes += other.lost_writes;
         self.truncations += other.truncations;
         self.crashed_leaders += other.crashed_leaders;
         self.snapshots += other.snapshots;
         self.lost_snapshots += other.lost_snapshots;
-        self.installs += other.installs;
-        self.kept_tails += other.kept_tails;
-        self.restores += other.restores;
+        self.snapshot_installs += other.snapshot_installs;
+        self.installs_keeping_suffix += other.installs_keeping_suffix;
+        self.snapshot_restores += other.snapshot_restores;
         self.config_changes += other.config_changes;
     }
 
-    /// Counts the effects of a node's last step. `last_index` is where its log ended before the step.
-    fn record_step(&mut self, server: &Server, last_index: Index) {
+    /// Counts the effects of the event that a node has just handled. `last_index` is the node's last
+    /// log index before that event.
+    fn record_step(&mut self, server: &TestServer, last_index: Index) {
         for effect in &server.sink.effects {
             match effect {
-                Effect::Write(WriteRecord { suffix: Some((from, _)), .. }) => {
-                    self.truncations += usize::from(*from <= last_index);
+                Effect::Write(WriteRecord { log_suffix: Some((first_index, _)), .. }) => {
+                    self.truncations += usize::from(*first_index <= last_index);
                 }
                 Effect::Snapshot(_) => self.snapshots += 1,
-                Effect::Restore(_) if has_just_started(server) => self.restores += 1,
+                Effect::Restore(_) if has_just_started(server) => self.snapshot_restores += 1,
                 Effect::Restore(snapshot) => {
-                    self.installs += 1;
-                    self.kept_tails += usize::from(server.node.log().last_index() > snapshot.last_index);
+                    self.snapshot_installs += 1;
+                    self.installs_keeping_suffix +=
+                        usize::from(server.node.log().last_index() > snapshot.last_index);
                 }
                 Effect::Write(_)
                 | Effect::Sync
@@ -89,76 +91,76 @@ impl Coverage {
                 | Effect::Apply(..)
                 | Effect::Reply(..)
                 | Effect::Read(..)
-                | Effect::Transferred(..) => {}
+                | Effect::TransferFinished(..) => {}
             }
         }
     }
 }
 
 struct Simulation {
-    cluster: Cluster,
+    cluster: TestCluster,
     checker: SafetyChecker,
     rng: Rng,
-    coverage: Coverage,
-    requests: usize,
-    last_indexes: Vec<Index>,
+    event_counts: EventCounts,
+    request_count: usize,
+    last_log_indexes: Vec<Index>,
 }
 
 impl Simulation {
-    fn new(seed: u64, rules: Rules<Command>, snapshot_every: u64) -> Self {
+    fn new(seed: u64, rules: Rules<Command>, snapshot_interval: u64) -> Self {
         let mut rng = Rng(seed);
-        let disks = vec![Stored::default(); 3 + rng.below(3)];
-        let cluster = Cluster::with_snapshots(disks, 1 + rng.below(3), snapshot_every, rules);
+        let disks = vec![Stored::default(); 3 + rng.next_below(3)];
+        let cluster = TestCluster::with_snapshots(disks, 1 + rng.next_below(3), snapshot_interval, rules);
         Self::from_cluster(cluster, rng)
     }
 
-    fn with_chunks(self, chunks: u32) -> Self {
-        Self { cluster: self.cluster.with_chunks(chunks), ..self }
+    fn with_snapshot_chunks(self, chunks_per_snapshot: u32) -> Self {
+        Self { cluster: self.cluster.with_snapshot_chunks(chunks_per_snapshot), ..self }
     }
 
-    fn from_cluster(cluster: Cluster, rng: Rng) -> Self {
-        let last_indexes = vec![0; cluster.slots.len()];
+    fn from_cluster(cluster: TestCluster, rng: Rng) -> Self {
+        let last_log_indexes = vec![0; cluster.nodes.len()];
         Self {
             cluster,
             checker: SafetyChecker::default(),
             rng,
-            coverage: Coverage::default(),
-            requests: 0,
-            last_indexes,
+            event_counts: EventCounts::default(),
+            request_count: 0,
+            last_log_indexes,
         }
     }
 
     fn random_node(&mut self) -> NodeId {
-        let servers = self.cluster.ids();
-        servers[self.rng.below(servers.len())]
+        let node_ids = self.cluster.node_ids();
+        node_ids[self.rng.next_below(node_ids.len())]
     }
 
-    fn step(&mut self, id: NodeId, event: impl FnOnce(&mut Server)) {
-        if self.cluster.step(id, event).is_some() {
-            self.observe(id);
+    fn step_node(&mut self, id: NodeId, event: impl FnOnce(&mut TestServer)) {
+        if self.cluster.step_node(id, event).is_some() {
+            self.check_and_record(id);
         }
     }
 
-    fn observe(&mut self, id: NodeId) {
+    fn check_and_record(&mut self, id: NodeId) {
         self.checker.check_step(&self.cluster, id);
-        let Some(server) = self.cluster.running(id) else { return };
-        let last_index = &mut self.last_indexes[usize::from(id.0)];
-        self.coverage.record_step(server, *last_index);
+        let Some(server) = self.cluster.running_server(id) else { return };
+        let last_index = &mut self.last_log_indexes[usize::from(id.0)];
+        self.event_counts.record_step(server, *last_index);
         *last_index = server.node.log().last_index();
     }
 
     /// Runs one random event.
     fn random_event(&mut self) {
         let id = self.random_node();
-        match self.rng.below(100) {
+        match self.rng.next_below(100) {
             0..55 => self.random_delivery(),
-            55..60 => self.step(id, Server::timeout_unless_leader),
-            60..68 => self.step(id, Server::heartbeat),
-            68..73 => self.request(id),
-            73..82 => self.request(self.cluster.leader().unwrap_or(id)),
+            55..60 => self.step_node(id, TestServer::timeout_unless_leader),
+            60..68 => self.step_node(id, TestServer::heartbeat_timeout),
+            68..73 => self.propose_command(id),
+            73..82 => self.propose_command(self.cluster.leader().unwrap_or(id)),
             82..97 => {
                 self.cluster.finish_sync(id);
-                self.observe(id);
+                self.check_and_record(id);
             }
             97 => self.crash(id),
             _ => self.restart(id),
@@ -170,8 +172,8 @@ impl Simulation {
         if self.cluster.in_flight.is_empty() {
             return;
         }
-        let position = self.rng.below(self.cluster.in_flight.len().min(6));
-        match self.rng.below(20) {
+        let position = self.rng.next_below(self.cluster.in_flight.len().min(6));
+        match self.rng.next_below(20) {
             0 => drop(self.cluster.in_flight.remove(position)),
             1 => {
                 let envelope = self.cluster.in_flight[position].clone();
@@ -179,50 +181,54 @@ impl Simulation {
             }
             _ => {
                 let id = self.cluster.deliver(position);
-                self.observe(id);
+                self.check_and_record(id);
             }
         }
     }
 
-    fn request(&mut self, id: NodeId) {
-        self.requests += 1;
-        let command = format!("c{}", self.requests);
-        self.step(id, |server| {
-            let _ = server.request(&command);
+    fn propose_command(&mut self, id: NodeId) {
+        self.request_count += 1;
+        let command = format!("c{}", self.request_count);
+        self.step_node(id, |server| {
+            let _ = server.propose(&command);
         });
     }
 
     fn crash(&mut self, id: NodeId) {
         let is_leader = self.cluster.leader() == Some(id);
-        let surviving_records = self.rng.below(4);
-        let unsynced = self.cluster.running(id).map(|server| &server.sink.disk.unsynced);
-        let lost = unsynced.into_iter().flatten().skip(surviving_records);
-        self.coverage.lost_snapshots += lost.filter(|record| record.snapshot.is_some()).count();
-        self.coverage.lost_records += self.cluster.crash(id, surviving_records);
-        self.coverage.crashed_leaders += usize::from(is_leader);
+        let surviving_records = self.rng.next_below(4);
+        let unsynced_records =
+            self.cluster.running_server(id).map(|server| &server.sink.disk.unsynced_records);
+        let lost_records = unsynced_records.into_iter().flatten().skip(surviving_records);
+        self.event_counts.lost_snapshots += lost_records.filter(|record| record.snapshot.is_some()).count();
+        self.event_counts.lost_writes += self.cluster.crash(id, surviving_records);
+        self.event_counts.crashed_leaders += usize::from(is_leader);
     }
 
     fn restart(&mut self, id: NodeId) {
-        if self.cluster.running(id).is_none() {
+        if self.cluster.running_server(id).is_none() {
             self.cluster.restart(id);
-            self.observe(id);
+            self.check_and_record(id);
         }
     }
 
     /// Runs without faults: restarts all nodes, delivers every message, and forces election timeouts
     /// until there is a leader.
     fn run_without_faults(&mut self) {
-        for id in self.cluster.ids() {
+        for id in self.cluster.node_ids() {
             self.restart(id);
         }
         let checker = &mut self.checker;
         for _ in 0..50 {
             self.cluster.run_until_idle(|cluster, id| checker.check_step(cluster, id));
             match self.cluster.leader() {
-                Some(leader) => self.cluster.step(leader, Server::heartbeat),
+                Some(leader) => self.cluster.step_node(leader, TestServer::heartbeat_timeout),
                 None => {
-                    let servers = self.cluster.ids();
-                    self.cluster.step(servers[self.rng.below(servers.len())], Server::timeout)
+                    let node_ids = self.cluster.node_ids();
+                    self.cluster.step_node(
+                        node_ids[self.rng.next_below(node_ids.len())],
+                        TestServer::election_timeout,
+                    )
                 }
             };
         }
@@ -236,26 +242,27 @@ impl Simulation {
         let Some(leader) = self.cluster.leader() else {
             return self.checker.violations.push("nobody leads in calm water".to_owned());
         };
-        let replies = self.checker.replies;
-        self.request(leader);
+        let replies_before = self.checker.client_reply_count;
+        self.propose_command(leader);
         self.run_without_faults();
-        if self.checker.replies == replies {
+        if self.checker.client_reply_count == replies_before {
             self.checker.violations.push("a request in calm water is not answered".to_owned());
         }
-        let members = self.cluster.running(leader).unwrap().node.state().members.all_nodes();
-        let commits = self.cluster.commit_indexes();
-        let commits: Vec<_> = members.iter().map(|member| commits[usize::from(member.0)]).collect();
-        if commits.iter().any(|commit| *commit != commits[0]) {
-            self.checker.violations.push(format!("commit indexes in calm water: {commits:?}"));
+        let members = self.cluster.running_server(leader).unwrap().node.state().members.all_nodes();
+        let commit_indexes = self.cluster.commit_indexes();
+        let commit_indexes: Vec<_> =
+            members.iter().map(|member| commit_indexes[usize::from(member.0)]).collect();
+        if commit_indexes.iter().any(|commit_index| *commit_index != commit_indexes[0]) {
+            self.checker.violations.push(format!("commit indexes in calm water: {commit_indexes:?}"));
         }
     }
 }
 
-/// Runs one seed. Returns its event counts, or the first violation.
-fn run(seed: u64, rules: Rules<Command>, snapshot_every: u64) -> Result<Coverage, String> {
+/// Simulates one seed. Returns the run's event counts, or the first violation.
+fn run_seed(seed: u64, rules: Rules<Command>, snapshot_interval: u64) -> Result<EventCounts, String> {
     simulate(
         seed,
-        Simulation::new(seed, rules, snapshot_every),
+        Simulation::new(seed, rules, snapshot_interval),
         Simulation::random_event,
         Simulation::check_liveness,
     )
@@ -266,7 +273,7 @@ fn simulate(
     mut sim: Simulation,
     next_event: fn(&mut Simulation),
     check_liveness: fn(&mut Simulation),
-) -> Result<Coverage, String> {
+) -> Result<EventCounts, String> {
     for step in 0..2000 {
         next_event(&mut sim);
         if let Some(violation) = sim.checker.violations.first() {
@@ -277,81 +284,93 @@ fn simulate(
     if let Some(violation) = sim.checker.violations.first() {
         return Err(format!("seed {seed}, after the rapids: {violation}"));
     }
-    let Simulation { checker, coverage, .. } = sim;
-    let (elections, commits) = (checker.leaders.len(), checker.applied.len());
-    let commands = checker.applied.iter().filter_map(|(entry, _)| entry.command.as_ref());
+    let Simulation { checker, event_counts, .. } = sim;
+    let (elections, commits) = (checker.leader_by_term.len(), checker.applied_entries.len());
+    let commands = checker.applied_entries.iter().filter_map(|(entry, _)| entry.command.as_ref());
     let config_changes = commands.filter(|command| parse_members(command).is_some()).count();
-    Ok(Coverage { elections, commits, replies: checker.replies, config_changes, ..coverage })
+    Ok(EventCounts {
+        elections,
+        commits,
+        client_replies: checker.client_reply_count,
+        config_changes,
+        ..event_counts
+    })
 }
 
-impl Server {
+impl TestServer {
     fn timeout_unless_leader(&mut self) {
-        if self.sink.timers == [Timer::Election] {
-            self.timeout();
+        if self.sink.running_timers == [Timer::Election] {
+            self.election_timeout();
         }
     }
 }
 
-/// Runs the paper's rules on each seed, panics on any violation, and returns the total counts.
-fn run_seeds(seeds: u64, snapshot_every: u64) -> Coverage {
-    let mut total = Coverage::default();
-    for seed in 0..seeds {
-        let coverage = run(seed, Rules::PAPER, snapshot_every);
-        total.add(
-            &coverage.unwrap_or_else(|violation| panic!("a snapshot every {snapshot_every}: {violation}")),
+/// Simulates correct Raft on each of the first `seeds` seeds, and returns the summed event counts.
+/// Panics on any violation.
+fn run_seeds(seed_count: u64, snapshot_interval: u64) -> EventCounts {
+    let mut total_counts = EventCounts::default();
+    for seed in 0..seed_count {
+        let event_counts = run_seed(seed, Rules::PAPER, snapshot_interval);
+        total_counts.add(
+            &event_counts
+                .unwrap_or_else(|violation| panic!("a snapshot every {snapshot_interval}: {violation}")),
         );
     }
-    total
+    total_counts
 }
 
 #[test]
-fn paper_rules_are_safe_under_faults_and_live_afterwards() {
-    let total = run_seeds(300, u64::MAX);
-    assert_coverage(&total);
-    assert_eq!((total.snapshots, total.installs, total.restores), (0, 0, 0));
+fn raft_is_safe_under_random_faults_and_live_afterwards() {
+    let total_counts = run_seeds(300, u64::MAX);
+    assert_event_counts_are_high(&total_counts);
+    assert_eq!(
+        (total_counts.snapshots, total_counts.snapshot_installs, total_counts.snapshot_restores),
+        (0, 0, 0)
+    );
 }
 
 #[test]
-fn paper_rules_are_safe_and_live_with_log_compaction() {
-    let mut total = Coverage::default();
-    for snapshot_every in [1, 2, 3, 5] {
-        total.add(&run_seeds(200, snapshot_every));
+fn raft_is_safe_and_live_with_log_compaction() {
+    let mut total_counts = EventCounts::default();
+    for snapshot_interval in [1, 2, 3, 5] {
+        total_counts.add(&run_seeds(200, snapshot_interval));
     }
-    assert_coverage(&total);
-    assert!(total.snapshots > 5000, "{total:?}");
-    assert!(total.lost_snapshots > 200, "{total:?}");
-    assert!(total.installs > 1000, "{total:?}");
-    assert!(total.kept_tails > 5, "{total:?}");
-    assert!(total.restores > 3000, "{total:?}");
+    assert_event_counts_are_high(&total_counts);
+    assert!(total_counts.snapshots > 5000, "{total_counts:?}");
+    assert!(total_counts.lost_snapshots > 200, "{total_counts:?}");
+    assert!(total_counts.snapshot_installs > 1000, "{total_counts:?}");
+    assert!(total_counts.installs_keeping_suffix > 5, "{total_counts:?}");
+    assert!(total_counts.snapshot_restores > 3000, "{total_counts:?}");
 }
 
 #[test]
 fn chunked_snapshots_are_installed_atomically() {
-    let mut installs = 0;
+    let mut snapshot_installs = 0;
     for seed in 0..400 {
-        let sim = Simulation::new(seed, Rules::PAPER, 2 + seed % 3).with_chunks(2 + (seed % 4) as u32);
-        let coverage = simulate(seed, sim, Simulation::random_event, Simulation::check_liveness);
-        installs += coverage.unwrap_or_else(|violation| panic!("{violation}")).installs;
+        let sim =
+            Simulation::new(seed, Rules::PAPER, 2 + seed % 3).with_snapshot_chunks(2 + (seed % 4) as u32);
+        let event_counts = simulate(seed, sim, Simulation::random_event, Simulation::check_liveness);
+        snapshot_installs += event_counts.unwrap_or_else(|violation| panic!("{violation}")).snapshot_installs;
     }
-    assert!(installs > 300, "{installs}");
+    assert!(snapshot_installs > 300, "{snapshot_installs}");
 }
 
 /// Asserts that each kind of event was common. The thresholds are far below the actual counts.
-fn assert_coverage(total: &Coverage) {
-    assert!(total.elections > 3000, "{total:?}");
-    assert!(total.commits > 5000, "{total:?}");
-    assert!(total.replies > 1500, "{total:?}");
-    assert!(total.lost_records > 100, "{total:?}");
-    assert!(total.crashed_leaders > 300, "{total:?}");
-    assert!(total.truncations > 500, "{total:?}");
+fn assert_event_counts_are_high(total_counts: &EventCounts) {
+    assert!(total_counts.elections > 3000, "{total_counts:?}");
+    assert!(total_counts.commits > 5000, "{total_counts:?}");
+    assert!(total_counts.client_replies > 1500, "{total_counts:?}");
+    assert!(total_counts.lost_writes > 100, "{total_counts:?}");
+    assert!(total_counts.crashed_leaders > 300, "{total_counts:?}");
+    assert!(total_counts.truncations > 500, "{total_counts:?}");
 }
 
 #[test]
 fn same_seed_gives_same_result() {
     for seed in [1, 2, 3] {
-        for snapshot_every in [2, u64::MAX] {
-            let outcome = || format!("{:?}", run(seed, Rules::PAPER, snapshot_every));
-            assert_eq!(outcome(), outcome());
+        for snapshot_interval in [2, u64::MAX] {
+            let run_once = || format!("{:?}", run_seed(seed, Rules::PAPER, snapshot_interval));
+            assert_eq!(run_once(), run_once());
         }
     }
 }

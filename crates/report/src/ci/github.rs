@@ -1,7 +1,7 @@
 //! Writes results as workflow commands of GitHub Actions, which shows them as annotations.
 //!
-//! There is one annotation for each group of failures, and at most ten, because GitHub shows only ten of one level for
-//! a step. A notice then says how many more there are.
+//! There is one annotation for each group of failures, and at most ten, because GitHub shows only
+//! ten annotations of one severity per workflow step. A final notice counts the omitted failures.
 
 use crate::outcome::failure_items::{FailureItem, failure_items};
 use crate::outcome::test_report::{Conclusion, TestReport};
@@ -10,77 +10,88 @@ use crate::text::format::pluralize;
 use whitewater_campaign::group::FailureGroup;
 use whitewater_campaign::summary::Summary;
 
+#[doc(hidden)]
+pub use crate::compat::github::*;
+
 /// The maximum number of error annotations.
 const MAX_ANNOTATIONS: usize = 10;
 
-/// Formats the workflow commands for these scenarios. Without `groups`, a scenario has at most one
-/// annotation for a violation.
+/// Formats the results of the scenarios as GitHub Actions annotations. If `groups` (the failure
+/// groups of the campaign) is empty, each violated property gets at most one annotation.
 #[must_use]
 pub fn campaign(scenarios: &[(&Subject, &Summary)], groups: &[FailureGroup]) -> String {
-    campaign_at(scenarios, groups, str::to_owned)
+    campaign_with_paths(scenarios, groups, str::to_owned)
 }
 
-/// Like [`campaign`], for files whose path on GitHub differs from the one on the command line.
-/// `map_path` returns the path on GitHub.
+/// Like [`campaign`], for scenario files whose path in the GitHub repository differs from the path
+/// on the command line. `to_github_path` converts a command-line path to a repository path.
 #[must_use]
-pub fn campaign_at(
+pub fn campaign_with_paths(
     scenarios: &[(&Subject, &Summary)],
     groups: &[FailureGroup],
-    map_path: impl Fn(&str) -> String,
+    to_github_path: impl Fn(&str) -> String,
 ) -> String {
-    annotations(&[], scenarios, groups, map_path)
+    format_annotations(&[], scenarios, groups, to_github_path)
 }
 
-/// Formats the annotations for a report. They include an error if and only if it did not pass.
+/// Formats a test report as GitHub Actions annotations. The output contains an error annotation if
+/// and only if the report did not pass.
 #[must_use]
-pub fn report_at(report: &TestReport, map_path: impl Fn(&str) -> String) -> String {
-    annotations(&report.problems(), &report.record.results(), &report.record.groups, map_path)
+pub fn report_with_paths(report: &TestReport, to_github_path: impl Fn(&str) -> String) -> String {
+    format_annotations(&report.problems(), &report.record.results(), &report.record.groups, to_github_path)
 }
 
-/// A notice with the result of a command and the system that it tested.
+/// Formats a GitHub Actions notice with the overall test result and the system under test.
 #[must_use]
 pub fn result_notice(report: &TestReport) -> String {
     let Conclusion { text, notes, .. } = report.conclusion();
-    format!("::notice title=whitewater::{}\n", escape_data(&[vec![text], notes].concat().join("\n")))
+    format!("::notice title=whitewater::{}\n", escape_message(&[vec![text], notes].concat().join("\n")))
 }
 
-fn annotations(
-    problems: &[FailureItem],
+fn format_annotations(
+    command_problems: &[FailureItem],
     scenarios: &[(&Subject, &Summary)],
     groups: &[FailureGroup],
-    map_path: impl Fn(&str) -> String,
+    to_github_path: impl Fn(&str) -> String,
 ) -> String {
     let scenario_errors = |(subject, summary): &(&Subject, &Summary)| {
-        let (kinds, file) = (failure_items(subject, summary, groups), map_path(&subject.file));
-        kinds.iter().map(|kind| error_annotation(&subject.name, Some(&file), kind)).collect::<Vec<String>>()
+        let (failures, file) = (failure_items(subject, summary, groups), to_github_path(&subject.file));
+        failures
+            .iter()
+            .map(|failure| error_annotation(&subject.name, Some(&file), failure))
+            .collect::<Vec<String>>()
     };
-    let problems = problems.iter().map(|problem| error_annotation("whitewater", None, problem));
-    let errors: Vec<String> = scenarios.iter().flat_map(scenario_errors).chain(problems).collect();
+    let problem_errors = command_problems.iter().map(|problem| error_annotation("whitewater", None, problem));
+    let errors: Vec<String> = scenarios.iter().flat_map(scenario_errors).chain(problem_errors).collect();
     let mut text: String = errors.iter().take(MAX_ANNOTATIONS).map(String::as_str).collect();
-    if let Some(omitted) = errors.len().checked_sub(MAX_ANNOTATIONS).filter(|omitted| *omitted > 0) {
-        text +=
-            &format!("::notice title=whitewater::{} not shown\n", pluralize(omitted as u64, "more failure"));
+    if let Some(omitted_count) =
+        errors.len().checked_sub(MAX_ANNOTATIONS).filter(|omitted_count| *omitted_count > 0)
+    {
+        text += &format!(
+            "::notice title=whitewater::{} not shown\n",
+            pluralize(omitted_count as u64, "more failure")
+        );
     }
     text
 }
 
-fn error_annotation(scenario: &str, file: Option<&str>, kind: &FailureItem) -> String {
-    let title = format!("{scenario}: {}", kind.headline());
-    let mut lines: Vec<String> = kind.lines().collect();
+fn error_annotation(scenario_name: &str, file: Option<&str>, failure: &FailureItem) -> String {
+    let title = format!("{scenario_name}: {}", failure.headline());
+    let mut lines: Vec<String> = failure.lines().collect();
     // GitHub truncates messages at 4,096 characters, so move the last line, the command that
     // reproduces the failure, to the front.
     lines.rotate_right(1);
     let file = file.map_or_else(String::new, |file| format!("file={},", escape_property(file)));
-    let (title, message) = (escape_property(&title), escape_data(&lines.join("\n")));
+    let (title, message) = (escape_property(&title), escape_message(&lines.join("\n")));
     format!("::error {file}title={title}::{message}\n")
 }
 
 /// Escapes the message of a workflow command.
-fn escape_data(text: &str) -> String {
+fn escape_message(text: &str) -> String {
     text.replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A")
 }
 
 /// Escapes a property value of a workflow command.
 fn escape_property(text: &str) -> String {
-    escape_data(text).replace(':', "%3A").replace(',', "%2C")
+    escape_message(text).replace(':', "%3A").replace(',', "%2C")
 }

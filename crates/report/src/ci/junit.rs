@@ -11,119 +11,125 @@ use crate::text::format::{escape_xml, format_number, pluralize};
 use whitewater_campaign::group::FailureGroup;
 use whitewater_campaign::summary::Summary;
 
-/// The duration of a test, in seconds. It is always 0, because results must not contain real time, and virtual time
-/// would mislead services that look for slow tests. The attribute must exist, because some services show `NaN` without
-/// it.
+/// The JUnit `time` attribute, in seconds. The value is always 0: reports must not depend on real
+/// time, and virtual time would mislead CI services that look for slow tests. The attribute cannot
+/// be omitted, because some services then show `NaN`.
 const TIME_ATTRIBUTE: &str = "time=\"0\"";
 
-/// Formats the JUnit document for these scenarios. Without `groups`, a scenario has at most one test
-/// case for a violation.
+/// Formats the results of the scenarios as JUnit XML. If `groups` (the failure groups of the
+/// campaign) is empty, each violated property gets at most one test case.
 #[must_use]
 pub fn campaign(scenarios: &[(&Subject, &Summary)], groups: &[FailureGroup]) -> String {
-    document(&suites(scenarios, groups))
+    format_document(&scenario_suites(scenarios, groups))
 }
 
-/// Formats the JUnit document for a report. It contains a failure if and only if the report did not
-/// pass.
+/// Formats a test report as JUnit XML. The XML contains a `<failure>` element if and only if the
+/// report did not pass.
 #[must_use]
-pub fn report(report: &TestReport) -> String {
-    let mut suites = suites(&report.record.results(), &report.record.groups);
-    for (suite, subject) in suites.iter_mut().zip(&report.record.subjects) {
+pub fn report(test_report: &TestReport) -> String {
+    let mut suites = scenario_suites(&test_report.record.results(), &test_report.record.groups);
+    for (suite, subject) in suites.iter_mut().zip(&test_report.record.subjects) {
         let SystemUnderTest { system, bug, .. } = subject.tested_system();
         suite.properties.push(("system", system));
         suite.properties.extend(bug.map(|bug| ("bug", bug)));
     }
-    let mut cases: Vec<Case> = report.problems().into_iter().map(Case::failed).collect();
+    let mut cases: Vec<TestCase> = test_report.problems().into_iter().map(TestCase::from_failure).collect();
     cases.extend(
-        report
+        test_report
             .regressions
             .iter()
             .flat_map(|regressions| &regressions.results)
-            .filter_map(Case::from_regression),
+            .filter_map(TestCase::from_regression),
     );
     if !cases.is_empty() || suites.is_empty() {
-        suites.push(Suite {
+        suites.push(TestSuite {
             name: "whitewater".to_owned(),
             file: String::new(),
             properties: Vec::new(),
             cases,
         });
     }
-    let Conclusion { text, notes, .. } = report.conclusion();
-    // The schema allows properties only in a suite.
-    if let Some(last) = suites.last_mut() {
-        last.properties.push(("result", text));
-        last.properties.extend(notes.into_iter().map(|note| ("note", note)));
+    let Conclusion { text, notes, .. } = test_report.conclusion();
+    // The JUnit schema allows properties only inside a test suite, so attach the overall result to the
+    // last suite.
+    if let Some(last_suite) = suites.last_mut() {
+        last_suite.properties.push(("result", text));
+        last_suite.properties.extend(notes.into_iter().map(|note| ("note", note)));
     }
-    document(&suites)
+    format_document(&suites)
 }
 
-fn suites(scenarios: &[(&Subject, &Summary)], groups: &[FailureGroup]) -> Vec<Suite> {
-    scenarios.iter().map(|(subject, summary)| Suite::from_summary(subject, summary, groups)).collect()
+fn scenario_suites(scenarios: &[(&Subject, &Summary)], groups: &[FailureGroup]) -> Vec<TestSuite> {
+    scenarios.iter().map(|(subject, summary)| TestSuite::from_summary(subject, summary, groups)).collect()
 }
 
-fn document(suites: &[Suite]) -> String {
-    let sum = |count: fn(&Suite) -> usize| suites.iter().map(count).sum::<usize>();
+fn format_document(suites: &[TestSuite]) -> String {
+    let sum_over_suites =
+        |count_in_suite: fn(&TestSuite) -> usize| suites.iter().map(count_in_suite).sum::<usize>();
     let mut text = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n".to_owned();
     text += &format!(
         "<testsuites name=\"whitewater\" tests=\"{}\" failures=\"{}\" errors=\"0\" {TIME_ATTRIBUTE}>\n",
-        sum(|suite| suite.cases.len()),
-        sum(Suite::failure_count),
+        sum_over_suites(|suite| suite.cases.len()),
+        sum_over_suites(TestSuite::failure_count),
     );
     suites.iter().for_each(|suite| text += &suite.to_xml());
     text + "</testsuites>\n"
 }
 
-/// A scenario as a test suite.
-struct Suite {
+/// A JUnit `<testsuite>` element, which represents one scenario.
+struct TestSuite {
     name: String,
     file: String,
     properties: Vec<(&'static str, String)>,
-    cases: Vec<Case>,
+    cases: Vec<TestCase>,
 }
 
-struct Case {
+struct TestCase {
     name: String,
-    result: CaseResult,
+    result: TestCaseResult,
 }
 
 /// The result of a test case.
-enum CaseResult {
-    /// The case passed. The text gives the totals of its runs.
+enum TestCaseResult {
+    /// The test case passed. The string summarizes the passing runs.
     Passed(String),
     Failed(FailureItem),
     /// The case was skipped for the given reason.
     Skipped(String),
 }
 
-impl Suite {
+impl TestSuite {
     fn from_summary(subject: &Subject, summary: &Summary, groups: &[FailureGroup]) -> Self {
-        let mut cases: Vec<Case> =
-            failure_items(subject, summary, groups).into_iter().map(Case::failed).collect();
-        let mut add_case = |name: &str, result| cases.push(Case { name: name.to_owned(), result });
+        let mut cases: Vec<TestCase> =
+            failure_items(subject, summary, groups).into_iter().map(TestCase::from_failure).collect();
+        let mut add_case = |name: &str, result| cases.push(TestCase { name: name.to_owned(), result });
         match &summary.refused {
-            Some(reason) => add_case("runs", CaseResult::Skipped(reason.clone())),
+            Some(reason) => add_case("runs", TestCaseResult::Skipped(reason.clone())),
             None if !summary.is_complete() => {
-                let (done, planned) = (format_number(summary.totals.runs), pluralize(summary.wanted, "run"));
-                add_case("all runs", CaseResult::Skipped(format!("{done} of {planned} finished")));
+                let (finished_runs, planned_runs) =
+                    (format_number(summary.totals.runs), pluralize(summary.wanted, "run"));
+                add_case(
+                    "all runs",
+                    TestCaseResult::Skipped(format!("{finished_runs} of {planned_runs} finished")),
+                );
             }
             None => {}
         }
         if summary.held > 0 {
             add_case(
                 "passing runs",
-                CaseResult::Passed(format!("{}: {}", subject.seeds, activity_summary(summary))),
+                TestCaseResult::Passed(format!("{}: {}", subject.seeds, describe_run_totals(summary))),
             );
         }
         Self { name: subject.name.clone(), file: subject.file.clone(), properties: Vec::new(), cases }
     }
 
     fn failure_count(&self) -> usize {
-        self.cases.iter().filter(|case| matches!(case.result, CaseResult::Failed(_))).count()
+        self.cases.iter().filter(|case| matches!(case.result, TestCaseResult::Failed(_))).count()
     }
 
     fn skipped_count(&self) -> usize {
-        self.cases.iter().filter(|case| matches!(case.result, CaseResult::Skipped(_))).count()
+        self.cases.iter().filter(|case| matches!(case.result, TestCaseResult::Skipped(_))).count()
     }
 
     fn to_xml(&self) -> String {
@@ -147,13 +153,14 @@ impl Suite {
     }
 }
 
-impl Case {
-    /// Converts a regression test. Returns `None` for failures, which the report lists as problems.
+impl TestCase {
+    /// Converts the result of a regression test to a test case. Returns `None` if the test failed,
+    /// because `TestReport::problems` already lists failed regression tests.
     fn from_regression(regression: &Regression) -> Option<Self> {
         let result = match regression.status {
-            RegressionStatus::Passed => CaseResult::Passed(regression.evidence.clone()),
+            RegressionStatus::Passed => TestCaseResult::Passed(regression.evidence.clone()),
             RegressionStatus::Skipped | RegressionStatus::Inconclusive => {
-                CaseResult::Skipped(regression.evidence.clone())
+                TestCaseResult::Skipped(regression.evidence.clone())
             }
             RegressionStatus::Failed | RegressionStatus::Nondeterministic | RegressionStatus::CannotRun => {
                 return None;
@@ -162,39 +169,39 @@ impl Case {
         Some(Self { name: regression.title(), result })
     }
 
-    fn failed(kind: FailureItem) -> Self {
-        Self { name: kind.name(), result: CaseResult::Failed(kind) }
+    fn from_failure(failure: FailureItem) -> Self {
+        Self { name: failure.name(), result: TestCaseResult::Failed(failure) }
     }
 
-    fn to_xml(&self, suite: &str) -> String {
-        let inner = match &self.result {
-            CaseResult::Passed(details) => format!("<system-out>{}</system-out>", escape_xml(details)),
-            CaseResult::Skipped(reason) => format!("<skipped message=\"{}\"/>", escape_xml(reason)),
-            CaseResult::Failed(kind) => {
-                let lines: Vec<String> = kind.lines().map(|line| escape_xml(&line)).collect();
-                let message = escape_xml(&kind.headline());
-                let failure_type = kind.status.name();
+    fn to_xml(&self, suite_name: &str) -> String {
+        let result_xml = match &self.result {
+            TestCaseResult::Passed(details) => format!("<system-out>{}</system-out>", escape_xml(details)),
+            TestCaseResult::Skipped(reason) => format!("<skipped message=\"{}\"/>", escape_xml(reason)),
+            TestCaseResult::Failed(failure) => {
+                let lines: Vec<String> = failure.lines().map(|line| escape_xml(&line)).collect();
+                let message = escape_xml(&failure.headline());
+                let failure_type = failure.status.name();
                 format!(
                     "<failure type=\"{failure_type}\" message=\"{message}\">{}</failure>",
                     lines.join("\n")
                 )
             }
         };
-        let (suite, name) = (escape_xml(suite), escape_xml(&self.name));
+        let (suite_name, name) = (escape_xml(suite_name), escape_xml(&self.name));
         format!(
-            "    <testcase classname=\"{suite}\" name=\"{name}\" {TIME_ATTRIBUTE}>\n      {inner}\n    </testcase>\n"
+            "    <testcase classname=\"{suite_name}\" name=\"{name}\" {TIME_ATTRIBUTE}>\n      {result_xml}\n    </testcase>\n"
         )
     }
 }
 
 /// Summarizes the runs: how many passed, and the total steps, faults and client commands.
-fn activity_summary(summary: &Summary) -> String {
+fn describe_run_totals(summary: &Summary) -> String {
     let totals = &summary.totals;
-    let numbers = [
+    let total_counts = [
         pluralize(totals.steps, "step"),
         pluralize(totals.faults, "fault"),
         pluralize(totals.commits, "client command"),
     ];
     let runs = pluralize(totals.runs, "run");
-    format!("{} of {runs} passed; total: {}", format_number(summary.held), numbers.join(", "))
+    format!("{} of {runs} passed; total: {}", format_number(summary.held), total_counts.join(", "))
 }

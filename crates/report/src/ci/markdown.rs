@@ -1,8 +1,8 @@
 //! Writes results as Markdown for a GitHub job summary or a comment: the failures with the commands
 //! that reproduce them, then the scenarios, then the measurements.
 //!
-//! GitHub drops a summary completely if it is too large. So each list has a limited size, starts with the failures, and
-//! says how many items were left out.
+//! GitHub discards a job summary that exceeds the size limit. Each list in the summary therefore has
+//! a byte limit, puts failures first, and reports how many items were omitted.
 
 use crate::outcome::failure_items::{FailureItem, failure_items};
 use crate::outcome::test_report::{Conclusion, TestReport};
@@ -25,34 +25,37 @@ pub const MAX_SUMMARY_BYTES: usize = 1 << 20;
 /// The maximum number of failures to list.
 const MAX_FAILURES: usize = 50;
 
-/// The summary of these scenarios. Without `groups`, a scenario has at most one kind of violation.
+/// Formats the results of the scenarios as a Markdown summary. If `groups` (the failure groups of
+/// the campaign) is empty, each violated property is listed at most once per scenario.
 #[must_use]
 pub fn campaign(scenarios: &[(&Subject, &Summary)], groups: &[FailureGroup]) -> String {
     campaign_within(scenarios, groups, MAX_SUMMARY_BYTES)
 }
 
-/// Like [`campaign`], in at most `max_bytes` bytes. Returns an empty string if that is too small for any summary.
+/// Like [`campaign`], but limits the output to `max_bytes` bytes. Returns an empty string if no
+/// summary fits into `max_bytes`.
 #[must_use]
 pub fn campaign_within(
     scenarios: &[(&Subject, &Summary)],
     groups: &[FailureGroup],
     max_bytes: usize,
 ) -> String {
-    let tally = Tally::of_results(scenarios);
-    document(tally.line().to_string().trim(), Vec::new(), scenarios, groups, max_bytes)
+    let scenario_counts = Tally::of_results(scenarios);
+    format_summary(scenario_counts.line().to_string().trim(), Vec::new(), scenarios, groups, max_bytes)
 }
 
-/// The summary of a command in at most `max_bytes` bytes, or an empty string if that is too small.
+/// Formats a test report as a Markdown summary of at most `max_bytes` bytes. Returns an empty string
+/// if no summary fits.
 #[must_use]
 pub fn report_within(report: &TestReport, max_bytes: usize) -> String {
     let Conclusion { text, notes, .. } = report.conclusion();
-    let (notes, omitted) =
-        take_within(notes.iter().map(|note| format!("\n- {}", escape_markdown(note))), max_bytes / 10);
-    let headline = format!("{}{notes}{}", escape_markdown(&text), omitted_note(omitted, "note"));
-    document(&headline, report.problems(), &report.record.results(), &report.record.groups, max_bytes)
+    let (notes, omitted_notes) =
+        join_lines_within(notes.iter().map(|note| format!("\n- {}", escape_markdown(note))), max_bytes / 10);
+    let headline = format!("{}{notes}{}", escape_markdown(&text), omitted_note(omitted_notes, "note"));
+    format_summary(&headline, report.problems(), &report.record.results(), &report.record.groups, max_bytes)
 }
 
-fn document(
+fn format_summary(
     headline: &str,
     problems: Vec<FailureItem>,
     scenarios: &[(&Subject, &Summary)],
@@ -61,7 +64,8 @@ fn document(
 ) -> String {
     let mut scenarios = scenarios.to_vec();
     scenarios.sort_by_key(|(subject, summary)| !has_failed(subject, summary));
-    // Split the size limit into five: one share for each of the four lists, one for the rest.
+    // The failures, the replay commands, the scenarios and the measurements each get a fifth of the size
+    // limit. The last fifth is for the headline and the section headings.
     let bytes_per_list = max_bytes / 5;
     let mut text = format!("## whitewater: {headline}\n");
     text += &failures_section(problems, &scenarios, groups, bytes_per_list);
@@ -75,9 +79,9 @@ fn document(
 fn scenario_table(scenarios: &[(&Subject, &Summary)], max_bytes: usize) -> String {
     let headings =
         ["", "scenario", "seeds", "runs", "passed", "failed", "steps", "faults", "client commands"];
-    let row = |(subject, summary): &(&Subject, &Summary)| {
+    let scenario_row = |(subject, summary): &(&Subject, &Summary)| {
         let totals = &summary.totals;
-        let numbers = [
+        let counts = [
             totals.runs,
             summary.held,
             summary.violated + summary.unmet,
@@ -92,11 +96,11 @@ fn scenario_table(scenarios: &[(&Subject, &Summary)], max_bytes: usize) -> Strin
             name,
             subject.seeds(),
         ];
-        cells.extend(numbers.map(format_number));
+        cells.extend(counts.map(format_number));
         cells
     };
-    let (table, omitted) = table(&headings, scenarios.iter().map(row), max_bytes);
-    format!("\n### Scenarios\n\n{table}{}", omitted_note(omitted, "scenario"))
+    let (table, omitted_rows) = table_within_limit(&headings, scenarios.iter().map(scenario_row), max_bytes);
+    format!("\n### Scenarios\n\n{table}{}", omitted_note(omitted_rows, "scenario"))
 }
 
 fn failures_section(
@@ -106,8 +110,8 @@ fn failures_section(
     max_bytes: usize,
 ) -> String {
     let scenario_failures = |(subject, summary): &(&Subject, &Summary)| {
-        let kinds = failure_items(subject, summary, groups).into_iter();
-        kinds.map(|kind| (subject.name.clone(), kind)).collect::<Vec<(String, FailureItem)>>()
+        let failures = failure_items(subject, summary, groups).into_iter();
+        failures.map(|failure| (subject.name.clone(), failure)).collect::<Vec<(String, FailureItem)>>()
     };
     let problems = problems.into_iter().map(|problem| (String::new(), problem));
     let all_failures: Vec<(String, FailureItem)> =
@@ -115,74 +119,95 @@ fn failures_section(
     if all_failures.is_empty() {
         return String::new();
     }
-    let shown = &all_failures[..all_failures.len().min(MAX_FAILURES)];
+    let listed_failures = &all_failures[..all_failures.len().min(MAX_FAILURES)];
     let headings = ["failure", "scenario", "runs", "example", "details", "capsule"];
-    let row = |(scenario, kind): &(String, FailureItem)| {
-        let capsule = kind.capsule.clone().unwrap_or_default();
-        let (rate, example) = (kind.rate.clone(), kind.example.clone());
-        vec![kind.name(), scenario.clone(), rate, example, kind.facts.join("; "), capsule]
+    let failure_row = |(scenario, failure): &(String, FailureItem)| {
+        let capsule_path = failure.capsule_path.clone().unwrap_or_default();
+        let (failure_rate, example_run) = (failure.failure_rate.clone(), failure.example_run.clone());
+        vec![
+            failure.name(),
+            scenario.clone(),
+            failure_rate,
+            example_run,
+            failure.details.join("; "),
+            capsule_path,
+        ]
     };
-    let (table, omitted) = table(&headings, shown.iter().map(row), max_bytes);
-    let omitted = omitted_note(omitted + all_failures.len() - shown.len(), "failure");
-    let commands = shown.iter().filter_map(|(_, kind)| kind.replay.as_ref());
-    let (lines, omitted_commands) = take_within(commands.map(|command| printable(command) + "\n"), max_bytes);
-    let lines = if lines.is_empty() { lines } else { format!("\nTo reproduce:\n\n```sh\n{lines}```\n") };
+    let (table, omitted_rows) =
+        table_within_limit(&headings, listed_failures.iter().map(failure_row), max_bytes);
+    let omitted_failures = omitted_note(omitted_rows + all_failures.len() - listed_failures.len(), "failure");
+    let replay_commands = listed_failures.iter().filter_map(|(_, failure)| failure.replay_command.as_ref());
+    let (replay_block, omitted_commands) =
+        join_lines_within(replay_commands.map(|command| printable(command) + "\n"), max_bytes);
+    let replay_block = if replay_block.is_empty() {
+        replay_block
+    } else {
+        format!("\nTo reproduce:\n\n```sh\n{replay_block}```\n")
+    };
     let omitted_commands = omitted_note(omitted_commands, "command");
-    format!("\n### Failures\n\n{table}{omitted}{lines}{omitted_commands}")
+    format!("\n### Failures\n\n{table}{omitted_failures}{replay_block}{omitted_commands}")
 }
 
 fn measurements_section(scenarios: &[(&Subject, &Summary)], max_bytes: usize) -> String {
     let headings = ["scenario", "measure", "p50", "p90", "p99", "max", "mean", "samples"];
     let scenario_rows = |(subject, summary): &(&Subject, &Summary)| {
         let PerRunHistograms { steps, commits } = &summary.per_run;
-        let per_run = [("steps per run", steps), ("client commands per run", commits)].into_iter();
-        let per_run = per_run.filter(|(_, values)| values.count() > 1);
-        let per_run = per_run.map(|(label, values)| distribution_row(subject, label, values, format_number));
-        let measurement_rows = summary.measures.iter().map(|(measure, values)| {
-            distribution_row(subject, &measure.to_string(), values, |value| format_measure(*measure, value))
+        let per_run_histograms = [("steps per run", steps), ("client commands per run", commits)].into_iter();
+        let per_run_histograms = per_run_histograms.filter(|(_, histogram)| histogram.count() > 1);
+        let per_run_rows = per_run_histograms
+            .map(|(label, histogram)| distribution_row(subject, label, histogram, format_number));
+        let measurement_rows = summary.measures.iter().map(|(measure, histogram)| {
+            distribution_row(subject, &measure.to_string(), histogram, |value| {
+                format_measure(*measure, value)
+            })
         });
-        per_run.chain(measurement_rows).collect::<Vec<_>>()
+        per_run_rows.chain(measurement_rows).collect::<Vec<_>>()
     };
     let rows: Vec<Vec<String>> = scenarios.iter().flat_map(scenario_rows).collect();
     if rows.is_empty() {
         return String::new();
     }
-    let (table, omitted) = table(&headings, rows.into_iter(), max_bytes);
-    format!("\n### Measurements\n\n{table}{}", omitted_note(omitted, "row"))
+    let (table, omitted_rows) = table_within_limit(&headings, rows.into_iter(), max_bytes);
+    format!("\n### Measurements\n\n{table}{}", omitted_note(omitted_rows, "row"))
 }
 
-/// Builds a table row with the quantiles, max and mean of `values`, each formatted by `format_value`.
+/// Builds a table row with the quantiles, max and mean of `histogram`, each formatted by `format_value`.
 fn distribution_row(
     subject: &Subject,
     label: &str,
-    values: &Histogram,
+    histogram: &Histogram,
     format_value: impl Fn(u64) -> String,
 ) -> Vec<String> {
-    let quantile = |percent| values.quantile(percent);
-    let numbers = [quantile(50), quantile(90), quantile(99), values.max(), values.mean()];
+    let quantile = |percent| histogram.quantile(percent);
+    let statistics = [quantile(50), quantile(90), quantile(99), histogram.max(), histogram.mean()];
     let mut cells = vec![subject.name.clone(), label.to_owned()];
-    cells.extend(numbers.map(|number| number.map_or(String::new(), &format_value)));
-    cells.push(format_number(values.count()));
+    cells.extend(statistics.map(|statistic| statistic.map_or(String::new(), &format_value)));
+    cells.push(format_number(histogram.count()));
     cells
 }
 
-/// A table with a header and the rows that fit into `max_bytes` bytes. Also returns how many rows do not fit.
-fn table(headings: &[&str], rows: impl Iterator<Item = Vec<String>>, max_bytes: usize) -> (String, usize) {
-    let line = |cells: Vec<String>| markdown_table::row(cells.iter().map(|cell| escape_markdown(cell)));
-    let (rows, omitted) = take_within(rows.map(line), max_bytes);
-    (markdown_table::header(headings.iter().map(|title| (*title, Align::Left))) + &rows, omitted)
+/// Formats a Markdown table with as many rows as fit into `max_bytes` bytes. Returns the table and
+/// the number of omitted rows.
+fn table_within_limit(
+    headings: &[&str],
+    rows: impl Iterator<Item = Vec<String>>,
+    max_bytes: usize,
+) -> (String, usize) {
+    let format_row = |cells: Vec<String>| markdown_table::row(cells.iter().map(|cell| escape_markdown(cell)));
+    let (rows, omitted_rows) = join_lines_within(rows.map(format_row), max_bytes);
+    (markdown_table::header(headings.iter().map(|title| (*title, Align::Left))) + &rows, omitted_rows)
 }
 
 /// Joins the lines that fit into `max_bytes` bytes. Also returns the number of omitted lines.
-fn take_within(lines: impl Iterator<Item = String>, max_bytes: usize) -> (String, usize) {
-    let (mut text, mut omitted) = (String::new(), 0);
+fn join_lines_within(lines: impl Iterator<Item = String>, max_bytes: usize) -> (String, usize) {
+    let (mut text, mut omitted_lines) = (String::new(), 0);
     for line in lines {
         match text.len() + line.len() <= max_bytes {
             true => text += &line,
-            false => omitted += 1,
+            false => omitted_lines += 1,
         }
     }
-    (text, omitted)
+    (text, omitted_lines)
 }
 
 /// Formats "and N more ...". Empty if `count` is 0.

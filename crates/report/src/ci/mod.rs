@@ -1,4 +1,4 @@
-//! Formats that CI services display.
+//! Report formats for CI services: GitHub Actions annotations, JUnit XML and Markdown summaries.
 
 pub mod github;
 pub mod junit;

@@ -1,4 +1,4 @@
-//! The debugger's breakpoints as text.
+//! Formats the debugger's breakpoints as text.
 
 use crate::text::format::pluralize;
 use crate::text::styled::{Style, StyledText};
@@ -7,29 +7,41 @@ use whitewater_campaign::debug::{ConditionBreak, NumberedBreakpoint};
 use whitewater_check::types::NodeId;
 
 /// Formats one line per breakpoint, sorted by number.
-pub(super) fn lines<'a>(
+pub(super) fn breakpoint_lines<'a>(
     breakpoints: &[NumberedBreakpoint],
-    conditions: impl IntoIterator<Item = &'a ConditionBreak>,
+    conditional_breakpoints: impl IntoIterator<Item = &'a ConditionBreak>,
 ) -> Vec<StyledText> {
-    let describe = |breakpoint: &Breakpoint| match breakpoint {
+    let describe_breakpoint = |breakpoint: &Breakpoint| match breakpoint {
         Breakpoint::Holds(predicate) => predicate.to_string(),
-        Breakpoint::Changes(watched) => format!("{} changes", watched_name(*watched)),
+        Breakpoint::Changes(watched) => format!("{} changes", watched_value_name(*watched)),
     };
-    let mut rows: Vec<_> =
-        breakpoints.iter().map(|bp| (bp.number, describe(&bp.trap), bp.hits.len())).collect();
-    rows.extend(conditions.into_iter().map(|bp| (bp.number, bp.condition.to_string(), bp.moments.len())));
+    let mut rows: Vec<_> = breakpoints
+        .iter()
+        .map(|breakpoint| (breakpoint.number, describe_breakpoint(&breakpoint.trap), breakpoint.hits.len()))
+        .collect();
+    rows.extend(
+        conditional_breakpoints.into_iter().map(|breakpoint| {
+            (breakpoint.number, breakpoint.condition.to_string(), breakpoint.moments.len())
+        }),
+    );
     rows.sort();
-    let line = |(number, description, hits): (u32, String, usize)| {
+    let format_row = |(number, description, hit_count): (u32, String, usize)| {
         let mut text = StyledText::new();
-        let hits = pluralize(hits as u64, "hit");
-        label(&mut text, number, &description).add(Style::Dim, format!("   {hits} in this run")).end_line();
+        let hit_count = pluralize(hit_count as u64, "hit");
+        append_label(&mut text, number, &description)
+            .add(Style::Dim, format!("   {hit_count} in this run"))
+            .end_line();
         text
     };
-    rows.into_iter().map(line).collect()
+    rows.into_iter().map(format_row).collect()
 }
 
 /// Appends the "breakpoint N: description" prefix of a line.
-pub(super) fn label<'a>(text: &'a mut StyledText, number: u32, description: &str) -> &'a mut StyledText {
+pub(super) fn append_label<'a>(
+    text: &'a mut StyledText,
+    number: u32,
+    description: &str,
+) -> &'a mut StyledText {
     text.plain("  ").add(Style::Notice, format!("breakpoint {number}")).plain(format!(": {description}"))
 }
 
@@ -40,15 +52,15 @@ pub(super) fn describe_hit(breakpoint: &Breakpoint, hit: &Hit) -> String {
         Breakpoint::Changes(watched) => {
             format!(
                 "{} {} -> {}",
-                watched_name(*watched),
-                format_value(*watched, hit.before),
-                format_value(*watched, hit.after)
+                watched_value_name(*watched),
+                format_watched_value(*watched, hit.before),
+                format_watched_value(*watched, hit.after)
             )
         }
     }
 }
 
-fn watched_name(watched: WatchedValue) -> String {
+fn watched_value_name(watched: WatchedValue) -> String {
     match watched {
         WatchedValue::Leader => "leader".to_owned(),
         WatchedValue::Highest(field) => field_name(field).to_owned(),
@@ -58,11 +70,11 @@ fn watched_name(watched: WatchedValue) -> String {
     }
 }
 
-fn format_value(watched: WatchedValue, format_value: Value) -> String {
-    match (watched, format_value) {
-        (WatchedValue::Leader, Some(slot)) => NodeId(slot as u8).to_string(),
+fn format_watched_value(watched: WatchedValue, value: Value) -> String {
+    match (watched, value) {
+        (WatchedValue::Leader, Some(node_index)) => NodeId(node_index as u8).to_string(),
         (WatchedValue::Leader, None) => "none".to_owned(),
-        (WatchedValue::Up(_), up) => if up.is_some() { "up" } else { "down" }.to_owned(),
+        (WatchedValue::Up(_), up_value) => if up_value.is_some() { "up" } else { "down" }.to_owned(),
         (WatchedValue::Role(_), Some(0)) => "follower".to_owned(),
         (WatchedValue::Role(_), Some(1)) => "candidate".to_owned(),
         (WatchedValue::Role(_), Some(_)) => "leader".to_owned(),

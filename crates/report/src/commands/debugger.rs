@@ -1,12 +1,12 @@
 //! Formats the debugger's responses as text.
 
-use crate::commands::breakpoints::{self, describe_hit, label};
+use crate::commands::breakpoints::{self, append_label, describe_hit};
 use crate::sections::explanation;
-use crate::sections::headline::heading;
+use crate::sections::headline::property_heading;
 use crate::text::format::{format_number, pluralize, printable};
 use crate::text::styled::{Style, StyledText};
-use crate::timeline::trace::columns::Table;
-use crate::timeline::trace::{describe_message, line_at, log_lines_after};
+use crate::timeline::trace::columns::ShortTraceTable;
+use crate::timeline::trace::{describe_message, log_lines_after, trace_line_at};
 use unicode_width::UnicodeWidthStr;
 use whitewater_campaign::debug::causes::{CauseLink, InFlightMessage, PendingRequest};
 use whitewater_campaign::debug::command::{COMMANDS, Command, CommandSpec};
@@ -23,62 +23,76 @@ use whitewater_sim::verdict::Verdict;
 #[doc(hidden)]
 pub use crate::compat::debugger::*;
 
-/// The default number of lines in a response.
-const MAX_LINES: usize = 20;
+/// The maximum number of trace lines or log entries that one debugger response shows.
+const MAX_RESPONSE_LINES: usize = 20;
 
-/// The width of the first column of `help`.
-const USAGE_WIDTH: usize = 28;
+/// The width of the usage column in the debugger's help text.
+const USAGE_COLUMN_WIDTH: usize = 28;
 
-/// The prompt: the step, the time, and the step at which the run was changed, if it was.
+/// Formats the debugger prompt: the current step, the virtual time and, if the user has modified
+/// the run, the step of the first modification.
 #[must_use]
 pub fn prompt(debugger: &Debugger) -> String {
-    let moment = debugger.current_stop();
-    let modified = debugger
+    let current_stop = debugger.current_stop();
+    let modified_suffix = debugger
         .first_edit_step()
         .map_or(String::new(), |step| format!(", modified at step {}", format_number(step)));
-    format!("step {}, {}{modified}> ", format_number(moment.step), format_duration(moment.time))
+    format!(
+        "step {}, {}{modified_suffix}> ",
+        format_number(current_stop.step),
+        format_duration(current_stop.time)
+    )
 }
 
-/// Like [`answer`], but also lists the conditional breakpoints that `input` sets or asks for.
+/// Formats the debugger's response like [`format_response`], and includes the conditional breakpoints if
+/// `input` sets one or lists the breakpoints.
 #[must_use]
 pub fn response(debugger: &Debugger, input: &Input, reply: &Response) -> StyledText {
-    let Response::Breaks(breakpoints) = reply else { return answer(debugger, reply) };
-    let conditions = debugger.condition_breaks().iter().filter(|bp| {
-        matches!(input, Input::BreakWhen(condition) if *condition == bp.condition)
+    let Response::Breaks(breakpoints) = reply else { return format_response(debugger, reply) };
+    let conditional_breakpoints = debugger.condition_breaks().iter().filter(|breakpoint| {
+        matches!(input, Input::BreakWhen(condition) if *condition == breakpoint.condition)
             || matches!(input, Input::Command(Command::Breaks))
     });
-    join_or("no breakpoints", breakpoints::lines(breakpoints, conditions))
+    concat_or_placeholder(
+        "no breakpoints",
+        breakpoints::breakpoint_lines(breakpoints, conditional_breakpoints),
+    )
 }
 
 /// Formats the debugger's response to a command.
 #[must_use]
-pub fn answer(debugger: &Debugger, answer: &Response) -> StyledText {
-    match answer {
-        Response::Here(reasons) => current_step(debugger, reasons),
-        Response::Breaks(breakpoints) => join_or("no breakpoints", breakpoints::lines(breakpoints, [])),
+pub fn format_response(debugger: &Debugger, response: &Response) -> StyledText {
+    match response {
+        Response::Here(reasons) => format_current_step(debugger, reasons),
+        Response::Breaks(breakpoints) => {
+            concat_or_placeholder("no breakpoints", breakpoints::breakpoint_lines(breakpoints, []))
+        }
         Response::Deleted(count) => text_line(&format!("deleted {}", pluralize(*count as u64, "breakpoint"))),
-        Response::Nodes(cluster) => nodes(cluster),
+        Response::Nodes(cluster) => format_node_statuses(cluster),
         Response::Node(cluster, node) => node_details(cluster, *node),
-        Response::Log(node, from) => log(&node.log, node.covered, *from, node),
+        Response::Log(node, first_index) => format_log(&node.log, node.covered, *first_index, node),
         Response::Disk(node) => disk_contents(node),
         Response::Net(in_flight) => in_flight_messages(debugger, in_flight),
         Response::Clients(pending) => {
             let now = debugger.current_stop().time;
-            join_or("no pending requests", pending.iter().map(|request| pending_request(request, now)))
+            concat_or_placeholder(
+                "no pending requests",
+                pending.iter().map(|request| pending_request(request, now)),
+            )
         }
-        Response::Trace(count) => trace(debugger, *count),
-        Response::Causes(links) => causes(debugger, links),
+        Response::Trace(count) => format_trace(debugger, *count),
+        Response::Causes(causal_chain) => format_causal_chain(debugger, causal_chain),
         Response::Why(explanation) => {
-            explanation::explanation_text(&debugger.stop_index().verdict, explanation)
+            explanation::explanation_text(&debugger.stop_table().verdict, explanation)
         }
-        Response::Left => run_modified(debugger),
+        Response::Left => format_modified_run(debugger),
         Response::Undone => match debugger.first_edit_step() {
             None => text_line("change undone; back to the original run"),
             Some(_) => text_line("change undone"),
         },
         Response::Save(file, _) => text_line(&format!("saved to {}", printable(file))),
-        Response::Help(None) => help(),
-        Response::Help(Some(command)) => usage(command),
+        Response::Help(None) => format_help(),
+        Response::Help(Some(command)) => format_usage(command),
         Response::Cannot(message) => command_error(message),
         Response::Quit => StyledText::new(),
     }
@@ -92,13 +106,13 @@ pub fn command_error(message: &str) -> StyledText {
     text
 }
 
-/// Formats a syntax error in a command, with carets under its position.
+/// Formats a syntax error in a debugger command, with carets under the offending text.
 #[must_use]
 pub fn syntax_error(line: &str, error: &SyntaxError) -> StyledText {
-    const MAX_ECHO_LEN: usize = 100;
+    const MAX_ECHOED_LINE_LEN: usize = 100;
     let mut text = StyledText::new();
     text.plain("  ").add(Style::Bad, printable(&error.message)).end_line();
-    if line.len() <= MAX_ECHO_LEN && line.is_char_boundary(error.at.min(line.len())) {
+    if line.len() <= MAX_ECHOED_LINE_LEN && line.is_char_boundary(error.at.min(line.len())) {
         let column = line[..error.at.min(line.len())].width();
         let width = line.get(error.at..error.at + error.width).map_or(1, |word| word.width());
         text.plain(format!("    {}", printable(line))).end_line();
@@ -117,115 +131,130 @@ fn text_line(message: &str) -> StyledText {
 }
 
 /// Concatenates `parts`, or returns the line `placeholder` if there are none.
-fn join_or(placeholder: &str, parts: impl IntoIterator<Item = StyledText>) -> StyledText {
+fn concat_or_placeholder(placeholder: &str, parts: impl IntoIterator<Item = StyledText>) -> StyledText {
     let mut joined = StyledText::new();
     parts.into_iter().for_each(|text| _ = joined.append(text));
     if joined.is_empty() { text_line(placeholder) } else { joined }
 }
 
 /// Formats the trace records of the current step and the reasons why the debugger stopped.
-fn current_step(debugger: &Debugger, reasons: &[StopReason]) -> StyledText {
-    let records = &debugger.stop_index().verdict.trace;
-    let range = debugger.stop_index().records_of(debugger.cursor());
+fn format_current_step(debugger: &Debugger, reasons: &[StopReason]) -> StyledText {
+    let records = &debugger.stop_table().verdict.trace;
+    let step_records = debugger.stop_table().records_of(debugger.cursor());
     let mut text = StyledText::new();
-    for index in range.clone() {
-        if index < range.start + MAX_LINES {
-            text.plain(line_at(records, index, &debugger.plan().timeline)).end_line();
+    for record_index in step_records.clone() {
+        if record_index < step_records.start + MAX_RESPONSE_LINES {
+            text.plain(trace_line_at(records, record_index, &debugger.plan().timeline)).end_line();
         }
-        log_lines_after(records, index, debugger.log()).for_each(|line| _ = text.plain(line).end_line());
+        log_lines_after(records, record_index, debugger.log())
+            .for_each(|line| _ = text.plain(line).end_line());
     }
-    if let Some(omitted) = range.len().checked_sub(MAX_LINES).filter(|omitted| *omitted > 0) {
-        text.plain(format!("  and {}", pluralize(omitted as u64, "more line"))).end_line();
+    if let Some(omitted_count) =
+        step_records.len().checked_sub(MAX_RESPONSE_LINES).filter(|omitted_count| *omitted_count > 0)
+    {
+        text.plain(format!("  and {}", pluralize(omitted_count as u64, "more line"))).end_line();
     }
-    for bp in debugger.condition_breaks().iter().filter(|bp| bp.moments.contains(&debugger.cursor())) {
-        label(&mut text, bp.number, &bp.condition.to_string()).end_line();
+    for breakpoint in debugger
+        .condition_breaks()
+        .iter()
+        .filter(|breakpoint| breakpoint.moments.contains(&debugger.cursor()))
+    {
+        append_label(&mut text, breakpoint.number, &breakpoint.condition.to_string()).end_line();
     }
-    reasons.iter().for_each(|cause| _ = text.append(stop_reason(debugger, cause)));
+    reasons.iter().for_each(|reason| _ = text.append(format_stop_reason(debugger, reason)));
     text
 }
 
-fn stop_reason(debugger: &Debugger, stop_reason: &StopReason) -> StyledText {
+fn format_stop_reason(debugger: &Debugger, reason: &StopReason) -> StyledText {
     let mut text = StyledText::new();
-    match stop_reason {
+    match reason {
         StopReason::Trap(number, breakpoint, hit) => {
-            _ = label(&mut text, *number, &describe_hit(breakpoint, hit))
+            _ = append_label(&mut text, *number, &describe_hit(breakpoint, hit))
         }
         StopReason::Finding(violation) => {
-            text.plain("  ").add(Style::Bad, "FAIL ").add(Style::Strong, heading(violation.property));
-            violation.facts.iter().for_each(|fact| {
-                text.end_line().plain(format!("      {}", printable(&fact.text)));
-                let at =
-                    format!("   at {}, step {}", format_duration(fact.at.time), format_number(fact.at.step));
-                text.add(Style::Dim, at);
+            text.plain("  ")
+                .add(Style::Bad, "FAIL ")
+                .add(Style::Strong, property_heading(violation.property));
+            violation.facts.iter().for_each(|detail| {
+                text.end_line().plain(format!("      {}", printable(&detail.text)));
+                let time_and_step = format!(
+                    "   at {}, step {}",
+                    format_duration(detail.at.time),
+                    format_number(detail.at.step)
+                );
+                text.add(Style::Dim, time_and_step);
             });
         }
         StopReason::Start => _ = text.plain("  start of the run"),
         StopReason::End => {
-            _ = text.plain(format!("  end of the run: {}", outcome(&debugger.stop_index().verdict)))
+            _ = text.plain(format!("  end of the run: {}", describe_outcome(&debugger.stop_table().verdict)))
         }
     }
     text.end_line();
     text
 }
 
-/// Formats the scenario, seed and system of a run, followed by its result.
+/// Formats the scenario, seed and system under test of a run, followed by the run's outcome.
 #[must_use]
 pub fn result(verdict: &Verdict) -> StyledText {
     let Verdict { scenario, seed, system, .. } = verdict;
     let mut text = StyledText::new();
     text.plain(printable(&format!("{scenario}, seed {seed}, on `{system}`: ")))
-        .plain(outcome(verdict))
+        .plain(describe_outcome(verdict))
         .end_line();
-    let facts = verdict.failures().take(1).flat_map(|violation| &violation.facts);
-    facts.for_each(|fact| _ = text.append(text_line(&fact.text)));
+    let details = verdict.failures().take(1).flat_map(|violation| &violation.facts);
+    details.for_each(|detail| _ = text.append(text_line(&detail.text)));
     text
 }
 
 /// Describes the first violation of a run or, if there is none, its unmet expectations.
-fn outcome(verdict: &Verdict) -> String {
+fn describe_outcome(verdict: &Verdict) -> String {
     match verdict.failures().next() {
         None => {
-            let passed = format!("no violation in {}", pluralize(verdict.steps, "step"));
-            verdict
-                .unmet()
-                .fold(passed, |summary, unmet| format!("{summary}; {}", printable(&unmet.sentence())))
+            let no_violation_text = format!("no violation in {}", pluralize(verdict.steps, "step"));
+            verdict.unmet().fold(no_violation_text, |summary, unmet_expectation| {
+                format!("{summary}; {}", printable(&unmet_expectation.sentence()))
+            })
         }
         Some(violation) => {
-            format!("{} at step {}", heading(violation.property), format_number(violation.at.step))
+            format!("{} at step {}", property_heading(violation.property), format_number(violation.at.step))
         }
     }
 }
 
-fn run_modified(debugger: &Debugger) -> StyledText {
-    let mut text = current_step(debugger, &[]);
+fn format_modified_run(debugger: &Debugger) -> StyledText {
+    let mut text = format_current_step(debugger, &[]);
     text.plain("  ").add(Style::Notice, "run modified");
-    text.plain(format!("; new result: {}", outcome(&debugger.stop_index().verdict))).end_line();
+    text.plain(format!("; new result: {}", describe_outcome(&debugger.stop_table().verdict))).end_line();
     text
 }
 
 /// Formats one status line per node.
-pub(crate) fn nodes(cluster: &PausedCluster) -> StyledText {
+pub(crate) fn format_node_statuses(cluster: &PausedCluster) -> StyledText {
     let mut text = StyledText::new();
     for node in &cluster.nodes {
         let state = &node.look;
         text.plain(format!("  {:<3} ", node.node.to_string()));
         text.add(role_style(node), format!("{:<9}", role_name(node)));
         // Only the durable state of a crashed node is known. commitIndex and lastApplied are volatile.
-        let (term, commit, applied, last) = match node.server.up {
+        let (term, commit_index, last_applied, last_index) = match node.server.up {
             true => {
                 (state.term, state.commit_index.to_string(), state.last_applied.to_string(), state.last_index)
             }
-            false => (node.hard_state.term, "-".to_owned(), "-".to_owned(), last_on_disk(node)),
+            false => (node.hard_state.term, "-".to_owned(), "-".to_owned(), last_durable_index(node)),
         };
-        text.plain(format!("  term {term:<3} commit {commit:<4} applied {applied:<4} last {last:<4}"));
-        let notes = node_notes(node, cluster.time).join(", ");
+        text.plain(format!(
+            "  term {term:<3} commit {commit_index:<4} applied {last_applied:<4} last {last_index:<4}"
+        ));
+        let notes = node_status_notes(node, cluster.time).join(", ");
         text.plain(format!("  {notes}").trim_end()).end_line();
     }
     text
 }
 
-/// The last index of a node's durable log. The entries that a snapshot covers may be unknown.
-fn last_on_disk(node: &PausedNode) -> Index {
+/// Returns the last index of a node's durable log. The snapshot index is a lower bound, because the
+/// stored log may lack the entries that the snapshot covers.
+fn last_durable_index(node: &PausedNode) -> Index {
     node.covered_on_disk.max(node.stored.len() as Index)
 }
 
@@ -248,19 +277,19 @@ fn role_style(node: &PausedNode) -> Style {
 }
 
 /// Lists a node's abnormal conditions (paused, partitioned, ...) and when its timers expire.
-fn node_notes(node: &PausedNode, now: Nanos) -> Vec<String> {
-    let PausedNode { server, cut_off, .. } = node;
+fn node_status_notes(node: &PausedNode, now: Nanos) -> Vec<String> {
+    let PausedNode { server: process, cut_off: unreachable_nodes, .. } = node;
     let mut notes = Vec::new();
-    let mut note_if = |applies: bool, note: String| notes.extend(applies.then_some(note));
-    note_if(!server.up, "on disk".to_owned());
-    note_if(server.paused, "paused".to_owned());
-    note_if(server.blocked, format!("waiting for fsync in step {}", format_number(server.step)));
-    note_if(server.inbox > 0, format!("{} queued", pluralize(server.inbox as u64, "event")));
-    note_if(*cut_off != 0, format!("cannot reach {}", node_names(*cut_off)));
-    note_if(node.disk != DiskState::Works, disk_state(node.disk).to_owned());
-    for (timer, due) in [("election timer", server.election), ("interval timer", server.interval)] {
-        if let Some(due) = due.filter(|_| server.up) {
-            note_if(true, format!("{timer} in {}", format_duration(due.saturating_sub(now))));
+    let mut add_note_if = |applies: bool, note: String| notes.extend(applies.then_some(note));
+    add_note_if(!process.up, "on disk".to_owned());
+    add_note_if(process.paused, "paused".to_owned());
+    add_note_if(process.blocked, format!("waiting for fsync in step {}", format_number(process.step)));
+    add_note_if(process.inbox > 0, format!("{} queued", pluralize(process.inbox as u64, "event")));
+    add_note_if(*unreachable_nodes != 0, format!("cannot reach {}", node_names(*unreachable_nodes)));
+    add_note_if(node.disk != DiskState::Works, describe_disk_state(node.disk).to_owned());
+    for (timer, deadline) in [("election timer", process.election), ("interval timer", process.interval)] {
+        if let Some(deadline) = deadline.filter(|_| process.up) {
+            add_note_if(true, format!("{timer} in {}", format_duration(deadline.saturating_sub(now))));
         }
     }
     notes
@@ -268,74 +297,76 @@ fn node_notes(node: &PausedNode, now: Nanos) -> Vec<String> {
 
 fn node_details(cluster: &PausedCluster, node: NodeId) -> StyledText {
     let node = &cluster.nodes[node.slot()];
-    let PausedNode { look, server, hard_state, stored, unsynced, .. } = node;
+    let PausedNode { look: raft_state, server: process, hard_state, stored: durable_log, .. } = node;
     let last_term = node.log.last().map_or(String::new(), |entry| format!(" (term {})", entry.term));
     let mut text = StyledText::new();
-    let mut line = |label: &str, value: String| {
+    let mut add_row = |label: &str, value: String| {
         text.add(Style::Dim, format!("  {label:<8}")).plain(value).end_line();
     };
-    if server.up {
-        line(&node.node.to_string(), format!("{} in term {}", role_name(node), look.term));
-        line(
+    if process.up {
+        add_row(&node.node.to_string(), format!("{} in term {}", role_name(node), raft_state.term));
+        add_row(
             "log",
             format!(
                 "last index {}{last_term}{}, commitIndex {}, lastApplied {}",
-                look.last_index,
+                raft_state.last_index,
                 snapshot_suffix(node.covered),
-                look.commit_index,
-                look.last_applied
+                raft_state.commit_index,
+                raft_state.last_applied
             ),
         );
     } else {
-        line(&node.node.to_string(), format!("down, with term {} on disk", hard_state.term));
-        line(
-            "log",
-            format!("last index {}{last_term}{} on disk", last_on_disk(node), snapshot_suffix(node.covered)),
-        );
+        add_row(&node.node.to_string(), format!("down, with term {} on disk", hard_state.term));
+        let (last_index, snapshot) = (last_durable_index(node), snapshot_suffix(node.covered));
+        add_row("log", format!("last index {last_index}{last_term}{snapshot} on disk"));
     }
     let vote = hard_state.vote.map_or("none".to_owned(), |vote| vote.to_string());
-    let unsynced = pluralize(*unsynced as u64, "unsynced write");
-    line(
+    let unsynced_writes = pluralize(node.unsynced as u64, "unsynced write");
+    add_row(
         "disk",
         format!(
-            "term {}, votedFor {vote}, {} durable{}, {unsynced}, {}",
+            "term {}, votedFor {vote}, {} durable{}, {unsynced_writes}, {}",
             hard_state.term,
-            entry_count(stored.len()),
+            format_entry_count(durable_log.len()),
             snapshot_suffix(node.covered_on_disk),
-            disk_state(node.disk)
+            describe_disk_state(node.disk)
         ),
     );
-    let format_due = |due: Option<Nanos>| match due.filter(|_| server.up) {
+    let format_deadline = |deadline: Option<Nanos>| match deadline.filter(|_| process.up) {
         None => "not set".to_owned(),
-        Some(due) => format!("in {}", format_duration(due.saturating_sub(cluster.time))),
+        Some(deadline) => format!("in {}", format_duration(deadline.saturating_sub(cluster.time))),
     };
-    line(
+    add_row(
         "timers",
-        format!("election {}, interval {}", format_due(server.election), format_due(server.interval)),
+        format!(
+            "election {}, interval {}",
+            format_deadline(process.election),
+            format_deadline(process.interval)
+        ),
     );
-    let started = pluralize(server.life, "time");
-    line(
+    let start_count = pluralize(process.life, "time");
+    add_row(
         "process",
         format!(
-            "started {started}, {} queued, clock {}",
-            pluralize(server.inbox as u64, "event"),
-            format_duration(server.clock)
+            "started {start_count}, {} queued, clock {}",
+            pluralize(process.inbox as u64, "event"),
+            format_duration(process.clock)
         ),
     );
-    let flags = [
-        (server.paused, "paused".to_owned()),
-        (server.blocked, format!("waiting for fsync in step {}", format_number(server.step))),
+    let status_flags = [
+        (process.paused, "paused".to_owned()),
+        (process.blocked, format!("waiting for fsync in step {}", format_number(process.step))),
         (node.cut_off != 0, format!("cannot reach {}", node_names(node.cut_off))),
     ];
-    flags.into_iter().filter(|(applies, _)| *applies).for_each(|(_, flag)| line("", flag));
+    status_flags.into_iter().filter(|(applies, _)| *applies).for_each(|(_, flag)| add_row("", flag));
     for (peer, progress) in &node.progress {
-        let (peer, matched, next) = (peer.to_string(), progress.match_index, progress.next_index);
-        line("peer", format!("{peer:<3} matchIndex {matched:<4} nextIndex {next}"));
+        let (peer, match_index, next_index) = (peer.to_string(), progress.match_index, progress.next_index);
+        add_row("peer", format!("{peer:<3} matchIndex {match_index:<4} nextIndex {next_index}"));
     }
     text
 }
 
-fn entry_count(count: usize) -> String {
+fn format_entry_count(count: usize) -> String {
     format!("{} {}", format_number(count as u64), if count == 1 { "entry" } else { "entries" })
 }
 
@@ -344,22 +375,22 @@ fn snapshot_suffix(snapshot_index: Index) -> String {
     if snapshot_index > 0 { format!(", snapshot at index {snapshot_index}") } else { String::new() }
 }
 
-/// Formats the log entries starting at index `from`. Entries up to `snapshot_index` are in a snapshot.
-fn log(log: &[Entry], snapshot_index: Index, from: Index, node: &PausedNode) -> StyledText {
-    let from = match usize::try_from(from).unwrap_or(usize::MAX) {
-        0 => log.len().saturating_sub(MAX_LINES),
-        from => from - 1,
+/// Formats the log entries starting at index `first_index`. Entries up to `snapshot_index` are in a snapshot.
+fn format_log(log: &[Entry], snapshot_index: Index, first_index: Index, node: &PausedNode) -> StyledText {
+    let skipped_count = match usize::try_from(first_index).unwrap_or(usize::MAX) {
+        0 => log.len().saturating_sub(MAX_RESPONSE_LINES),
+        first_index => first_index - 1,
     };
-    if from >= log.len() {
+    if skipped_count >= log.len() {
         return text_line("no entries");
     }
     let mut text = StyledText::new();
     text.add(Style::Dim, "  index  term  command      status").end_line();
-    if from > 0 {
-        text.add(Style::Dim, format!("  ({} omitted)", entry_count(from))).end_line();
+    if skipped_count > 0 {
+        text.add(Style::Dim, format!("  ({} omitted)", format_entry_count(skipped_count))).end_line();
     }
-    let remaining = log.iter().enumerate().skip(from);
-    for (index, entry) in remaining.clone().take(MAX_LINES) {
+    let remaining_entries = log.iter().enumerate().skip(skipped_count);
+    for (index, entry) in remaining_entries.clone().take(MAX_RESPONSE_LINES) {
         let index = index as Index + 1;
         let command = entry.command.map_or("no command".to_owned(), |command| command.to_string());
         let status = match (index <= node.look.commit_index, index <= snapshot_index) {
@@ -371,23 +402,24 @@ fn log(log: &[Entry], snapshot_index: Index, from: Index, node: &PausedNode) -> 
         let line = format!("  {index:>5}  {:>4}  {command:<12} {status}", entry.term);
         text.plain(line.trim_end()).end_line();
     }
-    let omitted = remaining.count().saturating_sub(MAX_LINES);
-    if omitted > 0 {
-        text.add(Style::Dim, format!("  ({} omitted)", entry_count(omitted))).end_line();
+    let omitted_count = remaining_entries.count().saturating_sub(MAX_RESPONSE_LINES);
+    if omitted_count > 0 {
+        text.add(Style::Dim, format!("  ({} omitted)", format_entry_count(omitted_count))).end_line();
     }
     text
 }
 
 fn disk_contents(node: &PausedNode) -> StyledText {
     let vote = node.hard_state.vote.map_or("none".to_owned(), |vote| vote.to_string());
-    let unsynced = pluralize(node.unsynced as u64, "unsynced write");
-    let state = disk_state(node.disk);
-    let mut text = text_line(&format!("term {}, votedFor {vote}; {unsynced}; {state}", node.hard_state.term));
-    text.append(log(&node.stored, node.covered_on_disk, 0, node));
+    let unsynced_writes = pluralize(node.unsynced as u64, "unsynced write");
+    let state = describe_disk_state(node.disk);
+    let mut text =
+        text_line(&format!("term {}, votedFor {vote}; {unsynced_writes}; {state}", node.hard_state.term));
+    text.append(format_log(&node.stored, node.covered_on_disk, 0, node));
     text
 }
 
-fn disk_state(state: DiskState) -> &'static str {
+fn describe_disk_state(state: DiskState) -> &'static str {
     match state {
         DiskState::Works => "disk healthy",
         DiskState::Stalled => "disk stalled",
@@ -400,47 +432,48 @@ fn disk_state(state: DiskState) -> &'static str {
 
 fn in_flight_messages(debugger: &Debugger, in_flight: &[InFlightMessage]) -> StyledText {
     let now = debugger.current_stop().time;
-    let trace = &debugger.stop_index().verdict.trace;
+    let trace = &debugger.stop_table().verdict.trace;
     let message_line = |message: &InFlightMessage| {
-        let InFlightMessage { number, place: index, flight } = message;
-        let sent: &Record = &trace[*index];
-        let due = flight
-            .due
-            .map_or("held".to_owned(), |due| format!("due in {}", format_duration(due.saturating_sub(now))));
-        let duplicate = if flight.copy { ", duplicate" } else { "" };
+        let InFlightMessage { number: message_id, place: record_index, flight: transit } = message;
+        let send_record: &Record = &trace[*record_index];
+        let arrival_text = transit.due.map_or("held".to_owned(), |arrival_time| {
+            format!("due in {}", format_duration(arrival_time.saturating_sub(now)))
+        });
+        let duplicate_suffix = if transit.copy { ", duplicate" } else { "" };
         let mut text = StyledText::new();
-        text.add(Style::Strong, format!("  #{number:<6}"));
+        text.add(Style::Strong, format!("  #{message_id:<6}"));
         text.plain(format!(
             "{:<3} -> {:<3} {}",
-            flight.from.to_string(),
-            flight.to.to_string(),
-            describe_message(sent)
+            transit.from.to_string(),
+            transit.to.to_string(),
+            describe_message(send_record)
         ));
         let timing = format!(
-            "   sent at {} in step {}, {due}{duplicate}",
-            format_duration(sent.time),
-            format_number(flight.sent_in)
+            "   sent at {} in step {}, {arrival_text}{duplicate_suffix}",
+            format_duration(send_record.time),
+            format_number(transit.sent_in)
         );
         text.add(Style::Dim, timing).end_line();
         text
     };
-    join_or("no messages in flight", in_flight.iter().map(message_line))
+    concat_or_placeholder("no messages in flight", in_flight.iter().map(message_line))
 }
 
 fn pending_request(pending: &PendingRequest, now: Nanos) -> StyledText {
-    let PendingRequest { client, serial, since, node, asked: attempts } = *pending;
+    let PendingRequest { client, serial: request_serial, since: sent_at, node, asked: attempts } = *pending;
     let attempts = if attempts > 1 { format!(", {}", pluralize(attempts, "attempt")) } else { String::new() };
     text_line(&format!(
-        "c{client}#{serial:<4} sent to {node}, pending for {}{attempts}",
-        format_duration(now.saturating_sub(since))
+        "c{client}#{request_serial:<4} sent to {node}, pending for {}{attempts}",
+        format_duration(now.saturating_sub(sent_at))
     ))
 }
 
-/// Formats the last `count` rows of the condensed trace up to the current step.
-fn trace(debugger: &Debugger, count: usize) -> StyledText {
-    let records = &debugger.stop_index().verdict.trace;
+/// Formats the last `count` rows of the event trace (one column per node), ending at the current
+/// step.
+fn format_trace(debugger: &Debugger, count: usize) -> StyledText {
+    let records = &debugger.stop_table().verdict.trace;
     let plan = debugger.plan();
-    let table = Table::with_log(
+    let table = ShortTraceTable::with_log(
         records,
         0..debugger.current_stop().noted,
         &plan.timeline,
@@ -450,29 +483,29 @@ fn trace(debugger: &Debugger, count: usize) -> StyledText {
     table.keep_last(count).render("")
 }
 
-fn causes(debugger: &Debugger, links: &[CauseLink]) -> StyledText {
-    let records = &debugger.stop_index().verdict.trace;
-    let link_line = |link: &CauseLink| {
+fn format_causal_chain(debugger: &Debugger, causal_chain: &[CauseLink]) -> StyledText {
+    let records = &debugger.stop_table().verdict.trace;
+    let format_link = |link: &CauseLink| {
         let mut text = StyledText::new();
-        text.plain(line_at(records, link.place, &debugger.plan().timeline));
+        text.plain(trace_line_at(records, link.place, &debugger.plan().timeline));
         if link.repeated > 0 {
             text.add(Style::Dim, format!("   (after {})", pluralize(link.repeated, "earlier repeat")));
         }
         text.end_line();
         text
     };
-    join_or("this step has no recorded cause", links.iter().map(link_line))
+    concat_or_placeholder("this step has no recorded cause", causal_chain.iter().map(format_link))
 }
 
-fn help() -> StyledText {
+fn format_help() -> StyledText {
     let mut text = StyledText::new();
     for command in &COMMANDS {
         let names: Vec<&str> = command.names.iter().copied().take(2).collect();
         let usage = format!("{} {}", names.join(", "), command.takes);
         text.plain("  ");
-        match usage.len() < USAGE_WIDTH {
-            true => text.add(Style::Strong, format!("{usage:<USAGE_WIDTH$}")),
-            false => text.add(Style::Strong, usage).end_line().plain(" ".repeat(USAGE_WIDTH + 2)),
+        match usage.len() < USAGE_COLUMN_WIDTH {
+            true => text.add(Style::Strong, format!("{usage:<USAGE_COLUMN_WIDTH$}")),
+            false => text.add(Style::Strong, usage).end_line().plain(" ".repeat(USAGE_COLUMN_WIDTH + 2)),
         };
         text.plain(command.about).end_line();
     }
@@ -480,6 +513,6 @@ fn help() -> StyledText {
     text
 }
 
-fn usage(command: &CommandSpec) -> StyledText {
+fn format_usage(command: &CommandSpec) -> StyledText {
     text_line(&format!("{}   {}", command.usage(), command.about))
 }

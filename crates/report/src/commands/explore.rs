@@ -1,11 +1,11 @@
-//! The result of an exploration, as text and as JSON.
+//! Formats the result of `whitewater explore` (an exhaustive search of schedules) as text and JSON.
 
 use crate::documents::run_json::Env;
 use crate::encoding::exemptions::WaiverJson;
-use crate::encoding::tagged::{TaggedDocument, TaggedLine, document, json_line};
+use crate::encoding::tagged::{TaggedDocument, TaggedLine, json_document, json_line};
 use crate::sections::exemptions::waiver_note;
-use crate::sections::headline::heading;
-use crate::subject::quoted;
+use crate::sections::headline::property_heading;
+use crate::subject::shell_quote;
 use crate::text::format::{pluralize, printable};
 use crate::text::styled::{Style, StyledText, Wrap};
 use serde::Serialize;
@@ -20,14 +20,14 @@ use whitewater_sim::explore::{Bounds, Granularity, ScheduleProgress};
 #[doc(hidden)]
 pub use crate::compat::explore::*;
 
-/// The value of `format` in this JSON.
-const FORMAT: &str = "whitewater/explored";
+/// The value of the `format` field in the JSON output of `whitewater explore`.
+const FORMAT_NAME: &str = "whitewater/explored";
 
-/// The version of this format.
-const VERSION: u32 = 1;
+/// The value of the `version` field in the JSON output of `whitewater explore`.
+const FORMAT_VERSION: u32 = 1;
 
 /// The behaviours that exploration never models.
-const NOT_MODELLED: [&str; 7] = [
+const UNMODELLED_BEHAVIOURS: [&str; 7] = [
     "reads, client retries, and requests to followers",
     "slow or faulty disks, and unsynced writes that survive a crash",
     "crashes during a restart or while handling a finished async sync",
@@ -44,29 +44,31 @@ pub struct Counterexample {
     pub property: Property,
     /// The step at which the violation occurs.
     pub step: u64,
-    /// The path of the capsule that contains the schedule.
+    /// The path of the capsule (saved failing run) that contains the schedule.
     pub capsule: String,
 }
 
 impl Counterexample {
-    /// The facts of the violation and the command that reproduces it. `program` is the name of this tool.
+    /// Formats the details of the violation and the command that replays the counterexample. `program`
+    /// is the executable name to print in that command.
     #[must_use]
-    pub fn render(&self, violation: &Finding, program: &str) -> StyledText {
+    pub fn render(&self, violation: &Finding, program_name: &str) -> StyledText {
         let mut text = StyledText::new();
-        text.add(Style::Bad, format!("FAIL {} at step {}", heading(self.property), self.step)).end_line();
-        for line in violation.facts.iter().flat_map(|fact| fact.text.lines()) {
+        text.add(Style::Bad, format!("FAIL {} at step {}", property_heading(self.property), self.step))
+            .end_line();
+        for line in violation.facts.iter().flat_map(|detail| detail.text.lines()) {
             text.plain(format!("  | {}", printable(line))).end_line();
         }
-        let command = format!("{program} replay {}", quoted(&self.capsule));
+        let command = format!("{program_name} replay {}", shell_quote(&self.capsule));
         text.plain("  ").add_with_wrap(Style::Strong, Wrap::Whole, command).end_line();
         text
     }
 }
 
-/// The result of an exploration.
+/// The result of an exhaustive search of schedules, with the parameters of the search.
 #[derive(Clone, Copy, Debug)]
 pub struct Report<'a> {
-    /// The plan of the explored cluster.
+    /// The run plan, which specifies the system under test and the cluster size.
     pub plan: &'a Plan,
     /// The maximum number of timeouts, heartbeats, requests, crashes and duplicates per schedule.
     pub bounds: Bounds,
@@ -76,23 +78,24 @@ pub struct Report<'a> {
     pub explored: &'a ExploreResult,
     /// The counterexamples found.
     pub shown: &'a [Counterexample],
-    /// The values that depend on the machine and the time.
+    /// The environment of the search: Whitewater version, thread count and elapsed real time.
     pub env: &'a Env,
 }
 
-/// A [`Report`] with the coverage of the search and the external program that it tested.
+/// A [`Report`] extended with the progress that the schedules made (elections, commits), the waived
+/// properties, and the external program under test, if any.
 #[derive(Clone, Copy, Debug)]
 pub struct FullReport<'a> {
     report: Report<'a>,
-    coverage: Option<ScheduleProgress>,
-    is_vacuous: bool,
-    program: Option<&'a str>,
-    resumed: bool,
+    schedule_progress: Option<ScheduleProgress>,
+    is_inconclusive: bool,
+    external_program: Option<&'a str>,
+    is_resumed: bool,
     waivers: &'a [Waiver],
 }
 
 #[derive(Serialize)]
-struct ReachedJson {
+struct ScheduleProgressJson {
     elections: u64,
     commits: u64,
     acknowledged: u64,
@@ -108,7 +111,7 @@ struct ExplorationJson {
     bounds: BoundsJson,
     outcome: &'static str,
     text: String,
-    reached: Option<ReachedJson>,
+    reached: Option<ScheduleProgressJson>,
     not_modelled: Vec<&'static str>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     waivers: Vec<WaiverJson>,
@@ -128,6 +131,7 @@ struct BoundsJson {
     heartbeats: u8,
     requests: u8,
     crashes: u8,
+    /// The maximum number of duplicated messages.
     copies: Option<u8>,
 }
 
@@ -139,53 +143,59 @@ struct CounterexampleJson {
 }
 
 impl<'a> Report<'a> {
-    /// Adds the coverage of the search. `program` is the command of an external program; `resumed` says
-    /// whether part of the result comes from a checkpoint.
+    /// Extends the report with the progress that the schedules made. `program` is the command line of
+    /// the external program under test, if any. `is_resumed` is true if the search was resumed from a
+    /// checkpoint.
     #[must_use]
-    pub fn full(self, outcome: &Outcome, program: Option<&'a str>, resumed: bool) -> FullReport<'a> {
+    pub fn with_outcome(
+        self,
+        outcome: &Outcome,
+        external_program: Option<&'a str>,
+        is_resumed: bool,
+    ) -> FullReport<'a> {
         FullReport {
             report: self,
-            coverage: Some(outcome.reached),
-            is_vacuous: outcome.is_vacuous,
-            program,
-            resumed,
+            schedule_progress: Some(outcome.reached),
+            is_inconclusive: outcome.is_vacuous,
+            external_program,
+            is_resumed,
             waivers: &[],
         }
     }
 
-    fn without_details(self) -> FullReport<'a> {
+    fn to_full_report(self) -> FullReport<'a> {
         FullReport {
             report: self,
-            coverage: None,
-            is_vacuous: false,
-            program: None,
-            resumed: false,
+            schedule_progress: None,
+            is_inconclusive: false,
+            external_program: None,
+            is_resumed: false,
             waivers: &[],
         }
     }
 
-    /// The result as text.
+    /// Formats the exploration result as styled text for the terminal.
     #[must_use]
     pub fn render(&self) -> StyledText {
-        self.without_details().render()
+        self.to_full_report().render()
     }
 
-    /// The result as one sentence or two.
+    /// Summarizes the explored system, the bounds and the verdict as plain text.
     #[must_use]
     pub fn text(&self) -> String {
-        self.without_details().text()
+        self.to_full_report().text()
     }
 
-    /// The result as one JSON document, with the exit code of the command.
+    /// Formats the exploration result and the process exit code as one JSON document.
     #[must_use]
-    pub fn document(&self, exit: u8) -> String {
-        self.without_details().document(exit)
+    pub fn document(&self, exit_code: u8) -> String {
+        self.to_full_report().document(exit_code)
     }
 
-    /// The result as one line of JSON.
+    /// Formats the exploration result and the process exit code as one line of JSON.
     #[must_use]
-    pub fn line(&self, exit: u8) -> String {
-        self.without_details().line(exit)
+    pub fn line(&self, exit_code: u8) -> String {
+        self.to_full_report().line(exit_code)
     }
 
     /// Describes the cluster size and the bounds: "3 nodes with at most 2 crashes".
@@ -198,85 +208,91 @@ impl<'a> Report<'a> {
             (crashes, "crash"),
             (copies.unwrap_or(0), "duplicate message"),
         ];
-        let nonzero: Vec<String> = limits
+        let nonzero_limits: Vec<String> = limits
             .iter()
             .filter(|(count, _)| *count > 0)
-            .map(|(count, noun)| pluralize_es(*count, noun))
+            .map(|(count, noun)| count_with_noun(*count, noun))
             .collect();
         let nodes = pluralize(self.plan.nodes, "node");
-        match nonzero.split_last() {
+        match nonzero_limits.split_last() {
             None => nodes,
-            Some((last, [])) => format!("{nodes} with at most {last}"),
-            Some((last, others)) => format!("{nodes} with at most {} and {last}", others.join(", ")),
+            Some((last_limit, [])) => format!("{nodes} with at most {last_limit}"),
+            Some((last_limit, other_limits)) => {
+                format!("{nodes} with at most {} and {last_limit}", other_limits.join(", "))
+            }
         }
     }
 
-    fn not_modelled(&self) -> Vec<&'static str> {
+    fn unmodelled_behaviours(&self) -> Vec<&'static str> {
         let Self { plan, bounds, explored, .. } = self;
-        let is_scripted = !(plan.timeline.is_empty()
+        let has_unused_sections = !(plan.timeline.is_empty()
             && plan.chaos.is_empty()
             && plan.clients.is_empty()
             && plan.expect.is_empty());
-        let conditional = [
+        let conditionally_unmodelled = [
             (!explored.repeats && bounds.copies.unwrap_or(0) == 0, "duplicate messages (see --copies)"),
             (bounds.heartbeats == 0, "heartbeats (see --heartbeats)"),
-            (is_scripted, "the timeline, chaos, clients and expectations of the scenario"),
+            (has_unused_sections, "the timeline, chaos, clients and expectations of the scenario"),
         ];
-        conditional
+        conditionally_unmodelled
             .into_iter()
-            .filter_map(|(applies, feature)| applies.then_some(feature))
-            .chain(NOT_MODELLED)
+            .filter_map(|(applies, behaviour)| applies.then_some(behaviour))
+            .chain(UNMODELLED_BEHAVIOURS)
             .collect()
     }
 
-    /// Formats a schedule length in the unit that the search granularity counts.
-    fn format_event_count(&self, choices: usize) -> String {
-        let counts_changes = self.grain == Granularity::Changes && self.explored.repeats;
-        pluralize(choices as u64, if counts_changes { "state-changing event" } else { "event" })
+    /// Formats a schedule length as "N events", or as "N state-changing events" if the search counted
+    /// only events that change a state.
+    fn format_event_count(&self, event_count: usize) -> String {
+        let counts_only_state_changes = self.grain == Granularity::Changes && self.explored.repeats;
+        pluralize(
+            event_count as u64,
+            if counts_only_state_changes { "state-changing event" } else { "event" },
+        )
     }
 
-    /// A lower bound on the remaining work: the states that were found and not yet visited.
-    fn remaining_work(&self) -> String {
+    /// Describes how many discovered states the search has not visited yet. Empty if there are none.
+    fn describe_remaining_work(&self) -> String {
         let ExploreResult { states, levels, visited, .. } = self.explored;
-        let visited = levels.iter().rev().skip(1).sum::<u64>() + visited;
-        match states.saturating_sub(visited) {
+        let total_visited = levels.iter().rev().skip(1).sum::<u64>() + visited;
+        match states.saturating_sub(total_visited) {
             0 => String::new(),
-            unvisited => format!("; at least {} left to visit", pluralize(unvisited, "state")),
+            unvisited_states => format!("; at least {} left to visit", pluralize(unvisited_states, "state")),
         }
     }
 }
 
 impl<'a> FullReport<'a> {
-    /// Adds the waivers of the search.
+    /// Adds the waivers (properties that the search did not check) to the report.
     #[must_use]
     pub fn with_waivers(self, exemptions: &'a Exemptions) -> Self {
         Self { waivers: exemptions.waivers(), ..self }
     }
 
-    /// The result as text.
+    /// Formats the exploration result as styled text for the terminal.
     #[must_use]
     pub fn render(&self) -> StyledText {
-        let (mut text, end) = (StyledText::new(), self.report.explored.end);
-        text.plain(self.describe_subject()).end_line();
+        let (mut text, end_reason) = (StyledText::new(), self.report.explored.end);
+        text.plain(self.describe_system_and_bounds()).end_line();
         for waiver in self.waivers {
             text.add(Style::Notice, "note: ").plain(waiver_note(waiver)).end_line();
         }
-        if let Some(ScheduleProgress { elections, commits, acknowledged, .. }) = self.coverage {
-            let (elections_won, writes) =
+        if let Some(ScheduleProgress { elections, commits, acknowledged, .. }) = self.schedule_progress {
+            let (elections_won, acknowledged_writes) =
                 (pluralize(elections, "election"), pluralize(acknowledged, "write"));
             text.plain(format!(
-                "Reached (max per schedule): {elections_won} won, commit index {commits}, {writes} acknowledged."
+                "Reached (max per schedule): {elections_won} won, commit index {commits}, {acknowledged_writes} acknowledged."
             ))
             .end_line();
         }
-        if end != EndReason::Violated {
+        if end_reason != EndReason::Violated {
             text.plain("Not modelled:").end_line();
-            for feature in self.report.not_modelled() {
-                text.add(Style::Dim, format!("  {feature}")).end_line();
+            for behaviour in self.report.unmodelled_behaviours() {
+                text.add(Style::Dim, format!("  {behaviour}")).end_line();
             }
         }
-        let style = match end {
-            EndReason::Complete | EndReason::Longest if !self.is_vacuous => Style::Good,
+        let style = match end_reason {
+            EndReason::Complete | EndReason::Longest if !self.is_inconclusive => Style::Good,
             EndReason::Violated => Style::Bad,
             EndReason::Complete | EndReason::Longest | EndReason::Memory | EndReason::Stopped => {
                 Style::Notice
@@ -287,13 +303,13 @@ impl<'a> FullReport<'a> {
     }
 
     fn text(&self) -> String {
-        format!("{} {}", self.describe_subject(), self.describe_verdict())
+        format!("{} {}", self.describe_system_and_bounds(), self.describe_verdict())
     }
 
     /// Describes the explored system and the bounds.
-    fn describe_subject(&self) -> String {
+    fn describe_system_and_bounds(&self) -> String {
         let system = &self.report.plan.system;
-        let name = match self.program {
+        let name = match self.external_program {
             Some(command) => format!("program `{command}`"),
             None if system.name == "whitewater" => "built-in Raft".to_owned(),
             None => system.name.clone(),
@@ -302,64 +318,75 @@ impl<'a> FullReport<'a> {
         let options = system.options.iter().map(|(name, value)| format!("{name}={value}"));
         let details = bug.chain(options).collect::<Vec<_>>().join(", ");
         let details = if details.is_empty() { details } else { format!(" ({details})") };
-        let resumed = if self.resumed { ", resumed from a checkpoint" } else { "" };
-        printable(&format!("Explored {name}{details}: {}{resumed}.", self.report.describe_cluster()))
+        let resumed_suffix = if self.is_resumed { ", resumed from a checkpoint" } else { "" };
+        printable(&format!("Explored {name}{details}: {}{resumed_suffix}.", self.report.describe_cluster()))
     }
 
     fn describe_verdict(&self) -> String {
         let Self { report, .. } = self;
         let ExploreResult { end, steps, .. } = *report.explored;
-        let (states, length) = (pluralize(report.explored.states, "state"), report.explored.depth());
-        let is_leaderless = self.coverage.is_some_and(|coverage| coverage.elections == 0);
-        let note = if is_leaderless { " These bounds allow no leader to be elected." } else { "" };
+        let (states, schedule_length) = (pluralize(report.explored.states, "state"), report.explored.depth());
+        let no_leader_elected = self.schedule_progress.is_some_and(|progress| progress.elections == 0);
+        let no_leader_note =
+            if no_leader_elected { " These bounds allow no leader to be elected." } else { "" };
         match end {
-            _ if self.is_vacuous => format!(
+            _ if self.is_inconclusive => format!(
                 "Inconclusive: no leader was elected in any schedule ({states}). Check that an election \
                  timeout starts an election, or raise --timeouts and --heartbeats."
             ),
             EndReason::Complete => {
-                format!("Passed: every schedule is safe ({states}, {}).{note}", pluralize(steps, "step"))
+                format!(
+                    "Passed: every schedule is safe ({states}, {}).{no_leader_note}",
+                    pluralize(steps, "step")
+                )
             }
             EndReason::Longest => {
                 format!(
-                    "Passed: every schedule of at most {} is safe ({states}).{note}",
-                    report.format_event_count(length)
+                    "Passed: every schedule of at most {} is safe ({states}).{no_leader_note}",
+                    report.format_event_count(schedule_length)
                 )
             }
             EndReason::Violated => {
-                format!("Counterexample found after {} ({states}).", report.format_event_count(length))
+                format!(
+                    "Counterexample found after {} ({states}).",
+                    report.format_event_count(schedule_length)
+                )
             }
             EndReason::Memory | EndReason::Stopped => format!(
                 "Incomplete: {} after {states}. No violation within {}{}.",
                 if end == EndReason::Memory { "reached the --memory limit" } else { "stopped" },
-                report.format_event_count(length.saturating_sub(1)),
-                report.remaining_work()
+                report.format_event_count(schedule_length.saturating_sub(1)),
+                report.describe_remaining_work()
             ),
         }
     }
 
-    /// The result as one JSON document, with the exit code of the command.
+    /// Formats the exploration result and the process exit code as one JSON document.
     #[must_use]
-    pub fn document(&self, exit: u8) -> String {
-        document(&TaggedDocument { format: FORMAT, version: VERSION, rest: self.json_document(exit) })
-    }
-
-    /// The result as one line of JSON.
-    #[must_use]
-    pub fn line(&self, exit: u8) -> String {
-        json_line(&TaggedLine {
-            format: FORMAT,
-            version: VERSION,
-            line: "explored",
-            rest: self.json_document(exit),
+    pub fn document(&self, exit_code: u8) -> String {
+        json_document(&TaggedDocument {
+            format: FORMAT_NAME,
+            version: FORMAT_VERSION,
+            rest: self.json_fields(exit_code),
         })
     }
 
-    fn json_document(&self, exit: u8) -> ExplorationJson {
+    /// Formats the exploration result and the process exit code as one line of JSON.
+    #[must_use]
+    pub fn line(&self, exit_code: u8) -> String {
+        json_line(&TaggedLine {
+            format: FORMAT_NAME,
+            version: FORMAT_VERSION,
+            line: "explored",
+            rest: self.json_fields(exit_code),
+        })
+    }
+
+    fn json_fields(&self, exit_code: u8) -> ExplorationJson {
         let Report { plan, bounds, explored, env, .. } = self.report;
         let Bounds { timeouts, heartbeats, requests, crashes, copies } = bounds;
         let outcome = match explored.end {
-            _ if self.is_vacuous => "no_leader",
+            _ if self.is_inconclusive => "no_leader",
             EndReason::Complete => "complete",
             EndReason::Longest => "up_to_length",
             EndReason::Violated => "violated",
@@ -372,31 +399,35 @@ impl<'a> FullReport<'a> {
         ExplorationJson {
             system: plan.system.name.clone(),
             bug: plan.system.bug.clone(),
-            program: self.program.map(str::to_owned),
+            program: self.external_program.map(str::to_owned),
             options: plan.system.options.clone(),
             nodes: plan.nodes,
             bounds: BoundsJson { timeouts, heartbeats, requests, crashes, copies },
             outcome,
             text: self.text(),
-            reached: self.coverage.map(|ScheduleProgress { elections, commits, acknowledged, .. }| {
-                ReachedJson { elections, commits, acknowledged }
-            }),
-            not_modelled: self.report.not_modelled(),
-            resumed: self.resumed,
+            reached: self.schedule_progress.map(
+                |ScheduleProgress { elections, commits, acknowledged, .. }| ScheduleProgressJson {
+                    elections,
+                    commits,
+                    acknowledged,
+                },
+            ),
+            not_modelled: self.report.unmodelled_behaviours(),
+            resumed: self.is_resumed,
             waivers: self.waivers.iter().map(WaiverJson::from_waiver).collect(),
             states: explored.states,
             steps: explored.steps,
             length: explored.depth(),
             levels: explored.levels.clone(),
             violations: self.report.shown.iter().map(counterexample_json).collect(),
-            exit,
+            exit: exit_code,
             env: env.clone(),
         }
     }
 }
 
 /// Formats a count with its noun, such as `2 crashes`.
-fn pluralize_es(count: u8, noun: &str) -> String {
+fn count_with_noun(count: u8, noun: &str) -> String {
     match (count, noun.ends_with("sh")) {
         (1, _) => format!("1 {noun}"),
         (_, true) => format!("{count} {noun}es"),

@@ -1,28 +1,28 @@
 //! Lists of available choices, such as scenarios and systems, as tables and as JSON.
 
-use crate::encoding::tagged::{TaggedLine, document as json, json_line};
+use crate::encoding::tagged::{TaggedLine, json_document as json, json_line};
 use crate::text::format::{pad_to_width, printable};
 use crate::text::styled::{Style, StyledText};
 use serde::Serialize;
 use unicode_width::UnicodeWidthStr;
 
-/// An entry of a list.
+/// One item that `whitewater list` prints, such as a scenario, a system or a property.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Item {
     /// The name to use in files and arguments.
     pub name: String,
-    /// The display name, if it differs from `name`.
+    /// The display name. Empty if the display name equals `name`.
     #[serde(skip)]
     pub shown: String,
-    /// The path of its file.
+    /// The path of the file that defines the item. Empty if there is no such file.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub file: String,
-    /// A short remark, such as a class, a section of the paper or a version.
+    /// A short annotation, such as a property's class, a section of the Raft paper or a version.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub remark: String,
-    /// A description.
+    /// The description of the item.
     pub about: String,
-    /// An example of how to write it in a scenario.
+    /// An example of the item's syntax in a scenario file.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub example: String,
 }
@@ -33,26 +33,27 @@ impl Item {
     }
 }
 
-/// The value of `format` in this JSON.
-const FORMAT: &str = "whitewater/list";
+/// The value of the `format` field in the JSON output of `whitewater list`.
+const FORMAT_NAME: &str = "whitewater/list";
 
-/// The version of this format.
-const VERSION: u32 = 1;
+/// The value of the `version` field in the JSON output of `whitewater list`.
+const FORMAT_VERSION: u32 = 1;
 
-/// The entries as text, one on each line. Examples follow on their own lines.
+/// Formats the items as a table with one row per item. An item's example follows below its row.
 #[must_use]
 pub fn table(items: &[Item]) -> StyledText {
-    let max_width =
-        |column: fn(&Item) -> &str| items.iter().map(|item| column(item).width()).max().unwrap_or(0);
-    let (name_width, remark_width) = (max_width(Item::display_name), max_width(|item| &item.remark));
+    let max_width = |column_text: fn(&Item) -> &str| {
+        items.iter().map(|item| column_text(item).width()).max().unwrap_or(0)
+    };
+    let (name_width, annotation_width) = (max_width(Item::display_name), max_width(|item| &item.remark));
     let mut output = StyledText::new();
     for item in items {
-        let Item { remark, about, example, .. } = item;
+        let Item { remark: annotation, about: description, example, .. } = item;
         output.add(Style::Strong, pad_to_width(item.display_name(), name_width));
-        if remark_width > 0 {
-            output.add(Style::Dim, format!("  {}", pad_to_width(remark, remark_width)));
+        if annotation_width > 0 {
+            output.add(Style::Dim, format!("  {}", pad_to_width(annotation, annotation_width)));
         }
-        output.plain(format!("  {}", printable(about))).end_line();
+        output.plain(format!("  {}", printable(description))).end_line();
         for line in example.lines() {
             output.add(Style::Dim, format!("{:name_width$}  {line}", "")).end_line();
         }
@@ -60,16 +61,18 @@ pub fn table(items: &[Item]) -> StyledText {
     output
 }
 
-/// The entries as one JSON document.
+/// Formats the items as one JSON document. `topic` names what is listed, such as `systems`.
 #[must_use]
 pub fn document(topic: &str, items: &[Item]) -> String {
-    let value = serde_json::json!({ "format": FORMAT, "version": VERSION, "topic": topic, "items": items });
-    json(&value)
+    let list_json = serde_json::json!({ "format": FORMAT_NAME, "version": FORMAT_VERSION, "topic": topic, "items": items });
+    json(&list_json)
 }
 
-/// The entries as lines of JSON.
+/// Formats the items as JSON Lines, one line per item.
 #[must_use]
 pub fn json_lines(items: &[Item]) -> String {
-    let line = |item| json_line(&TaggedLine { format: FORMAT, version: VERSION, line: "item", rest: item });
-    items.iter().map(line).collect()
+    let item_line = |item| {
+        json_line(&TaggedLine { format: FORMAT_NAME, version: FORMAT_VERSION, line: "item", rest: item })
+    };
+    items.iter().map(item_line).collect()
 }

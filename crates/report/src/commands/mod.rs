@@ -1,4 +1,4 @@
-//! The output of the other subcommands, one module each.
+//! The output of the CLI subcommands other than `run`, `fuzz` and `merge`, one module each.
 
 mod breakpoints;
 pub mod check;

@@ -1,60 +1,69 @@
-//! Writes the reference of scenario files from their JSON Schema, as Markdown.
+//! Generates the Markdown reference manual for scenario files from the scenario JSON Schema.
 //!
-//! Each definition has a chapter under its title, with a description, a table of its fields and examples. A
-//! chapter is followed by those that it refers to. Everything comes from the schema, so the reference agrees
-//! with what an editor checks.
+//! Each schema definition becomes a chapter with a description, a table of fields and examples.
+//! Chapters appear in depth-first order of their references. All content comes from the schema, so
+//! the manual agrees with what an editor validates.
 
 use crate::text::markdown_table::{self, Align};
 use serde_json::{Map, Value};
 
-/// The text before the chapters.
+/// The introduction of the scenario reference manual, which precedes the generated chapters.
 const INTRODUCTION: &str = include_str!("../scenarios.md");
 
 /// Renders the Markdown reference for a schema whose definitions are under `$defs`.
 #[must_use]
 pub fn reference(schema: &Value) -> String {
-    let mut referenced = Vec::new();
-    let root = resolve(schema, &schema["$defs"], &mut referenced);
-    let mut text = format!("{INTRODUCTION}\n## Scenario\n{}", chapter(&root));
-    let mut written = Vec::new();
-    referenced.reverse();
-    while let Some(name) = referenced.pop() {
-        let Some(definition) = schema["$defs"].get(name).filter(|_| !written.contains(&name)) else {
+    let mut pending_definitions = Vec::new();
+    let root = resolve_references(schema, &schema["$defs"], &mut pending_definitions);
+    let mut text = format!("{INTRODUCTION}\n## Scenario\n{}", render_chapter(&root));
+    let mut rendered_names = Vec::new();
+    pending_definitions.reverse();
+    while let Some(name) = pending_definitions.pop() {
+        let Some(definition) = schema["$defs"].get(name).filter(|_| !rendered_names.contains(&name)) else {
             continue;
         };
-        written.push(name);
-        let mut children = Vec::new();
-        let body = chapter(&resolve(definition, &schema["$defs"], &mut children));
-        text += &format!("\n## {}\n{body}", title(name, definition));
-        referenced.extend(children.into_iter().rev());
+        rendered_names.push(name);
+        let mut child_definitions = Vec::new();
+        let body = render_chapter(&resolve_references(definition, &schema["$defs"], &mut child_definitions));
+        text += &format!("\n## {}\n{body}", definition_title(name, definition));
+        pending_definitions.extend(child_definitions.into_iter().rev());
     }
     text
 }
 
-/// Copies a schema, with references that name titles instead of keys, and adds the keys to `referenced`. A
-/// definition that only allows `between` and `one_of` for another type is inlined, because it needs no chapter.
-fn resolve<'a>(value: &'a Value, definitions: &'a Value, referenced: &mut Vec<&'a str>) -> Value {
+/// Copies a schema, rewrites each `$ref` to use the title of the target definition, and appends the
+/// target's name to `referenced_names`. A definition that only adds the random forms (`between`, `one_of`)
+/// to another type is inlined instead, so that it gets no chapter.
+fn resolve_references<'a>(
+    value: &'a Value,
+    definitions: &'a Value,
+    referenced_names: &mut Vec<&'a str>,
+) -> Value {
     if let Some(values) = value.as_array() {
-        return values.iter().map(|value| resolve(value, definitions, referenced)).collect();
+        return values.iter().map(|value| resolve_references(value, definitions, referenced_names)).collect();
     }
     let Some(object) = value.as_object() else { return value.clone() };
-    let mut copy = Map::new();
+    let mut resolved = Map::new();
     for (key, value) in object.iter().filter(|(key, _)| *key != "$defs") {
         match value.as_str().and_then(definition_name).filter(|_| key == "$ref") {
-            Some(name) if fixed_value_schema(&definitions[name]).is_some() => {
-                copy.insert("anyOf".to_owned(), resolve(&definitions[name]["anyOf"], definitions, referenced))
-            }
+            Some(name) if fixed_value_schema(&definitions[name]).is_some() => resolved.insert(
+                "anyOf".to_owned(),
+                resolve_references(&definitions[name]["anyOf"], definitions, referenced_names),
+            ),
             Some(name) => {
-                referenced.push(name);
-                copy.insert(key.clone(), format!("#/$defs/{}", title(name, &definitions[name])).into())
+                referenced_names.push(name);
+                resolved.insert(
+                    key.clone(),
+                    format!("#/$defs/{}", definition_title(name, &definitions[name])).into(),
+                )
             }
-            None => copy.insert(key.clone(), resolve(value, definitions, referenced)),
+            None => resolved.insert(key.clone(), resolve_references(value, definitions, referenced_names)),
         };
     }
-    Value::Object(copy)
+    Value::Object(resolved)
 }
 
-fn title<'a>(name: &'a str, definition: &'a Value) -> &'a str {
+fn definition_title<'a>(name: &'a str, definition: &'a Value) -> &'a str {
     definition["title"].as_str().unwrap_or(name)
 }
 
@@ -63,55 +72,62 @@ fn definition_name(reference: &str) -> Option<&str> {
 }
 
 /// Renders the body of a chapter: description, fields or values, and examples.
-fn chapter(schema: &Value) -> String {
+fn render_chapter(schema: &Value) -> String {
     let mut text = match description(schema) {
         "" => String::new(),
         intro => format!("\n{intro}\n"),
     };
-    let choices = choices(schema);
+    let alternatives = schema_alternatives(schema);
     if let Some(fields) = schema["properties"].as_object().filter(|fields| !fields.is_empty()) {
-        text += &table(
+        text += &markdown_table_of(
             ["Field", "Type", "Description"],
             fields.iter().map(|(name, field)| field_row(schema, name, field)),
         );
-        text += &exactly_one_note(choices);
+        text += &exactly_one_note(alternatives);
     } else if fixed_value_schema(schema).is_none()
-        && choices.iter().any(|choice| !description(choice).is_empty())
+        && alternatives.iter().any(|alternative| !description(alternative).is_empty())
     {
-        text += &table(
+        text += &markdown_table_of(
             ["Value", "Description"],
-            choices.iter().map(|choice| [describe_type(choice), one_line_description(choice)]),
+            alternatives
+                .iter()
+                .map(|alternative| [describe_type(alternative), one_line_description(alternative)]),
         );
     } else {
         text += &format!("\nType: {}.\n", describe_type(schema));
     }
-    let examples: Vec<String> = elements(&schema["examples"]).iter().map(inline_code).collect();
+    let examples: Vec<String> = array_elements(&schema["examples"]).iter().map(inline_code).collect();
     match examples.is_empty() {
         true => text,
         false => text + &format!("\nExamples: {}.\n", examples.join(", ")),
     }
 }
 
-/// The table row of a field.
+/// Returns the table cells for one field of an object schema: name, type and description.
 fn field_row(schema: &Value, name: &str, field: &Value) -> [String; 3] {
-    let required = if required_fields(schema).any(|required| required == name) { " (required)" } else { "" };
-    let default = field
+    let required_suffix =
+        if required_fields(schema).any(|required_name| required_name == name) { " (required)" } else { "" };
+    let default_suffix = field
         .get("default")
-        .map_or_else(String::new, |default| format!(" Default: {}.", inline_code(default)));
-    [format!("`{name}`{required}"), describe_type(field), one_line_description(field) + &default]
+        .map_or_else(String::new, |default_value| format!(" Default: {}.", inline_code(default_value)));
+    [
+        format!("`{name}`{required_suffix}"),
+        describe_type(field),
+        one_line_description(field) + &default_suffix,
+    ]
 }
 
 /// Formats the note that exactly one of several fields is required. Empty if there is no such rule.
-fn exactly_one_note(choices: &[Value]) -> String {
+fn exactly_one_note(alternatives: &[Value]) -> String {
     let fields: Vec<String> =
-        choices.iter().flat_map(required_fields).map(|name| format!("`{name}`")).collect();
+        alternatives.iter().flat_map(required_fields).map(|name| format!("`{name}`")).collect();
     match fields.is_empty() {
         true => String::new(),
         false => format!("\nExactly one of {} is required.\n", join_with_or(&fields)),
     }
 }
 
-fn table<const N: usize>(headings: [&str; N], rows: impl Iterator<Item = [String; N]>) -> String {
+fn markdown_table_of<const N: usize>(headings: [&str; N], rows: impl Iterator<Item = [String; N]>) -> String {
     let header = markdown_table::header(headings.map(|heading| (heading, Align::Left)));
     format!("\n{header}{}", rows.map(markdown_table::row).collect::<String>())
 }
@@ -124,15 +140,15 @@ fn describe_type(schema: &Value) -> String {
     if let Some(constant) = schema.get("const") {
         return inline_code(constant);
     }
-    if let Some(fixed) = fixed_value_schema(schema) {
-        return format!("{} or [random](#random-values)", describe_type(fixed));
+    if let Some(fixed_schema) = fixed_value_schema(schema) {
+        return format!("{} or [random](#random-values)", describe_type(fixed_schema));
     }
-    let alternatives: Vec<String> = match elements(&schema["enum"]) {
-        [] => choices(schema).iter().map(describe_type).collect(),
+    let allowed_values: Vec<String> = match array_elements(&schema["enum"]) {
+        [] => schema_alternatives(schema).iter().map(describe_type).collect(),
         values => values.iter().map(inline_code).collect(),
     };
     match schema["type"].as_str() {
-        _ if !alternatives.is_empty() => join_with_or(&alternatives),
+        _ if !allowed_values.is_empty() => join_with_or(&allowed_values),
         Some("array") => describe_array(schema),
         Some("object") => describe_object(schema),
         Some("integer" | "number") => describe_number(schema),
@@ -142,37 +158,38 @@ fn describe_type(schema: &Value) -> String {
 }
 
 fn describe_array(schema: &Value) -> String {
-    let positions: Vec<String> = elements(&schema["prefixItems"]).iter().map(describe_type).collect();
-    match positions.is_empty() {
+    let element_types: Vec<String> =
+        array_elements(&schema["prefixItems"]).iter().map(describe_type).collect();
+    match element_types.is_empty() {
         true => format!("list of {}", describe_type(&schema["items"])),
-        false => format!("\\[{}\\]", positions.join(", ")),
+        false => format!("\\[{}\\]", element_types.join(", ")),
     }
 }
 
 fn describe_object(schema: &Value) -> String {
-    let field = |(name, field): (&String, &Value)| format!("\"{name}\": {}", describe_type(field));
+    let describe_field = |(name, field): (&String, &Value)| format!("\"{name}\": {}", describe_type(field));
     match schema["properties"].as_object() {
-        Some(fields) => format!("{{{}}}", fields.iter().map(field).collect::<Vec<_>>().join(", ")),
+        Some(fields) => format!("{{{}}}", fields.iter().map(describe_field).collect::<Vec<_>>().join(", ")),
         None => "object".to_owned(),
     }
 }
 
 fn describe_number(schema: &Value) -> String {
-    let kind = if schema["type"] == "integer" { "integer" } else { "number" };
+    let type_name = if schema["type"] == "integer" { "integer" } else { "number" };
     match (schema.get("minimum"), schema.get("maximum")) {
-        (Some(min), Some(max)) => format!("{kind} from {min} to {max}"),
-        (Some(min), None) if min.as_u64() != Some(0) => format!("{kind} from {min}"),
-        (_, Some(max)) => format!("{kind} up to {max}"),
-        (_, None) => kind.to_owned(),
+        (Some(min), Some(max)) => format!("{type_name} from {min} to {max}"),
+        (Some(min), None) if min.as_u64() != Some(0) => format!("{type_name} from {min}"),
+        (_, Some(max)) => format!("{type_name} up to {max}"),
+        (_, None) => type_name.to_owned(),
     }
 }
 
 /// If `schema` allows a fixed value or a random one (`between`, `one_of`), returns the schema of the
 /// fixed value.
 fn fixed_value_schema(schema: &Value) -> Option<&Value> {
-    let [fixed, between, one_of] = choices(schema) else { return None };
-    let has_property = |form: &Value, name| form["properties"].get(name).is_some();
-    (has_property(between, "between") && has_property(one_of, "one_of")).then_some(fixed)
+    let [fixed_schema, between_schema, one_of_schema] = schema_alternatives(schema) else { return None };
+    let has_property = |schema: &Value, name| schema["properties"].get(name).is_some();
+    (has_property(between_schema, "between") && has_property(one_of_schema, "one_of")).then_some(fixed_schema)
 }
 
 fn one_line_description(schema: &Value) -> String {
@@ -183,18 +200,18 @@ fn description(schema: &Value) -> &str {
     schema["description"].as_str().unwrap_or_default()
 }
 
-fn choices(schema: &Value) -> &[Value] {
-    match elements(&schema["oneOf"]) {
-        [] => elements(&schema["anyOf"]),
-        choices => choices,
+fn schema_alternatives(schema: &Value) -> &[Value] {
+    match array_elements(&schema["oneOf"]) {
+        [] => array_elements(&schema["anyOf"]),
+        alternatives => alternatives,
     }
 }
 
 fn required_fields(schema: &Value) -> impl Iterator<Item = &str> {
-    elements(&schema["required"]).iter().filter_map(Value::as_str)
+    array_elements(&schema["required"]).iter().filter_map(Value::as_str)
 }
 
-fn elements(value: &Value) -> &[Value] {
+fn array_elements(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
 }
 
@@ -202,7 +219,7 @@ fn elements(value: &Value) -> &[Value] {
 fn join_with_or(items: &[String]) -> String {
     match items.split_last() {
         Some((last, rest)) if !rest.is_empty() => format!("{} or {last}", rest.join(", ")),
-        Some((only, _)) => only.clone(),
+        Some((only_item, _)) => only_item.clone(),
         None => String::new(),
     }
 }

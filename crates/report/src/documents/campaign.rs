@@ -1,16 +1,16 @@
 //! Writes the JSON document of a campaign.
 //!
-//! Equal results give identical bytes, whatever the number of threads or shards. The document embeds
-//! the scenarios, so that results of different campaigns cannot be merged by accident. `restore`
-//! reads it back.
+//! Equal results give identical bytes, regardless of the number of threads or shards. The document
+//! embeds the scenario files, so that results of different campaigns cannot be merged by accident.
+//! The `restore` module parses the document.
 
-use crate::documents::campaign_lines::{FORMAT, FailureGroupJson, VERSION, group_json};
-use crate::documents::histograms::{HistogramJson, PerRunJson};
+use crate::documents::campaign_lines::{FORMAT_NAME, FORMAT_VERSION, FailureGroupJson, group_json};
+use crate::documents::histograms::{HistogramJson, PerRunHistogramsJson};
 use crate::documents::run_json::{CommandSummary, Env, ScenarioResultJson, scenario_result_json};
 use crate::encoding::big_numbers::DecimalString;
 use crate::encoding::checksum::checksum;
-use crate::encoding::exemptions::{CausesJson, ExemptionsJson, OmittedProbeJson};
-use crate::encoding::tagged::document;
+use crate::encoding::exemptions::{CauseCountsJson, ExemptionsJson, OmittedProbeJson};
+use crate::encoding::tagged::json_document;
 use crate::outcome::identity::Identity;
 use crate::outcome::record::{Record, Shards};
 use crate::outcome::test_report::{Regressions, Status, Suite, TestReport};
@@ -23,13 +23,15 @@ use whitewater_campaign::group::FailureGroup;
 use whitewater_campaign::summary::{QuantileBound, Summary};
 use whitewater_scenario::plan::Bound;
 
-/// The document of a campaign. `restore` checks its format and version before it reads the rest.
+/// The JSON document with the results of a campaign. When the document is read, `format` and
+/// `version` are validated before the other fields are deserialized.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct DocumentJson {
+pub(crate) struct CampaignDocumentJson {
     #[serde(skip_deserializing)]
     format: &'static str,
     #[serde(skip_deserializing)]
     version: u32,
+    /// The command-line options of the campaign.
     pub(crate) asked: CommandOptionsJson,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) shards: Option<Shards>,
@@ -37,14 +39,16 @@ pub(crate) struct DocumentJson {
     pub(crate) identity: Option<Identity>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) suite: Option<Suite>,
-    pub(crate) scenarios: Vec<ScenarioJson>,
+    pub(crate) scenarios: Vec<CampaignScenarioJson>,
+    /// The failure groups.
     pub(crate) kinds: Vec<FailureGroupJson>,
+    /// The results of retrying the failures that earlier campaigns saved.
     pub(crate) earlier: Vec<RetriedFailureJson>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) regressions: Option<Regressions>,
-    pub(crate) hung: Vec<HungJson>,
+    pub(crate) hung: Vec<HungRunJson>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) causes: Option<CausesJson>,
+    pub(crate) causes: Option<CauseCountsJson>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) checks_run: Option<Vec<String>>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -73,33 +77,38 @@ pub(crate) struct CommandOptionsJson {
 }
 
 #[derive(Serialize, Deserialize)]
-pub(crate) struct ScenarioJson {
+pub(crate) struct CampaignScenarioJson {
+    /// The display name of the scenario.
     pub(crate) shown: String,
     #[serde(flatten)]
     pub(crate) scenario: ScenarioResultJson,
+    /// The number of requested runs, including skipped runs.
     pub(crate) wanted: DecimalString<u128>,
-    /// The number of skipped runs. Absent in documents from releases that did not count them.
+    /// The number of skipped runs. `None` in documents from older releases, which lack this field.
     pub(crate) skipped_runs: Option<DecimalString<u128>>,
     pub(crate) repeated: u64,
     pub(crate) failing: Vec<DecimalString>,
-    pub(crate) missed: Vec<UnmetJson>,
-    pub(crate) bounds: Vec<BoundJson>,
+    /// The expectations that some runs did not meet.
+    pub(crate) missed: Vec<UnmetExpectationJson>,
+    pub(crate) bounds: Vec<QuantileBoundJson>,
     pub(crate) histograms: BTreeMap<String, HistogramJson>,
-    pub(crate) per_run: PerRunJson,
+    pub(crate) per_run: PerRunHistogramsJson,
     pub(crate) text: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) exemptions: Option<ExemptionsJson>,
 }
 
 #[derive(Serialize, Deserialize)]
-pub(crate) struct UnmetJson {
+pub(crate) struct UnmetExpectationJson {
+    /// The description of the expectation.
     pub(crate) what: String,
     pub(crate) runs: u64,
     pub(crate) first: DecimalString,
 }
 
 #[derive(Serialize, Deserialize)]
-pub(crate) struct BoundJson {
+pub(crate) struct QuantileBoundJson {
+    /// The index of the expectation in the scenario.
     pub(crate) place: usize,
     pub(crate) measure: String,
     pub(crate) percent: u8,
@@ -111,23 +120,25 @@ pub(crate) struct BoundJson {
 pub(crate) struct RetriedFailureJson {
     pub(crate) capsule: String,
     pub(crate) property: String,
+    /// The result of the retry: `fails`, `fixed` or `refused`.
     pub(crate) fate: String,
     pub(crate) why: Option<String>,
     pub(crate) evidence: Option<String>,
 }
 
 #[derive(Serialize, Deserialize)]
-pub(crate) struct HungJson {
+pub(crate) struct HungRunJson {
     pub(crate) scenario: String,
     pub(crate) seed: DecimalString,
 }
 
 impl Record {
-    /// The JSON document, with the exit code of the command. `env` adds the values that depend on the machine.
+    /// Serializes the campaign results and the process exit code as a JSON document. `env`, if given,
+    /// adds machine-dependent values such as the elapsed time.
     #[must_use]
-    pub fn to_json(&self, exit: u8, env: Option<Env>) -> String {
-        let interrupted = exit == Status::Interrupted.exit_code();
-        TestReport { interrupted, ..self.clone().into() }.document(exit, env)
+    pub fn to_json(&self, exit_code: u8, env: Option<Env>) -> String {
+        let interrupted = exit_code == Status::Interrupted.exit_code();
+        TestReport { interrupted, ..self.clone().into() }.document(exit_code, env)
     }
 
     fn options_json(&self) -> CommandOptionsJson {
@@ -150,105 +161,112 @@ impl Record {
 }
 
 impl TestReport {
-    /// The JSON document of a campaign, with the exit code of the command. `env` adds the values that depend on the
-    /// machine.
+    /// Serializes the test report and the process exit code as the JSON document of a campaign. `env`,
+    /// if given, adds machine-dependent values such as the elapsed time.
     #[must_use]
-    pub fn document(&self, exit: u8, env: Option<Env>) -> String {
+    pub fn document(&self, exit_code: u8, env: Option<Env>) -> String {
         let record = &self.record;
-        let hung_run = |hung_run: &HungRun| HungJson {
+        let hung_run_json = |hung_run: &HungRun| HungRunJson {
             scenario: hung_run.scenario.clone(),
             seed: DecimalString(hung_run.seed),
         };
-        let mut json = DocumentJson {
-            format: FORMAT,
-            version: VERSION,
+        let mut json = CampaignDocumentJson {
+            format: FORMAT_NAME,
+            version: FORMAT_VERSION,
             asked: record.options_json(),
             shards: (!record.shards.are_complete()).then(|| record.shards.clone()),
             identity: self.identity.clone(),
             suite: self.suite.clone(),
             regressions: self.regressions.as_ref().map(Regressions::to_stored),
-            scenarios: record.results().into_iter().zip(&self.skipped).map(scenario_json).collect(),
-            kinds: record.groups.iter().map(relative_group_json).collect(),
+            scenarios: record.results().into_iter().zip(&self.skipped_runs).map(scenario_json).collect(),
+            kinds: record.groups.iter().map(portable_group_json).collect(),
             earlier: record
                 .earlier
                 .iter()
                 .map(|failure| retried_failure_json(failure, self.evidence.get(&failure.capsule)))
                 .collect(),
-            hung: record.hung.iter().map(hung_run).collect(),
-            causes: CausesJson::from_counts(&self.causes),
-            checks_run: self.causes.exercised.map(|exercised| exercised.names().map(str::to_owned).collect()),
-            omitted_probes: self.causes.omitted_probes.iter().map(OmittedProbeJson::from_entry).collect(),
+            hung: record.hung.iter().map(hung_run_json).collect(),
+            causes: CauseCountsJson::from_counts(&self.causes),
+            checks_run: self
+                .causes
+                .exercised
+                .map(|exercised_checks| exercised_checks.names().map(str::to_owned).collect()),
+            omitted_probes: self
+                .causes
+                .omitted_probes
+                .iter()
+                .map(OmittedProbeJson::from_reason_and_count)
+                .collect(),
             exemptions: ExemptionsJson::from_exemptions(&self.exemptions),
-            end: Some(CommandSummary::from_report(self, false, exit, env)),
+            end: Some(CommandSummary::from_report(self, false, exit_code, env)),
             checksum: String::new(),
         };
         json.checksum = checksum(&serde_json::to_value(&json).expect("keys are strings"));
-        document(&json)
+        json_document(&json)
     }
 }
 
-fn scenario_json(((subject, summary), &skipped): ((&Subject, &Summary), &u128)) -> ScenarioJson {
-    let unmet = summary.missed_by.iter();
-    let unmet = unmet.map(|(expectation, occurrences)| UnmetJson {
+fn scenario_json(((subject, summary), &skipped_runs): ((&Subject, &Summary), &u128)) -> CampaignScenarioJson {
+    let unmet_expectations = summary.missed_by.iter();
+    let unmet_expectations = unmet_expectations.map(|(expectation, unmet_count)| UnmetExpectationJson {
         what: expectation.clone(),
-        runs: occurrences.runs,
-        first: DecimalString(occurrences.seed),
+        runs: unmet_count.runs,
+        first: DecimalString(unmet_count.seed),
     });
     let histograms = summary.measures.iter();
     let histograms = histograms
-        .map(|(measure, values)| (measure.name().to_owned(), HistogramJson::from_histogram(values)));
-    ScenarioJson {
+        .map(|(measure, histogram)| (measure.name().to_owned(), HistogramJson::from_histogram(histogram)));
+    CampaignScenarioJson {
         shown: subject.name.clone(),
         scenario: scenario_result_json(subject, summary, TraceMode::Nothing),
-        wanted: DecimalString(summary.wanted.saturating_add(skipped)),
-        skipped_runs: Some(DecimalString(skipped)),
+        wanted: DecimalString(summary.wanted.saturating_add(skipped_runs)),
+        skipped_runs: Some(DecimalString(skipped_runs)),
         repeated: summary.repeated,
         failing: summary.failing.iter().copied().map(DecimalString).collect(),
-        missed: unmet.collect(),
+        missed: unmet_expectations.collect(),
         bounds: bounds_json(summary),
         histograms: histograms.collect(),
-        per_run: PerRunJson::from_per_run(&summary.per_run),
+        per_run: PerRunHistogramsJson::from_histograms(&summary.per_run),
         text: subject.scenario.text().to_owned(),
         exemptions: ExemptionsJson::from_exemptions(subject.scenario.exemptions()),
     }
 }
 
-fn bounds_json(summary: &Summary) -> Vec<BoundJson> {
-    let bound = |(&index, limit): (&usize, &QuantileBound)| {
-        let (at_most, at_least) = match limit.bound {
+fn bounds_json(summary: &Summary) -> Vec<QuantileBoundJson> {
+    let bound_json = |(&expectation_index, quantile_bound): (&usize, &QuantileBound)| {
+        let (at_most, at_least) = match quantile_bound.bound {
             Bound::AtMost(max) => (Some(max), None),
             Bound::AtLeast(min) => (None, Some(min)),
         };
-        BoundJson {
-            place: index,
-            measure: limit.measure.name().to_owned(),
-            percent: limit.percent,
+        QuantileBoundJson {
+            place: expectation_index,
+            measure: quantile_bound.measure.name().to_owned(),
+            percent: quantile_bound.percent,
             at_most,
             at_least,
         }
     };
-    summary.bounds.iter().map(bound).collect()
+    summary.bounds.iter().map(bound_json).collect()
 }
 
-/// Converts a failure group to JSON, with its capsule path relative to the document's directory.
-fn relative_group_json(group: &FailureGroup) -> FailureGroupJson {
-    let name_start = |path: &'_ str| path.rfind(['/', '\\']).map_or(0, |slash| slash + 1);
-    group_json(group, group.capsule.as_deref().map(|path| &path[name_start(path)..]))
+/// Converts a failure group to JSON. The path of the group's capsule (saved failing run) is reduced
+/// to a file name, which is relative to the directory of the campaign document.
+fn portable_group_json(group: &FailureGroup) -> FailureGroupJson {
+    let file_name_start =
+        |path: &'_ str| path.rfind(['/', '\\']).map_or(0, |separator_index| separator_index + 1);
+    group_json(group, group.capsule.as_deref().map(|path| &path[file_name_start(path)..]))
 }
 
-fn retried_failure_json(
-    retried_failure_json: &RetriedFailure,
-    evidence: Option<&String>,
-) -> RetriedFailureJson {
-    let reason = match &retried_failure_json.fate {
-        RetryResult::Refused(reason) => Some(reason.clone()),
+fn retried_failure_json(failure: &RetriedFailure, retry_details: Option<&String>) -> RetriedFailureJson {
+    let refusal_reason = match &failure.fate {
+        RetryResult::Refused(refusal_reason) => Some(refusal_reason.clone()),
         RetryResult::Fails | RetryResult::Fixed => None,
     };
     RetriedFailureJson {
-        capsule: retried_failure_json.capsule.clone(),
-        property: retried_failure_json.property.name().to_owned(),
-        fate: retried_failure_json.fate.name().to_owned(),
-        why: reason,
-        evidence: evidence.cloned(),
+        capsule: failure.capsule.clone(),
+        property: failure.property.name().to_owned(),
+        fate: failure.fate.name().to_owned(),
+        why: refusal_reason,
+        evidence: retry_details.cloned(),
     }
 }

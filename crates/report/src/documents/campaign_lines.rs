@@ -1,13 +1,15 @@
 //! Streams a campaign as JSON Lines: the planned scenarios, each failure as it occurs, then the
 //! result of every scenario, the failure groups and the totals.
 //!
-//! Failures appear in the order in which they were found, which depends on the machine. The output
-//! from the first `scenario` line on is deterministic.
+//! Failures are printed in order of discovery, which depends on the machine. All output from the
+//! first `scenario` line onward is deterministic.
 
-use crate::documents::run_json::{CommandSummary, ScenarioResultJson, class_name, scenario_result_json};
+use crate::documents::run_json::{
+    CommandSummary, ScenarioResultJson, property_class_name, scenario_result_json,
+};
 use crate::encoding::big_numbers::DecimalString;
 use crate::encoding::tagged::{TaggedLine, json_line};
-use crate::sections::explanation::{LineJson, lines_json};
+use crate::sections::explanation::{ExplanationLineJson, explanation_lines_json};
 use crate::sections::failure::TraceMode;
 use crate::sections::shrunk::ShrinkSummaryJson;
 use crate::subject::Subject;
@@ -19,14 +21,14 @@ use whitewater_check::property::Property;
 #[doc(hidden)]
 pub use crate::compat::campaign_lines::*;
 
-/// The value of `format` in this JSON.
-pub(crate) const FORMAT: &str = "whitewater/campaign";
+/// The value of the `format` field in the JSON output of a campaign.
+pub(crate) const FORMAT_NAME: &str = "whitewater/campaign";
 
-/// The version of this format.
-pub(crate) const VERSION: u32 = 1;
+/// The value of the `version` field in the JSON output of a campaign.
+pub(crate) const FORMAT_VERSION: u32 = 1;
 
 #[derive(Serialize)]
-struct BeginJson<'a> {
+struct BeginLineJson<'a> {
     scenarios: Vec<PlannedScenarioJson<'a>>,
 }
 
@@ -44,7 +46,7 @@ struct PlannedScenarioJson<'a> {
 /// A failed run, reported while the campaign is still running.
 #[derive(Clone, Copy, Debug)]
 pub struct FailedRun<'a> {
-    /// The scenario.
+    /// The scenario that the run executed.
     pub subject: &'a Subject,
     /// The seed of the run.
     pub seed: u64,
@@ -52,12 +54,12 @@ pub struct FailedRun<'a> {
     pub property: Property,
     /// The step at which the violation occurs.
     pub step: u32,
-    /// The path of the capsule.
+    /// The path of the capsule (saved failing run), if one was written.
     pub capsule: Option<&'a str>,
 }
 
 #[derive(Serialize)]
-struct FailedJson<'a> {
+struct FailedRunJson<'a> {
     name: &'a str,
     file: &'a str,
     seed: DecimalString,
@@ -75,22 +77,24 @@ pub(crate) struct FailureGroupJson {
     pub(crate) property: String,
     #[serde(skip_deserializing)]
     class: &'static str,
+    /// The kinds of events that led to the violation, latest first.
     pub(crate) trail: Vec<String>,
     pub(crate) runs: u64,
     pub(crate) seed: DecimalString,
     pub(crate) step: u32,
+    /// The details of the violation, one sentence each.
     pub(crate) facts: Vec<String>,
     pub(crate) capsule: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) shrunk: Option<ShrinkSummaryJson>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) why: Vec<LineJson>,
+    pub(crate) why: Vec<ExplanationLineJson>,
 }
 
-/// The first line: the scenarios that will run.
+/// Formats the first line of the JSON Lines output, which lists the scenarios that will run.
 #[must_use]
 pub fn begin_line<'a>(subjects: impl IntoIterator<Item = &'a Subject>) -> String {
-    let planned = |subject: &'a Subject| PlannedScenarioJson {
+    let planned_scenario = |subject: &'a Subject| PlannedScenarioJson {
         name: subject.scenario.name(),
         file: &subject.file,
         system: subject.tested_system().system,
@@ -98,19 +102,21 @@ pub fn begin_line<'a>(subjects: impl IntoIterator<Item = &'a Subject>) -> String
         last: DecimalString(subject.seeds.last()),
         list: subject.seeds.to_list(),
     };
-    tagged_line("begin", BeginJson { scenarios: subjects.into_iter().map(planned).collect() })
+    tagged_line("begin", BeginLineJson { scenarios: subjects.into_iter().map(planned_scenario).collect() })
 }
 
-/// The line for a run that failed.
+/// Formats the JSON line that reports one failed run.
 #[must_use]
-pub fn failed_line(failed: FailedRun<'_>) -> String {
-    let FailedRun { subject, seed, property, step, capsule } = failed;
+pub fn failed_line(failed_run: FailedRun<'_>) -> String {
+    let FailedRun { subject, seed, property, step, capsule } = failed_run;
     let (name, file) = (subject.scenario.name(), subject.file.as_str());
-    let (seed, class, property) = (DecimalString(seed), class_name(property), property.name());
-    tagged_line("failed", FailedJson { name, file, seed, property, class, step, capsule })
+    let (seed, property_class, property) =
+        (DecimalString(seed), property_class_name(property), property.name());
+    tagged_line("failed", FailedRunJson { name, file, seed, property, class: property_class, step, capsule })
 }
 
-/// The line for the result of a scenario. It has the same fields as an entry of `scenarios` in the document of a run.
+/// Formats the JSON line with the result of one scenario. The line has the same fields as an element
+/// of `scenarios` in the JSON document of `whitewater run`.
 #[must_use]
 pub fn scenario_line(subject: &Subject, summary: &Summary) -> String {
     tagged_line::<ScenarioResultJson>(
@@ -119,37 +125,38 @@ pub fn scenario_line(subject: &Subject, summary: &Summary) -> String {
     )
 }
 
-/// The line for a group of failures.
+/// Formats the JSON line that describes one group of similar failures.
 #[must_use]
 pub fn group_line(group: &FailureGroup) -> String {
     tagged_line("kind", group_json(group, group.capsule.as_deref()))
 }
 
-/// Converts a failure group to JSON. `capsule` is the name to use for its capsule.
-pub(crate) fn group_json(group: &FailureGroup, capsule: Option<&str>) -> FailureGroupJson {
+/// Converts a failure group to JSON. `capsule_path` is the path to write for the group's saved failing
+/// run.
+pub(crate) fn group_json(group: &FailureGroup, capsule_path: Option<&str>) -> FailureGroupJson {
     FailureGroupJson {
         scenario: group.scenario.clone(),
         system: group.system.clone(),
         bug: group.bug.clone(),
         property: group.property.name().to_owned(),
-        class: class_name(group.property),
+        class: property_class_name(group.property),
         trail: group.trail.iter().map(|event| (*event).to_owned()).collect(),
         runs: group.runs,
         seed: DecimalString(group.seed),
         step: group.step,
         facts: group.facts.clone(),
-        capsule: capsule.map(str::to_owned),
+        capsule: capsule_path.map(str::to_owned),
         shrunk: group.shrunk.as_ref().map(ShrinkSummaryJson::from_summary),
-        why: lines_json(&group.story),
+        why: explanation_lines_json(&group.story),
     }
 }
 
-/// The last line: the totals.
+/// Formats the last line of the JSON Lines output, which holds the totals of the campaign.
 #[must_use]
 pub fn end_line(totals: CommandSummary) -> String {
     tagged_line("summary", totals)
 }
 
-fn tagged_line<T: Serialize>(tagged_line: &'static str, rest: T) -> String {
-    json_line(&TaggedLine { format: FORMAT, version: VERSION, line: tagged_line, rest })
+fn tagged_line<T: Serialize>(line_type: &'static str, payload: T) -> String {
+    json_line(&TaggedLine { format: FORMAT_NAME, version: FORMAT_VERSION, line: line_type, rest: payload })
 }

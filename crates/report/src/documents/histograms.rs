@@ -1,5 +1,5 @@
-//! Writes histograms into the document of a campaign and reads them back, so that histograms of several campaigns can
-//! be merged.
+//! Converts histograms to and from the JSON of a campaign document, so that the histograms of several
+//! shards can be merged.
 
 use crate::encoding::big_numbers::DecimalString;
 use crate::sections::measures::HistogramStats;
@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use whitewater_campaign::summary::PerRunHistograms;
 use whitewater_scenario::measure::Histogram;
 
-/// A histogram. Its minimum and maximum are stored elsewhere.
+/// The sum and buckets of a histogram. The minimum and maximum are stored in `HistogramStats`.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct HistogramJson {
     sum: DecimalString<u128>,
@@ -16,23 +16,24 @@ pub(crate) struct HistogramJson {
 
 impl HistogramJson {
     /// Converts a histogram to JSON.
-    pub(crate) fn from_histogram(values: &Histogram) -> Self {
-        let buckets = values.buckets().map(|(upper_bound, count)| (DecimalString(upper_bound), count));
-        Self { sum: DecimalString(values.sum()), buckets: buckets.collect() }
+    pub(crate) fn from_histogram(histogram: &Histogram) -> Self {
+        let buckets = histogram.buckets().map(|(upper_bound, count)| (DecimalString(upper_bound), count));
+        Self { sum: DecimalString(histogram.sum()), buckets: buckets.collect() }
     }
 
-    /// Restores the histogram with this name from its buckets, its minimum and its maximum.
+    /// Rebuilds the histogram from the stored buckets and from the minimum and maximum in `stats`.
+    /// `name` identifies the histogram in the error message.
     pub(crate) fn restore(&self, name: &str, stats: &HistogramStats) -> Result<Histogram, String> {
         let buckets = self.buckets.iter().map(|(upper_bound, count)| (upper_bound.0, *count));
         let min_max = (stats.least.unwrap_or_default(), stats.greatest.unwrap_or_default());
-        let values = Histogram::from_buckets(buckets, self.sum.0, min_max);
-        values.ok_or_else(|| format!("inconsistent histogram `{name}`"))
+        let histogram = Histogram::from_buckets(buckets, self.sum.0, min_max);
+        histogram.ok_or_else(|| format!("inconsistent histogram `{name}`"))
     }
 }
 
 /// The distributions of steps and commits per run, as summary statistics and histograms.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct PerRunJson {
+pub(crate) struct PerRunHistogramsJson {
     steps: DistributionJson,
     commits: DistributionJson,
 }
@@ -45,23 +46,23 @@ struct DistributionJson {
     histogram: HistogramJson,
 }
 
-impl PerRunJson {
-    pub(crate) fn from_per_run(PerRunHistograms { steps, commits }: &PerRunHistograms) -> Self {
-        let distribution = |values| DistributionJson {
-            numbers: HistogramStats::from_histogram(values),
-            histogram: HistogramJson::from_histogram(values),
+impl PerRunHistogramsJson {
+    pub(crate) fn from_histograms(PerRunHistograms { steps, commits }: &PerRunHistograms) -> Self {
+        let distribution_json = |histogram| DistributionJson {
+            numbers: HistogramStats::from_histogram(histogram),
+            histogram: HistogramJson::from_histogram(histogram),
         };
-        Self { steps: distribution(steps), commits: distribution(commits) }
+        Self { steps: distribution_json(steps), commits: distribution_json(commits) }
     }
 
-    /// Converts the JSON back, or fails if a histogram is inconsistent.
+    /// Rebuilds the per-run histograms from JSON. Returns an error if a histogram is inconsistent.
     pub(crate) fn restore(&self) -> Result<PerRunHistograms, String> {
-        let values = |name, distribution: &DistributionJson| {
+        let restore_histogram = |name, distribution: &DistributionJson| {
             distribution.histogram.restore(name, &distribution.numbers)
         };
         Ok(PerRunHistograms {
-            steps: values("steps", &self.steps)?,
-            commits: values("commits", &self.commits)?,
+            steps: restore_histogram("steps", &self.steps)?,
+            commits: restore_histogram("commits", &self.commits)?,
         })
     }
 }
@@ -76,32 +77,36 @@ mod tests {
         histogram
     }
 
-    fn read(text: &str) -> Result<PerRunHistograms, String> {
-        serde_json::from_str::<PerRunJson>(text).map_err(|error| error.to_string())?.restore()
+    fn parse_histograms(text: &str) -> Result<PerRunHistograms, String> {
+        serde_json::from_str::<PerRunHistogramsJson>(text).map_err(|error| error.to_string())?.restore()
     }
 
     #[test]
     fn per_run_histograms_round_trip_through_json() {
         for (steps, commits) in [(vec![], vec![]), (vec![2_310, 9, 4_000_000_000], vec![0, 0, u64::MAX])] {
-            let per_run = PerRunHistograms { steps: histogram_of(&steps), commits: histogram_of(&commits) };
-            let text = serde_json::to_string(&PerRunJson::from_per_run(&per_run)).unwrap();
-            assert_eq!(read(&text), Ok(per_run), "{text}");
+            let per_run_histograms =
+                PerRunHistograms { steps: histogram_of(&steps), commits: histogram_of(&commits) };
+            let text =
+                serde_json::to_string(&PerRunHistogramsJson::from_histograms(&per_run_histograms)).unwrap();
+            assert_eq!(parse_histograms(&text), Ok(per_run_histograms), "{text}");
         }
     }
 
     #[test]
     fn inconsistent_histogram_is_rejected() {
-        let valid = r#"{ "least": 1, "greatest": 5, "sum": "6", "buckets": [["1", 1], ["5", 1]] }"#;
-        let read_commits = |commits: &str| read(&format!(r#"{{ "steps": {valid}, "commits": {commits} }}"#));
-        assert!(read_commits(valid).is_ok());
-        for (from, to, expected) in [
+        let valid_json = r#"{ "least": 1, "greatest": 5, "sum": "6", "buckets": [["1", 1], ["5", 1]] }"#;
+        let parse_with_commits = |commits: &str| {
+            parse_histograms(&format!(r#"{{ "steps": {valid_json}, "commits": {commits} }}"#))
+        };
+        assert!(parse_with_commits(valid_json).is_ok());
+        for (original, replacement, expected_error) in [
             ("\"greatest\": 5", "\"greatest\": 9", "inconsistent histogram `commits`"),
             ("[\"1\", 1], ", "", "inconsistent histogram `commits`"),
             ("\"6\"", "\"six\"", "`six` is not a number"),
             ("\"sum\"", "\"total\"", "missing field `sum`"),
         ] {
-            let error = read_commits(&valid.replace(from, to)).unwrap_err();
-            assert!(error.starts_with(expected), "{error}");
+            let error = parse_with_commits(&valid_json.replace(original, replacement)).unwrap_err();
+            assert!(error.starts_with(expected_error), "{error}");
         }
     }
 }

@@ -1,26 +1,27 @@
-//! Reads the document of a campaign.
+//! Parses the JSON document of a campaign back into a test report.
 //!
-//! A document may come from another machine or another version, so every value is validated.
-//! Anything that this version would not write is rejected with a reason.
+//! A document may come from another machine or another version of Whitewater, so every value is
+//! validated. Any value that this version would not write is rejected with an error message.
 
 use crate::documents::campaign::{
-    BoundJson, DocumentJson, HungJson, RetriedFailureJson, ScenarioJson, UnmetJson,
+    CampaignDocumentJson, CampaignScenarioJson, HungRunJson, QuantileBoundJson, RetriedFailureJson,
+    UnmetExpectationJson,
 };
-use crate::documents::campaign_lines::{FORMAT, FailureGroupJson, VERSION};
+use crate::documents::campaign_lines::{FORMAT_NAME, FORMAT_VERSION, FailureGroupJson};
 use crate::documents::histograms::HistogramJson;
 use crate::documents::run_json::{
     ExpectationJson, ExpectationResultJson, FailureJson, NondeterminismJson, ViolationCountJson,
 };
 use crate::documents::totals::TotalsJson;
-use crate::encoding::checksum::is_intact;
-use crate::encoding::exemptions::{CausesJson, ExemptionsJson, OmittedProbeJson};
+use crate::encoding::checksum::has_valid_checksum;
+use crate::encoding::exemptions::{CauseCountsJson, ExemptionsJson, OmittedProbeJson};
 use crate::outcome::record::{Record, Shards};
 use crate::outcome::test_report::{Status, TestReport};
-use crate::sections::admin_requests::OutcomesJson;
-use crate::sections::explanation::{LineJson, line_from_json};
+use crate::sections::admin_requests::AdminOutcomesJson;
+use crate::sections::explanation::{ExplanationLineJson, explanation_line_from_json};
 use crate::sections::failure_groups::{HungRun, RetriedFailure, RetryResult};
 use crate::sections::measures::MeasureStats;
-use crate::subject::{CommandOptions, Subject, with_external, with_project_flags};
+use crate::subject::{CommandOptions, Subject, with_external_program, with_project_flags};
 use crate::text::format::{format_number, printable};
 use serde::Deserialize;
 use serde_json::Value;
@@ -33,7 +34,7 @@ use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::{ExpectationCounts, QuantileBound, RunCount, Summary, Totals};
 use whitewater_campaign::trail::parse_label;
 use whitewater_campaign::why::Explanation;
-use whitewater_check::internal::exercised::Exercised;
+use whitewater_check::internal::exercised::ExercisedChecks;
 use whitewater_check::markers::{Marker, Markers};
 use whitewater_check::property::Property;
 use whitewater_scenario::family::Family;
@@ -47,117 +48,152 @@ use whitewater_sim::verdict::{ExpectationResult, Verdict};
 pub use crate::compat::restore::*;
 
 #[derive(Deserialize)]
-struct Header {
+struct FormatHeader {
     format: String,
     version: u32,
 }
 
-/// Reads the record from a campaign document. `program` is the prefix of the commands that the
-/// report prints. `capsule_path` maps the name of a capsule to its path.
+/// Parses the campaign results from a campaign's JSON document. `program` is the prefix of the
+/// reproduction commands in the report. `capsule_path_of` maps the file name of a capsule (saved
+/// failing run) to a path.
 ///
 /// # Errors
 ///
-/// Returns an error if the text is not the document of a campaign, has another version, or contradicts itself.
-pub fn restore(text: &str, program: &str, capsule_path: impl Fn(&str) -> String) -> Result<Record, String> {
-    let TestReport { mut record, interrupted, .. } = restore_report(text, program, capsule_path)?;
+/// Returns an error if the text is not a campaign document, has an unsupported version, or is
+/// inconsistent.
+pub fn restore(
+    text: &str,
+    command_prefix: &str,
+    capsule_path_of: impl Fn(&str) -> String,
+) -> Result<Record, String> {
+    let TestReport { mut record, interrupted, .. } = restore_report(text, command_prefix, capsule_path_of)?;
     if interrupted && record.timed {
-        // A record has no other way to show that the campaign stopped before its time limit.
+        // `Record` has no interrupted flag. Mark every shard as unfinished to show that the campaign
+        // stopped before its time limit.
         record.shards.done.clear();
     }
     Ok(record)
 }
 
-/// Like [`restore`], but returns the whole report, including regressions, causes and exemptions.
+/// Like [`restore`], but returns the whole test report, including regression test results, failure
+/// counts by cause, waivers and known failures.
 ///
 /// # Errors
 ///
-/// As [`restore`], which includes a document that does not match its checksum.
+/// Fails in the same cases as [`restore`], including a checksum mismatch.
 pub fn restore_report(
     text: &str,
-    program: &str,
-    capsule_path: impl Fn(&str) -> String,
+    command_prefix: &str,
+    capsule_path_of: impl Fn(&str) -> String,
 ) -> Result<TestReport, String> {
     let mut value: Value = serde_json::from_str(text).map_err(|error| format!("not a report: {error}"))?;
     if let Some(reason) = format_error(&value) {
         return Err(reason);
     }
-    if !is_intact(&value) {
+    if !has_valid_checksum(&value) {
         return Err("its checksum does not match, so it was damaged or edited".to_owned());
     }
     sanitize_strings(&mut value);
     let interrupted = value["exit"] == Status::Interrupted.exit_code()
         || value["result"]["status"] == Status::Interrupted.name();
     let document = serde_path_to_error::deserialize(value);
-    let mut document: DocumentJson = document.map_err(|error| format!("invalid report: {error}"))?;
+    let mut document: CampaignDocumentJson = document.map_err(|error| format!("invalid report: {error}"))?;
     let identity = document.identity.take();
-    let regressions = document.regressions.take().map(|stored| stored.restore(program, &capsule_path));
+    let regressions = document
+        .regressions
+        .take()
+        .map(|stored_regressions| stored_regressions.restore(command_prefix, &capsule_path_of));
     let suite = document.suite.take();
-    let mut causes = document.causes.take().map(CausesJson::restore).transpose()?.unwrap_or_default();
-    causes.exercised = document.checks_run.as_deref().map(Exercised::from_names);
-    causes.omitted_probes = document.omitted_probes.drain(..).map(OmittedProbeJson::restore).collect();
+    let mut cause_counts =
+        document.causes.take().map(CauseCountsJson::restore).transpose()?.unwrap_or_default();
+    cause_counts.exercised = document.checks_run.as_deref().map(ExercisedChecks::from_names);
+    cause_counts.omitted_probes = document.omitted_probes.drain(..).map(OmittedProbeJson::restore).collect();
     let exemptions = document.exemptions.take().map(ExemptionsJson::restore).transpose()?.unwrap_or_default();
-    let evidence = document
+    let retry_details = document
         .earlier
         .iter()
         .filter_map(|failure| Some((failure.capsule.clone(), failure.evidence.clone()?)))
         .collect();
-    let skipped: Option<Vec<u128>> =
+    let skipped_runs: Option<Vec<u128>> =
         document.scenarios.iter().map(|json| Some(json.skipped_runs?.0)).collect();
-    let record = restore_record(document, program, capsule_path)?;
-    let report = match skipped {
-        Some(skipped) => TestReport::with_skipped(record, skipped),
+    let record = restore_record(document, command_prefix, capsule_path_of)?;
+    let report = match skipped_runs {
+        Some(skipped_runs) => TestReport::with_skipped_runs(record, skipped_runs),
         None => record.into(),
     };
-    Ok(TestReport { interrupted, identity, suite, regressions, evidence, causes, exemptions, ..report })
+    Ok(TestReport {
+        interrupted,
+        identity,
+        suite,
+        regressions,
+        evidence: retry_details,
+        causes: cause_counts,
+        exemptions,
+        ..report
+    })
 }
 
 fn validate_shards(shards: Shards) -> Result<Shards, String> {
-    let Shards { of, done } = &shards;
-    if *of > Shard::MAX_COUNT {
+    let Shards { of: shard_count, done: finished_shards } = &shards;
+    if *shard_count > Shard::MAX_COUNT {
         Err(format!(
             "it is one of {} shards, and the limit is {}",
-            format_number(*of),
+            format_number(*shard_count),
             format_number(Shard::MAX_COUNT)
         ))
-    } else if *of == 0 || done.iter().any(|number| Shard::new(*number, *of).is_none()) {
-        Err(format!("invalid report: its shard numbers are not from 1 to {of}"))
+    } else if *shard_count == 0
+        || finished_shards.iter().any(|shard_number| Shard::new(*shard_number, *shard_count).is_none())
+    {
+        Err(format!("invalid report: its shard numbers are not from 1 to {shard_count}"))
     } else {
         Ok(shards)
     }
 }
 
 fn restore_record(
-    document: DocumentJson,
-    program: &str,
-    capsule_path: impl Fn(&str) -> String,
+    document: CampaignDocumentJson,
+    command_prefix: &str,
+    capsule_path_of: impl Fn(&str) -> String,
 ) -> Result<Record, String> {
-    let DocumentJson { asked: options, shards, scenarios, kinds: groups, earlier: retried, hung, .. } =
-        document;
-    // Older documents name an external program only in their failures.
-    let program_in_failure = groups
+    let CampaignDocumentJson {
+        asked: options,
+        shards,
+        scenarios,
+        kinds: groups,
+        earlier: retried_failures,
+        hung: hung_runs,
+        ..
+    } = document;
+    // Documents from older releases name the external program only in their failure groups.
+    let program_from_failure = groups
         .first()
         .filter(|_| options.system.as_deref() == Some(EXTERNAL_SYSTEM))
         .map(|json| &json.system);
-    let external = options.program.as_ref().or(program_in_failure).filter(|_| !options.program_from_project);
+    let external_program =
+        options.program.as_ref().or(program_from_failure).filter(|_| !options.program_from_project);
     let project_program = options.program.clone().filter(|_| options.program_from_project);
-    let program = &with_project_flags(program, &options.project_flags);
-    let program = external.map_or_else(|| program.to_owned(), |command| with_external(program, command));
+    let command_prefix = &with_project_flags(command_prefix, &options.project_flags);
+    let command_prefix = external_program.map_or_else(
+        || command_prefix.to_owned(),
+        |external_command| with_external_program(command_prefix, external_command),
+    );
     let overrides = Overrides { system: options.system, bug: options.bug };
     let (settings, stop_early) = (options.settings, options.stop_early);
-    let command_options = CommandOptions { program, overrides, settings, stop_early, judge: false };
+    let command_options =
+        CommandOptions { program: command_prefix, overrides, settings, stop_early, judge: false };
     let mut record = Record {
         subjects: Vec::new(),
         summaries: Vec::new(),
         groups: groups
             .into_iter()
-            .map(|json| restore_group(json, &capsule_path))
+            .map(|json| restore_group(json, &capsule_path_of))
             .collect::<Result<_, _>>()?,
-        earlier: retried
+        earlier: retried_failures
             .into_iter()
-            .map(|json| restore_retried_failure(json, &capsule_path))
+            .map(|json| restore_retried_failure(json, &capsule_path_of))
             .collect::<Result<_, _>>()?,
-        hung: hung.into_iter().map(restore_hung_run).collect(),
-        shards: validate_shards(shards.unwrap_or_else(|| Shards::one(Shard::WHOLE)))?,
+        hung: hung_runs.into_iter().map(restore_hung_run).collect(),
+        shards: validate_shards(shards.unwrap_or_else(|| Shards::from_shard(Shard::WHOLE)))?,
         named: options.keep_going,
         timed: options.timed,
     };
@@ -173,32 +209,39 @@ fn restore_record(
 /// Returns an error message if the document's format or version is not the one this release writes.
 #[must_use]
 pub fn format_error(document: &Value) -> Option<String> {
-    match Header::deserialize(document) {
+    match FormatHeader::deserialize(document) {
         Err(error) => Some(format!("not a report: {error}")),
-        Ok(Header { format, version }) if (format.as_str(), version) != (FORMAT, VERSION) => Some(format!(
-            "expected format {FORMAT} version {VERSION}, found {} version {version}",
-            printable(&format)
-        )),
+        Ok(FormatHeader { format, version })
+            if (format.as_str(), version) != (FORMAT_NAME, FORMAT_VERSION) =>
+        {
+            Some(format!(
+                "expected format {FORMAT_NAME} version {FORMAT_VERSION}, found {} version {version}",
+                printable(&format)
+            ))
+        }
         Ok(_) => None,
     }
 }
 
-/// Replaces control characters and line breaks in every string. The text of a scenario is not changed, because its
-/// parser handles them.
+/// Replaces control characters and line breaks in every JSON string. The embedded source text of a
+/// scenario is left unchanged, because the scenario parser handles such characters.
 fn sanitize_strings(value: &mut Value) {
     match value {
         Value::String(text) => *text = printable(text),
         Value::Array(values) => values.iter_mut().for_each(sanitize_strings),
         Value::Object(fields) => {
             let is_scenario = fields.contains_key("shown");
-            let to_sanitize = fields.iter_mut().filter(|(name, _)| !is_scenario || *name != "text");
-            to_sanitize.for_each(|(_, value)| sanitize_strings(value));
+            let fields_to_sanitize = fields.iter_mut().filter(|(name, _)| !is_scenario || *name != "text");
+            fields_to_sanitize.for_each(|(_, value)| sanitize_strings(value));
         }
         Value::Null | Value::Bool(_) | Value::Number(_) => {}
     }
 }
 
-fn restore_scenario(document: ScenarioJson, options: &CommandOptions) -> Result<(Subject, Summary), String> {
+fn restore_scenario(
+    document: CampaignScenarioJson,
+    options: &CommandOptions,
+) -> Result<(Subject, Summary), String> {
     let json = document.scenario;
     let scenario = Scenario::parse(&json.file, &document.text).map_err(|errors| {
         format!("invalid report: embedded scenario {}: {}", json.file, errors[0].message)
@@ -213,7 +256,7 @@ fn restore_scenario(document: ScenarioJson, options: &CommandOptions) -> Result<
     let subject = Subject { name, file, scenario, seeds, fixed: json.seeds.own, asked: options };
     let mut summary = Summary::new(seeds);
     summary.wanted = document.wanted.0;
-    summary.skip_runs(document.skipped_runs.map_or(0, |skipped| skipped.0));
+    summary.skip_runs(document.skipped_runs.map_or(0, |skipped_runs| skipped_runs.0));
     summary.repeated = document.repeated;
     summary.refused = json.skipped;
     summary.nodes = json.nodes.unwrap_or(summary.nodes);
@@ -221,18 +264,21 @@ fn restore_scenario(document: ScenarioJson, options: &CommandOptions) -> Result<
     (summary.held, summary.violated) = (json.runs.held, json.runs.violated);
     (summary.unmet, summary.differing) = (json.runs.unmet, json.runs.nondeterministic);
     summary.totals = restore_totals(json.total)?;
-    let restore_outcomes =
-        |json: Option<OutcomesJson>| json.map_or_else(AdminOutcomes::default, OutcomesJson::restore);
-    summary.orders =
-        AdminCounts { transfers: restore_outcomes(json.transfers), changes: restore_outcomes(json.changes) };
-    summary.difference = json.nondeterminism.map(restore_difference);
+    let restore_admin_outcomes = |json: Option<AdminOutcomesJson>| {
+        json.map_or_else(AdminOutcomes::default, AdminOutcomesJson::restore)
+    };
+    summary.orders = AdminCounts {
+        transfers: restore_admin_outcomes(json.transfers),
+        changes: restore_admin_outcomes(json.changes),
+    };
+    summary.difference = json.nondeterminism.map(restore_nondeterminism);
     summary.failing = document.failing.into_iter().map(|seed| seed.0).collect();
     summary.expectations = json.expectations.into_iter().map(restore_expectation).collect();
-    for ViolationCountJson { property: name, runs, first, .. } in json.found {
-        summary.found.insert(parse_property(&name)?, RunCount { runs, seed: first.0 });
+    for ViolationCountJson { property: name, runs, first: first_seed, .. } in json.found {
+        summary.found.insert(parse_property(&name)?, RunCount { runs, seed: first_seed.0 });
     }
-    for UnmetJson { what: expectation, runs, first } in document.missed {
-        summary.missed_by.insert(expectation, RunCount { runs, seed: first.0 });
+    for UnmetExpectationJson { what: expectation, runs, first: first_seed } in document.missed {
+        summary.missed_by.insert(expectation, RunCount { runs, seed: first_seed.0 });
     }
     for json in document.bounds {
         summary.bounds.insert(json.place, restore_bound(&json)?);
@@ -248,22 +294,44 @@ fn restore_scenario(document: ScenarioJson, options: &CommandOptions) -> Result<
 }
 
 fn restore_totals(json: TotalsJson) -> Result<Totals, String> {
-    let mut markers = Markers::default();
+    let mut marker_counts = Markers::default();
     for (name, count) in &json.markers {
-        markers.add_many(Marker::from_name(name).ok_or_else(|| unknown_name("marker", name))?, *count);
+        marker_counts
+            .add_many(Marker::from_name(name).ok_or_else(|| unknown_name_error("marker", name))?, *count);
     }
-    let mut families = [0; Family::COUNT];
+    let mut faults_by_family = [0; Family::COUNT];
     for (name, count) in &json.faults_by_kind {
-        let family = Family::ALL.into_iter().position(|family| family.name() == name);
-        families[family.ok_or_else(|| unknown_name("fault", name))?] = *count;
+        let family_index = Family::ALL.into_iter().position(|family| family.name() == name);
+        faults_by_family[family_index.ok_or_else(|| unknown_name_error("fault", name))?] = *count;
     }
-    let TotalsJson { runs, steps, events, time_ns: time, faults, commits, stalled, impossible, .. } = json;
-    Ok(Totals { runs, steps, events, time, faults, families, commits, markers, stalled, impossible })
+    let TotalsJson {
+        runs,
+        steps,
+        events,
+        time_ns: time,
+        faults,
+        commits,
+        stalled: stalled_runs,
+        impossible: unrecoverable_runs,
+        ..
+    } = json;
+    Ok(Totals {
+        runs,
+        steps,
+        events,
+        time,
+        faults,
+        families: faults_by_family,
+        commits,
+        markers: marker_counts,
+        stalled: stalled_runs,
+        impossible: unrecoverable_runs,
+    })
 }
 
 fn restore_expectation(json: ExpectationJson) -> ((usize, String), ExpectationCounts) {
     let ExpectationJson {
-        place: index,
+        place: expectation_index,
         what: expectation,
         over_seeds,
         met,
@@ -273,10 +341,10 @@ fn restore_expectation(json: ExpectationJson) -> ((usize, String), ExpectationCo
         ..
     } = json;
     let (first_met, first_unmet) = (first_met.map(|seed| seed.0), first_unmet.map(|seed| seed.0));
-    ((index, expectation), ExpectationCounts { over_seeds, met, unmet, first_met, first_unmet })
+    ((expectation_index, expectation), ExpectationCounts { over_seeds, met, unmet, first_met, first_unmet })
 }
 
-fn restore_bound(json: &BoundJson) -> Result<QuantileBound, String> {
+fn restore_bound(json: &QuantileBoundJson) -> Result<QuantileBound, String> {
     let bound = match (json.at_most, json.at_least) {
         (Some(max), None) => Bound::AtMost(max),
         (None, Some(min)) => Bound::AtLeast(min),
@@ -286,12 +354,12 @@ fn restore_bound(json: &BoundJson) -> Result<QuantileBound, String> {
 }
 
 fn restore_measures(
-    quantiles: &[MeasureStats],
+    measure_stats: &[MeasureStats],
     histograms: &BTreeMap<String, HistogramJson>,
 ) -> Result<BTreeMap<Measure, Histogram>, String> {
     let mut measures = BTreeMap::new();
-    for MeasureStats { measure: name, numbers: stats, .. } in quantiles {
-        let json = histograms.get(name).ok_or_else(|| unknown_name("histogram", name))?;
+    for MeasureStats { measure: name, numbers: stats, .. } in measure_stats {
+        let json = histograms.get(name).ok_or_else(|| unknown_name_error("histogram", name))?;
         measures.insert(parse_measure(name)?, json.restore(name, stats)?);
     }
     Ok(measures)
@@ -301,8 +369,8 @@ fn restore_measures(
 /// filled in.
 fn restore_unmet_verdict(json: FailureJson) -> Verdict {
     let restore_result = |result: ExpectationResultJson| {
-        let ExpectationResultJson { what, measured, held, over_seeds } = result;
-        ExpectationResult { what, measured, held, over_seeds }
+        let ExpectationResultJson { what: description, measured, held: is_met, over_seeds } = result;
+        ExpectationResult { what: description, measured, held: is_met, over_seeds }
     };
     Verdict {
         scenario: String::new(),
@@ -333,50 +401,56 @@ fn restore_unmet_verdict(json: FailureJson) -> Verdict {
     }
 }
 
-fn restore_difference(json: NondeterminismJson) -> Difference {
+fn restore_nondeterminism(json: NondeterminismJson) -> Difference {
     Difference { seed: json.seed.0, step: json.step, digests: (json.digests.0.0, json.digests.1.0) }
 }
 
 fn restore_group(
     json: FailureGroupJson,
-    capsule_path: &impl Fn(&str) -> String,
+    capsule_path_of: &impl Fn(&str) -> String,
 ) -> Result<FailureGroup, String> {
-    let event = |event: &String| parse_label(event).ok_or_else(|| unknown_name("event", event));
-    let line = |json: LineJson| {
-        line_from_json(json).ok_or_else(|| "invalid report: a line of `why` has no valid node".to_owned())
+    let parse_event = |event: &String| parse_label(event).ok_or_else(|| unknown_name_error("event", event));
+    let parse_line = |json: ExplanationLineJson| {
+        explanation_line_from_json(json)
+            .ok_or_else(|| "invalid report: a line of `why` has no valid node".to_owned())
     };
-    let lines = json.why.into_iter().map(line).collect::<Result<_, _>>()?;
+    let explanation_lines = json.why.into_iter().map(parse_line).collect::<Result<_, _>>()?;
     Ok(FailureGroup {
         scenario: json.scenario,
         system: json.system,
         bug: json.bug,
         property: parse_property(&json.property)?,
-        trail: json.trail.iter().map(event).collect::<Result<_, _>>()?,
+        trail: json.trail.iter().map(parse_event).collect::<Result<_, _>>()?,
         runs: json.runs,
         seed: json.seed.0,
         step: json.step,
         facts: json.facts,
-        capsule: json.capsule.map(|name| validate_file_name(&name).map(capsule_path)).transpose()?,
+        capsule: json.capsule.map(|name| validate_file_name(&name).map(capsule_path_of)).transpose()?,
         shrunk: json.shrunk.map(ShrinkSummary::from),
-        story: Explanation { lines, needs: None },
+        story: Explanation { lines: explanation_lines, needs: None },
     })
 }
 
 fn restore_retried_failure(
     json: RetriedFailureJson,
-    capsule_path: &impl Fn(&str) -> String,
+    capsule_path_of: &impl Fn(&str) -> String,
 ) -> Result<RetriedFailure, String> {
-    let fate = match (json.fate.as_str(), json.why) {
+    let retry_result = match (json.fate.as_str(), json.why) {
         ("fails", _) => RetryResult::Fails,
         ("fixed", _) => RetryResult::Fixed,
         ("refused", reason) => RetryResult::Refused(reason.unwrap_or_default()),
-        (other, _) => return Err(unknown_name("fate", other)),
+        (other, _) => return Err(unknown_name_error("fate", other)),
     };
-    let path = capsule_path(validate_file_name(&json.capsule)?);
-    Ok(RetriedFailure { path, property: parse_property(&json.property)?, capsule: json.capsule, fate })
+    let path = capsule_path_of(validate_file_name(&json.capsule)?);
+    Ok(RetriedFailure {
+        path,
+        property: parse_property(&json.property)?,
+        capsule: json.capsule,
+        fate: retry_result,
+    })
 }
 
-fn restore_hung_run(json: HungJson) -> HungRun {
+fn restore_hung_run(json: HungRunJson) -> HungRun {
     HungRun { scenario: json.scenario, seed: json.seed.0, file: None }
 }
 
@@ -389,13 +463,13 @@ fn validate_file_name(name: &str) -> Result<&str, String> {
 }
 
 fn parse_property(name: &str) -> Result<Property, String> {
-    name.parse().map_err(|_| unknown_name("property", name))
+    name.parse().map_err(|_| unknown_name_error("property", name))
 }
 
 fn parse_measure(name: &str) -> Result<Measure, String> {
-    Measure::from_name(name).ok_or_else(|| unknown_name("measure", name))
+    Measure::from_name(name).ok_or_else(|| unknown_name_error("measure", name))
 }
 
-fn unknown_name(kind: &str, name: &str) -> String {
+fn unknown_name_error(kind: &str, name: &str) -> String {
     format!("unknown {kind} `{}`", printable(name))
 }

@@ -1,37 +1,37 @@
-//! Writes the results of a command as one JSON document, or as lines of JSON: one for each scenario and one for the
-//! end.
+//! Writes the results of `whitewater run` as one JSON document, or as JSON Lines with one line per
+//! scenario and a final summary line.
 //!
-//! Seeds and digests are strings, because a seed may be too large for an exact JSON number. Only `env` depends on the
-//! machine, the clock or the number of threads.
+//! Seeds and digests are strings, because a JSON number cannot hold every 64-bit value exactly. Only
+//! the field `env` depends on the machine, the clock or the number of threads.
 
-use crate::documents::totals::{SummaryJson, TotalsJson, summary_json, totals_json};
+use crate::documents::totals::{ScenarioCountsJson, TotalsJson, scenario_counts_json, totals_json};
 use crate::encoding::big_numbers::{DecimalString, Digest};
-use crate::encoding::tagged::{TaggedLine, document, json_line};
+use crate::encoding::tagged::{TaggedLine, json_document, json_line};
 use crate::outcome::test_report::{Conclusion, TestReport};
-use crate::sections::admin_requests::OutcomesJson;
-use crate::sections::explanation::{LineJson, lines_json};
+use crate::sections::admin_requests::AdminOutcomesJson;
+use crate::sections::explanation::{ExplanationLineJson, explanation_lines_json};
 use crate::sections::failure::{TraceMode, trace_lines};
 use crate::sections::measures::{MeasureStats, measure_stats};
-use crate::sections::totals::{Tally, sum};
+use crate::sections::totals::{Tally, sum_totals};
 use crate::subject::{Subject, SystemUnderTest};
 use crate::timeline::trace::lines;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use whitewater_campaign::summary::{ExpectationCounts, ScenarioStatus, Summary};
 use whitewater_check::finding::{Fact, Finding};
-use whitewater_check::property::{Class, Property};
+use whitewater_check::property::{Property, PropertyClass};
 use whitewater_sim::verdict::{ExpectationResult, RecoveryOutcome, Verdict};
 
 #[doc(hidden)]
 pub use crate::compat::run_json::*;
 
-/// The value of `format` in this JSON.
-const FORMAT: &str = "whitewater/run";
+/// The value of the `format` field in the JSON output of `whitewater run`.
+const FORMAT_NAME: &str = "whitewater/run";
 
-/// The version of this format.
-const VERSION: u32 = 1;
+/// The value of the `version` field in the JSON output of `whitewater run`.
+const FORMAT_VERSION: u32 = 1;
 
-/// The JSON document for the results of a command.
+/// The JSON document with the results of `whitewater run`.
 #[derive(Debug, Serialize)]
 pub struct Document {
     format: &'static str,
@@ -41,22 +41,22 @@ pub struct Document {
     end: CommandSummary,
 }
 
-/// The values that depend on the machine or the time.
+/// The execution environment of a CLI command: the report values that are not deterministic.
 #[derive(Clone, Debug, Serialize)]
 pub struct Env {
     /// The version of Whitewater.
     pub version: &'static str,
-    /// The number of threads.
+    /// The number of worker threads.
     pub threads: usize,
     /// The duration in milliseconds of real time.
     pub elapsed_ms: u64,
 }
 
 impl Env {
-    /// Serializes these values as a separate JSON document.
+    /// Serializes the environment as a standalone JSON document.
     #[must_use]
     pub fn to_json(&self) -> String {
-        document(self)
+        json_document(self)
     }
 }
 
@@ -70,6 +70,7 @@ pub(crate) struct ScenarioResultJson {
     system: String,
     #[serde(skip_deserializing)]
     bug: Option<String>,
+    /// The status of the scenario, such as `held` (passed) or `violated`.
     #[serde(skip_deserializing)]
     standing: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -79,13 +80,14 @@ pub(crate) struct ScenarioResultJson {
     pub(crate) digest: Digest,
     pub(crate) total: TotalsJson,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) transfers: Option<OutcomesJson>,
+    pub(crate) transfers: Option<AdminOutcomesJson>,
     /// The outcomes of membership changes, if any were requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) changes: Option<OutcomesJson>,
+    pub(crate) changes: Option<AdminOutcomesJson>,
     pub(crate) runs: RunCountsJson,
     pub(crate) expectations: Vec<ExpectationJson>,
     pub(crate) measures: Vec<MeasureStats>,
+    /// The number of violating runs for each violated property.
     pub(crate) found: Vec<ViolationCountJson>,
     pub(crate) not_observed: Vec<String>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -104,11 +106,13 @@ pub(crate) struct SeedsJson {
     /// The exact seeds, such as `1,5..9`, if there are gaps between `first` and `last`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) list: Option<String>,
+    /// Whether the scenario has a fixed seed and ignores the requested seeds.
     pub(crate) own: bool,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct RunCountsJson {
+    /// The number of runs that passed.
     pub(crate) held: u64,
     pub(crate) violated: u64,
     pub(crate) unmet: u64,
@@ -117,7 +121,9 @@ pub(crate) struct RunCountsJson {
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct ExpectationJson {
+    /// The index of the expectation in the scenario.
     pub(crate) place: usize,
+    /// The description of the expectation.
     pub(crate) what: String,
     pub(crate) over_seeds: bool,
     #[serde(skip_deserializing)]
@@ -148,7 +154,7 @@ pub(crate) struct NondeterminismJson {
     replay: String,
 }
 
-/// The details of the run, if exactly one was requested.
+/// The details of a single run. Written only if exactly one run of the scenario was requested.
 #[derive(Debug, Serialize)]
 struct SingleRunJson {
     system: String,
@@ -156,13 +162,15 @@ struct SingleRunJson {
     time_ns: u64,
     #[serde(with = "SettlingJson")]
     settling: RecoveryOutcome,
+    /// The random values that were sampled for this seed, by their path in the scenario.
     drawn: BTreeMap<String, String>,
     expected: Vec<ExpectationResultJson>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     trace: Vec<String>,
 }
 
-/// A failing run: the one with the lowest seed for its kind of failure.
+/// A failing run. Of all runs with the same kind of failure (a violation or an unmet expectation),
+/// the run with the lowest seed is reported.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct FailureJson {
     #[serde(skip_deserializing)]
@@ -182,14 +190,14 @@ pub(crate) struct FailureJson {
     pub(crate) expected: Vec<ExpectationResultJson>,
     pub(crate) drawn: BTreeMap<String, String>,
     #[serde(skip_deserializing)]
-    why: Vec<LineJson>,
+    why: Vec<ExplanationLineJson>,
     #[serde(skip_deserializing)]
     trace: Vec<String>,
     #[serde(skip_deserializing)]
     replay: String,
 }
 
-/// The result of a run's liveness phase.
+/// Whether the cluster recovered in the final phase of a run, after fault injection stopped.
 #[derive(Serialize, Deserialize)]
 #[serde(remote = "RecoveryOutcome", rename_all = "snake_case")]
 enum SettlingJson {
@@ -213,7 +221,7 @@ struct ViolationJson {
     section: &'static str,
     step: u32,
     time_ns: u64,
-    facts: Vec<FactJson>,
+    facts: Vec<ViolationDetailJson>,
 }
 
 #[derive(Debug, Serialize)]
@@ -224,19 +232,19 @@ struct InvariantViolationJson {
 }
 
 #[derive(Debug, Serialize)]
-struct FactJson {
+struct ViolationDetailJson {
     text: String,
     step: u32,
     time_ns: u64,
 }
 
 impl Document {
-    /// Builds the document from scenarios and their summaries.
+    /// Builds the JSON document from each scenario and the summary of that scenario's runs.
     #[must_use]
     pub fn new(results: &[(&Subject, &Summary)], trace_mode: TraceMode, totals: CommandSummary) -> Self {
         Self {
-            format: FORMAT,
-            version: VERSION,
+            format: FORMAT_NAME,
+            version: FORMAT_VERSION,
             scenarios: results
                 .iter()
                 .map(|(subject, summary)| scenario_result_json(subject, summary, trace_mode))
@@ -245,19 +253,20 @@ impl Document {
         }
     }
 
-    /// The document as text, with a newline at its end.
+    /// Serializes the document as indented JSON with a trailing newline.
     #[must_use]
     pub fn to_json(&self) -> String {
-        document(self)
+        json_document(self)
     }
 }
 
-/// The totals of all scenarios: the end of a document, or the last line of JSON.
+/// The totals over all scenarios. They form the last fields of a JSON document, or the last line of
+/// JSON Lines output.
 #[derive(Debug, Serialize)]
 pub struct CommandSummary {
     #[serde(skip_serializing_if = "Option::is_none")]
     result: Option<Conclusion>,
-    summary: SummaryJson,
+    summary: ScenarioCountsJson,
     total: TotalsJson,
     /// Whether each run was executed twice and compared (`--twice`).
     pub twice: bool,
@@ -267,50 +276,63 @@ pub struct CommandSummary {
 }
 
 impl CommandSummary {
-    /// Adds up the summaries. `env` adds the values that depend on the machine.
+    /// Sums the summaries of all scenarios. `env`, if given, adds machine-dependent values such as the
+    /// elapsed time.
     #[must_use]
-    pub fn new(summaries: &[Summary], twice: bool, exit: u8, env: impl Into<Option<Env>>) -> Self {
-        let (summary, total) = (summary_json(Tally::of(summaries)), totals_json(&sum(summaries)));
-        Self { result: None, summary, total, twice, exit, env: env.into() }
+    pub fn new(summaries: &[Summary], ran_twice: bool, exit_code: u8, env: impl Into<Option<Env>>) -> Self {
+        let (summary, total) =
+            (scenario_counts_json(Tally::of(summaries)), totals_json(&sum_totals(summaries)));
+        Self { result: None, summary, total, twice: ran_twice, exit: exit_code, env: env.into() }
     }
 
-    /// Like [`Self::new`], plus the overall result. `exit` differs from the result's exit code only if
-    /// output could not be written.
+    /// Like [`Self::new`], but also includes the overall result of the report. `exit_code` is the process exit
+    /// code, which differs from the exit code of that result only if output could not be written.
     #[must_use]
-    pub fn from_report(report: &TestReport, twice: bool, exit: u8, env: impl Into<Option<Env>>) -> Self {
-        let summary = summary_json(Tally::of_results(&report.record.results()));
+    pub fn from_report(
+        report: &TestReport,
+        ran_twice: bool,
+        exit_code: u8,
+        env: impl Into<Option<Env>>,
+    ) -> Self {
+        let summary = scenario_counts_json(Tally::of_results(&report.record.results()));
         Self {
             result: Some(report.conclusion()),
             summary,
-            ..Self::new(&report.record.summaries, twice, exit, env)
+            ..Self::new(&report.record.summaries, ran_twice, exit_code, env)
         }
     }
 }
 
-/// The result of one scenario as a line of JSON. It has the same fields as an entry of `scenarios` in the document.
+/// Formats the result of one scenario as a line of JSON. The line has the same fields as an element
+/// of `scenarios` in a [`Document`].
 #[must_use]
 pub fn scenario_line(subject: &Subject, summary: &Summary, trace_mode: TraceMode) -> String {
-    let rest = scenario_result_json(subject, summary, trace_mode);
-    json_line(&TaggedLine { format: FORMAT, version: VERSION, line: "scenario", rest })
+    let result_json = scenario_result_json(subject, summary, trace_mode);
+    json_line(&TaggedLine {
+        format: FORMAT_NAME,
+        version: FORMAT_VERSION,
+        line: "scenario",
+        rest: result_json,
+    })
 }
 
-/// The last line of JSON, with the totals.
+/// Formats the last line of the JSON Lines output, which holds the totals over all scenarios.
 #[must_use]
-pub fn end_line(rest: CommandSummary) -> String {
-    json_line(&TaggedLine { format: FORMAT, version: VERSION, line: "summary", rest })
+pub fn end_line(totals: CommandSummary) -> String {
+    json_line(&TaggedLine { format: FORMAT_NAME, version: FORMAT_VERSION, line: "summary", rest: totals })
 }
 
-/// The result of one scenario, for a document or a line.
+/// Converts the result of one scenario to the form that both JSON and JSON Lines output use.
 pub(crate) fn scenario_result_json(
     subject: &Subject,
     summary: &Summary,
     trace_mode: TraceMode,
 ) -> ScenarioResultJson {
-    let violated = summary
+    let violation_failures = summary
         .violation
         .iter()
         .map(|verdict| failure_json("violated", subject, summary, verdict, trace_mode));
-    let unmet =
+    let expectation_failures =
         summary.missed.iter().map(|verdict| failure_json("unmet", subject, summary, verdict, trace_mode));
     let SystemUnderTest { system, bug, .. } = subject.tested_system();
     ScenarioResultJson {
@@ -318,7 +340,7 @@ pub(crate) fn scenario_result_json(
         bug,
         name: subject.scenario.name().to_owned(),
         file: subject.file.clone(),
-        standing: standing_name(summary.evaluate(&subject.scenario).status()),
+        standing: status_name(summary.evaluate(&subject.scenario).status()),
         skipped: summary.refused.clone(),
         seeds: SeedsJson {
             first: DecimalString(subject.seeds.first()),
@@ -329,8 +351,8 @@ pub(crate) fn scenario_result_json(
         nodes: (summary.totals.runs > 0).then_some(summary.nodes),
         digest: Digest(summary.digest),
         total: totals_json(&summary.totals),
-        transfers: OutcomesJson::from_outcomes(&summary.orders.transfers),
-        changes: OutcomesJson::from_outcomes(&summary.orders.changes),
+        transfers: AdminOutcomesJson::from_outcomes(&summary.orders.transfers),
+        changes: AdminOutcomesJson::from_outcomes(&summary.orders.changes),
         runs: RunCountsJson {
             held: summary.held,
             violated: summary.violated,
@@ -342,12 +364,12 @@ pub(crate) fn scenario_result_json(
         found: violation_counts(summary),
         not_observed: property_names(&summary.not_observed),
         waived: property_names(&summary.waived),
-        failures: violated.chain(unmet).collect(),
-        nondeterminism: summary.difference.as_ref().map(|difference| NondeterminismJson {
-            seed: DecimalString(difference.seed),
-            step: difference.step,
-            digests: (Digest(difference.digests.0), Digest(difference.digests.1)),
-            replay: subject.rerun_command(difference.seed, "--twice"),
+        failures: violation_failures.chain(expectation_failures).collect(),
+        nondeterminism: summary.difference.as_ref().map(|divergence| NondeterminismJson {
+            seed: DecimalString(divergence.seed),
+            step: divergence.step,
+            digests: (Digest(divergence.digests.0), Digest(divergence.digests.1)),
+            replay: subject.rerun_command(divergence.seed, "--twice"),
         }),
         run: summary.only.as_ref().map(|verdict| single_run_json(subject, verdict, trace_mode)),
     }
@@ -358,36 +380,41 @@ fn property_names(properties: &[Property]) -> Vec<String> {
 }
 
 fn expectations_json(subject: &Subject, summary: &Summary) -> Vec<ExpectationJson> {
-    let mut bounds: BTreeMap<usize, ExpectationResult> =
+    let mut bound_results: BTreeMap<usize, ExpectationResult> =
         summary.evaluate(&subject.scenario).bound_results().collect();
-    let never_met: Vec<&str> = summary.evaluate(&subject.scenario).never_met().collect();
-    let expectation = |((index, description), counts): (&(usize, String), &ExpectationCounts)| {
-        let bound = bounds.remove(index);
-        let met_in_all_runs = (!counts.over_seeds).then_some(counts.unmet == 0);
-        let met_in_some_run = (counts.over_seeds && counts.met > 0).then_some(true);
-        let met_in_no_run = never_met.contains(&description.as_str()).then_some(false);
-        let passed =
-            bound.as_ref().map(|bound| bound.held).or(met_in_all_runs).or(met_in_some_run).or(met_in_no_run);
-        ExpectationJson {
-            place: *index,
-            what: description.clone(),
-            over_seeds: counts.over_seeds,
-            held: passed.filter(|_| summary.is_complete()),
-            measured: bound.map(|bound| bound.measured),
-            met: counts.met,
-            unmet: counts.unmet,
-            first_met: counts.first_met.map(DecimalString),
-            first_unmet: counts.first_unmet.map(DecimalString),
-        }
-    };
-    summary.expectations.iter().map(expectation).collect()
+    let never_met_expectations: Vec<&str> = summary.evaluate(&subject.scenario).never_met().collect();
+    let expectation_json =
+        |((expectation_index, description), counts): (&(usize, String), &ExpectationCounts)| {
+            let bound_result = bound_results.remove(expectation_index);
+            let met_in_all_runs = (!counts.over_seeds).then_some(counts.unmet == 0);
+            let met_in_some_run = (counts.over_seeds && counts.met > 0).then_some(true);
+            let met_in_no_run = never_met_expectations.contains(&description.as_str()).then_some(false);
+            let is_met = bound_result
+                .as_ref()
+                .map(|bound_result| bound_result.held)
+                .or(met_in_all_runs)
+                .or(met_in_some_run)
+                .or(met_in_no_run);
+            ExpectationJson {
+                place: *expectation_index,
+                what: description.clone(),
+                over_seeds: counts.over_seeds,
+                held: is_met.filter(|_| summary.is_complete()),
+                measured: bound_result.map(|bound_result| bound_result.measured),
+                met: counts.met,
+                unmet: counts.unmet,
+                first_met: counts.first_met.map(DecimalString),
+                first_unmet: counts.first_unmet.map(DecimalString),
+            }
+        };
+    summary.expectations.iter().map(expectation_json).collect()
 }
 
 fn violation_counts(summary: &Summary) -> Vec<ViolationCountJson> {
     let counts = summary.found.iter();
     let counts = counts.map(|(property, counts)| ViolationCountJson {
         property: property.name().to_owned(),
-        class: class_name(*property),
+        class: property_class_name(*property),
         runs: counts.runs,
         first: DecimalString(counts.seed),
     });
@@ -403,22 +430,24 @@ fn single_run_json(subject: &Subject, verdict: &Verdict, trace_mode: TraceMode) 
         drawn: verdict.drawn.iter().cloned().collect(),
         expected: verdict.expected.iter().map(expectation_result_json).collect(),
         trace: match trace_mode {
-            TraceMode::All(style) => lines(&verdict.trace, &subject.timeline(verdict.seed), style),
+            TraceMode::All(trace_style) => {
+                lines(&verdict.trace, &subject.timeline(verdict.seed), trace_style)
+            }
             TraceMode::Nothing | TraceMode::Story | TraceMode::LastLines => Vec::new(),
         },
     }
 }
 
 fn failure_json(
-    kind: &'static str,
+    failure_kind: &'static str,
     subject: &Subject,
     summary: &Summary,
     verdict: &Verdict,
     trace_mode: TraceMode,
 ) -> FailureJson {
-    let invariants = verdict.early.iter();
+    let invariant_violations = verdict.early.iter();
     FailureJson {
-        kind,
+        kind: failure_kind,
         seed: DecimalString(verdict.seed),
         system: verdict.system.clone(),
         bug: verdict.bug.clone(),
@@ -427,7 +456,7 @@ fn failure_json(
         time_ns: verdict.time,
         settling: verdict.settling,
         violation: verdict.violation.as_ref().map(violation_json),
-        early: invariants
+        early: invariant_violations
             .map(|invariant| InvariantViolationJson {
                 finding: violation_json(&invariant.finding),
                 count: invariant.count,
@@ -435,31 +464,35 @@ fn failure_json(
             .collect(),
         expected: verdict.expected.iter().map(expectation_result_json).collect(),
         drawn: verdict.drawn.iter().cloned().collect(),
-        why: summary.stories.get(&verdict.seed).map_or_else(Vec::new, lines_json),
+        why: summary.stories.get(&verdict.seed).map_or_else(Vec::new, explanation_lines_json),
         trace: trace_lines(subject, verdict, trace_mode),
         replay: subject.reproduce_command(verdict.seed),
     }
 }
 
-fn violation_json(violation_json: &Finding) -> ViolationJson {
-    let Finding { property, at, facts } = violation_json;
-    let fact = |fact: &Fact| FactJson { text: fact.text.clone(), step: fact.at.step, time_ns: fact.at.time };
+fn violation_json(violation: &Finding) -> ViolationJson {
+    let Finding { property, at: location, facts: details } = violation;
+    let detail_json = |detail: &Fact| ViolationDetailJson {
+        text: detail.text.clone(),
+        step: detail.at.step,
+        time_ns: detail.at.time,
+    };
     ViolationJson {
         property: property.name(),
-        section: property.section(),
-        step: at.step,
-        time_ns: at.time,
-        facts: facts.iter().map(fact).collect(),
+        section: property.paper_section(),
+        step: location.step,
+        time_ns: location.time,
+        facts: details.iter().map(detail_json).collect(),
     }
 }
 
-fn expectation_result_json(expected: &ExpectationResult) -> ExpectationResultJson {
-    let ExpectationResult { what, measured, held, over_seeds } = expected.clone();
-    ExpectationResultJson { what, measured, held, over_seeds }
+fn expectation_result_json(result: &ExpectationResult) -> ExpectationResultJson {
+    let ExpectationResult { what: description, measured, held: is_met, over_seeds } = result.clone();
+    ExpectationResultJson { what: description, measured, held: is_met, over_seeds }
 }
 
-fn standing_name(standing_name: ScenarioStatus) -> &'static str {
-    match standing_name {
+fn status_name(status: ScenarioStatus) -> &'static str {
+    match status {
         ScenarioStatus::Held => "held",
         ScenarioStatus::Unmet => "unmet",
         ScenarioStatus::Violated => "violated",
@@ -471,9 +504,9 @@ fn standing_name(standing_name: ScenarioStatus) -> &'static str {
 
 /// Returns the JSON name of a property's class: `outcome` for safety and liveness properties, `early`
 /// for protocol invariants.
-pub(crate) fn class_name(property: Property) -> &'static str {
+pub(crate) fn property_class_name(property: Property) -> &'static str {
     match property.class() {
-        Class::Outcome => "outcome",
-        Class::Early => "early",
+        PropertyClass::Outcome => "outcome",
+        PropertyClass::Early => "early",
     }
 }

@@ -7,8 +7,9 @@ use whitewater_campaign::summary::Totals;
 use whitewater_scenario::family::Family;
 
 #[derive(Debug, Serialize)]
-pub(super) struct SummaryJson {
+pub(super) struct ScenarioCountsJson {
     scenarios: usize,
+    /// The number of scenarios that passed.
     held: usize,
     violated: usize,
     unmet: usize,
@@ -27,19 +28,31 @@ pub(crate) struct TotalsJson {
     pub(crate) faults_by_kind: BTreeMap<String, u64>,
     pub(crate) commits: u64,
     pub(crate) stalled: u64,
+    /// The number of runs in which a permanent fault made recovery impossible.
     pub(crate) impossible: u64,
+    /// The hit count of each coverage marker, by name.
     pub(crate) markers: BTreeMap<String, u64>,
 }
 
-pub(super) fn summary_json(summary_json: Tally) -> SummaryJson {
+pub(super) fn scenario_counts_json(tally: Tally) -> ScenarioCountsJson {
     let Tally { scenarios, held: passed, violated, unmet, differing: nondeterministic, skipped, unfinished } =
-        summary_json;
-    SummaryJson { scenarios, held: passed, violated, unmet, nondeterministic, skipped, unfinished }
+        tally;
+    ScenarioCountsJson { scenarios, held: passed, violated, unmet, nondeterministic, skipped, unfinished }
 }
 
-pub(super) fn totals_json(totals_json: &Totals) -> TotalsJson {
-    let Totals { runs, steps, events, time, faults, families, commits, markers, stalled, impossible } =
-        *totals_json;
+pub(super) fn totals_json(totals: &Totals) -> TotalsJson {
+    let Totals {
+        runs,
+        steps,
+        events,
+        time,
+        faults,
+        families: faults_by_family,
+        commits,
+        markers: marker_counts,
+        stalled: stalled_runs,
+        impossible: unrecoverable_runs,
+    } = *totals;
     TotalsJson {
         runs,
         steps,
@@ -49,11 +62,14 @@ pub(super) fn totals_json(totals_json: &Totals) -> TotalsJson {
         faults_by_kind: Family::ALL
             .into_iter()
             .map(|family| family.name().to_owned())
-            .zip(families)
+            .zip(faults_by_family)
             .collect(),
         commits,
-        stalled,
-        impossible,
-        markers: markers.iter().map(|(marker, count)| (marker.name().to_owned(), count)).collect(),
+        stalled: stalled_runs,
+        impossible: unrecoverable_runs,
+        markers: marker_counts
+            .iter()
+            .map(|(coverage_marker, count)| (coverage_marker.name().to_owned(), count))
+            .collect(),
     }
 }

@@ -9,7 +9,7 @@ use std::str::FromStr;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct DecimalString<T = u64>(pub(crate) T);
 
-/// The digest of a run, in hexadecimal.
+/// The digest (64-bit hash) of a run, serialized as a hexadecimal string.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Digest(pub(crate) u64);
 
@@ -41,8 +41,8 @@ impl Serialize for Digest {
 impl<'de> Deserialize<'de> for Digest {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = String::deserialize(deserializer)?;
-        let digits = text.strip_prefix("0x").unwrap_or_default();
-        let number = u64::from_str_radix(digits, 16);
+        let hex_digits = text.strip_prefix("0x").unwrap_or_default();
+        let number = u64::from_str_radix(hex_digits, 16);
         number.map(Self).map_err(|_| D::Error::custom(format!("`{text}` is not a digest")))
     }
 }
@@ -52,17 +52,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn max_values_round_trip_as_strings() {
+    fn largest_integers_and_digests_round_trip_as_json_strings() {
         let text = serde_json::to_string(&(DecimalString(u128::MAX), Digest(u64::MAX), Digest(7))).unwrap();
         let expected =
             r#"["340282366920938463463374607431768211455","0xffffffffffffffff","0x0000000000000007"]"#;
         assert_eq!(text, expected);
-        let (sum, large, small): (DecimalString<u128>, Digest, Digest) = serde_json::from_str(&text).unwrap();
-        assert_eq!((sum.0, large.0, small.0), (u128::MAX, u64::MAX, 7));
+        let (sum, max_digest, small_digest): (DecimalString<u128>, Digest, Digest) =
+            serde_json::from_str(&text).unwrap();
+        assert_eq!((sum.0, max_digest.0, small_digest.0), (u128::MAX, u64::MAX, 7));
     }
 
     #[test]
-    fn invalid_number_or_digest_is_quoted_in_error() {
+    fn parse_error_quotes_invalid_number_or_digest() {
         let error =
             serde_json::from_str::<DecimalString>(r#""18446744073709551616""#).unwrap_err().to_string();
         assert!(error.starts_with("`18446744073709551616` is not a number"), "{error}");

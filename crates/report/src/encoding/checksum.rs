@@ -1,6 +1,7 @@
-//! The checksum of a campaign document, which detects damage and accidental edits.
+//! The checksum of a campaign's JSON document, which detects corruption and accidental edits.
 //!
-//! It is a CRC-32 of the values, not of the text, so whitespace, line endings and the order of fields may change.
+//! The checksum is a CRC-32 of the parsed values rather than the text, so changes to whitespace, line
+//! endings or field order do not affect it.
 
 use crc32fast::Hasher;
 use serde_json::Value;
@@ -9,28 +10,29 @@ use std::collections::BTreeMap;
 /// The top-level fields that the checksum does not cover.
 const EXCLUDED_FIELDS: [&str; 2] = ["checksum", "env"];
 
-/// The checksum of a document.
+/// Computes the CRC-32 of a JSON document, as eight hexadecimal digits.
 pub(crate) fn checksum(document: &Value) -> String {
     let mut hasher = Hasher::new();
     hash_value(&mut hasher, document, &EXCLUDED_FIELDS);
     format!("{:08x}", hasher.finalize())
 }
 
-/// Returns true if the document matches its checksum, or is from a release that wrote none.
-pub(crate) fn is_intact(document: &Value) -> bool {
+/// Returns true if the stored checksum matches the document. A document without a checksum is
+/// accepted only if it comes from an older release, which wrote neither `result` nor `identity`.
+pub(crate) fn has_valid_checksum(document: &Value) -> bool {
     match document.get("checksum") {
-        Some(stored) => *stored == checksum(document),
+        Some(stored_checksum) => *stored_checksum == checksum(document),
         None => document.get("result").is_none() && document.get("identity").is_none(),
     }
 }
 
-fn hash_value(hasher: &mut Hasher, value: &Value, excluded: &[&str]) {
+fn hash_value(hasher: &mut Hasher, value: &Value, excluded_fields: &[&str]) {
     match value {
         Value::Object(fields) => {
             // Sort the keys, because map order depends on which features of serde_json are enabled.
-            let sorted: BTreeMap<_, _> =
-                fields.iter().filter(|(name, _)| !excluded.contains(&name.as_str())).collect();
-            for (name, value) in sorted {
+            let sorted_fields: BTreeMap<_, _> =
+                fields.iter().filter(|(name, _)| !excluded_fields.contains(&name.as_str())).collect();
+            for (name, value) in sorted_fields {
                 hasher.update(name.as_bytes());
                 hash_value(hasher, value, &[]);
             }

@@ -1,11 +1,14 @@
-//! The JSON form of waivers, known failures and failure counts by cause.
+//! The JSON form of waivers (disabled property checks), known (tolerated) failures, and failure
+//! counts by cause.
 
 use crate::encoding::big_numbers::DecimalString;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt::Display;
-use whitewater_campaign::fuzz::{CauseCounts, Occurrences};
-use whitewater_check::exemptions::{Cause, Exemptions, Frequency, KnownFailure, Source, Waiver};
+use whitewater_campaign::fuzz::{CauseCounts, CauseOccurrences};
+use whitewater_check::exemptions::{
+    Cause, ExemptionSource, Exemptions, FailureFrequency, KnownFailure, Waiver,
+};
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct WaiverJson {
@@ -31,30 +34,31 @@ pub(crate) struct KnownFailureJson {
     source: String,
     reason: String,
     #[serde(skip_serializing_if = "Option::is_none")]
-    recorded: Option<FrequencyJson>,
+    recorded: Option<FailureFrequencyJson>,
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-struct FrequencyJson {
+struct FailureFrequencyJson {
     runs: u64,
     budget: u64,
 }
 
 impl KnownFailureJson {
     pub(crate) fn from_known_failure(
-        KnownFailure { cause, source, reason, recorded, .. }: &KnownFailure,
+        KnownFailure { cause, source, reason, recorded: recorded_frequency, .. }: &KnownFailure,
     ) -> Self {
         Self {
             property: cause.property().name().to_owned(),
             cause: cause.text().to_owned(),
-            recorded: recorded.map(|Frequency { runs, budget, .. }| FrequencyJson { runs, budget }),
+            recorded: recorded_frequency
+                .map(|FailureFrequency { runs, budget, .. }| FailureFrequencyJson { runs, budget }),
             source: source.name().to_owned(),
             reason: reason.clone(),
         }
     }
 }
 
-/// The exemptions of one scenario.
+/// The waived properties and the known (tolerated) failures of one scenario.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct ExemptionsJson {
     waivers: Vec<WaiverJson>,
@@ -76,36 +80,39 @@ impl ExemptionsJson {
     }
 
     pub(crate) fn restore(self) -> Result<Exemptions, String> {
-        let source = |name: &str| {
-            Source::from_name(name).ok_or_else(|| invalid_report(format!("unknown source `{name}`")))
+        let parse_source = |name: &str| {
+            ExemptionSource::from_name(name)
+                .ok_or_else(|| invalid_report_error(format!("unknown source `{name}`")))
         };
-        let waiver = |json: &WaiverJson| {
-            Waiver::new(&json.property, &json.reason, source(&json.source)?).map_err(invalid_report)
+        let restore_waiver = |json: &WaiverJson| {
+            Waiver::new(&json.property, &json.reason, parse_source(&json.source)?)
+                .map_err(invalid_report_error)
         };
-        let known = |json: &KnownFailureJson| {
-            let mut known =
-                KnownFailure::new(&json.property, &json.cause, &json.reason, source(&json.source)?)
-                    .map_err(invalid_report)?;
-            known.recorded = json.recorded.map(|recorded| Frequency::new(recorded.runs, recorded.budget));
-            Ok::<_, String>(known)
+        let restore_known_failure = |json: &KnownFailureJson| {
+            let mut known_failure =
+                KnownFailure::new(&json.property, &json.cause, &json.reason, parse_source(&json.source)?)
+                    .map_err(invalid_report_error)?;
+            known_failure.recorded =
+                json.recorded.map(|frequency| FailureFrequency::new(frequency.runs, frequency.budget));
+            Ok::<_, String>(known_failure)
         };
         let exemptions = Exemptions::new(
-            self.waivers.iter().map(waiver).collect::<Result<Vec<_>, _>>()?,
-            self.known_failures.iter().map(known).collect::<Result<Vec<_>, _>>()?,
+            self.waivers.iter().map(restore_waiver).collect::<Result<Vec<_>, _>>()?,
+            self.known_failures.iter().map(restore_known_failure).collect::<Result<Vec<_>, _>>()?,
         );
-        Ok(if self.no_known_failures { exemptions.strict() } else { exemptions })
+        Ok(if self.no_known_failures { exemptions.without_known_failures() } else { exemptions })
     }
 }
 
 #[derive(Serialize, Deserialize)]
-pub(crate) struct CausesJson {
-    known: Vec<CauseJson>,
-    new: Vec<CauseJson>,
+pub(crate) struct CauseCountsJson {
+    known: Vec<CauseCountJson>,
+    new: Vec<CauseCountJson>,
     known_runs: u64,
 }
 
 #[derive(Serialize, Deserialize)]
-struct CauseJson {
+struct CauseCountJson {
     property: String,
     cause: String,
     runs: u64,
@@ -113,12 +120,18 @@ struct CauseJson {
     scenario: Option<String>,
 }
 
-impl CausesJson {
+impl CauseCountsJson {
     pub(crate) fn from_counts(counts: &CauseCounts) -> Option<Self> {
-        let to_json = |(cause, count): (&Cause, &Occurrences)| {
-            let (seed, scenario) = count.example.clone().unzip();
+        let to_json = |(cause, occurrences): (&Cause, &CauseOccurrences)| {
+            let (seed, scenario) = occurrences.example.clone().unzip();
             let (property, cause) = (cause.property().name().to_owned(), cause.text().to_owned());
-            CauseJson { property, cause, runs: count.runs, seed: seed.map(DecimalString), scenario }
+            CauseCountJson {
+                property,
+                cause,
+                runs: occurrences.runs,
+                seed: seed.map(DecimalString),
+                scenario,
+            }
         };
         (!counts.known.is_empty() || !counts.new.is_empty()).then(|| Self {
             known: counts.known.iter().map(to_json).collect(),
@@ -128,12 +141,13 @@ impl CausesJson {
     }
 
     pub(crate) fn restore(self) -> Result<CauseCounts, String> {
-        let restore_cause = |json: CauseJson| {
-            let count = Occurrences::new(json.runs, json.seed.map(|seed| seed.0).zip(json.scenario));
-            Ok((Cause::parse(&json.property, &json.cause).map_err(invalid_report)?, count))
+        let restore_cause = |json: CauseCountJson| {
+            let occurrences =
+                CauseOccurrences::new(json.runs, json.seed.map(|seed| seed.0).zip(json.scenario));
+            Ok((Cause::parse(&json.property, &json.cause).map_err(invalid_report_error)?, occurrences))
         };
-        let restore_all = |list: Vec<CauseJson>| {
-            list.into_iter().map(restore_cause).collect::<Result<BTreeMap<_, _>, String>>()
+        let restore_all = |causes: Vec<CauseCountJson>| {
+            causes.into_iter().map(restore_cause).collect::<Result<BTreeMap<_, _>, String>>()
         };
         let mut counts = CauseCounts::default();
         (counts.known, counts.new, counts.known_runs) =
@@ -142,7 +156,8 @@ impl CausesJson {
     }
 }
 
-/// The runs that omitted a liveness stage or probe for one reason.
+/// Counts the runs in which part of the liveness check (a stage or a probe request) was skipped for
+/// the same reason.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct OmittedProbeJson {
     reason: String,
@@ -152,16 +167,16 @@ pub(crate) struct OmittedProbeJson {
 }
 
 impl OmittedProbeJson {
-    pub(crate) fn from_entry((reason, count): (&String, &Occurrences)) -> Self {
-        let (seed, scenario) = count.example.clone().unzip();
-        Self { reason: reason.clone(), runs: count.runs, seed: seed.map(DecimalString), scenario }
+    pub(crate) fn from_reason_and_count((reason, occurrences): (&String, &CauseOccurrences)) -> Self {
+        let (seed, scenario) = occurrences.example.clone().unzip();
+        Self { reason: reason.clone(), runs: occurrences.runs, seed: seed.map(DecimalString), scenario }
     }
 
-    pub(crate) fn restore(self) -> (String, Occurrences) {
-        (self.reason, Occurrences::new(self.runs, self.seed.map(|seed| seed.0).zip(self.scenario)))
+    pub(crate) fn restore(self) -> (String, CauseOccurrences) {
+        (self.reason, CauseOccurrences::new(self.runs, self.seed.map(|seed| seed.0).zip(self.scenario)))
     }
 }
 
-fn invalid_report(reason: impl Display) -> String {
+fn invalid_report_error(reason: impl Display) -> String {
     format!("invalid report: {reason}")
 }

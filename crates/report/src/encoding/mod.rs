@@ -1,4 +1,4 @@
-//! Building blocks of the JSON formats.
+//! Serialization helpers that the JSON output formats share.
 
 pub(crate) mod big_numbers;
 pub(crate) mod checksum;

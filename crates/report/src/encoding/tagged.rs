@@ -2,21 +2,21 @@
 
 use serde::Serialize;
 
-/// A line of JSON that starts with its format and type.
+/// One line of JSON Lines output: the format name, format version and line type, then the payload.
 #[derive(Serialize)]
 pub(crate) struct TaggedLine<T> {
     /// The name of the format.
     pub(crate) format: &'static str,
     /// The version of the format.
     pub(crate) version: u32,
-    /// The type of this line.
+    /// The line type, such as `scenario` or `summary`.
     pub(crate) line: &'static str,
     /// The payload, whose fields are flattened into the line.
     #[serde(flatten)]
     pub(crate) rest: T,
 }
 
-/// A document that starts with its format.
+/// A JSON document: the format name and format version, then the payload.
 #[derive(Serialize)]
 pub(crate) struct TaggedDocument<T> {
     /// The name of the format.
@@ -28,12 +28,12 @@ pub(crate) struct TaggedDocument<T> {
     pub(crate) rest: T,
 }
 
-/// A value as one line of JSON, with a newline at its end.
+/// Serializes a value as one line of JSON with a trailing newline.
 pub(crate) fn json_line(value: &impl Serialize) -> String {
     serde_json::to_string(value).expect("keys are strings and values are finite") + "\n"
 }
 
-/// A value as an indented JSON document, with a newline at its end.
-pub(crate) fn document(value: &impl Serialize) -> String {
+/// Serializes a value as an indented JSON document with a trailing newline.
+pub(crate) fn json_document(value: &impl Serialize) -> String {
     serde_json::to_string_pretty(value).expect("keys are strings and values are finite") + "\n"
 }

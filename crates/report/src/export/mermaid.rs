@@ -1,72 +1,75 @@
 //! Draws the steps that led to a violation as a Mermaid sequence diagram. GitHub and other Markdown viewers show such a
 //! diagram in a fenced block marked `mermaid`.
 
-use crate::export::outline::Outline;
+use crate::export::outline::DiagramOutline;
 use crate::html::RunView;
 use crate::timeline::messages::{Delivery, MessageTrip};
-use crate::timeline::slice::overwritten;
+use crate::timeline::slice::log_overwrites;
 use crate::timeline::trace::describe_message;
 use whitewater_campaign::recording::indexed_trace::sent_kind;
 use whitewater_check::observe::Kind;
 use whitewater_check::types::NodeId;
 
-/// Breaks long notes into lines. Without it, each note is one line and some diagrams are thousands of pixels wide.
+/// The Mermaid directive that wraps long notes. Unwrapped notes make some diagrams thousands of
+/// pixels wide.
 const WRAP_DIRECTIVE: &str = "%%{init: {\"sequence\": {\"wrap\": true}}}%%\n";
 
-/// The diagram. For a run without an explanation, it is an overview of the first key events.
+/// Returns the Mermaid source of a sequence diagram for the run. If the run has no failure
+/// explanation, the diagram is an overview of the first faults, elections and commits.
 #[must_use]
 pub fn diagram(run: &RunView<'_>) -> String {
     let mut text = format!("{WRAP_DIRECTIVE}sequenceDiagram\n");
     (0..run.film.nodes()).map(NodeId).for_each(|node| text += &format!("    participant {node}\n"));
-    rows(run).into_iter().for_each(|(_, row)| text += &format!("    {row}\n"));
-    text + &format!("    %% {}\n", escape(&run.subject.tested_system().to_string()))
+    diagram_rows(run).into_iter().for_each(|(_, row)| text += &format!("    {row}\n"));
+    text + &format!("    %% {}\n", escape_mermaid(&run.subject.tested_system().to_string()))
 }
 
 /// Returns the rows for messages and notes, sorted by trace index. At the same index, a message
 /// precedes a note.
-fn rows(run: &RunView<'_>) -> Vec<((usize, bool), String)> {
+fn diagram_rows(run: &RunView<'_>) -> Vec<((usize, bool), String)> {
     let recording = run.film;
-    let outline = Outline::from_run(run);
-    let message = |flight: &MessageTrip| {
-        let index = if flight.fate == Delivery::Arrived { flight.end } else { flight.sent };
-        ((index, false), arrow(run, flight))
+    let outline = DiagramOutline::from_run(run);
+    let message_row = |trip: &MessageTrip| {
+        let record_index = if trip.fate == Delivery::Arrived { trip.end } else { trip.sent };
+        ((record_index, false), message_arrow(run, trip))
     };
-    let mut rows: Vec<_> = outline.messages.iter().map(message).collect();
-    let cluster = format!("{},{}", NodeId(0), NodeId(recording.nodes().saturating_sub(1)));
-    for (number, note) in (1..).zip(&outline.notes) {
-        let participants = note.node.map_or_else(|| cluster.clone(), |node| node.to_string());
+    let mut rows: Vec<_> = outline.messages.iter().map(message_row).collect();
+    let all_participants = format!("{},{}", NodeId(0), NodeId(recording.nodes().saturating_sub(1)));
+    for (note_number, note) in (1..).zip(&outline.notes) {
+        let participants = note.node.map_or_else(|| all_participants.clone(), |node| node.to_string());
         rows.push((
-            (note.index, true),
-            format!("Note over {participants}: {number}. {}", escape(&note.text)),
+            (note.record_index, true),
+            format!("Note over {participants}: {note_number}. {}", escape_mermaid(&note.text)),
         ));
     }
-    if let Some(caption) = &outline.caption {
-        rows.push(((usize::MAX, true), format!("Note over {cluster}: {}", escape(caption))));
+    if let Some(caption) = &outline.overview_caption {
+        rows.push(((usize::MAX, true), format!("Note over {all_participants}: {}", escape_mermaid(caption))));
     }
-    for (index, text) in overwritten(recording, run.verdict) {
-        let node = recording.trace().records()[index].node;
-        rows.push(((index, true), format!("Note over {node}: {}", escape(&text))));
+    for (record_index, text) in log_overwrites(recording, run.verdict) {
+        let node = recording.trace().records()[record_index].node;
+        rows.push(((record_index, true), format!("Note over {node}: {}", escape_mermaid(&text))));
     }
-    rows.sort_by_key(|(index, _)| *index);
+    rows.sort_by_key(|(sort_key, _)| *sort_key);
     rows
 }
 
-/// A message: a solid line for a request, a dashed one for a reply, with a cross at the end if it did not arrive.
-fn arrow(run: &RunView<'_>, flight: &MessageTrip) -> String {
-    let record = &run.film.trace().records()[flight.sent];
+/// Formats a message as a Mermaid arrow: solid for a request, dashed for a reply, and ending in a
+/// cross if the message was not delivered.
+fn message_arrow(run: &RunView<'_>, trip: &MessageTrip) -> String {
+    let record = &run.film.trace().records()[trip.sent];
     let kind = sent_kind(record.what).map_or(Kind::Other, |(kind, _)| kind);
     let is_reply = matches!(kind, Kind::RequestVoteReply | Kind::AppendEntriesReply);
-    let arrow = match (is_reply, flight.fate == Delivery::Arrived) {
+    let arrow = match (is_reply, trip.fate == Delivery::Arrived) {
         (false, true) => "->>",
         (true, true) => "-->>",
         (false, false) => "-x",
         (true, false) => "--x",
     };
-    format!("{}{arrow}{}: {}", record.node, record.peer, escape(&describe_message(record)))
+    format!("{}{arrow}{}: {}", record.node, record.peer, escape_mermaid(&describe_message(record)))
 }
 
 /// Escapes all characters that have a meaning in Mermaid.
-fn escape(text: &str) -> String {
+fn escape_mermaid(text: &str) -> String {
     text.replace('#', "#35;")
         .replace(';', "#59;")
         .replace("#35#59;", "#35;")
@@ -79,7 +82,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn escape_encodes_mermaid_special_characters() {
-        assert_eq!(escape("applies c1#3; then <b>"), "applies c1#35;3#59; then #lt;b#gt;");
+    fn mermaid_special_characters_are_escaped() {
+        assert_eq!(escape_mermaid("applies c1#3; then <b>"), "applies c1#35;3#59; then #lt;b#gt;");
     }
 }

@@ -1,4 +1,4 @@
-//! Exports a run for other programs, or as a picture.
+//! Exports a run as a trace for other tools, or as a diagram.
 //!
 //! | format | module |
 //! |---|---|

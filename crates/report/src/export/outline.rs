@@ -4,9 +4,9 @@ use crate::html::RunView;
 use crate::text::format::{format_number, pluralize};
 use crate::timeline::actions;
 use crate::timeline::describe::describe_event;
-use crate::timeline::highlights::{KeyEvent, elections_as_explanation, highlights};
+use crate::timeline::highlights::{KeyEvent, elections_as_explanation, select_key_events};
 use crate::timeline::messages::MessageTrip;
-use crate::timeline::slice::{CAUSE_DEPTH, add_with_causes, relevant_messages, relevant_steps};
+use crate::timeline::slice::{MAX_CAUSE_DEPTH, add_step_with_causes, relevant_messages, relevant_steps};
 use crate::timeline::trace::is_cluster_wide;
 use std::collections::BTreeSet;
 use whitewater_campaign::why::Line;
@@ -18,60 +18,68 @@ use whitewater_sim::expectations::format_duration;
 use whitewater_sim::trace::{Record, RecordKind};
 
 /// The maximum number of events in an overview.
-const EVENTS_MAX: usize = 20;
+const MAX_OVERVIEW_EVENTS: usize = 20;
 /// The maximum number of messages in an overview.
-const MESSAGES_MAX: usize = 100;
+const MAX_OVERVIEW_MESSAGES: usize = 100;
 
-/// The content of a diagram.
-pub(super) struct Outline {
-    pub(super) notes: Vec<Note>,
+/// The notes, messages and steps that an SVG or Mermaid diagram of a run shows.
+pub(super) struct DiagramOutline {
+    pub(super) notes: Vec<DiagramNote>,
     pub(super) messages: Vec<MessageTrip>,
     /// The trace indexes at which the drawn steps and faults begin.
-    pub(super) trace_indexes: BTreeSet<usize>,
+    pub(super) column_trace_indexes: BTreeSet<usize>,
     /// For an overview, the caption that says what is shown and what is omitted.
-    pub(super) caption: Option<String>,
+    pub(super) overview_caption: Option<String>,
 }
 
-/// A numbered line of text.
-pub(super) struct Note {
+/// A numbered annotation in a diagram, which describes one event of the run.
+pub(super) struct DiagramNote {
     /// The trace index of the event that the note describes.
-    pub(super) index: usize,
-    /// `None` if it is about the whole cluster.
+    pub(super) record_index: usize,
+    /// The node that the note is about, or `None` for the whole cluster.
     pub(super) node: Option<NodeId>,
     pub(super) text: String,
-    pub(super) breaks_rule: bool,
+    pub(super) violates_raft_rule: bool,
 }
 
-impl Outline {
+impl DiagramOutline {
     pub(super) fn from_run(run: &RunView<'_>) -> Self {
         if run.story.lines.is_empty() {
             return Self::overview(run);
         }
-        let note = |Line { at, text, section, broken: breaks_rule }: &Line| Note {
-            index: run.film.trace_len(run.film.step_end(at.step, at.node)).saturating_sub(1),
-            node: Some(at.node),
-            text: match (section.is_empty(), breaks_rule) {
-                (true, _) => text.clone(),
-                (false, true) => format!("{text} (breaks {section})"),
-                (false, false) => format!("{text} ({section})"),
-            },
-            breaks_rule: *breaks_rule,
-        };
+        let line_to_note =
+            |Line { at: location, text, section: paper_section, broken: violates_raft_rule }: &Line| {
+                DiagramNote {
+                    record_index: run
+                        .film
+                        .trace_len(run.film.step_end(location.step, location.node))
+                        .saturating_sub(1),
+                    node: Some(location.node),
+                    text: match (paper_section.is_empty(), violates_raft_rule) {
+                        (true, _) => text.clone(),
+                        (false, true) => format!("{text} (breaks {paper_section})"),
+                        (false, false) => format!("{text} ({paper_section})"),
+                    },
+                    violates_raft_rule: *violates_raft_rule,
+                }
+            };
         Self::new(
             run,
-            run.story.lines.iter().map(note).collect(),
+            run.story.lines.iter().map(line_to_note).collect(),
             &relevant_steps(run.film, run.verdict, run.story),
         )
     }
 
-    fn new(run: &RunView<'_>, notes: Vec<Note>, steps: &BTreeSet<u32>) -> Self {
-        let trace_indexes =
-            steps.iter().filter_map(|step| run.film.trace().step_start(*step)).map(|(index, _)| index);
+    fn new(run: &RunView<'_>, notes: Vec<DiagramNote>, steps: &BTreeSet<u32>) -> Self {
+        let column_trace_indexes = steps
+            .iter()
+            .filter_map(|step| run.film.trace().step_start(*step))
+            .map(|(record_index, _)| record_index);
         Self {
             notes,
             messages: relevant_messages(run.film, steps),
-            trace_indexes: trace_indexes.collect(),
-            caption: None,
+            column_trace_indexes: column_trace_indexes.collect(),
+            overview_caption: None,
         }
     }
 
@@ -79,64 +87,66 @@ impl Outline {
         let records = run.film.trace().records();
         let timeline = run.subject.timeline(run.verdict.seed);
         let all_events = key_events(records, &timeline);
-        let shown = &all_events[..all_events.len().min(EVENTS_MAX)];
-        let mut steps = relevant_steps(run.film, run.verdict, &elections_as_explanation(records, shown));
-        let mut faults = Vec::new();
-        for event in shown {
-            let record = &records[event.index];
+        let shown_events = &all_events[..all_events.len().min(MAX_OVERVIEW_EVENTS)];
+        let mut steps =
+            relevant_steps(run.film, run.verdict, &elections_as_explanation(records, shown_events));
+        let mut fault_indexes = Vec::new();
+        for event in shown_events {
+            let record = &records[event.record_index];
             match matches!(record.what, RecordKind::Became(_) | RecordKind::Committed) {
-                true => add_with_causes(run.film, &mut steps, record.step, CAUSE_DEPTH),
-                false => faults.push(event.index),
+                true => add_step_with_causes(run.film, &mut steps, record.step, MAX_CAUSE_DEPTH),
+                false => fault_indexes.push(event.record_index),
             }
         }
-        let note = |&KeyEvent { index, node, ref text }: &KeyEvent| {
-            let record = &records[index];
-            let targets = actions::target_nodes(records, index, &timeline);
+        let event_to_note = |&KeyEvent { record_index, node, ref text }: &KeyEvent| {
+            let record = &records[record_index];
+            let target_mask = actions::target_node_mask(records, record_index, &timeline);
             let node = match is_cluster_wide(record.what) {
-                true => nodes_in_mask(targets).next().filter(|_| targets.is_power_of_two()),
+                true => nodes_in_mask(target_mask).next().filter(|_| target_mask.is_power_of_two()),
                 false => Some(node),
             };
-            Note {
-                index,
+            DiagramNote {
+                record_index,
                 node,
                 text: format!("at {}: {text}", format_duration(record.time)),
-                breaks_rule: false,
+                violates_raft_rule: false,
             }
         };
-        let mut outline = Self::new(run, shown.iter().map(note).collect(), &steps);
-        outline.trace_indexes.extend(faults);
-        outline.caption = Some(caption(run, all_events.len(), outline.messages.len()));
-        outline.messages.truncate(MESSAGES_MAX);
+        let mut outline = Self::new(run, shown_events.iter().map(event_to_note).collect(), &steps);
+        outline.column_trace_indexes.extend(fault_indexes);
+        outline.overview_caption = Some(overview_caption(run, all_events.len(), outline.messages.len()));
+        outline.messages.truncate(MAX_OVERVIEW_MESSAGES);
         outline
     }
 }
 
-/// Faults, actions, elections, restarts and the first commit of each leader, in order.
+/// Returns the faults, scenario actions, elections, restarts and each leader's first commit, in trace
+/// order.
 fn key_events(records: &[Record], timeline: &[TimelineEntry]) -> Vec<KeyEvent> {
-    let mut events = highlights(records, timeline);
-    let (mut started, mut new_leaders) = (BTreeSet::new(), BTreeSet::new());
-    for (index, record) in records.iter().enumerate() {
+    let mut events = select_key_events(records, timeline);
+    let (mut started_nodes, mut new_leaders) = (BTreeSet::new(), BTreeSet::new());
+    for (record_index, record) in records.iter().enumerate() {
         let Record { what: kind, node, term, .. } = *record;
         if kind == RecordKind::Became(Role::Leader) {
             new_leaders.insert((node, term));
         } else if kind == RecordKind::Committed && new_leaders.remove(&(node, term)) {
             events.push(KeyEvent {
-                index,
+                record_index,
                 node,
                 text: format!("{node} advances {}", describe_event(record)),
             });
         } else if kind == RecordKind::Started
-            && !started.insert(node)
-            && !actions::is_covered_by_action(records, index, timeline)
+            && !started_nodes.insert(node)
+            && !actions::is_covered_by_action(records, record_index, timeline)
         {
-            events.push(KeyEvent { index, node, text: format!("{node} {}", describe_event(record)) });
+            events.push(KeyEvent { record_index, node, text: format!("{node} {}", describe_event(record)) });
         }
     }
-    events.sort_by_key(|event| event.index);
+    events.sort_by_key(|event| event.record_index);
     events
 }
 
-fn caption(run: &RunView<'_>, events: usize, messages: usize) -> String {
+fn overview_caption(run: &RunView<'_>, event_count: usize, message_count: usize) -> String {
     let count_label = |count: usize, max, noun| match count > max {
         true => format!("the first {max} of {} {noun}s", format_number(count as u64)),
         false => pluralize(count as u64, noun),
@@ -146,7 +156,7 @@ fn caption(run: &RunView<'_>, events: usize, messages: usize) -> String {
          Everything else is omitted. Use the report command to see the whole run.",
         pluralize(run.verdict.steps, "step"),
         format_duration(run.verdict.time),
-        count_label(events, EVENTS_MAX, "key event"),
-        count_label(messages, MESSAGES_MAX, "related message"),
+        count_label(event_count, MAX_OVERVIEW_EVENTS, "key event"),
+        count_label(message_count, MAX_OVERVIEW_MESSAGES, "related message"),
     )
 }

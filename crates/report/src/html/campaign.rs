@@ -1,10 +1,12 @@
-//! The HTML page of a campaign: groups of failures, faults and properties, markers, measures, and planted bugs.
+//! The HTML report of a campaign: failure groups, faults and properties, coverage markers,
+//! measurements, and the detection results for planted bugs.
 //!
-//! The page is built from a campaign's output files: `summary.json`, the capsules and `zoo.json`.
+//! The page is built from the campaign's output files: `summary.json`, the capsules (saved failing
+//! runs) and `zoo.json` (the planted-bug results).
 
 use crate::html::template::{fill_template, gzip_base64};
 use crate::html::{RunView, page_parts, render_page};
-use crate::sections::headline::heading;
+use crate::sections::headline::property_heading;
 use crate::text::format::{escape_xml, pluralize};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,8 +17,10 @@ use whitewater_scenario::measure::Measure;
 #[doc(hidden)]
 pub use crate::compat::html_campaign::*;
 
-const SCRIPT: &str = concat!(include_str!("../../page/run/data.js"), include_str!("../../page/campaign.js"));
-const STYLE: &str = concat!(include_str!("../../page/base.css"), include_str!("../../page/campaign.css"));
+const PAGE_SCRIPT: &str =
+    concat!(include_str!("../../page/run/data.js"), include_str!("../../page/campaign.js"));
+const STYLESHEET: &str =
+    concat!(include_str!("../../page/base.css"), include_str!("../../page/campaign.css"));
 
 /// The contents of a campaign's output directory.
 #[derive(Clone, Debug, Default)]
@@ -25,38 +29,39 @@ pub struct CampaignFiles {
     pub name: String,
     /// The content of `summary.json`, if there is one.
     pub summary: Option<Value>,
-    /// The content of `summary.md`.
+    /// The Markdown summary: the content of `summary.md`.
     pub words: String,
-    /// The capsules by name.
+    /// The JSON of each capsule (saved failing run), by file name.
     pub capsules: BTreeMap<String, Value>,
-    /// The content of `zoo.json`, if there is one.
+    /// The planted-bug results from `zoo.json`, if that file exists.
     pub zoo: Option<Value>,
-    /// The start of the command that replays a capsule. The name of the capsule follows it.
+    /// The prefix of the command that replays a saved failing run. The page appends the file name.
     pub replay: String,
 }
 
-/// The recorded runs of a campaign's capsules, embedded so that the page can open them.
+/// Recordings of a campaign's saved failing runs, embedded in the campaign page so that each failure
+/// can link to the run viewer.
 #[derive(Clone, Debug, Default)]
 pub struct EmbeddedRuns(BTreeMap<String, [String; 3]>);
 
 impl EmbeddedRuns {
-    /// Adds the run of the capsule with this file name.
-    pub fn add(&mut self, capsule: &str, run: &RunView<'_>) {
-        self.0.insert(capsule.to_owned(), page_parts(run));
+    /// Embeds the recorded run of a capsule (saved failing run), keyed by the capsule's file name.
+    pub fn add(&mut self, capsule_name: &str, run: &RunView<'_>) {
+        self.0.insert(capsule_name.to_owned(), page_parts(run));
     }
 }
 
-/// The page of a campaign.
+/// Renders the HTML page of a campaign, without embedded runs.
 #[must_use]
 pub fn campaign_page(files: &CampaignFiles) -> String {
     campaign_page_with(files, &EmbeddedRuns::default())
 }
 
-/// The page of a campaign, on which failures link to these runs.
+/// Renders the HTML page of a campaign. Each failure links to its recording in `runs`.
 #[must_use]
 pub fn campaign_page_with(files: &CampaignFiles, runs: &EmbeddedRuns) -> String {
-    let capsules: BTreeMap<&String, BTreeSet<&str>> =
-        files.capsules.iter().map(|(name, capsule)| (name, fault_kinds(capsule))).collect();
+    let fault_kinds_by_capsule: BTreeMap<&String, BTreeSet<&str>> =
+        files.capsules.iter().map(|(name, capsule_json)| (name, fault_kinds(capsule_json))).collect();
     let mut summary = files.summary.clone();
     if let Some(scenarios) = summary.as_mut().and_then(|summary| summary["scenarios"].as_array_mut()) {
         scenarios
@@ -64,68 +69,77 @@ pub fn campaign_page_with(files: &CampaignFiles, runs: &EmbeddedRuns) -> String 
             .filter_map(Value::as_object_mut)
             .for_each(|scenario| _ = scenario.remove("text"));
     }
-    let labels = BTreeMap::from(
-        Property::ALL.map(|property| (property.name(), (heading(property), property.class_label()))),
+    let property_labels = BTreeMap::from(
+        Property::ALL.map(|property| (property.name(), (property_heading(property), property.class_label()))),
     );
-    let header = json!({
+    let page_json = json!({
         "summary": summary,
-        "capsules": capsules,
+        "capsules": fault_kinds_by_capsule,
         "zoo": files.zoo,
         "replay": files.replay,
-        "about": descriptions(),
-        "labels": labels,
+        "about": descriptions_by_name(),
+        "labels": property_labels,
         "runs": runs.0,
-        // The runs share one copy of the viewer.
+        // Embed the run viewer's HTML only once; the page fills in the placeholders for each run.
         "viewer": (!runs.0.is_empty()).then(|| render_page(["@@PART@@"; 3])),
         "columns": [],
     });
-    let data = gzip_base64(&[header.to_string().as_bytes(), b"\n"]);
-    let (name, summary_text) = (escape_xml(&title(files)), escape_xml(&files.words));
+    let compressed_data = gzip_base64(&[page_json.to_string().as_bytes(), b"\n"]);
+    let (escaped_title, summary_text) = (escape_xml(&page_title(files)), escape_xml(&files.words));
     let replacements = [
-        ("@@TITLE@@", name.as_str()),
-        ("@@STYLE@@", STYLE),
-        ("@@NAME@@", &name),
+        ("@@TITLE@@", escaped_title.as_str()),
+        ("@@STYLE@@", STYLESHEET),
+        ("@@NAME@@", &escaped_title),
         ("@@TEXT@@", &summary_text),
-        ("@@DATA@@", &data),
-        ("@@SCRIPT@@", SCRIPT),
+        ("@@DATA@@", &compressed_data),
+        ("@@SCRIPT@@", PAGE_SCRIPT),
     ];
     fill_template(include_str!("../../page/campaign.html"), &replacements)
 }
 
-/// The title: the scenarios, the number of runs, the system and the bug, as far as they are known. If the folder has no
-/// campaign, the title is about planted bugs.
-fn title(files: &CampaignFiles) -> String {
+/// Returns the page title: the scenarios, the number of runs and, if known, the system and the
+/// planted bug. A directory without `summary.json` gets the title "planted bugs in NAME".
+fn page_title(files: &CampaignFiles) -> String {
     let Some(summary) = &files.summary else { return format!("planted bugs in {}", files.name) };
     let scenarios = summary["scenarios"].as_array().map_or(&[][..], Vec::as_slice);
-    let mut title =
-        scenarios.first().and_then(|first| first["shown"].as_str()).unwrap_or(&files.name).to_owned();
+    let mut title = scenarios
+        .first()
+        .and_then(|first_scenario| first_scenario["shown"].as_str())
+        .unwrap_or(&files.name)
+        .to_owned();
     if scenarios.len() > 1 {
         title += &format!(" and {}", pluralize(scenarios.len() as u64 - 1, "other scenario"));
     }
     title += &format!(": {}", pluralize(summary["total"]["runs"].as_u64().unwrap_or(0), "run"));
-    for (name, preposition) in [("system", "of"), ("bug", "with bug")] {
-        if let Some(value) = summary["asked"][name].as_str() {
+    for (option_name, preposition) in [("system", "of"), ("bug", "with bug")] {
+        if let Some(value) = summary["asked"][option_name].as_str() {
             title += &format!(" {preposition} {value}");
         }
     }
     title
 }
 
-/// The descriptions of all properties, markers and measures that the page may name.
-fn descriptions() -> BTreeMap<&'static str, &'static str> {
-    let properties = Property::ALL.into_iter().map(|property| (property.name(), property.description()));
-    let markers = Marker::ALL.into_iter().map(|marker| (marker.name(), marker.description()));
-    let measures = Measure::ALL.into_iter().map(|measure| (measure.name(), measure.description()));
-    properties.chain(markers).chain(measures).collect()
+/// Returns the description of every property, coverage marker and measurement, keyed by name.
+fn descriptions_by_name() -> BTreeMap<&'static str, &'static str> {
+    let property_descriptions =
+        Property::ALL.into_iter().map(|property| (property.name(), property.description()));
+    let marker_descriptions = Marker::ALL
+        .into_iter()
+        .map(|coverage_marker| (coverage_marker.name(), coverage_marker.description()));
+    let measure_descriptions =
+        Measure::ALL.into_iter().map(|measure| (measure.name(), measure.description()));
+    property_descriptions.chain(marker_descriptions).chain(measure_descriptions).collect()
 }
 
-/// The kinds of faults in the timeline of a capsule, and those that it may draw at random.
-fn fault_kinds(capsule: &Value) -> BTreeSet<&str> {
-    let actions = capsule["timeline"].as_array().into_iter().flatten();
-    let chaos = capsule["chaos"].as_array().into_iter().flatten();
-    let picks = chaos.flat_map(|chaos| chaos["pick"].as_array().into_iter().flatten());
-    let drawn = picks.filter(|pick| pick["weight"].as_f64() != Some(0.0));
-    actions.chain(drawn).filter_map(|action| action_name(&action["do"])).collect()
+/// Returns the kinds of faults that a capsule (saved failing run) injects: the scripted actions in
+/// its timeline, and the random actions that have a nonzero weight.
+fn fault_kinds(capsule_json: &Value) -> BTreeSet<&str> {
+    let timeline_actions = capsule_json["timeline"].as_array().into_iter().flatten();
+    let chaos_rules = capsule_json["chaos"].as_array().into_iter().flatten();
+    let weighted_actions = chaos_rules.flat_map(|rule| rule["pick"].as_array().into_iter().flatten());
+    let random_actions =
+        weighted_actions.filter(|weighted_action| weighted_action["weight"].as_f64() != Some(0.0));
+    timeline_actions.chain(random_actions).filter_map(|action| action_name(&action["do"])).collect()
 }
 
 /// Returns the name of an action, which in JSON is either a string or an object with one key.
@@ -138,33 +152,33 @@ mod tests {
     use super::*;
 
     #[test]
-    fn fault_kinds_include_timeline_and_nonzero_weight_chaos() {
-        let capsule = json!({
+    fn fault_kinds_list_scripted_faults_and_enabled_random_faults() {
+        let capsule_json = json!({
             "timeline": [{ "at": "1s", "do": { "crash": { "node": "n1" } } }, { "at": "2s", "do": "heal" }, { "at": "3s" }],
             "chaos": [{ "pick": [{ "weight": 0, "do": { "wipe": {} } }, { "weight": 2, "do": { "pause": {} } }] }],
         });
-        assert_eq!(fault_kinds(&capsule), BTreeSet::from(["crash", "heal", "pause"]));
+        assert_eq!(fault_kinds(&capsule_json), BTreeSet::from(["crash", "heal", "pause"]));
         assert_eq!(fault_kinds(&json!({})), BTreeSet::new());
     }
 
     #[test]
-    fn every_property_marker_and_measure_has_a_description() {
-        let by_name = descriptions();
+    fn every_property_coverage_marker_and_metric_has_a_description() {
+        let descriptions = descriptions_by_name();
         assert_eq!(
-            by_name.len(),
+            descriptions.len(),
             Property::ALL.len() + Marker::COUNT + Measure::COUNT,
             "a name means two things"
         );
-        assert!(by_name.values().all(|description| description.len() > 10), "{by_name:?}");
+        assert!(descriptions.values().all(|description| description.len() > 10), "{descriptions:?}");
     }
 
     #[test]
-    fn title_names_scenarios_runs_system_and_bug() {
-        let value = json!({ "system": null, "bug": "forgets-vote" });
+    fn page_title_shows_scenarios_run_count_system_and_bug() {
+        let options_json = json!({ "system": null, "bug": "forgets-vote" });
         let mut summary =
-            json!({ "asked": value, "scenarios": [{ "shown": "small" }], "total": { "runs": 1200 } });
+            json!({ "asked": options_json, "scenarios": [{ "shown": "small" }], "total": { "runs": 1200 } });
         let title_of = |summary: &Value| {
-            title(&CampaignFiles {
+            page_title(&CampaignFiles {
                 name: "reports".to_owned(),
                 summary: Some(summary.clone()),
                 ..CampaignFiles::default()
@@ -175,7 +189,7 @@ mod tests {
         summary["asked"] = json!({ "system": "noraft" });
         assert_eq!(title_of(&summary), "small and 2 other scenarios: 1,200 runs of noraft");
         assert_eq!(
-            title(&CampaignFiles { name: "reports".to_owned(), ..CampaignFiles::default() }),
+            page_title(&CampaignFiles { name: "reports".to_owned(), ..CampaignFiles::default() }),
             "planted bugs in reports"
         );
     }

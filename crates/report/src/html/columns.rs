@@ -8,79 +8,85 @@ use std::collections::BTreeMap;
 
 /// The name, length and encoding of a column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub(super) struct Column {
+pub(super) struct ColumnDescriptor {
     name: &'static str,
     length: usize,
-    form: Encoding,
+    form: ColumnEncoding,
 }
 
 /// How the values of a column are stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
-enum Encoding {
+enum ColumnEncoding {
     /// The value itself.
     Plain,
-    /// The difference from the value before.
+    /// The difference from the previous value in the column.
     Deltas,
-    /// The difference from the last value with the same key. The key is `what` * 64 + `node`.
+    /// The difference from the previous value with the same key. The key of a trace record is its record
+    /// kind ID * 64 + its node number.
     Keyed,
 }
 
-/// Several columns, one after the other.
+/// A set of numeric columns, encoded consecutively into one byte buffer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Columns {
+pub(super) struct EncodedColumns {
     /// The description of each column, in order.
-    pub(super) descriptors: Vec<Column>,
+    pub(super) descriptors: Vec<ColumnDescriptor>,
     /// The encoded values.
     pub(super) bytes: Vec<u8>,
 }
 
-impl Columns {
-    /// Adds a column with small or few different values.
-    pub(super) fn add(&mut self, name: &'static str, values: impl IntoIterator<Item = u64>) {
-        self.write(name, Encoding::Plain, values.into_iter().map(|value| (0, value)));
+impl EncodedColumns {
+    /// Adds a column without delta encoding, for values that are small or have few distinct values.
+    pub(super) fn add_plain(&mut self, name: &'static str, values: impl IntoIterator<Item = u64>) {
+        self.encode_column(name, ColumnEncoding::Plain, values.into_iter().map(|value| (0, value)));
     }
 
-    /// Adds a column whose values grow or change little from one to the next.
+    /// Adds a delta-encoded column, for values that differ little from their predecessors.
     pub(super) fn add_deltas(&mut self, name: &'static str, values: impl IntoIterator<Item = u64>) {
-        self.write(name, Encoding::Deltas, values.into_iter().map(|value| (0, value)));
+        self.encode_column(name, ColumnEncoding::Deltas, values.into_iter().map(|value| (0, value)));
     }
 
-    /// Adds a column in which each value is close to the last one with the same key.
-    pub(super) fn add_keyed(&mut self, name: &'static str, values: impl IntoIterator<Item = (u64, u64)>) {
-        self.write(name, Encoding::Keyed, values);
-    }
-
-    fn write(
+    /// Adds a column of (key, value) pairs. Each value is stored as the difference from the previous
+    /// value with the same key.
+    pub(super) fn add_keyed_deltas(
         &mut self,
         name: &'static str,
-        encoding: Encoding,
         values: impl IntoIterator<Item = (u64, u64)>,
     ) {
-        let mut length = 0;
-        let mut last: BTreeMap<u64, i64> = BTreeMap::new();
+        self.encode_column(name, ColumnEncoding::Keyed, values);
+    }
+
+    fn encode_column(
+        &mut self,
+        name: &'static str,
+        encoding: ColumnEncoding,
+        values: impl IntoIterator<Item = (u64, u64)>,
+    ) {
+        let mut value_count = 0;
+        let mut previous_by_key: BTreeMap<u64, i64> = BTreeMap::new();
         for (key, value) in values {
             let value = value as i64;
-            let last = last.entry(key).or_default();
+            let previous = previous_by_key.entry(key).or_default();
             write_varint(
                 &mut self.bytes,
-                if encoding == Encoding::Plain { value } else { value.wrapping_sub(*last) },
+                if encoding == ColumnEncoding::Plain { value } else { value.wrapping_sub(*previous) },
             );
-            (*last, length) = (value, length + 1);
+            (*previous, value_count) = (value, value_count + 1);
         }
-        self.descriptors.push(Column { name, length, form: encoding });
+        self.descriptors.push(ColumnDescriptor { name, length: value_count, form: encoding });
     }
 }
 
 /// Appends a zigzag-encoded LEB128 varint: low seven bits first, the sign in the lowest bit, and the
 /// top bit of each byte as the continuation flag.
 fn write_varint(bytes: &mut Vec<u8>, value: i64) {
-    let mut rest = (value << 1 ^ value >> 63) as u64;
-    while rest > 127 {
-        bytes.push(rest as u8 | 128);
-        rest >>= 7;
+    let mut remaining_bits = (value << 1 ^ value >> 63) as u64;
+    while remaining_bits > 127 {
+        bytes.push(remaining_bits as u8 | 128);
+        remaining_bits >>= 7;
     }
-    bytes.push(rest as u8);
+    bytes.push(remaining_bits as u8);
 }
 
 #[cfg(test)]
@@ -89,12 +95,12 @@ mod tests {
 
     #[test]
     fn small_values_and_deltas_encode_in_one_byte() {
-        let mut columns = Columns::default();
-        columns.add("plain", [0, 1, 63, 64]);
+        let mut columns = EncodedColumns::default();
+        columns.add_plain("plain", [0, 1, 63, 64]);
         columns.add_deltas("deltas", [1000, 1001, 999]);
-        columns.add_keyed("keyed", [(1, 9), (2, 5), (1, 8), (2, 5)]);
+        columns.add_keyed_deltas("keyed", [(1, 9), (2, 5), (1, 8), (2, 5)]);
         assert_eq!(columns.bytes, [0, 2, 126, 128, 1, 208, 15, 2, 3, 18, 10, 1, 0]);
-        let deltas = Column { name: "deltas", length: 3, form: Encoding::Deltas };
-        assert_eq!(columns.descriptors[1], deltas);
+        let deltas_descriptor = ColumnDescriptor { name: "deltas", length: 3, form: ColumnEncoding::Deltas };
+        assert_eq!(columns.descriptors[1], deltas_descriptor);
     }
 }

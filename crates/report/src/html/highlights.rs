@@ -8,35 +8,40 @@ use whitewater_check::operation::{DisplayValue, Operation};
 use whitewater_check::statement::Statement;
 use whitewater_check::types::{Command, Index};
 
-/// Only this many operations, the latest ones, are described. The page shows the others by name.
-const MAX_DESCRIBED: usize = 3_000;
+/// The number of most recent client operations whose arguments and results the page includes. Older
+/// operations appear by name only, unless they are involved in the violation.
+const MAX_DESCRIBED_OPERATIONS: usize = 3_000;
 
 #[derive(Serialize)]
-pub(super) struct Highlights {
+pub(super) struct ViolationHighlights {
+    /// The log index that the violation concerns.
     contested_index: Option<Index>,
-    /// The names of the operations that contradict each other.
+    /// The names of the client operations that are involved in the violation.
     contested_operations: BTreeSet<String>,
-    /// What each operation does and returns, by name.
+    /// The arguments and result of each client operation, keyed by the operation's name.
     operations: BTreeMap<String, String>,
 }
 
-impl Highlights {
+impl ViolationHighlights {
     pub(super) fn from_run(run: &RunView<'_>) -> Self {
         let violation = run.verdict.violations().next();
-        let evidence = violation.map_or(&[][..], |violation| run.film.evidence(violation.property));
-        let commands: Vec<Command> =
-            evidence.iter().filter_map(|evidence| referenced_command(&evidence.says)).collect();
-        let facts = violation.iter().flat_map(|violation| &violation.facts).map(|fact| fact.text.as_str());
-        let blamed = run.story.lines.iter().filter(|line| line.broken).map(|line| line.text.as_str());
-        let described = run.verdict.history.iter().flat_map(|history| {
-            let latest = history.operations().skip(history.operations().len().saturating_sub(MAX_DESCRIBED));
-            latest.chain(commands.iter().filter_map(|command| history.get(*command)))
+        let violation_events = violation.map_or(&[][..], |violation| run.film.evidence(violation.property));
+        let involved_commands: Vec<Command> =
+            violation_events.iter().filter_map(|event| referenced_command(&event.says)).collect();
+        let violation_details =
+            violation.iter().flat_map(|violation| &violation.facts).map(|detail| detail.text.as_str());
+        let blamed_lines = run.story.lines.iter().filter(|line| line.broken).map(|line| line.text.as_str());
+        let described_operations = run.verdict.history.iter().flat_map(|history| {
+            let latest_operations = history
+                .operations()
+                .skip(history.operations().len().saturating_sub(MAX_DESCRIBED_OPERATIONS));
+            latest_operations.chain(involved_commands.iter().filter_map(|command| history.get(*command)))
         });
         Self {
-            contested_index: facts.chain(blamed).find_map(highest_index_in),
-            contested_operations: commands.iter().map(ToString::to_string).collect(),
-            operations: described
-                .map(|recorded| (recorded.command.to_string(), describe(&recorded)))
+            contested_index: violation_details.chain(blamed_lines).find_map(highest_log_index_in),
+            contested_operations: involved_commands.iter().map(ToString::to_string).collect(),
+            operations: described_operations
+                .map(|record| (record.command.to_string(), describe_operation(&record)))
                 .collect(),
         }
     }
@@ -60,16 +65,22 @@ fn referenced_command(statement: &Statement) -> Option<Command> {
     }
 }
 
-/// Returns the highest log index mentioned in `text`. Explanations carry no structured index.
-fn highest_index_in(text: &str) -> Option<Index> {
+/// Returns the highest log index mentioned in `text`. The index must be parsed from text because
+/// violation details and failure explanations have no index field.
+fn highest_log_index_in(text: &str) -> Option<Index> {
     let words: Vec<&str> = text.split(|c: char| !c.is_alphanumeric()).collect();
-    let is_index = |pair: &&[&str]| matches!(pair[0], "entry" | "entries" | "index");
-    words.windows(2).filter(is_index).filter_map(|pair| pair[1].parse().ok()).max().filter(|index| *index > 0)
+    let names_log_index = |word_pair: &&[&str]| matches!(word_pair[0], "entry" | "entries" | "index");
+    words
+        .windows(2)
+        .filter(names_log_index)
+        .filter_map(|word_pair| word_pair[1].parse().ok())
+        .max()
+        .filter(|index| *index > 0)
 }
 
-fn describe(OperationRecord { operation, answer, .. }: &OperationRecord) -> String {
-    match answer.filter(|_| !matches!(operation, Operation::Put { .. })) {
-        Some(answer) => format!("{operation}, returns {}", DisplayValue(answer.result)),
+fn describe_operation(OperationRecord { operation, answer: response, .. }: &OperationRecord) -> String {
+    match response.filter(|_| !matches!(operation, Operation::Put { .. })) {
+        Some(response) => format!("{operation}, returns {}", DisplayValue(response.result)),
         None => operation.to_string(),
     }
 }
@@ -79,9 +90,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn highest_index_is_parsed_after_entry_or_index() {
-        assert_eq!(highest_index_in("n1 in term 4 read at index 3, before entry 25 (term 3)"), Some(25));
-        assert_eq!(highest_index_in("n2 deletes entries 7-9"), Some(7));
-        assert_eq!(highest_index_in("n3 has an entry from term 2"), None);
+    fn highest_log_index_is_extracted_from_explanation_text() {
+        assert_eq!(highest_log_index_in("n1 in term 4 read at index 3, before entry 25 (term 3)"), Some(25));
+        assert_eq!(highest_log_index_in("n2 deletes entries 7-9"), Some(7));
+        assert_eq!(highest_log_index_in("n3 has an entry from term 2"), None);
     }
 }

@@ -3,14 +3,15 @@
 //! | part | file |
 //! |---|---|
 //! | the data of a run | `run` |
-//! | recording it | [`recorded`] |
-//! | the log entry and client operations involved in its violation | `highlights` |
-//! | its numbers, in compact columns | `columns` |
+//! | recording a run | [`recorded`] |
+//! | the log entry and client operations involved in a violation | `highlights` |
+//! | compact encoding of numeric columns | `columns` |
 //! | a campaign | [`campaign`] |
 //! | filling in the template | `template` |
 //! | style and scripts | `page/run.html`, `page/run.css`, `page/run/*.js`; `page/campaign.*` |
 //!
-//! Text from a scenario or a system is only inserted as compressed data or with its markup escaped.
+//! Text from a scenario or from the system under test enters a page only as compressed data or with
+//! HTML escaping, so it cannot inject markup.
 
 pub mod campaign;
 mod columns;
@@ -21,11 +22,11 @@ mod run;
 mod template;
 
 use crate::html::template::{fill_template, gzip_base64};
-use crate::sections::headline::heading;
+use crate::sections::headline::property_heading;
 use crate::sections::shrunk::{describe_faults, required_faults_text};
 use crate::subject::Subject;
 use crate::text::format::{escape_xml, format_number};
-use crate::timeline::trace::{HEADINGS, line_at, short_trace_indexes};
+use crate::timeline::trace::{TRACE_COLUMN_HEADINGS, short_trace_indexes, trace_line_at};
 use whitewater_campaign::recording::Recording;
 use whitewater_campaign::why::Explanation;
 use whitewater_sim::verdict::Verdict;
@@ -33,12 +34,12 @@ use whitewater_sim::verdict::Verdict;
 #[doc(hidden)]
 pub use crate::compat::html::*;
 
-/// The maximum number of trace lines in the page's text version.
+/// The maximum number of trace lines in the plain-text view of a run page.
 const MAX_TRACE_LINES: usize = 1000;
 
-const STYLE: &str = concat!(include_str!("../../page/base.css"), include_str!("../../page/run.css"));
+const STYLESHEET: &str = concat!(include_str!("../../page/base.css"), include_str!("../../page/run.css"));
 
-const SCRIPT: &str = concat!(
+const PAGE_SCRIPT: &str = concat!(
     include_str!("../../page/run/data.js"),
     include_str!("../../page/run/words.js"),
     include_str!("../../page/run/model.js"),
@@ -55,74 +56,82 @@ const SCRIPT: &str = concat!(
 /// A recorded run with everything needed to render its page or diagrams.
 #[derive(Clone, Copy, Debug)]
 pub struct RunView<'a> {
-    /// The scenario or capsule.
+    /// The scenario or capsule (saved failing run) that was run.
     pub subject: &'a Subject,
-    /// The verdict on the run.
+    /// The result of the run: violations, expectation results and statistics.
     pub verdict: &'a Verdict,
     /// The recording of the run.
     pub film: &'a Recording,
-    /// The explanation, if the run failed.
+    /// The explanation of the failure. Has no lines if there is no failure to explain.
     pub story: &'a Explanation,
-    /// The timeline indexes of the faults that are required for the failure. Empty if this was not
-    /// tested.
+    /// The faults without which the run does not fail, as indexes into the scenario's timeline. Empty if
+    /// the required faults were not determined.
     pub needs: &'a [usize],
 }
 
 /// The HTML page of a run.
 #[must_use]
 pub fn run_page(run: &RunView<'_>) -> String {
-    let [title, text, data] = page_parts(run);
-    render_page([&title, &text, &data])
+    let [title, plain_text, encoded_data] = page_parts(run);
+    render_page([&title, &plain_text, &encoded_data])
 }
 
 /// The placeholders for the parts of a page that depend on the run.
-const PLACEHOLDERS: [&str; 3] = ["@@TITLE@@", "@@TEXT@@", "@@DATA@@"];
+const RUN_PLACEHOLDERS: [&str; 3] = ["@@TITLE@@", "@@TEXT@@", "@@DATA@@"];
 
-/// The title, the text version and the data, ready to be inserted.
+/// Returns the values for the placeholders of a run page: the escaped title, the escaped plain-text
+/// view and the compressed run data.
 fn page_parts(run: &RunView<'_>) -> [String; 3] {
     let title = format!("{}, seed {}", run.subject.name, run.verdict.seed);
-    let (header, columns) = run::encode_run(run);
-    [escape_xml(&title), escape_xml(&text_version(run)), gzip_base64(&[header.as_bytes(), b"\n", &columns])]
+    let (header_json, column_bytes) = run::encode_run(run);
+    [
+        escape_xml(&title),
+        escape_xml(&plain_text_view(run)),
+        gzip_base64(&[header_json.as_bytes(), b"\n", &column_bytes]),
+    ]
 }
 
 fn render_page(parts: [&str; 3]) -> String {
-    let [title, text, data] = std::array::from_fn(|part| (PLACEHOLDERS[part], parts[part]));
-    let replacements = [title, ("@@STYLE@@", STYLE), text, data, ("@@SCRIPT@@", SCRIPT)];
+    let [title_pair, text_pair, data_pair] =
+        std::array::from_fn(|part_index| (RUN_PLACEHOLDERS[part_index], parts[part_index]));
+    let replacements =
+        [title_pair, ("@@STYLE@@", STYLESHEET), text_pair, data_pair, ("@@SCRIPT@@", PAGE_SCRIPT)];
     fill_template(include_str!("../../page/run.html"), &replacements)
 }
 
-/// Formats a text alternative to the diagram: the explanation and the end of the condensed trace.
-fn text_version(run: &RunView<'_>) -> String {
+/// Formats the plain-text alternative to the diagram: the violations, the failure explanation and the
+/// last lines of the trace.
+fn plain_text_view(run: &RunView<'_>) -> String {
     let mut text = String::new();
     for violation in run.verdict.violations() {
-        text += &format!("{} at step {}\n", heading(violation.property), violation.at.step);
+        text += &format!("{} at step {}\n", property_heading(violation.property), violation.at.step);
         violation
             .facts
             .iter()
-            .for_each(|fact| text += &format!("    {}, step {}\n", fact.text, fact.at.step));
+            .for_each(|detail| text += &format!("    {}, step {}\n", detail.text, detail.at.step));
     }
     for line in &run.story.lines {
-        let breaks = if line.broken && !line.section.is_empty() { "breaks " } else { "" };
-        text += &format!("  step {:>6}  {}  {breaks}{}\n", line.at.step, line.text, line.section);
+        let breaks_prefix = if line.broken && !line.section.is_empty() { "breaks " } else { "" };
+        text += &format!("  step {:>6}  {}  {breaks_prefix}{}\n", line.at.step, line.text, line.section);
     }
     if let Some(violation) = run.verdict.violations().next() {
-        let required = describe_faults(&run.subject.scenario.plan(run.verdict.seed), run.needs);
-        text += &required_faults_text(&required, violation.property).to_string();
+        let required_faults = describe_faults(&run.subject.scenario.plan(run.verdict.seed), run.needs);
+        text += &required_faults_text(&required_faults, violation.property).to_string();
     }
     let timeline = run.subject.timeline(run.verdict.seed);
     let records = run.film.trace().records();
-    let indexes: Vec<usize> = short_trace_indexes(records).collect();
-    let skipped = indexes.len().saturating_sub(MAX_TRACE_LINES);
-    if skipped > 0 {
+    let record_indexes: Vec<usize> = short_trace_indexes(records).collect();
+    let omitted_count = record_indexes.len().saturating_sub(MAX_TRACE_LINES);
+    if omitted_count > 0 {
         text += &format!(
             "{} earlier lines omitted; reproduce the run with `{}`\n",
-            format_number(skipped as u64),
+            format_number(omitted_count as u64),
             run.subject.reproduce_command(run.verdict.seed)
         );
     }
-    text += &format!("{HEADINGS}\n");
-    for index in &indexes[skipped..] {
-        text += &line_at(records, *index, &timeline);
+    text += &format!("{TRACE_COLUMN_HEADINGS}\n");
+    for record_index in &record_indexes[omitted_count..] {
+        text += &trace_line_at(records, *record_index, &timeline);
         text.push('\n');
     }
     text

@@ -1,4 +1,5 @@
-//! Runs a capsule or a scenario once, and records everything that its page and its pictures show.
+//! Runs a scenario or a capsule (saved failing run) once, and records the data for the run's HTML
+//! page and diagrams.
 
 use crate::html::RunView;
 use crate::subject::Subject;
@@ -17,45 +18,54 @@ const MAX_STEPS_AFTER_VIOLATION: u32 = 60;
 /// The maximum virtual time to show after a violation.
 const MAX_NANOS_AFTER_VIOLATION: u64 = 1_000_000_000;
 
-/// A run with its verdict and its recording.
+/// A completed run with its result, its recording and the explanation of its failure.
 #[derive(Debug)]
 pub struct RecordedRun {
     subject: Subject,
     verdict: Verdict,
     recording: Recording,
-    /// A longer recording that shows what happened after the violation, if a violation ended the run.
-    extended: Option<Recording>,
+    /// A second recording that continues past the violation that ended the run, if there was one.
+    extended_recording: Option<Recording>,
     explanation: Explanation,
     required_faults: Vec<usize>,
     is_reproduced: bool,
 }
 
 impl RecordedRun {
-    /// Records the first seed of `subject`.
+    /// Runs the scenario of `subject` with its first seed, and records the run.
     ///
     /// # Errors
     ///
-    /// If the system cannot run the scenario.
-    pub fn new(mut subject: Subject, runner: RunnerFactory) -> Result<Self, Unsupported> {
+    /// Returns an error if the system under test does not support the scenario.
+    pub fn new(mut subject: Subject, runner_factory: RunnerFactory) -> Result<Self, Unsupported> {
         let Subject { scenario, seeds, asked: options, .. } = &subject;
-        let (batch, expected) = (
-            Batch { scenario, seeds: *seeds, overrides: &options.overrides, runner },
+        let (batch, recorded_failure) = (
+            Batch { scenario, seeds: *seeds, overrides: &options.overrides, runner: runner_factory },
             scenario.recorded_failure(),
         );
-        let (verdict, recording) = record_run(&batch, expected)?;
-        let is_reproduced = expected.is_none_or(|expected| expected.digest == verdict.digest);
+        let (verdict, recording) = record_run(&batch, recorded_failure)?;
+        let is_reproduced = recorded_failure.is_none_or(|failure| failure.digest == verdict.digest);
         let explanation = explain(&recording, &verdict);
-        let required_faults = expected
+        let required_faults = recorded_failure
             .filter(|_| is_reproduced)
-            .and_then(|expected| needed_faults_of_capsule(expected, &batch))
+            .and_then(|failure| needed_faults_of_capsule(failure, &batch))
             .unwrap_or_default();
-        let (extended, waivers) =
+        let (extended_recording, waivers) =
             (record_past_violation(&batch, &verdict, &recording), batch.system_waivers());
         subject.scenario = subject.scenario.with_exemptions(&waivers);
-        Ok(Self { subject, verdict, recording, extended, explanation, required_faults, is_reproduced })
+        Ok(Self {
+            subject,
+            verdict,
+            recording,
+            extended_recording,
+            explanation,
+            required_faults,
+            is_reproduced,
+        })
     }
 
-    /// Returns false if the scenario is a capsule, and this run differs from the one that it records.
+    /// Returns false if the scenario is a capsule (saved failing run) and this run's digest differs from
+    /// the saved digest.
     #[must_use]
     pub fn is_reproduced(&self) -> bool {
         self.is_reproduced
@@ -68,36 +78,37 @@ impl RecordedRun {
         RunView { subject, verdict, film: recording, story: explanation, needs: required_faults }
     }
 
-    /// Returns a view of the run that continues past the violation that ended it.
+    /// Returns a view of the run that includes the steps after the violation, if those were recorded.
     #[must_use]
     pub fn with_aftermath(&self) -> RunView<'_> {
-        RunView { film: self.extended.as_ref().unwrap_or(&self.recording), ..self.view() }
+        RunView { film: self.extended_recording.as_ref().unwrap_or(&self.recording), ..self.view() }
     }
 }
 
-/// Records the run. A capsule does not say whether an invariant violation stopped its run early, so
-/// if the digest of the full run differs, this retries with `stop_early`.
+/// Records the run. A capsule (saved failing run) does not store whether its run stopped at the first
+/// invariant violation. If the full run does not match the saved digest, this function therefore
+/// tries again with `stop_early`.
 fn record_run(
     batch: &Batch<'_>,
-    expected: Option<&RecordedFailure>,
+    recorded_failure: Option<&RecordedFailure>,
 ) -> Result<(Verdict, Recording), Unsupported> {
-    let record_with = |stop_early| {
+    let record_once = |stop_early| {
         let settings = Settings { history: true, stop_early, ..Settings::default() };
         record_with_contents(batch.new_runner().as_mut(), batch.plan(batch.seeds.first()), &settings)
     };
-    let full = record_with(false)?;
-    match expected {
-        Some(expected) if expected.digest != full.0.digest => {
-            let stopped = record_with(true)?;
-            Ok(if stopped.0.digest == expected.digest { stopped } else { full })
+    let full_run = record_once(false)?;
+    match recorded_failure {
+        Some(failure) if failure.digest != full_run.0.digest => {
+            let early_stopped_run = record_once(true)?;
+            Ok(if early_stopped_run.0.digest == failure.digest { early_stopped_run } else { full_run })
         }
-        Some(_) | None => Ok(full),
+        Some(_) | None => Ok(full_run),
     }
 }
 
-/// Runs the plan again and continues after the violation that ended it, to show its consequences. New failures are
-/// ignored, and a run that was cut off at the violation gets more time. Returns `None` if the first part differs from
-/// the first recording.
+/// Repeats the run and continues past the violation, to record the violation's consequences. Further
+/// failures are ignored, and a plan without a recovery phase gets extra virtual time. Returns `None`
+/// if the repeated run does not begin with the same trace as `recording`.
 fn record_past_violation(batch: &Batch<'_>, verdict: &Verdict, recording: &Recording) -> Option<Recording> {
     let violation = verdict.violation.as_ref()?;
     if matches!(violation.property, Property::Panicked | Property::Progress) {
@@ -109,6 +120,11 @@ fn record_past_violation(batch: &Batch<'_>, verdict: &Verdict, recording: &Recor
     if !plan.settles {
         plan.run_for = plan.run_for.saturating_add(MAX_NANOS_AFTER_VIOLATION);
     }
-    let (_, extended) = record_until(batch.new_runner().as_mut(), plan, &settings, last_step).ok()?;
-    extended.trace().records().starts_with(recording.trace().records()).then_some(extended)
+    let (_, extended_recording) =
+        record_until(batch.new_runner().as_mut(), plan, &settings, last_step).ok()?;
+    extended_recording
+        .trace()
+        .records()
+        .starts_with(recording.trace().records())
+        .then_some(extended_recording)
 }

@@ -1,11 +1,12 @@
-//! The trace in the run page, already decoded and described.
+//! Encodes the trace records for the HTML page of a run, including each record's description.
 //!
-//! A text for each record would make the page too large. Records that differ only in their numbers share a
-//! template, and the numbers go into columns. `page/run/model.js` puts them together again.
+//! Storing a full description per record would make the page too large. Records whose descriptions
+//! differ only in numbers share a text template, and the numbers are stored in columns.
+//! `page/run/model.js` fills the numbers back into the templates.
 
-use crate::html::columns::Columns;
+use crate::html::columns::EncodedColumns;
 use crate::timeline::event_fields;
-use crate::timeline::trace::describe_all;
+use crate::timeline::trace::describe_all_records;
 use serde::Serialize;
 use std::collections::BTreeMap;
 use whitewater_campaign::recording::indexed_trace::is_sent;
@@ -20,14 +21,15 @@ const VALUE_COLUMNS: [&str; 3] = ["value0", "value1", "value2"];
 
 /// The lookup tables in the page header that the record columns refer to.
 #[derive(Serialize)]
-pub(super) struct Tables {
+pub(super) struct LookupTables {
+    /// The names of the record kinds.
     whats: Vec<&'static str>,
-    templates: Vec<Template>,
-    bands: Vec<PartitionBand>,
+    templates: Vec<RecordTemplate>,
+    bands: Vec<PartitionInterval>,
 }
 
 #[derive(PartialEq, Eq, PartialOrd, Ord, Serialize)]
-struct Template {
+struct RecordTemplate {
     kind: usize,
     peer: u8,
     /// Whether the record is routine, such as a heartbeat, so that the page may hide it.
@@ -35,12 +37,12 @@ struct Template {
     /// The message type, if it is not RequestVote, AppendEntries or one of their replies.
     #[serde(skip_serializing_if = "Option::is_none")]
     message: Option<&'static str>,
-    /// The names of the values, as in `--events`.
+    /// The field names of the record's numeric values, as in the output of `--events`.
     fields: Vec<&'static str>,
     text: Vec<TemplatePart>,
 }
 
-/// Literal text, or the position of a value.
+/// A part of a record's text template: literal text, or the index of a numeric value to insert.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(untagged)]
 enum TemplatePart {
@@ -48,80 +50,93 @@ enum TemplatePart {
     Value(usize),
 }
 
-/// A network partition: the trace indexes at which it begins and ends, and its nodes.
+/// A network partition: the trace indexes at which the partition begins and ends, and the affected
+/// nodes.
 #[derive(Serialize)]
-struct PartitionBand {
+struct PartitionInterval {
     from: usize,
     to: usize,
     nodes: Vec<u8>,
-    /// The groups into which it splits the cluster, if it does.
+    /// The groups of nodes into which the partition splits the cluster, if it forms such groups.
     groups: Vec<Vec<u8>>,
 }
 
-/// Writes the columns of the records, and returns the tables that they refer to.
-pub(super) fn write_records(columns: &mut Columns, records: &[Record], timeline: &[TimelineEntry]) -> Tables {
-    let (mut kinds, mut templates, mut rows) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
-    for ((record, text), folded) in
-        records.iter().zip(describe_all(records, timeline)).zip(fold_flags(records))
+/// Encodes the trace records into `columns`, and returns the lookup tables that the columns index.
+pub(super) fn write_records(
+    columns: &mut EncodedColumns,
+    records: &[Record],
+    timeline: &[TimelineEntry],
+) -> LookupTables {
+    let (mut kind_ids, mut template_ids, mut rows) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
+    for ((record, text), is_routine) in
+        records.iter().zip(describe_all_records(records, timeline)).zip(routine_flags(records))
     {
-        // Only the numbers are used, and they do not depend on the link state.
-        let (name, details) = event_fields::name_and_fields(record, &LinkState::default());
-        let (fields, values): (Vec<_>, Vec<_>) = details.numbers().take(VALUE_COLUMNS.len()).unzip();
+        // A default link state suffices: only the numeric fields are used, and those do not depend on it.
+        let (kind_name, details) = event_fields::event_name_and_fields(record, &LinkState::default());
+        let (field_names, values): (Vec<_>, Vec<_>) =
+            details.numeric_fields().take(VALUE_COLUMNS.len()).unzip();
         let event = record.event();
-        let peer = if event.message().is_some() || name.starts_with("transfer") { record.peer.0 } else { 0 };
-        let message = event.message().map(|message| message.kind);
-        let message =
-            message.filter(|kind| matches!(kind, Kind::Named(_) | Kind::InstallSnapshot)).map(Kind::name);
-        let template = Template {
-            kind: symbol_index(event),
+        let peer =
+            if event.message().is_some() || kind_name.starts_with("transfer") { record.peer.0 } else { 0 };
+        let message_kind = event.message().map(|message| message.kind);
+        let message_name = message_kind
+            .filter(|kind| matches!(kind, Kind::Named(_) | Kind::InstallSnapshot))
+            .map(Kind::name);
+        let template = RecordTemplate {
+            kind: event_symbol_index(event),
             peer,
-            folded,
-            message,
-            fields,
+            folded: is_routine,
+            message: message_name,
+            fields: field_names,
             text: template_parts(&text, &values),
         };
-        rows.push((intern(&mut kinds, name), intern(&mut templates, template), values));
+        rows.push((intern(&mut kind_ids, kind_name), intern(&mut template_ids, template), values));
     }
-    let column_of = |value: fn(&Record) -> u64| records.iter().map(value);
-    columns.add_deltas("micros", column_of(|record| record.time / 1000));
-    columns.add_deltas("step", column_of(|record| u64::from(record.step)));
-    columns.add("back", column_of(|record| u64::from(steps_since_cause(record))));
-    columns.add("what", rows.iter().map(|(kind_id, ..)| *kind_id));
-    columns.add("template", rows.iter().map(|(_, template, _)| *template));
-    columns.add("node", column_of(|record| u64::from(record.node.0)));
-    for (position, name) in VALUE_COLUMNS.into_iter().enumerate() {
-        let keyed = rows.iter().zip(records).map(|((kind_id, _, values), record)| {
-            (kind_id * 64 + u64::from(record.node.0), values.get(position).copied().unwrap_or(0))
+    let column_values = |extract_value: fn(&Record) -> u64| records.iter().map(extract_value);
+    columns.add_deltas("micros", column_values(|record| record.time / 1000));
+    columns.add_deltas("step", column_values(|record| u64::from(record.step)));
+    columns.add_plain("back", column_values(|record| u64::from(steps_since_cause(record))));
+    columns.add_plain("what", rows.iter().map(|(kind_id, ..)| *kind_id));
+    columns.add_plain("template", rows.iter().map(|(_, template_id, _)| *template_id));
+    columns.add_plain("node", column_values(|record| u64::from(record.node.0)));
+    for (value_index, name) in VALUE_COLUMNS.into_iter().enumerate() {
+        let keyed_values = rows.iter().zip(records).map(|((kind_id, _, values), record)| {
+            (kind_id * 64 + u64::from(record.node.0), values.get(value_index).copied().unwrap_or(0))
         });
-        columns.add_keyed(name, keyed);
+        columns.add_keyed_deltas(name, keyed_values);
     }
-    Tables { whats: values_by_id(kinds), templates: values_by_id(templates), bands: partition_bands(records) }
+    LookupTables {
+        whats: values_by_id(kind_ids),
+        templates: values_by_id(template_ids),
+        bands: partition_intervals(records),
+    }
 }
 
 pub(super) fn intern<T: Ord>(ids: &mut BTreeMap<T, u64>, value: T) -> u64 {
-    let next = ids.len() as u64;
-    *ids.entry(value).or_insert(next)
+    let next_id = ids.len() as u64;
+    *ids.entry(value).or_insert(next_id)
 }
 
 pub(super) fn values_by_id<T>(ids: BTreeMap<T, u64>) -> Vec<T> {
-    let sorted: BTreeMap<u64, T> = ids.into_iter().map(|(value, id)| (id, value)).collect();
-    sorted.into_values().collect()
+    let sorted_by_id: BTreeMap<u64, T> = ids.into_iter().map(|(value, id)| (id, value)).collect();
+    sorted_by_id.into_values().collect()
 }
 
-/// Splits a text at the numbers that are among `values`.
+/// Splits a record's description into literal text and references to the numbers in `values`.
 fn template_parts(text: &str, values: &[u64]) -> Vec<TemplatePart> {
     let (mut parts, mut literal_start, mut end) = (Vec::new(), 0, 0);
     for chunk in text.as_bytes().chunk_by(|left, right| left.is_ascii_digit() == right.is_ascii_digit()) {
         let start = end;
         end += chunk.len();
-        // A node name that happens to match a value would only multiply the templates.
+        // Keep the digits of a node name such as `n3` literal. Replacing them when they happen to equal a
+        // value would only create more distinct templates.
         if chunk[0].is_ascii_digit()
             && !text[..start].ends_with('n')
-            && let Some(position) = values.iter().position(|value| value.to_string().as_bytes() == chunk)
+            && let Some(value_index) = values.iter().position(|value| value.to_string().as_bytes() == chunk)
         {
             parts.extend([
                 TemplatePart::Text(text[literal_start..start].to_owned()),
-                TemplatePart::Value(position),
+                TemplatePart::Value(value_index),
             ]);
             literal_start = end;
         }
@@ -130,47 +145,54 @@ fn template_parts(text: &str, values: &[u64]) -> Vec<TemplatePart> {
     parts
 }
 
-/// For each record, whether it is an interval timer, a heartbeat, or a reply that repeats the last one.
-fn fold_flags(records: &[Record]) -> impl Iterator<Item = bool> {
-    let mut replies = BTreeMap::new();
+/// Returns, for each record, whether the record is routine: an interval timer, a heartbeat, or an
+/// AppendEntries reply identical to the previous reply between the same nodes.
+fn routine_flags(records: &[Record]) -> impl Iterator<Item = bool> {
+    let mut last_replies = BTreeMap::new();
     records.iter().map(move |record| match record.event().message() {
         Some(reply) if reply.kind == Kind::AppendEntriesReply => {
-            replies.insert((is_sent(record), record.node, reply.peer), reply) == Some(reply)
+            last_replies.insert((is_sent(record), record.node, reply.peer), reply) == Some(reply)
         }
         Some(message) => message.payload.is_heartbeat(),
         None => record.what == RecordKind::Interval,
     })
 }
 
-fn partition_bands(records: &[Record]) -> Vec<PartitionBand> {
-    let (mut links, mut bands) = (LinkState::default(), BTreeMap::new());
-    for (index, record) in records.iter().enumerate() {
-        for (from, partition) in links.partitions() {
+fn partition_intervals(records: &[Record]) -> Vec<PartitionInterval> {
+    let (mut link_state, mut intervals) = (LinkState::default(), BTreeMap::new());
+    for (record_index, record) in records.iter().enumerate() {
+        for (start_index, partition) in link_state.partitions() {
             let groups = || partition.groups().into_iter().map(node_numbers).collect();
-            let new_band =
-                || PartitionBand { from, to: from, nodes: node_numbers(partition.nodes), groups: groups() };
-            bands.entry(from).or_insert_with(new_band).to = index;
+            let new_interval = || PartitionInterval {
+                from: start_index,
+                to: start_index,
+                nodes: node_numbers(partition.nodes),
+                groups: groups(),
+            };
+            intervals.entry(start_index).or_insert_with(new_interval).to = record_index;
         }
-        links.apply(index, record);
+        link_state.apply(record_index, record);
     }
-    bands.into_values().collect()
+    intervals.into_values().collect()
 }
 
-pub(super) fn node_numbers(nodes: u64) -> Vec<u8> {
-    nodes_in_mask(nodes).map(|node| node.0).collect()
+pub(super) fn node_numbers(node_mask: u64) -> Vec<u8> {
+    nodes_in_mask(node_mask).map(|node| node.0).collect()
 }
 
-/// Returns how many steps earlier the cause of a record occurred, or 0 if it has no cause.
+/// Returns the number of steps between a record and the step that caused it, or 0 if the record has
+/// no cause.
 fn steps_since_cause(record: &Record) -> u32 {
     if record.cause == 0 { 0 } else { record.step.saturating_sub(record.cause) }
 }
 
-/// Selects the symbol of an event: the kind of a message or a role, in the order of their declaration.
-fn symbol_index(event: TraceEvent) -> usize {
+/// Returns the index of the symbol that the page draws for an event: the ordinal of the new role for
+/// a role change, the ordinal of the kind for a message, and 0 otherwise.
+fn event_symbol_index(event: TraceEvent) -> usize {
     #[expect(clippy::wildcard_enum_match_arm, reason = "all other events have one symbol")]
     match event {
         TraceEvent::Became { role, .. } => role as usize,
-        _ => event.message().map_or(0, |message| message.kind.row()),
+        _ => event.message().map_or(0, |message| message.kind.table_index()),
     }
 }
 
@@ -178,36 +200,38 @@ fn symbol_index(event: TraceEvent) -> usize {
 mod tests {
     use super::*;
     use crate::timeline::sample_records::records_of_every_kind;
-    use whitewater_sim::trace::Shape;
+    use whitewater_sim::trace::PartitionShape;
 
     #[test]
-    fn templates_reproduce_the_text_of_every_kind_of_record() {
+    fn text_templates_round_trip_for_every_trace_record_kind() {
         let records = records_of_every_kind();
-        for (record, text) in records.iter().zip(describe_all(&records, &[])) {
-            let (_, details) = event_fields::name_and_fields(record, &LinkState::default());
-            let values: Vec<u64> = details.numbers().map(|(_, value)| value).collect();
+        for (record, text) in records.iter().zip(describe_all_records(&records, &[])) {
+            let (_, details) = event_fields::event_name_and_fields(record, &LinkState::default());
+            let values: Vec<u64> = details.numeric_fields().map(|(_, value)| value).collect();
             assert!(values.len() <= VALUE_COLUMNS.len(), "{record:?}");
-            let filled = template_parts(&text, &values).into_iter().map(|part| match part {
+            let filled_parts = template_parts(&text, &values).into_iter().map(|part| match part {
                 TemplatePart::Text(text) => text,
-                TemplatePart::Value(position) => values[position].to_string(),
+                TemplatePart::Value(value_index) => values[value_index].to_string(),
             });
-            assert_eq!(filled.collect::<String>(), text);
+            assert_eq!(filled_parts.collect::<String>(), text);
         }
         assert_eq!(template_parts("n7 → [7] 007", &[7]), template_parts("n7 → [12] 007", &[12]));
     }
 
     #[test]
-    fn each_band_ends_when_its_partition_heals() {
-        let (isolate, base) = (RecordKind::Partitioned(Shape::Isolated), records_of_every_kind()[0]);
+    fn partition_interval_ends_when_the_partition_heals() {
+        let (isolation_kind, base_record) =
+            (RecordKind::Partitioned(PartitionShape::Isolated), records_of_every_kind()[0]);
         let trace = [
-            (isolate, 1, 0),
-            (isolate, 2, 0),
+            (isolation_kind, 1, 0),
+            (isolation_kind, 2, 0),
             (RecordKind::Healed, 1, 2),
             (RecordKind::Settling, 0, 0),
             (RecordKind::Paused, 0, 0),
         ];
-        let bands = partition_bands(&trace.map(|(what, a, b)| Record { what, a, b, ..base }));
-        let bands: Vec<_> = bands.into_iter().map(|band| (band.from, band.to, band.nodes)).collect();
-        assert_eq!(bands, [(0, 3, vec![0]), (1, 2, vec![1])]);
+        let intervals = partition_intervals(&trace.map(|(what, a, b)| Record { what, a, b, ..base_record }));
+        let intervals: Vec<_> =
+            intervals.into_iter().map(|interval| (interval.from, interval.to, interval.nodes)).collect();
+        assert_eq!(intervals, [(0, 3, vec![0]), (1, 2, vec![1])]);
     }
 }

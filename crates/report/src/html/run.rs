@@ -1,17 +1,17 @@
-//! The data in the page of a run: a JSON header with its text, and columns with its records, moments, nodes and
-//! messages.
+//! Encodes the data for the HTML page of a run: a JSON header with all text, and numeric columns for
+//! the trace records, points in time, node states and messages.
 //!
 //! `page/run/model.js` reads this data and uses the same names.
 
 use crate::encoding::big_numbers::DecimalString;
 use crate::exemptions::notes;
 use crate::html::RunView;
-use crate::html::columns::{Column, Columns};
-use crate::html::highlights::Highlights;
-use crate::html::records::{Tables, intern, node_numbers, values_by_id, write_records};
-use crate::sections::headline::heading;
+use crate::html::columns::{ColumnDescriptor, EncodedColumns};
+use crate::html::highlights::ViolationHighlights;
+use crate::html::records::{LookupTables, intern, node_numbers, values_by_id, write_records};
+use crate::sections::headline::property_heading;
 use crate::sections::shrunk::{describe_faults, result_without_fault};
-use crate::timeline::highlights::{KeyEvent, elections_as_explanation, highlights};
+use crate::timeline::highlights::{KeyEvent, elections_as_explanation, select_key_events};
 use crate::timeline::messages::{Delivery, message_trips};
 use crate::timeline::slice::relevant_steps;
 use serde::Serialize;
@@ -29,7 +29,7 @@ use whitewater_sim::trace::{LogLine, Record, RecordKind};
 use whitewater_sim::verdict::{ExpectationResult, Outcome, Verdict};
 
 #[derive(Serialize)]
-struct HeaderJson<'a> {
+struct RunHeaderJson<'a> {
     name: &'a str,
     about: &'a str,
     seed: DecimalString,
@@ -38,49 +38,55 @@ struct HeaderJson<'a> {
     nodes: u8,
     steps: u32,
     time_ns: u64,
+    /// The status of the run: `held` (passed), `unmet` or `violated`.
     standing: &'static str,
     unmet: Vec<String>,
     /// The waivers and known failures that apply, and the checks that were skipped.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     notes: Vec<String>,
-    /// The heading, if the cluster did not recover.
+    /// The heading of the liveness failure, if the cluster did not recover.
     stall: Option<String>,
+    /// The first violation.
     finding: Option<ViolationJson<'a>>,
+    /// The other protocol invariant violations.
     early: Vec<ViolationJson<'a>>,
-    story: Vec<LineJson<'a>>,
+    /// The lines of the failure explanation or, if there is none, the key events of the run.
+    story: Vec<ExplanationLineJson<'a>>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    log: Vec<LogJson<'a>>,
+    log: Vec<LogLineJson<'a>>,
+    /// The faults without which the run does not fail.
     needs: Vec<RequiredFaultJson>,
     spared: Option<&'static str>,
+    /// The numbers of the steps to highlight.
     lit: BTreeSet<u32>,
     #[serde(flatten)]
-    tables: Tables,
+    tables: LookupTables,
     #[serde(flatten)]
-    contested: Highlights,
-    /// The configurations that the columns refer to.
-    configurations: Vec<Configuration>,
+    contested: ViolationHighlights,
+    /// The cluster membership configurations, which the columns refer to by index.
+    configurations: Vec<ConfigurationJson>,
     replay: String,
     counts: RowCounts,
-    columns: &'a [Column],
+    columns: &'a [ColumnDescriptor],
 }
 
 #[derive(PartialEq, Eq, PartialOrd, Ord, Serialize)]
-struct Configuration {
+struct ConfigurationJson {
     text: String,
-    /// In a joint configuration, the old and the new ones.
+    /// The voters. In a joint configuration, the union of the old and the new voters.
     voters: Vec<u8>,
     learners: Vec<u8>,
 }
 
-/// Numbers the configurations of a run.
+/// Assigns a numeric ID to each distinct cluster membership configuration of a run.
 #[derive(Default)]
-struct Configurations(BTreeMap<Configuration, u64>);
+struct ConfigurationIds(BTreeMap<ConfigurationJson, u64>);
 
-impl Configurations {
-    fn intern(&mut self, members: Membership) -> u64 {
+impl ConfigurationIds {
+    fn intern(&mut self, membership: Membership) -> u64 {
         let (voters, learners) =
-            (node_numbers(members.voters | members.outgoing), node_numbers(members.learners));
-        intern(&mut self.0, Configuration { text: members.to_string(), voters, learners })
+            (node_numbers(membership.voters | membership.outgoing), node_numbers(membership.learners));
+        intern(&mut self.0, ConfigurationJson { text: membership.to_string(), voters, learners })
     }
 }
 
@@ -89,37 +95,37 @@ struct ViolationJson<'a> {
     title: String,
     step: u32,
     time: u64,
-    facts: Vec<FactJson<'a>>,
+    facts: Vec<ViolationDetailJson<'a>>,
 }
 
 #[derive(Serialize)]
-struct FactJson<'a> {
+struct ViolationDetailJson<'a> {
     text: &'a str,
     step: u32,
 }
 
 #[derive(Serialize)]
-struct LineJson<'a> {
+struct ExplanationLineJson<'a> {
     moment: usize,
     step: u32,
     node: u8,
     text: &'a str,
     section: &'a str,
     broken: bool,
-    /// The trace index of the record. Only set for events, not for lines of an explanation.
+    /// The trace index of the record. Set for key events, and `None` for failure explanation lines.
     #[serde(skip_serializing_if = "Option::is_none")]
     place: Option<usize>,
 }
 
 #[derive(Serialize)]
-struct LogJson<'a> {
+struct LogLineJson<'a> {
     moment: usize,
     step: u32,
     node: u8,
     text: &'a str,
 }
 
-impl<'a> LogJson<'a> {
+impl<'a> LogLineJson<'a> {
     fn from_log_line(recording: &Recording, line: &'a LogLine) -> Self {
         let At { step, node, .. } = line.at;
         Self { moment: recording.step_end(step, node), step, node: node.0, text: &line.text }
@@ -132,7 +138,8 @@ struct RequiredFaultJson {
     moment: Option<usize>,
 }
 
-/// The number of rows per node in each column group that concatenates all nodes.
+/// The number of rows that each node has in the node-state, in-memory log and durable log columns.
+/// Those columns concatenate the rows of all nodes, and the page uses the counts to split them.
 #[derive(Serialize)]
 struct RowCounts {
     frames: Vec<usize>,
@@ -142,54 +149,60 @@ struct RowCounts {
 
 /// Encodes a run as a JSON header and binary columns.
 pub(super) fn encode_run(run: &RunView<'_>) -> (String, Vec<u8>) {
-    let mut columns = Columns::default();
+    let mut columns = EncodedColumns::default();
     let records = run.film.trace().records();
     let timeline = run.subject.timeline(run.verdict.seed);
-    let tables = write_records(&mut columns, records, &timeline);
+    let lookup_tables = write_records(&mut columns, records, &timeline);
     write_messages(&mut columns, run.film);
     write_moments(&mut columns, run.film);
     let histories: Vec<&NodeHistory> =
         (0..run.film.nodes()).map(|node| run.film.history(NodeId(node))).collect();
-    let mut configurations = Configurations::default();
-    write_frames(&mut columns, &histories, &mut configurations);
-    let (memory, disk) =
+    let mut configurations = ConfigurationIds::default();
+    write_node_states(&mut columns, &histories, &mut configurations);
+    let (memory_log_changes, disk_log_changes) =
         histories.iter().map(|history| (&history.memory.changes, &history.disk.changes)).unzip();
-    write_log(&mut columns, LogNames::MEMORY, memory, &mut configurations);
-    write_log(&mut columns, LogNames::DISK, disk, &mut configurations);
-    let counts = RowCounts {
+    write_log_changes(&mut columns, LogColumnNames::IN_MEMORY_LOG, memory_log_changes, &mut configurations);
+    write_log_changes(&mut columns, LogColumnNames::DURABLE_LOG, disk_log_changes, &mut configurations);
+    let row_counts = RowCounts {
         frames: histories.iter().map(|history| history.frames.len()).collect(),
         memory: histories.iter().map(|history| history.memory.changes.len()).collect(),
         disk: histories.iter().map(|history| history.disk.changes.len()).collect(),
     };
-    let events = match run.story.lines.is_empty() {
-        true => highlights(records, &timeline),
+    let key_events = match run.story.lines.is_empty() {
+        true => select_key_events(records, &timeline),
         false => Vec::new(),
     };
-    let header =
-        build_header(run, &events, tables, counts, values_by_id(configurations.0), &columns.descriptors);
+    let header = build_header(
+        run,
+        &key_events,
+        lookup_tables,
+        row_counts,
+        values_by_id(configurations.0),
+        &columns.descriptors,
+    );
     (serde_json::to_string(&header).expect("words and numbers can be written"), columns.bytes)
 }
 
 fn build_header<'a>(
     run: &RunView<'a>,
-    events: &'a [KeyEvent],
-    tables: Tables,
-    counts: RowCounts,
-    configurations: Vec<Configuration>,
-    columns: &'a [Column],
-) -> HeaderJson<'a> {
+    key_events: &'a [KeyEvent],
+    lookup_tables: LookupTables,
+    row_counts: RowCounts,
+    configurations: Vec<ConfigurationJson>,
+    columns: &'a [ColumnDescriptor],
+) -> RunHeaderJson<'a> {
     let RunView { subject, verdict, film: recording, story: explanation, .. } = *run;
     let violations: Vec<&Finding> = verdict.violations().collect();
-    let first = violations.first().copied();
-    let invariant = verdict
+    let first_violation = violations.first().copied();
+    let invariant_violations = verdict
         .early
         .iter()
         .map(|invariant| &invariant.finding)
-        .filter(|violation| Some(*violation) != first);
-    let unmet = verdict.unmet();
-    let unmet = unmet.map(ExpectationResult::sentence);
-    let lines = explanation.lines.iter().map(|line| line_json(recording, line));
-    HeaderJson {
+        .filter(|violation| Some(*violation) != first_violation);
+    let unmet_expectations = verdict.unmet();
+    let unmet_expectations = unmet_expectations.map(ExpectationResult::sentence);
+    let explanation_lines = explanation.lines.iter().map(|line| line_json(recording, line));
+    RunHeaderJson {
         name: &subject.name,
         about: subject.scenario.about(),
         seed: DecimalString(verdict.seed),
@@ -203,93 +216,115 @@ fn build_header<'a>(
             Outcome::Unmet => "unmet",
             Outcome::Violated => "violated",
         },
-        unmet: unmet.collect(),
-        notes: notes(subject.scenario.exemptions()).into_iter().chain(unchecked_notes(verdict)).collect(),
-        stall: verdict.stalled.as_ref().map(|stall| heading(stall.property)),
-        finding: first.map(violation_json),
-        early: invariant.map(violation_json).collect(),
-        story: lines.chain(events.iter().map(|event| event_json(recording, event))).collect(),
-        log: recording.log().lines().map(|line| LogJson::from_log_line(recording, line)).collect(),
+        unmet: unmet_expectations.collect(),
+        notes: notes(subject.scenario.exemptions()).into_iter().chain(skipped_check_notes(verdict)).collect(),
+        stall: verdict.stalled.as_ref().map(|stall| property_heading(stall.property)),
+        finding: first_violation.map(violation_json),
+        early: invariant_violations.map(violation_json).collect(),
+        story: explanation_lines.chain(key_events.iter().map(|event| event_json(recording, event))).collect(),
+        log: recording.log().lines().map(|line| LogLineJson::from_log_line(recording, line)).collect(),
         needs: required_faults(run),
-        spared: first.map(|violation| result_without_fault(violation.property)),
-        lit: if events.is_empty() {
+        spared: first_violation.map(|violation| result_without_fault(violation.property)),
+        lit: if key_events.is_empty() {
             relevant_steps(recording, verdict, explanation)
         } else {
-            relevant_steps(recording, verdict, &elections_as_explanation(recording.trace().records(), events))
+            relevant_steps(
+                recording,
+                verdict,
+                &elections_as_explanation(recording.trace().records(), key_events),
+            )
         },
-        tables,
-        contested: Highlights::from_run(run),
+        tables: lookup_tables,
+        contested: ViolationHighlights::from_run(run),
         configurations,
         replay: subject.reproduce_command(verdict.seed),
-        counts,
+        counts: row_counts,
         columns,
     }
 }
 
 /// Returns notes on the checks that were skipped or that a single run cannot decide.
-fn unchecked_notes(verdict: &Verdict) -> impl Iterator<Item = String> {
-    let is_skip = |result: &&ExpectationResult| {
+fn skipped_check_notes(verdict: &Verdict) -> impl Iterator<Item = String> {
+    let is_skipped_check = |result: &&ExpectationResult| {
         matches!(result.kind(), ExpectationKind::RecoverySkipped | ExpectationKind::ProbeOmitted)
     };
-    let cross_seed = verdict
+    let unmet_over_seeds = verdict
         .expected
         .iter()
         .filter(|result| result.over_seeds && !result.held)
         .map(|result| format!("`{}`", result.what));
-    let cross_seed = Some(Vec::from_iter(cross_seed).join(", ")).filter(|list| !list.is_empty());
-    let cross_seed =
-        cross_seed.map(|list| format!("not met in this run, and judged only over many seeds: {list}"));
-    verdict.expected.iter().filter(is_skip).map(ExpectationResult::sentence).chain(cross_seed)
+    let unmet_over_seeds = Some(Vec::from_iter(unmet_over_seeds).join(", "))
+        .filter(|expectation_list| !expectation_list.is_empty());
+    let over_seeds_note = unmet_over_seeds.map(|expectation_list| {
+        format!("not met in this run, and judged only over many seeds: {expectation_list}")
+    });
+    verdict.expected.iter().filter(is_skipped_check).map(ExpectationResult::sentence).chain(over_seeds_note)
 }
 
 fn violation_json(violation: &Finding) -> ViolationJson<'_> {
     ViolationJson {
-        title: heading(violation.property),
+        title: property_heading(violation.property),
         step: violation.at.step,
         time: violation.at.time,
-        facts: violation.facts.iter().map(|Fact { at, text }| FactJson { text, step: at.step }).collect(),
+        facts: violation
+            .facts
+            .iter()
+            .map(|Fact { at, text }| ViolationDetailJson { text, step: at.step })
+            .collect(),
     }
 }
 
-fn line_json<'a>(recording: &Recording, line: &'a Line) -> LineJson<'a> {
-    let Line { at: At { step, node, time }, text, section, broken: breaks_rule } = line;
-    let (moment, node) =
-        partition_moment(recording, line).unwrap_or_else(|| (recording.step_end(*step, *node), *node));
-    // A fault between two steps carries the earlier step's number but its own timestamp.
-    let by_time = recording.moments().partition_point(|moment| moment.time < *time);
-    let moment = moment.max(by_time.min(recording.moments().len().saturating_sub(1)));
-    LineJson { moment, step: *step, node: node.0, text, section, broken: *breaks_rule, place: None }
+fn line_json<'a>(recording: &Recording, line: &'a Line) -> ExplanationLineJson<'a> {
+    let Line { at: At { step, node, time }, text, section: paper_section, broken: violates_raft_rule } = line;
+    let (moment_index, node) = partition_moment_and_node(recording, line)
+        .unwrap_or_else(|| (recording.step_end(*step, *node), *node));
+    // A fault between two steps has the earlier step's number but a later timestamp, so also look up
+    // the point in the recording by time.
+    let moment_by_time = recording.moments().partition_point(|moment| moment.time < *time);
+    let moment_index = moment_index.max(moment_by_time.min(recording.moments().len().saturating_sub(1)));
+    ExplanationLineJson {
+        moment: moment_index,
+        step: *step,
+        node: node.0,
+        text,
+        section: paper_section,
+        broken: *violates_raft_rule,
+        place: None,
+    }
 }
 
-fn event_json<'a>(recording: &Recording, event: &'a KeyEvent) -> LineJson<'a> {
-    let KeyEvent { index, node, text } = event;
-    let step = recording.trace().records()[*index].step;
-    LineJson {
-        moment: recording.moment_after(*index),
+fn event_json<'a>(recording: &Recording, event: &'a KeyEvent) -> ExplanationLineJson<'a> {
+    let KeyEvent { record_index, node, text } = event;
+    let step = recording.trace().records()[*record_index].step;
+    ExplanationLineJson {
+        moment: recording.moment_after(*record_index),
         step,
         node: node.0,
         text,
         section: "",
         broken: false,
-        place: Some(*index),
+        place: Some(*record_index),
     }
 }
 
-/// For a line about a partition: the moment of the partition, and the first node that it cut off. `None` if the line
-/// belongs to a rule of the paper, or if its node had a fault of its own at the same time.
-fn partition_moment(recording: &Recording, line: &Line) -> Option<(usize, NodeId)> {
+/// If an explanation line describes a network partition, returns the point in the recording at which
+/// the partition began, and the lowest affected node. Returns `None` if the line cites a section of
+/// the Raft paper, or if the line's node had a fault of its own at the same time.
+fn partition_moment_and_node(recording: &Recording, line: &Line) -> Option<(usize, NodeId)> {
     let At { time, step, node } = line.at;
-    let same_time: Vec<(usize, &Record)> =
+    let simultaneous_records: Vec<(usize, &Record)> =
         recording.trace().step_records(step).filter(|(_, record)| record.time == time).collect();
-    let has_fault = same_time.iter().any(|(_, record)| record.node == node && is_node_fault(record.what));
+    let has_fault =
+        simultaneous_records.iter().any(|(_, record)| record.node == node && is_node_fault(record.what));
     if !line.section.is_empty() || has_fault {
         return None;
     }
-    let (index, record) =
-        same_time.into_iter().find(|(_, record)| matches!(record.what, RecordKind::Partitioned(_)))?;
+    let (record_index, record) = simultaneous_records
+        .into_iter()
+        .find(|(_, record)| matches!(record.what, RecordKind::Partitioned(_)))?;
     let TraceEvent::Partitioned { partition } = record.event() else { return None };
-    let first = partition.nodes.trailing_zeros() as u8;
-    (first < recording.nodes()).then(|| (recording.moment_after(index), NodeId(first)))
+    let first_node = partition.nodes.trailing_zeros() as u8;
+    (first_node < recording.nodes()).then(|| (recording.moment_after(record_index), NodeId(first_node)))
 }
 
 /// Returns true for a fault of a single node.
@@ -304,114 +339,136 @@ fn is_node_fault(kind: RecordKind) -> bool {
     )
 }
 
-/// Returns the faults that are required for the failure, with the moments at which they occurred.
+/// Returns the faults without which the run does not fail, each with the point in the recording at
+/// which the fault occurred.
 fn required_faults(run: &RunView<'_>) -> Vec<RequiredFaultJson> {
     let records = run.film.trace().records();
-    let moment_of = |index: usize| {
-        let is_action = |record: &Record| record.event() == TraceEvent::Act { number: index as u32 + 1 };
-        records.iter().position(is_action).map(|index| run.film.moment_after(index))
+    let moment_of_action = |timeline_index: usize| {
+        let is_action =
+            |record: &Record| record.event() == TraceEvent::Act { number: timeline_index as u32 + 1 };
+        records.iter().position(is_action).map(|record_index| run.film.moment_after(record_index))
     };
     let descriptions = describe_faults(&run.subject.scenario.plan(run.verdict.seed), run.needs);
     let faults = descriptions.into_iter().zip(run.needs);
-    faults.map(|(text, &index)| RequiredFaultJson { text, moment: moment_of(index) }).collect()
+    faults
+        .map(|(text, &timeline_index)| RequiredFaultJson { text, moment: moment_of_action(timeline_index) })
+        .collect()
 }
 
-fn write_messages(columns: &mut Columns, recording: &Recording) {
-    let flights = message_trips(recording.trace());
-    columns.add_deltas("flight_sent", flights.iter().map(|flight| flight.sent as u64));
-    columns.add_deltas("flight_end", flights.iter().map(|flight| flight.end as u64));
-    columns.add("flight_fate", flights.iter().map(|flight| fate_code(flight.fate)));
-    columns.add("flight_copy", flights.iter().map(|flight| u64::from(flight.copy)));
-    columns.add("flight_late", flights.iter().map(|flight| u64::from(flight.late)));
+fn write_messages(columns: &mut EncodedColumns, recording: &Recording) {
+    let trips = message_trips(recording.trace());
+    columns.add_deltas("flight_sent", trips.iter().map(|trip| trip.sent as u64));
+    columns.add_deltas("flight_end", trips.iter().map(|trip| trip.end as u64));
+    columns.add_plain("flight_fate", trips.iter().map(|trip| delivery_code(trip.fate)));
+    columns.add_plain("flight_copy", trips.iter().map(|trip| u64::from(trip.copy)));
+    columns.add_plain("flight_late", trips.iter().map(|trip| u64::from(trip.late)));
 }
 
-fn fate_code(fate_code: Delivery) -> u64 {
-    fate_code as u64
+fn delivery_code(delivery: Delivery) -> u64 {
+    delivery as u64
 }
 
-fn write_moments(columns: &mut Columns, recording: &Recording) {
+fn write_moments(columns: &mut EncodedColumns, recording: &Recording) {
     let moments = recording.moments();
-    let ended_column =
-        |field: fn((u32, NodeId)) -> u64| moments.iter().map(move |moment| moment.ended.map_or(0, field));
-    columns.add_deltas("moment_step", ended_column(|(step, _)| u64::from(step)));
-    columns.add("moment_node", ended_column(|(_, node)| u64::from(node.0)));
+    let ended_step_column = |extract_value: fn((u32, NodeId)) -> u64| {
+        moments.iter().map(move |moment| moment.ended.map_or(0, extract_value))
+    };
+    columns.add_deltas("moment_step", ended_step_column(|(step, _)| u64::from(step)));
+    columns.add_plain("moment_node", ended_step_column(|(_, node)| u64::from(node.0)));
     columns.add_deltas("moment_noted", moments.iter().map(|moment| moment.noted as u64));
 }
 
-fn write_frames(columns: &mut Columns, histories: &[&NodeHistory], configurations: &mut Configurations) {
-    let frames = || histories.iter().flat_map(|history| history.frames.iter());
-    let column_of = |value: fn(&NodeState) -> u64| frames().map(move |(_, frame)| value(frame));
-    columns.add_deltas("frame_moment", frames().map(|(moment, _)| *moment as u64));
-    columns.add("frame_up", column_of(|frame| u64::from(frame.up)));
-    columns.add("frame_role", column_of(|frame| frame.role as u64));
-    columns.add_deltas("frame_term", column_of(|frame| frame.term));
-    columns.add_deltas("frame_commit", column_of(|frame| frame.commit_index));
-    columns.add_deltas("frame_applied", column_of(|frame| frame.last_applied));
-    columns.add_deltas("frame_last", column_of(|frame| frame.last_index));
-    columns.add_deltas("frame_covered", column_of(|frame| frame.covered));
-    columns.add_deltas("frame_stored_term", column_of(|frame| frame.stored_term));
-    // Interning formats the configuration, so do it once per run of equal configurations.
-    let runs = frames().map(|(_, frame)| frame.members).collect::<Vec<_>>();
-    let runs =
-        runs.chunk_by(PartialEq::eq).flat_map(|run| repeat_n(configurations.intern(run[0]), run.len()));
-    columns.add("frame_configuration", runs);
-    columns.add("frame_vote", column_of(|frame| frame.stored_vote.map_or(0, |node| u64::from(node.0) + 1)));
+fn write_node_states(
+    columns: &mut EncodedColumns,
+    histories: &[&NodeHistory],
+    configurations: &mut ConfigurationIds,
+) {
+    let node_states = || histories.iter().flat_map(|history| history.frames.iter());
+    let column_values =
+        |extract_value: fn(&NodeState) -> u64| node_states().map(move |(_, state)| extract_value(state));
+    columns.add_deltas("frame_moment", node_states().map(|(moment_index, _)| *moment_index as u64));
+    columns.add_plain("frame_up", column_values(|state| u64::from(state.up)));
+    columns.add_plain("frame_role", column_values(|state| state.role as u64));
+    columns.add_deltas("frame_term", column_values(|state| state.term));
+    columns.add_deltas("frame_commit", column_values(|state| state.commit_index));
+    columns.add_deltas("frame_applied", column_values(|state| state.last_applied));
+    columns.add_deltas("frame_last", column_values(|state| state.last_index));
+    columns.add_deltas("frame_covered", column_values(|state| state.covered));
+    columns.add_deltas("frame_stored_term", column_values(|state| state.stored_term));
+    // Interning formats the configuration as text, so intern only once for each sequence of consecutive
+    // equal configurations.
+    let memberships = node_states().map(|(_, state)| state.members).collect::<Vec<_>>();
+    let configuration_ids = memberships.chunk_by(PartialEq::eq).flat_map(|equal_memberships| {
+        repeat_n(configurations.intern(equal_memberships[0]), equal_memberships.len())
+    });
+    columns.add_plain("frame_configuration", configuration_ids);
+    columns.add_plain(
+        "frame_vote",
+        column_values(|state| state.stored_vote.map_or(0, |node| u64::from(node.0) + 1)),
+    );
 }
 
-/// The names of the columns for a log.
-struct LogNames {
-    moment: &'static str,
-    from: &'static str,
-    length: &'static str,
+/// The names of the columns that store the changes to a Raft log, either in memory or on disk.
+struct LogColumnNames {
+    moment_index: &'static str,
+    first_index: &'static str,
+    entry_count: &'static str,
     term: &'static str,
     client: &'static str,
-    serial: &'static str,
-    /// The column that holds the entry's configuration ID plus 1, or 0 for other entries.
+    request_serial: &'static str,
+    /// The column that holds, for each log entry, the configuration ID plus 1, or 0 if the entry is not a
+    /// membership change.
     configuration: &'static str,
 }
 
-impl LogNames {
-    const MEMORY: Self = Self {
-        moment: "memory_moment",
-        from: "memory_from",
-        length: "memory_length",
+impl LogColumnNames {
+    const IN_MEMORY_LOG: Self = Self {
+        moment_index: "memory_moment",
+        first_index: "memory_from",
+        entry_count: "memory_length",
         term: "memory_term",
         client: "memory_client",
-        serial: "memory_serial",
+        request_serial: "memory_serial",
         configuration: "memory_configuration",
     };
-    const DISK: Self = Self {
-        moment: "disk_moment",
-        from: "disk_from",
-        length: "disk_length",
+    const DURABLE_LOG: Self = Self {
+        moment_index: "disk_moment",
+        first_index: "disk_from",
+        entry_count: "disk_length",
         term: "disk_term",
         client: "disk_client",
-        serial: "disk_serial",
+        request_serial: "disk_serial",
         configuration: "disk_configuration",
     };
 }
 
-fn write_log(
-    columns: &mut Columns,
-    names: LogNames,
-    logs: Vec<&Vec<LogChange>>,
-    configurations: &mut Configurations,
+fn write_log_changes(
+    columns: &mut EncodedColumns,
+    column_names: LogColumnNames,
+    changes_by_node: Vec<&Vec<LogChange>>,
+    configurations: &mut ConfigurationIds,
 ) {
-    let changes: Vec<&LogChange> = logs.into_iter().flatten().collect();
-    let entries = || changes.iter().flat_map(|change| change.entries.iter());
-    let request =
+    let log_changes: Vec<&LogChange> = changes_by_node.into_iter().flatten().collect();
+    let entries = || log_changes.iter().flat_map(|log_change| log_change.entries.iter());
+    let client_command =
         |entry: &Entry| entry.command.filter(|command| Membership::from_command(*command).is_none());
-    let client = |entry: &Entry| request(entry).map_or(0, |command| u64::from(command.client()) + 1);
-    let serial = |entry: &Entry| request(entry).map_or(0, |command| command.serial());
-    columns.add_deltas(names.moment, changes.iter().map(|change| change.moment as u64));
-    columns.add_deltas(names.from, changes.iter().map(|change| change.from));
-    columns.add(names.length, changes.iter().map(|change| change.entries.len() as u64));
-    columns.add_deltas(names.term, entries().map(|entry| entry.term));
-    columns.add(names.client, entries().map(client));
-    columns.add(names.serial, entries().map(serial));
-    let members = entries().map(|entry| entry.command.and_then(Membership::from_command));
-    columns.add(
-        names.configuration,
-        members.map(|members| members.map_or(0, |members| configurations.intern(members) + 1)),
+    let client_of =
+        |entry: &Entry| client_command(entry).map_or(0, |command| u64::from(command.client()) + 1);
+    let serial_of = |entry: &Entry| client_command(entry).map_or(0, |command| command.serial());
+    columns
+        .add_deltas(column_names.moment_index, log_changes.iter().map(|log_change| log_change.moment as u64));
+    columns.add_deltas(column_names.first_index, log_changes.iter().map(|log_change| log_change.from));
+    columns.add_plain(
+        column_names.entry_count,
+        log_changes.iter().map(|log_change| log_change.entries.len() as u64),
+    );
+    columns.add_deltas(column_names.term, entries().map(|entry| entry.term));
+    columns.add_plain(column_names.client, entries().map(client_of));
+    columns.add_plain(column_names.request_serial, entries().map(serial_of));
+    let memberships = entries().map(|entry| entry.command.and_then(Membership::from_command));
+    columns.add_plain(
+        column_names.configuration,
+        memberships
+            .map(|membership| membership.map_or(0, |membership| configurations.intern(membership) + 1)),
     );
 }

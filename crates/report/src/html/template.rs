@@ -1,7 +1,7 @@
-//! Fills in the template of a page.
+//! Fills in the HTML template of a report page.
 //!
-//! Each placeholder is replaced once, from front to back. Inserted text is not searched for placeholders, so text from
-//! a run cannot insert anything else into the page.
+//! Each placeholder is replaced once, from front to back. Inserted text is never searched for
+//! placeholders, so a placeholder name in text from a run is not expanded.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -9,7 +9,8 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 use std::io::Write;
 
-/// Replaces each placeholder in the template by its text. The placeholders must be in the order of the template.
+/// Replaces each (placeholder, text) pair's placeholder in the template. The pairs must be in the
+/// order in which the placeholders occur in the template.
 ///
 /// # Panics
 ///
@@ -18,15 +19,16 @@ pub(super) fn fill_template(template: &str, replacements: &[(&str, &str)]) -> St
     let mut page = String::with_capacity(
         template.len() + replacements.iter().map(|(_, text)| text.len()).sum::<usize>(),
     );
-    let mut rest = template;
+    let mut remaining_template = template;
     for (placeholder, text) in replacements {
-        let (before, after) =
-            rest.split_once(placeholder).unwrap_or_else(|| panic!("the template has no {placeholder} here"));
+        let (before, after) = remaining_template
+            .split_once(placeholder)
+            .unwrap_or_else(|| panic!("the template has no {placeholder} here"));
         page.push_str(before);
         page.push_str(text);
-        rest = after;
+        remaining_template = after;
     }
-    page + rest
+    page + remaining_template
 }
 
 /// Compresses bytes with gzip and encodes them as base64.

@@ -1,13 +1,13 @@
 //! Lists the failures of a scenario, one item per distinct failure. The JUnit, GitHub and Markdown
 //! reports are all built from these items.
 //!
-//! A campaign groups violations by their causal trails. Without these groups, there is one item per
-//! violated property.
+//! A campaign groups violations by the sequence of events that caused them, and each group becomes
+//! one item. If there are no groups, there is one item per violated property.
 
 use crate::outcome::status::Status;
-use crate::sections::exemptions::{group_hint, waiver_hint};
+use crate::sections::exemptions::{failure_group_hint, waiver_hint};
 use crate::sections::failure::describe_divergence;
-use crate::sections::headline::{UNMET_HEADING, group_facts, short_heading};
+use crate::sections::headline::{UNMET_EXPECTATION_HEADING, failure_group_details, short_property_heading};
 use crate::subject::Subject;
 use crate::text::format::{format_number, pluralize};
 use whitewater_campaign::determinism::Difference;
@@ -17,57 +17,71 @@ use whitewater_check::finding::{Fact, Finding};
 use whitewater_check::property::Property;
 use whitewater_sim::verdict::{ExpectationResult, Verdict};
 
-/// A distinct failure of one scenario, or a problem with the command as a whole.
+/// A distinct failure of one scenario, or a problem with the whole CLI invocation, such as a missing
+/// shard.
 #[derive(Clone, Debug)]
 pub(crate) struct FailureItem {
     /// The class of the failure.
     pub(crate) status: Status,
     /// What went wrong, in a few words.
     pub(crate) title: String,
-    /// The causal trail, latest first. Empty if it is not known.
-    pub(crate) trail: String,
-    /// The number of failing runs, and of all runs. Empty for a problem of the whole command.
-    pub(crate) rate: String,
-    /// The seed and step of an example run; in a campaign, the smallest one. Empty if no single run
-    /// shows the failure.
-    pub(crate) example: String,
-    /// The facts, as sentences.
-    pub(crate) facts: Vec<String>,
-    /// The path of its capsule.
-    pub(crate) capsule: Option<String>,
+    /// The kinds of events that led to the failure, latest first. Empty if the events are unknown.
+    pub(crate) causal_events: String,
+    /// The failure rate as text, such as "3 of 100 runs". Empty if the item is not about a scenario.
+    pub(crate) failure_rate: String,
+    /// The seed and step of an example run. In a campaign, the example is the smallest failing run.
+    /// Empty if no single run shows the failure.
+    pub(crate) example_run: String,
+    /// The details of the failure, one sentence each.
+    pub(crate) details: Vec<String>,
+    /// The path of the capsule (saved failing run), if one was written.
+    pub(crate) capsule_path: Option<String>,
     /// The command that reproduces the failure.
-    pub(crate) replay: Option<String>,
+    pub(crate) replay_command: Option<String>,
 }
 
 impl FailureItem {
     /// Creates a failure item that is not tied to a run.
-    pub(crate) fn new(status: Status, title: String, fact: String) -> Self {
-        let (trail, rate, example) = Default::default();
-        Self { status, title, trail, rate, example, facts: vec![fact], capsule: None, replay: None }
+    pub(crate) fn new(status: Status, title: String, detail: String) -> Self {
+        let (causal_events, failure_rate, example_run) = Default::default();
+        Self {
+            status,
+            title,
+            causal_events,
+            failure_rate,
+            example_run,
+            details: vec![detail],
+            capsule_path: None,
+            replay_command: None,
+        }
     }
 
     /// Returns the title followed by the failure rate.
     pub(crate) fn headline(&self) -> String {
-        if self.rate.is_empty() { self.title.clone() } else { format!("{}, {}", self.title, self.rate) }
-    }
-
-    /// A name that is unique within the scenario and the same in every campaign.
-    pub(crate) fn name(&self) -> String {
-        match self.trail.as_str() {
-            "" => self.title.clone(),
-            trail => format!("{} after {trail}", self.title),
+        if self.failure_rate.is_empty() {
+            self.title.clone()
+        } else {
+            format!("{}, {}", self.title, self.failure_rate)
         }
     }
 
-    /// Returns the facts, the example run and the reproduction command, one per line.
+    /// Returns a name for the failure that is unique within the scenario and stable across campaigns.
+    pub(crate) fn name(&self) -> String {
+        match self.causal_events.as_str() {
+            "" => self.title.clone(),
+            causal_events => format!("{} after {causal_events}", self.title),
+        }
+    }
+
+    /// Returns the failure details, the example run and the reproduction command, one per line.
     pub(crate) fn lines(&self) -> impl Iterator<Item = String> {
-        let example = Some(&self.example).filter(|run| !run.is_empty());
-        let example = example.map(|run| format!("example: {run}"));
-        self.facts
+        let example_run = Some(&self.example_run).filter(|run| !run.is_empty());
+        let example_line = example_run.map(|run| format!("example: {run}"));
+        self.details
             .iter()
             .cloned()
-            .chain(example)
-            .chain(self.replay.iter().map(|line| format!("replay: {line}")))
+            .chain(example_line)
+            .chain(self.replay_command.iter().map(|command| format!("replay: {command}")))
     }
 }
 
@@ -78,118 +92,139 @@ pub(crate) fn failure_items(
     summary: &Summary,
     groups: &[FailureGroup],
 ) -> Vec<FailureItem> {
-    let builder = ItemBuilder { subject, summary };
+    let builder = FailureItemBuilder { subject, summary };
     let is_in_scenario =
         |group: &&FailureGroup| group.scenario == subject.name || group.scenario == subject.file;
     let mut items: Vec<FailureItem> =
-        summary.difference.iter().map(|difference| builder.nondeterminism_item(difference)).collect();
-    let grouped: Vec<FailureItem> =
+        summary.difference.iter().map(|divergence| builder.nondeterminism_item(divergence)).collect();
+    let group_items: Vec<FailureItem> =
         groups.iter().filter(is_in_scenario).map(|group| builder.group_item(group)).collect();
-    match grouped.is_empty() {
+    match group_items.is_empty() {
         true => items.extend(summary.violation.iter().flat_map(|verdict| builder.violation_items(verdict))),
-        false => items.extend(grouped),
+        false => items.extend(group_items),
     }
-    // A violation has no group if its rerun, which writes the capsule, was interrupted or passed.
+    // Failure groups are created when a failing seed is rerun to save it. If that rerun was interrupted
+    // or passed, the violation has no group and must be listed from the counts.
     if summary.violated > 0 && items.iter().all(|item| item.status != Status::Violated) {
         items.extend(
-            summary.found.iter().map(|(property, count)| builder.violation_item(*property, *count, None)),
+            summary
+                .found
+                .iter()
+                .map(|(property, run_count)| builder.violation_item(*property, *run_count, None)),
         );
     }
-    let is_covered =
-        |expectation: &str| groups.iter().filter(is_in_scenario).any(|group| group.covers(expectation));
-    let unmet =
-        summary.missed.iter().filter(|verdict| !verdict.unmet().all(|result| is_covered(&result.what)));
-    items.extend(unmet.map(|verdict| builder.unmet_item(verdict)));
+    let has_failure_group = |expectation: &str| {
+        groups.iter().filter(is_in_scenario).any(|group| group.reports_unmet_expectation(expectation))
+    };
+    let unmet_verdicts = summary
+        .missed
+        .iter()
+        .filter(|verdict| !verdict.unmet().all(|result| has_failure_group(&result.what)));
+    items.extend(unmet_verdicts.map(|verdict| builder.unmet_expectation_item(verdict)));
     let results = summary.evaluate(&subject.scenario);
     items.extend(results.never_met().map(|expectation| {
-        builder.all_runs_item(expectation.to_owned(), "no run met this expectation".to_owned())
+        builder.aggregate_expectation_item(expectation.to_owned(), "no run met this expectation".to_owned())
     }));
-    let bounds = results.bound_results().filter(|(_, bound)| !bound.held);
-    items.extend(bounds.map(|(_, bound)| builder.all_runs_item(bound.what.clone(), bound.sentence())));
+    let violated_bounds = results.bound_results().filter(|(_, bound)| !bound.held);
+    items.extend(
+        violated_bounds
+            .map(|(_, bound)| builder.aggregate_expectation_item(bound.what.clone(), bound.sentence())),
+    );
     items
 }
 
 /// Builds the failure items of one scenario from its summary.
-struct ItemBuilder<'a> {
+struct FailureItemBuilder<'a> {
     subject: &'a Subject,
     summary: &'a Summary,
 }
 
-impl ItemBuilder<'_> {
-    fn rate(&self, runs: u64) -> String {
+impl FailureItemBuilder<'_> {
+    fn format_failure_rate(&self, runs: u64) -> String {
         format!("{} of {}", format_number(runs), pluralize(self.summary.totals.runs, "run"))
     }
 
-    fn hint(&self, property: Property) -> Option<String> {
+    fn waiver_hint_for(&self, property: Property) -> Option<String> {
         waiver_hint(property, self.summary.found.keys().copied())
     }
 
-    fn group_item(&self, group_item: &FailureGroup) -> FailureItem {
-        let program = &self.subject.asked.program;
-        let replay_capsule =
-            |replay_capsule: &String| format!("{program} replay {}", crate::subject::quoted(replay_capsule));
-        let rerun = || self.subject.reproduce_command(group_item.seed);
+    fn group_item(&self, group: &FailureGroup) -> FailureItem {
+        let command_prefix = &self.subject.asked.program;
+        let replay_command_for = |capsule_path: &String| {
+            format!("{command_prefix} replay {}", crate::subject::shell_quote(capsule_path))
+        };
+        let rerun_command = || self.subject.reproduce_command(group.seed);
         FailureItem {
-            status: Status::of_failure(group_item.property),
-            title: if group_item.is_unmet_expectation() {
-                UNMET_HEADING.to_owned()
+            status: Status::of_failure(group.property),
+            title: if group.is_unmet_expectation() {
+                UNMET_EXPECTATION_HEADING.to_owned()
             } else {
-                short_heading(group_item.property)
+                short_property_heading(group.property)
             },
-            trail: group_item.trail.join(", "),
-            rate: self.rate(group_item.runs),
-            example: seed_and_step(group_item.seed, group_item.step),
-            facts: group_facts(group_item)
+            causal_events: group.trail.join(", "),
+            failure_rate: self.format_failure_rate(group.runs),
+            example_run: format_seed_and_step(group.seed, group.step),
+            details: failure_group_details(group)
                 .into_iter()
-                .chain(group_hint(group_item, self.summary.found.keys().copied()))
+                .chain(failure_group_hint(group, self.summary.found.keys().copied()))
                 .collect(),
-            capsule: group_item.capsule.clone(),
-            replay: Some(group_item.capsule.as_ref().map_or_else(rerun, replay_capsule)),
+            capsule_path: group.capsule.clone(),
+            replay_command: Some(group.capsule.as_ref().map_or_else(rerun_command, replay_command_for)),
         }
     }
 
-    /// Returns one item per violated safety or liveness property. Invariant violations are precursors of
-    /// those, so they are listed only if there is none. The facts come from the run of `verdict`.
+    /// Returns one item per violated safety or liveness property. Protocol invariant violations are early
+    /// symptoms of such failures, so they are listed only if no safety or liveness property was violated.
+    /// The failure details come from `verdict`.
     fn violation_items(&self, verdict: &Verdict) -> Vec<FailureItem> {
-        let class = self.summary.found.keys().map(|property| property.class()).min();
-        let to_item = |(&property, to_item): (&Property, &RunCount)| {
-            let sample = verdict.violations().find(|violation| violation.property == property);
-            self.violation_item(property, *to_item, sample.map(|violation| (verdict.seed, violation)))
+        let most_severe_class = self.summary.found.keys().map(|property| property.class()).min();
+        let to_item = |(&property, run_count): (&Property, &RunCount)| {
+            let example_violation = verdict.violations().find(|violation| violation.property == property);
+            self.violation_item(
+                property,
+                *run_count,
+                example_violation.map(|violation| (verdict.seed, violation)),
+            )
         };
-        let worst = self.summary.found.iter().filter(|(property, _)| Some(property.class()) == class);
-        let mut items: Vec<FailureItem> = worst.map(to_item).collect();
-        let first = verdict.violations().next().map(|first| short_heading(first.property));
-        items.sort_by_key(|item| Some(&item.title) != first.as_ref());
+        let most_severe_violations =
+            self.summary.found.iter().filter(|(property, _)| Some(property.class()) == most_severe_class);
+        let mut items: Vec<FailureItem> = most_severe_violations.map(to_item).collect();
+        let first_heading =
+            verdict.violations().next().map(|violation| short_property_heading(violation.property));
+        items.sort_by_key(|item| Some(&item.title) != first_heading.as_ref());
         items
     }
 
     fn violation_item(
         &self,
         property: Property,
-        count: RunCount,
-        sample: Option<(u64, &Finding)>,
+        run_count: RunCount,
+        example_violation: Option<(u64, &Finding)>,
     ) -> FailureItem {
-        let fact = |fact: &Fact| format!("{}, step {}", fact.text, format_number(fact.at.step));
-        let facts = sample
+        let format_detail =
+            |detail: &Fact| format!("{}, step {}", detail.text, format_number(detail.at.step));
+        let details = example_violation
             .iter()
-            .flat_map(|(_, violation)| violation.facts.iter().map(fact))
-            .chain(self.hint(property))
+            .flat_map(|(_, violation)| violation.facts.iter().map(format_detail))
+            .chain(self.waiver_hint_for(property))
             .collect();
-        let seed = sample.map_or(count.seed, |(seed, _)| seed);
-        let item = self.base_item(Status::Violated, count.runs, seed, self.subject.reproduce_command(seed));
-        let with_step = sample.map(|(seed, violation)| seed_and_step(seed, violation.at.step));
+        let seed = example_violation.map_or(run_count.seed, |(seed, _)| seed);
+        let item =
+            self.base_item(Status::Violated, run_count.runs, seed, self.subject.reproduce_command(seed));
+        let example_with_step =
+            example_violation.map(|(seed, violation)| format_seed_and_step(seed, violation.at.step));
         FailureItem {
-            title: short_heading(property),
-            example: with_step.unwrap_or_else(|| item.example.clone()),
-            facts,
+            title: short_property_heading(property),
+            example_run: example_with_step.unwrap_or_else(|| item.example_run.clone()),
+            details,
             ..item
         }
     }
 
-    fn unmet_item(&self, verdict: &Verdict) -> FailureItem {
+    fn unmet_expectation_item(&self, verdict: &Verdict) -> FailureItem {
         FailureItem {
-            title: UNMET_HEADING.to_owned(),
-            facts: verdict.unmet().map(ExpectationResult::sentence).collect(),
+            title: UNMET_EXPECTATION_HEADING.to_owned(),
+            details: verdict.unmet().map(ExpectationResult::sentence).collect(),
             ..self.base_item(
                 Status::Unmet,
                 self.summary.unmet,
@@ -199,42 +234,42 @@ impl ItemBuilder<'_> {
         }
     }
 
-    fn nondeterminism_item(&self, nondeterminism_item: &Difference) -> FailureItem {
-        let replay = self.subject.rerun_command(nondeterminism_item.seed, "--twice");
+    fn nondeterminism_item(&self, divergence: &Difference) -> FailureItem {
+        let replay_command = self.subject.rerun_command(divergence.seed, "--twice");
         FailureItem {
             title: "nondeterministic".to_owned(),
-            facts: vec![describe_divergence(nondeterminism_item)],
+            details: vec![describe_divergence(divergence)],
             ..self.base_item(
                 Status::Nondeterministic,
                 self.summary.differing,
-                nondeterminism_item.seed,
-                replay,
+                divergence.seed,
+                replay_command,
             )
         }
     }
 
     /// Creates an item with the fields common to all single-run failures.
-    fn base_item(&self, status: Status, runs: u64, seed: u64, replay: String) -> FailureItem {
+    fn base_item(&self, status: Status, runs: u64, seed: u64, replay_command: String) -> FailureItem {
         FailureItem {
             status,
             title: String::new(),
-            trail: String::new(),
-            rate: self.rate(runs),
-            example: format!("seed {seed}"),
-            facts: Vec::new(),
-            capsule: None,
-            replay: Some(replay),
+            causal_events: String::new(),
+            failure_rate: self.format_failure_rate(runs),
+            example_run: format!("seed {seed}"),
+            details: Vec::new(),
+            capsule_path: None,
+            replay_command: Some(replay_command),
         }
     }
 
     /// Creates an item for an expectation that is evaluated over all runs together.
-    fn all_runs_item(&self, title: String, fact: String) -> FailureItem {
+    fn aggregate_expectation_item(&self, title: String, detail: String) -> FailureItem {
         let totals = &self.summary.totals;
         FailureItem {
             title,
-            rate: format!("all {}", pluralize(totals.runs, "run")),
-            example: String::new(),
-            facts: vec![fact],
+            failure_rate: format!("all {}", pluralize(totals.runs, "run")),
+            example_run: String::new(),
+            details: vec![detail],
             ..self.base_item(
                 Status::Unmet,
                 totals.runs,
@@ -245,6 +280,6 @@ impl ItemBuilder<'_> {
     }
 }
 
-fn seed_and_step(seed: u64, step: u32) -> String {
+fn format_seed_and_step(seed: u64, step: u32) -> String {
     format!("seed {seed}, step {}", format_number(step))
 }

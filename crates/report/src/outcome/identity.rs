@@ -1,9 +1,9 @@
 //! A fingerprint that ties a shard or checkpoint to its campaign and to one version of the system
 //! under test.
 //!
-//! File checksums detect any edit, but only in files that can be found from the command line. The
-//! digests of a few reference runs detect a change anywhere, but only if it affects those runs. An
-//! identity therefore includes both.
+//! File checksums detect every edit, but only in files that the command line names. The digests of a
+//! few reference runs (short runs with fixed seeds) detect a code change in any file, but only if the
+//! change affects those runs. The fingerprint therefore includes both.
 
 use crate::encoding::big_numbers::{DecimalString, Digest};
 use crate::subject::Subject;
@@ -14,47 +14,65 @@ use std::collections::BTreeMap;
 /// The fingerprint of a campaign and its system under test.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Identity {
-    /// The requested seeds of each scenario. A campaign with a time limit may end before the last.
+    /// The requested seed ranges, as (first, last). A campaign with a time limit may stop before it
+    /// reaches the last seed.
     seeds: Vec<(DecimalString, DecimalString)>,
     /// The version of Whitewater.
     version: String,
-    /// The checksum of the executable, which contains every system written in Rust.
+    /// The checksum of the Whitewater executable, into which every Rust system under test is linked.
     build: Option<u32>,
     /// The checksums of the files of an external program.
     files: BTreeMap<String, u32>,
-    /// The combined digest of the reference runs, if they have finished.
+    /// The combined digest of a few reference runs, which fingerprints the behaviour of the system under
+    /// test. `None` if those runs have not finished.
     behaviour: Option<Digest>,
 }
 
 impl Identity {
-    /// The identity of a campaign over these scenarios, before its reference runs.
+    /// Creates the fingerprint of a campaign over `subjects`. Add the digest of the reference runs with
+    /// [`Self::with_behaviour`].
     #[must_use]
-    pub fn new(subjects: &[Subject], build: Option<u32>, files: BTreeMap<String, u32>) -> Self {
-        let ranges = subjects.iter().flat_map(|subject| subject.seeds.parts());
-        let seeds = ranges.map(|range| (DecimalString(range.first()), DecimalString(range.last()))).collect();
-        Self { seeds, version: env!("CARGO_PKG_VERSION").to_owned(), build, files, behaviour: None }
+    pub fn new(
+        subjects: &[Subject],
+        executable_checksum: Option<u32>,
+        file_checksums: BTreeMap<String, u32>,
+    ) -> Self {
+        let seed_ranges = subjects.iter().flat_map(|subject| subject.seeds.parts());
+        let seeds =
+            seed_ranges.map(|range| (DecimalString(range.first()), DecimalString(range.last()))).collect();
+        Self {
+            seeds,
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            build: executable_checksum,
+            files: file_checksums,
+            behaviour: None,
+        }
     }
 
-    /// Adds the digest of the reference runs.
+    /// Adds the combined digest of the reference runs, which fingerprints the system's behaviour.
     #[must_use]
     pub fn with_behaviour(self, digest: Option<u64>) -> Self {
         Self { behaviour: digest.map(Digest), ..self }
     }
 
-    /// Returns why results with these two identities must not be merged, or `None` if they may be.
+    /// Returns the reason why results with these two fingerprints must not be merged, or `None` if
+    /// merging is allowed.
     #[must_use]
     pub fn conflict(&self, other: &Self) -> Option<String> {
-        let changed = self
+        let changed_file = self
             .files
             .iter()
-            .find(|(name, crc)| other.files.get(*name).is_some_and(|other_value| other_value != *crc));
+            .find(|(name, crc)| other.files.get(*name).is_some_and(|other_crc| other_crc != *crc));
         if self.seeds != other.seeds {
             Some("the seeds differ".to_owned())
         } else if self.version != other.version {
             Some(format!("the versions of Whitewater differ ({} and {})", self.version, other.version))
-        } else if let Some((file, _)) = changed {
+        } else if let Some((file, _)) = changed_file {
             Some(format!("the program's file {} differs", printable(file)))
-        } else if self.behaviour.zip(other.behaviour).is_some_and(|(value, other_value)| value != other_value)
+        } else if self
+            .behaviour
+            .zip(other.behaviour)
+            .is_some_and(|(digest, other_digest)| digest != other_digest)
         {
             Some(
                 "the same seeds give different runs, so the system has changed or is nondeterministic"
@@ -65,8 +83,8 @@ impl Identity {
         }
     }
 
-    /// Returns why two non-conflicting identities cannot be verified to be of the same system, or `None`
-    /// if they can.
+    /// For two fingerprints that do not conflict, returns the reason why they still do not prove that the
+    /// same system was tested. Returns `None` if they do prove it.
     #[must_use]
     pub fn unverified_reason(&self, other: &Self) -> Option<&'static str> {
         if self.build.is_none() || self.build != other.build {
@@ -78,15 +96,18 @@ impl Identity {
         }
     }
 
-    /// Returns a program file whose checksum has changed since this identity was created. `checksum`
-    /// returns a file's current checksum, if it exists.
-    pub fn changed_file(&self, checksum: impl Fn(&str) -> Option<u32>) -> Option<&str> {
-        let changed =
-            self.files.iter().find(|(name, crc)| checksum(name).is_some_and(|current| current != **crc));
-        changed.map(|(name, _)| name.as_str())
+    /// Returns a file of the external program that has changed since this fingerprint was created.
+    /// `checksum_of` returns the current checksum of a file, or `None` if the file does not exist.
+    pub fn changed_file(&self, checksum_of: impl Fn(&str) -> Option<u32>) -> Option<&str> {
+        let changed_file = self
+            .files
+            .iter()
+            .find(|(name, crc)| checksum_of(name).is_some_and(|current_crc| current_crc != **crc));
+        changed_file.map(|(name, _)| name.as_str())
     }
 
-    /// Fills in missing values from `other`, so that later identities are compared with both.
+    /// Copies the behaviour digest, if missing, and the file checksums from `other`, so that later shards
+    /// are checked against the values of both fingerprints.
     pub(crate) fn merge(&mut self, other: Self) {
         self.behaviour = self.behaviour.or(other.behaviour);
         self.files.extend(other.files);

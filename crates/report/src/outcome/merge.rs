@@ -13,7 +13,8 @@ use whitewater_check::exemptions::Exemptions;
 #[doc(hidden)]
 pub use crate::compat::merge::*;
 
-/// Merges records into one. Each record comes with a name for error messages.
+/// Merges the results of several shards into one result. Each input comes with a name, such as a file
+/// name, for error messages.
 ///
 /// # Errors
 ///
@@ -23,12 +24,12 @@ pub fn merge_records(records: Vec<(String, Record)>) -> Result<Record, String> {
     merge_record_stream(records.into_iter().map(Ok))
 }
 
-/// Like [`merge_records`], but consumes the records one at a time, so that memory use does not grow with
-/// their number.
+/// Like [`merge_records`], but consumes the shard results one at a time, so that memory use does not
+/// grow with the number of shards.
 ///
 /// # Errors
 ///
-/// As [`merge_records`], and if a record cannot be read.
+/// Fails in the same cases as [`merge_records`], and if the iterator yields an error.
 pub fn merge_record_stream(
     records: impl Iterator<Item = Result<(String, Record), String>>,
 ) -> Result<Record, String> {
@@ -36,39 +37,44 @@ pub fn merge_record_stream(
     merge_reports(reports, |_| ()).map(|report| report.record)
 }
 
-/// Merges whole reports, whose identities must match. Calls `warn` once if it cannot verify that
-/// they all tested the same system.
+/// Merges the test reports of several shards, whose campaign fingerprints must not conflict. Calls
+/// `warn` once if the fingerprints do not prove that all shards tested the same system.
 ///
 /// # Errors
 ///
-/// As [`merge_record_stream`].
+/// Fails in the same cases as [`merge_record_stream`].
 pub fn merge_reports(
     mut reports: impl Iterator<Item = Result<(String, TestReport), String>>,
     warn: impl FnOnce(String),
 ) -> Result<TestReport, String> {
-    let (first_name, mut base) = reports.next().ok_or("no reports to merge")??;
-    let mut seen_shards = base.record.shards.done.clone();
-    widen_to_campaign(&mut base);
-    let mut groups = vec![FailureGroups::default(); base.record.subjects.len()];
-    add_groups(&mut groups, &base.record.subjects, std::mem::take(&mut base.record.groups));
+    let (first_name, mut merged) = reports.next().ok_or("no reports to merge")??;
+    let mut seen_shards = merged.record.shards.done.clone();
+    widen_scope_to_campaign(&mut merged);
+    let mut groups_by_scenario = vec![FailureGroups::default(); merged.record.subjects.len()];
+    add_groups(&mut groups_by_scenario, &merged.record.subjects, std::mem::take(&mut merged.record.groups));
     let mut warning = None;
     for report in reports {
-        let (name, mut other) = report?;
-        if let Some(reason) = conflict(&base, &other) {
+        let (name, mut shard_report) = report?;
+        if let Some(reason) = conflict(&merged, &shard_report) {
             return Err(format!("{name} and {first_name} are from different campaigns: {reason}"));
         }
-        if let Some(shard) = other.record.shards.done.iter().find(|shard| !seen_shards.insert(**shard)) {
-            return Err(format!("{name}: duplicate shard {shard}/{}", base.record.shards.of));
+        if let Some(shard) = shard_report.record.shards.done.iter().find(|shard| !seen_shards.insert(**shard))
+        {
+            return Err(format!("{name}: duplicate shard {shard}/{}", merged.record.shards.of));
         }
-        let unverified =
+        let format_warning =
             |reason| format!("cannot verify that {name} and {first_name} tested the same system: {reason}");
-        warning = warning.or_else(|| unverified_reason(&base, &other).map(unverified));
-        widen_to_campaign(&mut other);
-        add_groups(&mut groups, &base.record.subjects, std::mem::take(&mut other.record.groups));
-        merge_into(&mut base, other);
+        warning = warning.or_else(|| unverified_reason(&merged, &shard_report).map(format_warning));
+        widen_scope_to_campaign(&mut shard_report);
+        add_groups(
+            &mut groups_by_scenario,
+            &merged.record.subjects,
+            std::mem::take(&mut shard_report.record.groups),
+        );
+        merge_into(&mut merged, shard_report);
     }
-    let record = &mut base.record;
-    record.groups = groups.iter().flat_map(FailureGroups::iter).cloned().collect();
+    let record = &mut merged.record;
+    record.groups = groups_by_scenario.iter().flat_map(FailureGroups::iter).cloned().collect();
     record.earlier.sort_by(|a, b| a.capsule.cmp(&b.capsule));
     record.hung.sort_by(|a, b| (&a.scenario, a.seed).cmp(&(&b.scenario, b.seed)));
     if record.summaries.iter().any(|summary| u128::from(summary.totals.runs) > summary.wanted) {
@@ -77,31 +83,32 @@ pub fn merge_reports(
         );
     }
     if record.shards.are_complete() {
-        // Drop the identity, so that the output is byte-identical to that of an unsharded campaign.
-        base.identity = None;
+        // Drop the campaign fingerprint, so that the output is byte-identical to that of an unsharded campaign.
+        merged.identity = None;
         if let Some(warning) = warning {
             warn(warning);
         }
     }
-    base.keep_suite_examples();
-    Ok(base)
+    merged.drop_extra_explanations();
+    Ok(merged)
 }
 
-/// Widens the scope of a shard's report to the whole campaign. An interrupted shard keeps its runs
-/// and failures, but does not count as done.
-fn widen_to_campaign(report: &mut TestReport) {
+/// Changes the scope of a shard's report from that shard to the whole campaign. An interrupted shard
+/// keeps its runs and failures, but is not marked as finished.
+fn widen_scope_to_campaign(report: &mut TestReport) {
     let is_incomplete =
         report.record.shards.single_shard().is_some() && report.unfinished_runs().any(|runs| runs > 0);
     if report.interrupted || is_incomplete {
         report.record.shards.done.clear();
     }
-    (report.scope, report.interrupted) = (Shard::WHOLE, false);
+    (report.assigned_shard, report.interrupted) = (Shard::WHOLE, false);
 }
 
-/// Returns why two reports must not be merged, or `None` if they may be.
+/// Returns the reason why two reports must not be merged, or `None` if merging is allowed.
 #[must_use]
 pub fn conflict(base: &TestReport, other: &TestReport) -> Option<String> {
-    if let Some(reason) = base.regressions.as_ref().and_then(|lhs| lhs.conflict(other.regressions.as_ref()?))
+    if let Some(reason) =
+        base.regressions.as_ref().and_then(|lhs| lhs.merge_conflict(other.regressions.as_ref()?))
     {
         return Some(reason);
     }
@@ -109,7 +116,7 @@ pub fn conflict(base: &TestReport, other: &TestReport) -> Option<String> {
         return Some("the profiles, budgets, first seeds or tested features differ".to_owned());
     }
     campaign_mismatch(&base.record, &other.record)
-        .or_else(|| exemptions_differ(&base.exemptions, &other.exemptions))
+        .or_else(|| exemptions_mismatch(&base.exemptions, &other.exemptions))
         .or_else(|| match (&base.identity, &other.identity) {
             (Some(lhs), Some(rhs)) => lhs.conflict(rhs),
             (None, None) => None,
@@ -117,8 +124,8 @@ pub fn conflict(base: &TestReport, other: &TestReport) -> Option<String> {
         })
 }
 
-/// Returns why two non-conflicting reports cannot be verified to have tested the same system, or
-/// `None` if they can.
+/// For two reports that do not conflict, returns the reason why they cannot be shown to have tested
+/// the same system. Returns `None` if both verifiably tested the same system.
 #[must_use]
 pub fn unverified_reason(base: &TestReport, other: &TestReport) -> Option<&'static str> {
     match (&base.identity, &other.identity) {
@@ -127,19 +134,20 @@ pub fn unverified_reason(base: &TestReport, other: &TestReport) -> Option<&'stat
     }
 }
 
-/// Returns how the campaigns of two records differ, or `None` if they are the same campaign.
+/// Describes the first difference between the configurations of two campaigns, or returns `None` if
+/// both results belong to the same campaign.
 #[must_use]
 pub fn campaign_mismatch(base: &Record, other: &Record) -> Option<String> {
-    let differ = |aspect: &str, differs: &dyn Fn(&Subject, &Subject) -> bool| {
+    let describe_if_differs = |aspect: &str, subjects_differ: &dyn Fn(&Subject, &Subject) -> bool| {
         base.subjects
             .iter()
             .zip(&other.subjects)
-            .any(|(a, b)| differs(a, b))
+            .any(|(a, b)| subjects_differ(a, b))
             .then(|| format!("{aspect} differ"))
     };
-    let options = |subject: &Subject| CommandOptions { program: String::new(), ..subject.asked.clone() };
-    // A campaign with a time limit reports the last seed that it reached.
-    let seeds = |subject: &Subject| (subject.seeds.first(), (!base.timed).then_some(subject.seeds));
+    let options_of = |subject: &Subject| CommandOptions { program: String::new(), ..subject.asked.clone() };
+    // With a time limit, the last seed depends on how far each shard got, so compare only the first.
+    let seeds_of = |subject: &Subject| (subject.seeds.first(), (!base.timed).then_some(subject.seeds));
     if base.shards.of != other.shards.of {
         return Some("the shard counts differ".to_owned());
     }
@@ -151,80 +159,93 @@ pub fn campaign_mismatch(base: &Record, other: &Record) -> Option<String> {
     {
         return Some("the scenarios differ".to_owned());
     }
-    differ("the scenario contents", &|a, b| a.scenario.text() != b.scenario.text())
-        .or(differ("the systems", &|a, b| a.asked.overrides != b.asked.overrides))
-        .or(differ("the programs", &|a, b| {
+    describe_if_differs("the scenario contents", &|a, b| a.scenario.text() != b.scenario.text())
+        .or(describe_if_differs("the systems", &|a, b| a.asked.overrides != b.asked.overrides))
+        .or(describe_if_differs("the programs", &|a, b| {
             a.external_program().zip(b.external_program()).is_some_and(|(a, b)| a != b)
         }))
-        .or(differ("the options", &|a, b| options(a) != options(b)))
+        .or(describe_if_differs("the options", &|a, b| options_of(a) != options_of(b)))
         .or_else(|| {
             base.subjects
                 .iter()
                 .zip(&other.subjects)
-                .find_map(|(a, b)| exemptions_differ(a.scenario.exemptions(), b.scenario.exemptions()))
+                .find_map(|(a, b)| exemptions_mismatch(a.scenario.exemptions(), b.scenario.exemptions()))
         })
-        .or(differ("the limits", &|_, _| (base.named, base.timed) != (other.named, other.timed)))
-        .or(differ("the seeds", &|a, b| seeds(a) != seeds(b)))
+        .or(describe_if_differs("the limits", &|_, _| (base.named, base.timed) != (other.named, other.timed)))
+        .or(describe_if_differs("the seeds", &|a, b| seeds_of(a) != seeds_of(b)))
 }
 
-/// Compares the waivers and known failures of two reports. Their sources and reasons are ignored,
-/// because they do not affect runs.
-fn exemptions_differ(lhs: &Exemptions, rhs: &Exemptions) -> Option<String> {
-    let entries = |exemptions: &Exemptions| {
-        Vec::from_iter(exemptions.known_failures().iter().map(|known| (known.cause.clone(), known.recorded)))
+/// Describes how the waived properties or known failures of two reports differ, if they do. The source
+/// and reason of each exemption are ignored, because neither affects a run.
+fn exemptions_mismatch(lhs: &Exemptions, rhs: &Exemptions) -> Option<String> {
+    let known_failures_of = |exemptions: &Exemptions| {
+        Vec::from_iter(
+            exemptions.known_failures().iter().map(|failure| (failure.cause.clone(), failure.recorded)),
+        )
     };
-    if lhs.waived().ne(rhs.waived()) {
+    if lhs.waived_properties().ne(rhs.waived_properties()) {
         return Some("the waivers differ".to_owned());
     }
-    (entries(lhs) != entries(rhs)).then(|| "the known failures differ".to_owned())
+    (known_failures_of(lhs) != known_failures_of(rhs)).then(|| "the known failures differ".to_owned())
 }
 
-fn merge_into(base: &mut TestReport, mut other: TestReport) {
-    let Record { subjects, summaries, hung, shards, named: max_listed, timed, .. } = &mut base.record;
-    for (index, summary) in other.record.summaries.iter().enumerate() {
-        match timed {
-            true => summaries[index].wanted += summary.wanted,
-            false => summaries[index].skip_runs(other.skipped[index]),
+fn merge_into(merged: &mut TestReport, mut shard_report: TestReport) {
+    let Record {
+        subjects,
+        summaries,
+        hung: hung_runs,
+        shards,
+        named: max_listed_seeds,
+        timed: has_time_limit,
+        ..
+    } = &mut merged.record;
+    for (scenario_index, summary) in shard_report.record.summaries.iter().enumerate() {
+        match has_time_limit {
+            true => summaries[scenario_index].wanted += summary.wanted,
+            false => summaries[scenario_index].skip_runs(shard_report.skipped_runs[scenario_index]),
         }
-        summaries[index].merge(summary, *max_listed);
-        base.skipped[index] += other.skipped[index];
+        summaries[scenario_index].merge(summary, *max_listed_seeds);
+        merged.skipped_runs[scenario_index] += shard_report.skipped_runs[scenario_index];
     }
-    for (subject, incoming) in subjects.iter_mut().zip(other.record.subjects) {
-        if incoming.seeds.last() > subject.seeds.last() {
-            subject.seeds = incoming.seeds;
+    for (subject, shard_subject) in subjects.iter_mut().zip(shard_report.record.subjects) {
+        if shard_subject.seeds.last() > subject.seeds.last() {
+            subject.seeds = shard_subject.seeds;
         }
-        if incoming.asked.external_program().is_some() {
-            subject.asked = incoming.asked;
+        if shard_subject.asked.external_program().is_some() {
+            subject.asked = shard_subject.asked;
         }
     }
-    base.causes.merge(&other.causes);
-    base.regressions = Regressions::merge(base.regressions.take(), other.regressions);
-    hung.extend(other.record.hung);
-    shards.done.extend(other.record.shards.done);
-    if let (Some(lhs), Some(rhs)) = (&mut base.identity, other.identity) {
+    merged.causes.merge(&shard_report.causes);
+    merged.regressions = Regressions::merge(merged.regressions.take(), shard_report.regressions);
+    hung_runs.extend(shard_report.record.hung);
+    shards.done.extend(shard_report.record.shards.done);
+    if let (Some(lhs), Some(rhs)) = (&mut merged.identity, shard_report.identity) {
         lhs.merge(rhs);
     }
-    for saved in other.record.earlier {
-        let evidence = other.evidence.remove(&saved.capsule);
-        add_saved_failure(base, saved, evidence);
+    for saved_failure in shard_report.record.earlier {
+        let retry_details = shard_report.evidence.remove(&saved_failure.capsule);
+        add_saved_failure(merged, saved_failure, retry_details);
     }
 }
 
 /// Adds each failure group to the groups of its scenario.
-fn add_groups(by_scenario: &mut [FailureGroups], subjects: &[Subject], groups: Vec<FailureGroup>) {
+fn add_groups(groups_by_scenario: &mut [FailureGroups], subjects: &[Subject], groups: Vec<FailureGroup>) {
     for group in groups {
-        if let Some(index) = subjects.iter().position(|subject| subject.file == group.scenario) {
-            by_scenario[index].add(group);
+        if let Some(scenario_index) = subjects.iter().position(|subject| subject.file == group.scenario) {
+            groups_by_scenario[scenario_index].add(group);
         }
     }
 }
 
-/// Adds a saved failure without duplicating it. It counts as failing if it fails in any report.
-fn add_saved_failure(base: &mut TestReport, saved: RetriedFailure, evidence: Option<String>) {
-    let known = &mut base.record.earlier;
-    if saved.fate == RetryResult::Fails || known.iter().all(|existing| existing.capsule != saved.capsule) {
-        known.retain(|existing| existing.capsule != saved.capsule);
-        base.evidence.extend(evidence.map(|text| (saved.capsule.clone(), text)));
-        known.push(saved);
+/// Adds the retry result of a saved failure to the merged report, keeping one result per saved
+/// failure. If any shard reproduced the failure, that shard's result wins.
+fn add_saved_failure(merged: &mut TestReport, saved_failure: RetriedFailure, retry_details: Option<String>) {
+    let merged_failures = &mut merged.record.earlier;
+    if saved_failure.fate == RetryResult::Fails
+        || merged_failures.iter().all(|existing_failure| existing_failure.capsule != saved_failure.capsule)
+    {
+        merged_failures.retain(|existing_failure| existing_failure.capsule != saved_failure.capsule);
+        merged.evidence.extend(retry_details.map(|text| (saved_failure.capsule.clone(), text)));
+        merged_failures.push(saved_failure);
     }
 }

@@ -3,17 +3,17 @@
 use crate::sections::totals::Tally;
 use whitewater_check::property::Property;
 
-/// The overall result of a command. If several apply, the last variant among them takes precedence.
+/// The overall result of a test command. If several variants apply, the one declared last wins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Status {
     /// Every requested run that the system supports finished and passed.
     Passed,
-    /// There was no scenario, or the system supports none of them.
+    /// No scenario was given, or the system under test supports none of the scenarios.
     NothingRan,
     /// Nothing failed, but runs or shards are missing.
     Incomplete,
-    /// A cluster did not recover, an expectation was not met, or a check was undecided.
+    /// A cluster did not recover, a scenario expectation was not met, or a check reached no decision.
     Unmet,
     /// A property was violated, or the system panicked or hung.
     Violated,
@@ -24,24 +24,25 @@ pub enum Status {
 }
 
 impl Status {
-    /// The result of these scenarios alone. Whether an unfinished scenario is a problem depends on the shard, so only
-    /// [`TestReport::status`](crate::outcome::test_report::TestReport::status) decides that.
+    /// Returns the status that follows from the scenario counts. Never returns `Incomplete`: whether an
+    /// unfinished scenario is a problem depends on the shard, which only
+    /// [`TestReport::status`](crate::outcome::test_report::TestReport::status) knows.
     #[must_use]
-    pub fn of_scenarios(tally: &Tally) -> Self {
-        if tally.differing > 0 {
+    pub fn of_scenarios(scenario_counts: &Tally) -> Self {
+        if scenario_counts.differing > 0 {
             Self::Nondeterministic
-        } else if tally.violated > 0 {
+        } else if scenario_counts.violated > 0 {
             Self::Violated
-        } else if tally.unmet > 0 {
+        } else if scenario_counts.unmet > 0 {
             Self::Unmet
-        } else if tally.scenarios == tally.skipped {
+        } else if scenario_counts.scenarios == scenario_counts.skipped {
             Self::NothingRan
         } else {
             Self::Passed
         }
     }
 
-    /// The result of a run that fails because of this property.
+    /// Returns the status of a run that violated `property`.
     #[must_use]
     pub fn of_failure(property: Property) -> Self {
         if property == Property::Progress { Self::Unmet } else { Self::Violated }
@@ -60,7 +61,7 @@ impl Status {
         }
     }
 
-    /// The name in JSON and JUnit.
+    /// Returns the name of the status in JSON and JUnit output.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Passed => "passed",
@@ -73,7 +74,7 @@ impl Status {
         }
     }
 
-    /// The first word of the result line.
+    /// Returns the uppercase label that starts the final result line of the text output.
     pub(crate) fn label(self) -> &'static str {
         match self {
             Self::Passed => "PASSED",

@@ -12,22 +12,22 @@ pub use crate::compat::admin_requests::*;
 
 /// The outcome counts of a scenario's leadership transfers or membership changes.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub(crate) struct OutcomesJson {
+pub(crate) struct AdminOutcomesJson {
     asked: u64,
     done: u64,
     gave_up: u64,
     refused: u64,
 }
 
-impl OutcomesJson {
+impl AdminOutcomesJson {
     pub(crate) fn from_outcomes(outcomes: &AdminOutcomes) -> Option<Self> {
-        let AdminOutcomes { asked, done, gave_up, refused } = *outcomes;
-        (asked > 0).then_some(Self { asked, done, gave_up, refused })
+        let AdminOutcomes { asked: requested, done: completed, gave_up: aborted, refused } = *outcomes;
+        (requested > 0).then_some(Self { asked: requested, done: completed, gave_up: aborted, refused })
     }
 
     pub(crate) fn restore(self) -> AdminOutcomes {
-        let Self { asked, done, gave_up, refused } = self;
-        AdminOutcomes { asked, done, gave_up, refused }
+        let Self { asked: requested, done: completed, gave_up: aborted, refused } = self;
+        AdminOutcomes { asked: requested, done: completed, gave_up: aborted, refused }
     }
 }
 
@@ -42,17 +42,18 @@ pub fn admin_request_totals(summaries: &[Summary]) -> StyledText {
 }
 
 fn outcomes_line(label: &'static str, outcomes: &AdminOutcomes) -> StyledText {
-    let AdminOutcomes { asked, done, gave_up, refused } = *outcomes;
-    // A node that crashes reports no outcome.
-    let unanswered = asked.saturating_sub(done + gave_up + refused);
-    let counts = [(asked, "requested"), (done, "completed"), (gave_up, "aborted"), (refused, "rejected")];
-    let unanswered = Some((unanswered, "unanswered")).filter(|(count, _)| *count > 0);
-    match asked {
+    let AdminOutcomes { asked: requested, done: completed, gave_up: aborted, refused } = *outcomes;
+    // A request stays unanswered if the node that received it crashes before reporting an outcome.
+    let unanswered_count = requested.saturating_sub(completed + aborted + refused);
+    let counts =
+        [(requested, "requested"), (completed, "completed"), (aborted, "aborted"), (refused, "rejected")];
+    let unanswered_part = Some((unanswered_count, "unanswered")).filter(|(count, _)| *count > 0);
+    match requested {
         0 => StyledText::new(),
         _ => {
             let parts = counts
                 .into_iter()
-                .chain(unanswered)
+                .chain(unanswered_part)
                 .map(|(count, label)| format!("{} {label}", format_number(count)));
             labeled_list(label, parts)
         }
@@ -65,20 +66,26 @@ mod tests {
     use whitewater_campaign::seeds::SeedRange;
 
     #[test]
-    fn admin_request_totals_sum_summaries_and_omit_unused_kinds() {
+    fn transfer_and_membership_change_counts_are_summed_over_scenarios() {
         let summary_with = |requests| Summary { orders: requests, ..Summary::new(SeedRange::single(1)) };
         assert_eq!(admin_request_totals(&[summary_with(AdminCounts::default())]).to_string(), "");
         let outcomes = AdminOutcomes { asked: 1_000, done: 7, gave_up: 2, refused: 1 };
         let transfers = AdminCounts { transfers: outcomes, ..AdminCounts::default() };
-        let changes = AdminCounts { changes: outcomes, ..AdminCounts::default() };
-        let lines =
-            admin_request_totals(&[summary_with(transfers), summary_with(changes), summary_with(transfers)])
-                .to_string();
+        let membership_changes = AdminCounts { changes: outcomes, ..AdminCounts::default() };
+        let lines = admin_request_totals(&[
+            summary_with(transfers),
+            summary_with(membership_changes),
+            summary_with(transfers),
+        ])
+        .to_string();
         assert_eq!(
             lines,
             "Leadership transfers: 2,000 requested, 14 completed, 4 aborted, 2 rejected, 1,980 unanswered\n\
              Membership changes: 1,000 requested, 7 completed, 2 aborted, 1 rejected, 990 unanswered\n"
         );
-        assert_eq!(OutcomesJson::from_outcomes(&outcomes).map(OutcomesJson::restore), Some(outcomes));
+        assert_eq!(
+            AdminOutcomesJson::from_outcomes(&outcomes).map(AdminOutcomesJson::restore),
+            Some(outcomes)
+        );
     }
 }

@@ -1,89 +1,120 @@
-//! The checks that need input from the system under test: the feature that each belongs to, and what
-//! the system must report for it to run.
+//! Describes the checks that can run only if the system under test reports certain information:
+//! which Raft feature each check belongs to, and which information the check needs.
 
-use whitewater_check::internal::exercised::{Check, Exercised};
+use whitewater_check::internal::exercised::{ExercisedChecks, OptionalCheck};
 
 /// An optional Raft feature, such as PreVote, and the checks that test it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Feature {
+pub(crate) struct RaftFeature {
     pub(crate) name: &'static str,
-    /// The option that enables it. `None` for leadership transfer, which is requested by an action.
-    pub(crate) option: Option<&'static str>,
+    /// The system option that enables the feature. `None` for leadership transfer, which a scenario
+    /// action requests instead.
+    pub(crate) enabling_option: Option<&'static str>,
     /// The checks that must run for the feature to count as tested.
-    pub(crate) checks: &'static [Check],
-    /// Further checks, for which a correct system may have no input.
-    pub(crate) optional_checks: &'static [Check],
+    pub(crate) required_checks: &'static [OptionalCheck],
+    /// Checks that are not required to run, because a correct system may never produce their input.
+    pub(crate) optional_checks: &'static [OptionalCheck],
 }
 
-const fn feature(name: &'static str, option: &'static str, checks: &'static [Check]) -> Feature {
-    Feature { name, option: Some(option), checks, optional_checks: &[] }
+const fn feature_with_option(
+    name: &'static str,
+    option: &'static str,
+    checks: &'static [OptionalCheck],
+) -> RaftFeature {
+    RaftFeature { name, enabling_option: Some(option), required_checks: checks, optional_checks: &[] }
 }
 
-/// The features that have checks of their own.
-pub(crate) const FEATURES: [Feature; 8] = [
-    feature("snapshots", "snapshot_every", &[Check::Snapshots]),
-    feature("snapshot chunks", "snapshot_pieces", &[Check::SnapshotChunks]),
-    Feature {
-        optional_checks: &[Check::AcknowledgedChanges],
-        ..feature("membership changes", "members", &[Check::Configurations])
+/// The optional Raft features that have dedicated checks.
+pub(crate) const RAFT_FEATURES: [RaftFeature; 8] = [
+    feature_with_option("snapshots", "snapshot_every", &[OptionalCheck::Snapshots]),
+    feature_with_option("snapshot chunks", "snapshot_pieces", &[OptionalCheck::SnapshotChunks]),
+    RaftFeature {
+        optional_checks: &[OptionalCheck::AcknowledgedChanges],
+        ..feature_with_option("membership changes", "members", &[OptionalCheck::Configurations])
     },
-    feature("PreVote", "pre_vote", &[Check::PreVoteRequests, Check::PreVoteGrants]),
-    feature("CheckQuorum", "check_quorum", &[Check::StepDown, Check::LeaderStickiness]),
-    feature("ReadIndex", "read_index", &[Check::ReadConfirmation]),
-    Feature {
-        optional_checks: &[Check::LeaseExpiry],
-        ..feature("leases", "lease_reads", &[Check::LocalReads])
+    feature_with_option(
+        "PreVote",
+        "pre_vote",
+        &[OptionalCheck::PreVoteRequests, OptionalCheck::PreVoteGrants],
+    ),
+    feature_with_option(
+        "CheckQuorum",
+        "check_quorum",
+        &[OptionalCheck::StepDown, OptionalCheck::LeaderStickiness],
+    ),
+    feature_with_option("ReadIndex", "read_index", &[OptionalCheck::ReadConfirmation]),
+    RaftFeature {
+        optional_checks: &[OptionalCheck::LeaseExpiry],
+        ..feature_with_option("leases", "lease_reads", &[OptionalCheck::LocalReads])
     },
-    Feature { name: "leadership transfer", option: None, checks: &[Check::TimeoutNow], optional_checks: &[] },
+    RaftFeature {
+        name: "leadership transfer",
+        enabling_option: None,
+        required_checks: &[OptionalCheck::TimeoutNow],
+        optional_checks: &[],
+    },
 ];
 
-/// The checks that apply to every Raft.
-pub(crate) const BASIC_CHECKS: [Check; 4] =
-    [Check::Votes, Check::Acknowledgements, Check::SentCommitIndex, Check::MatchIndex];
+/// The checks that apply to every Raft implementation, whatever optional features it has.
+pub(crate) const CORE_RAFT_CHECKS: [OptionalCheck; 4] = [
+    OptionalCheck::Votes,
+    OptionalCheck::Acknowledgements,
+    OptionalCheck::SentCommitIndex,
+    OptionalCheck::MatchIndex,
+];
 
-/// What a check covers, and the input that it needs.
-fn description(check: Check) -> (&'static str, &'static str) {
+/// Returns two phrases: what `check` verifies, and what the system must report for it to run.
+fn subject_and_required_input(check: OptionalCheck) -> (&'static str, &'static str) {
     match check {
-        Check::Votes => ("granted votes", "messages of the kind `request_vote_reply`, with `granted`"),
-        Check::Acknowledgements => {
+        OptionalCheck::Votes => {
+            ("granted votes", "messages of the kind `request_vote_reply`, with `granted`")
+        }
+        OptionalCheck::Acknowledgements => {
             ("durability of acknowledged entries", "`acknowledged` in replies to AppendEntries")
         }
-        Check::SentCommitIndex => {
+        OptionalCheck::SentCommitIndex => {
             ("commit indexes in messages", "`commit_index` in messages of the kind `append_entries`")
         }
-        Check::MatchIndex => ("matchIndex and nextIndex", "the leader's `progress`"),
-        Check::PreVoteRequests => ("PreVote requests", "messages named PreVote"),
-        Check::PreVoteGrants => ("PreVote grants", "messages named PreVoteReply, with `granted`"),
-        Check::StepDown => ("CheckQuorum step-down", "`leads_unheard` in the leader's state"),
-        Check::LeaderStickiness => {
+        OptionalCheck::MatchIndex => ("matchIndex and nextIndex", "the leader's `progress`"),
+        OptionalCheck::PreVoteRequests => ("PreVote requests", "messages named PreVote"),
+        OptionalCheck::PreVoteGrants => ("PreVote grants", "messages named PreVoteReply, with `granted`"),
+        OptionalCheck::StepDown => ("CheckQuorum step-down", "`leads_unheard` in the leader's state"),
+        OptionalCheck::LeaderStickiness => {
             ("CheckQuorum votes", "`leads_unheard` in every node's state, and `granted` in votes")
         }
-        Check::TimeoutNow => {
+        OptionalCheck::TimeoutNow => {
             ("leadership transfer", "a message named TimeoutNow, and the leader's `progress`")
         }
-        Check::LocalReads => ("lease reads", "reads that are served with `answer`"),
-        Check::ReadConfirmation => {
+        OptionalCheck::LocalReads => ("lease reads", "reads that are served with `answer`"),
+        OptionalCheck::ReadConfirmation => {
             ("ReadIndex reads", "reads that are served with `answer`, in a run without leases")
         }
-        Check::LeaseExpiry => ("lease expiry", "`strict_lease`, if your leases follow thesis §6.4.1"),
-        Check::Configurations => ("membership changes", "configuration entries with their `members`"),
-        Check::AcknowledgedChanges => ("acknowledged membership changes", "the effect `members_changed`"),
-        Check::Snapshots => ("snapshots", "a snapshot that is written to disk"),
-        Check::SnapshotChunks => ("snapshot chunks", "the effect `store_chunk`"),
-        Check::Recovery | _ => ("recovery", "a run that reaches the end of the recovery check"),
+        OptionalCheck::LeaseExpiry => ("lease expiry", "`strict_lease`, if your leases follow thesis §6.4.1"),
+        OptionalCheck::Configurations => ("membership changes", "configuration entries with their `members`"),
+        OptionalCheck::AcknowledgedChanges => {
+            ("acknowledged membership changes", "the effect `members_changed`")
+        }
+        OptionalCheck::Snapshots => ("snapshots", "a snapshot that is written to disk"),
+        OptionalCheck::SnapshotChunks => ("snapshot chunks", "the effect `store_chunk`"),
+        OptionalCheck::Recovery | _ => ("recovery", "a run that reaches the end of the recovery check"),
     }
 }
 
-/// Says that a check never ran, and what it needs.
-pub(crate) fn not_run_message(check: Check) -> String {
-    let (subject, input) = description(check);
-    // Three properties read the same field of a vote.
-    let others = if check == Check::Votes { ", one_vote_a_term, persist_before_send" } else { "" };
-    format!("{subject} ({}{others}); this check needs {input}", check.property().name())
+/// Returns a message that says that `check` never ran, and names the input that it needs.
+pub(crate) fn check_not_run_message(check: OptionalCheck) -> String {
+    let (subject, required_input) = subject_and_required_input(check);
+    // Two more properties also depend on the `granted` field of vote replies, so name them too.
+    let other_properties =
+        if check == OptionalCheck::Votes { ", one_vote_a_term, persist_before_send" } else { "" };
+    format!("{subject} ({}{other_properties}); this check needs {required_input}", check.property().name())
 }
 
 /// Returns one sentence for each check that applies to every Raft but received no input.
 #[must_use]
-pub fn unexercised_basic_checks(exercised: Exercised) -> Vec<String> {
-    BASIC_CHECKS.into_iter().filter(|check| !exercised.contains(*check)).map(not_run_message).collect()
+pub fn unexercised_basic_checks(exercised_checks: ExercisedChecks) -> Vec<String> {
+    CORE_RAFT_CHECKS
+        .into_iter()
+        .filter(|check| !exercised_checks.contains(*check))
+        .map(check_not_run_message)
+        .collect()
 }

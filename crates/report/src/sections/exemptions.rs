@@ -1,16 +1,18 @@
-//! Waivers and known failures as text.
+//! Formats waivers (properties that are not checked) and known failures (accepted failures) as text.
 
 use crate::text::format::printable;
 use crate::text::styled::{Style, StyledText, Wrap};
 use whitewater_campaign::group::FailureGroup;
-use whitewater_check::exemptions::{Cause, Exemptions, Frequency, KnownFailure, Waiver};
-use whitewater_check::property::{Class, Property};
+use whitewater_check::exemptions::{Cause, Exemptions, FailureFrequency, KnownFailure, Waiver};
+use whitewater_check::property::{Property, PropertyClass};
 
-/// More known failures than this are only counted, so that they do not bury an explanation.
-const MAX_LISTED: usize = 3;
+/// The maximum number of known failures that are listed individually. Beyond it, only their count
+/// is printed, so that the list does not hide the explanation of a failure.
+const MAX_LISTED_KNOWN_FAILURES: usize = 3;
 
-/// The invariants on which correct Rafts are known to differ: "Designs that need a waiver" in variations.md.
-const DIFFER_BY_DESIGN: [Property; 9] = [
+/// The protocol invariants that some correct Raft implementations violate by design. See "Designs
+/// that need a waiver" in variations.md.
+const DESIGN_DEPENDENT_INVARIANTS: [Property; 9] = [
     Property::TermsGoUp,
     Property::PersistBeforeSend,
     Property::Monotonicity,
@@ -22,25 +24,32 @@ const DIFFER_BY_DESIGN: [Property; 9] = [
     Property::OnlyVotersLead,
 ];
 
-/// One sentence for each waiver that applies to a run, and the known failures.
+/// Returns one note for each waiver that applies to a run, followed by notes on the known failures.
 #[must_use]
 pub fn notes(exemptions: &Exemptions) -> Vec<String> {
-    let known = match exemptions.known_failures() {
-        few if few.len() <= MAX_LISTED => few.iter().map(|known| known_note(known, "ignored")).collect(),
-        many => vec![format!("{} known failures are ignored; see --no-known-failures", many.len())],
+    let known_failure_notes = match exemptions.known_failures() {
+        known_failures if known_failures.len() <= MAX_LISTED_KNOWN_FAILURES => {
+            known_failures.iter().map(|known| known_failure_note(known, "ignored")).collect()
+        }
+        known_failures => {
+            vec![format!("{} known failures are ignored; see --no-known-failures", known_failures.len())]
+        }
     };
-    exemptions.waivers().iter().map(waiver_note).chain(known).collect()
+    exemptions.waivers().iter().map(waiver_note).chain(known_failure_notes).collect()
 }
 
 pub(crate) fn waiver_note(Waiver { property, source, reason, .. }: &Waiver) -> String {
     let label = match property.class() {
-        Class::Early => "not checked".to_owned(),
-        Class::Outcome => format!("{} NOT CHECKED", property.class_label().to_uppercase()),
+        PropertyClass::Early => "not checked".to_owned(),
+        PropertyClass::Outcome => format!("{} NOT CHECKED", property.class_label().to_uppercase()),
     };
     format!("{label} (waived by {source}): {}{}", property.name(), reason_suffix(reason))
 }
 
-pub(crate) fn known_note(KnownFailure { cause, source, reason, .. }: &KnownFailure, status: &str) -> String {
+pub(crate) fn known_failure_note(
+    KnownFailure { cause, source, reason, .. }: &KnownFailure,
+    status: &str,
+) -> String {
     printable(&format!("known failure {status} (listed by {source}): {cause}{}", reason_suffix(reason)))
 }
 
@@ -48,19 +57,24 @@ fn reason_suffix(reason: &str) -> String {
     if reason.is_empty() { String::new() } else { format!("; reason: {}", printable(reason)) }
 }
 
-/// Suggests a `--waive` flag for `property` and for those of `others` that a correct Raft may violate
-/// by design. `None` if a violation of `property` is always a bug.
-pub(crate) fn waiver_hint(property: Property, others: impl IntoIterator<Item = Property>) -> Option<String> {
-    let is_suggested = |candidate: &Property| DIFFER_BY_DESIGN.contains(candidate);
-    let others = others.into_iter().filter(|other| *other != property).filter(is_suggested);
-    let names: Vec<&str> = [property].into_iter().chain(others).map(Property::name).collect();
+/// Suggests a `--waive` flag if a correct Raft may violate `property` by design. The flag also
+/// covers each property in `other_violated` for which the same is true. Returns `None` if a violation of
+/// `property` is always a bug.
+pub(crate) fn waiver_hint(
+    property: Property,
+    other_violated: impl IntoIterator<Item = Property>,
+) -> Option<String> {
+    let is_suggested = |candidate: &Property| DESIGN_DEPENDENT_INVARIANTS.contains(candidate);
+    let other_violated = other_violated.into_iter().filter(|other| *other != property).filter(is_suggested);
+    let names: Vec<&str> = [property].into_iter().chain(other_violated).map(Property::name).collect();
     is_suggested(&property).then(|| format!("If by design: --waive {}", names.join(",")))
 }
 
-/// The setting that accepts a stall, for a system that recovers slowly.
-pub(crate) const SLOW_HINT: &str = "If slow by design: raise settle_within in whitewater.toml, or with --set";
+/// The hint for a liveness failure: a system that recovers slowly by design needs a longer deadline.
+pub(crate) const SLOW_RECOVERY_HINT: &str =
+    "If slow by design: raise settle_within in whitewater.toml, or with --set";
 
-/// A hint as a line below a heading.
+/// Formats a hint as an indented, dimmed line. Empty if `hint` is `None`.
 pub(crate) fn hint_line(hint: Option<String>) -> StyledText {
     let mut output = StyledText::new();
     if let Some(hint) = hint {
@@ -70,24 +84,27 @@ pub(crate) fn hint_line(hint: Option<String>) -> StyledText {
 }
 
 /// Suggests a waiver or setting for a failure group that a correct Raft could produce by design.
-pub(crate) fn group_hint(group: &FailureGroup, others: impl IntoIterator<Item = Property>) -> Option<String> {
+pub(crate) fn failure_group_hint(
+    group: &FailureGroup,
+    other_violated: impl IntoIterator<Item = Property>,
+) -> Option<String> {
     let is_stall = group.property == Property::Progress && !group.is_unmet_expectation();
-    if is_stall { Some(SLOW_HINT.to_owned()) } else { waiver_hint(group.property, others) }
+    if is_stall { Some(SLOW_RECOVERY_HINT.to_owned()) } else { waiver_hint(group.property, other_violated) }
 }
 
-/// Formats the `[[known_failure]]` entry of the project file that accepts this cause.
-pub(crate) fn known_failure_entry(cause: &Cause, frequency: Option<Frequency>) -> StyledText {
-    let text = cause.text().replace('\\', "\\\\").replace('"', "\\\"");
-    let mut entry = format!(
+/// Formats a `[[known_failure]]` entry for `whitewater.toml` that accepts failures with `cause`.
+pub(crate) fn known_failure_toml(cause: &Cause, frequency: Option<FailureFrequency>) -> StyledText {
+    let escaped_cause = cause.text().replace('\\', "\\\\").replace('"', "\\\"");
+    let mut toml_text = format!(
         "[[known_failure]]\nproperty = \"{}\"\ncause = \"{}\"\nreason = \"not fixed yet\"",
         cause.property().name(),
-        printable(&text)
+        printable(&escaped_cause)
     );
-    entry.extend(
-        frequency.map(|Frequency { runs, budget, .. }| format!("\nruns = {runs}\nbudget = {budget}")),
+    toml_text.extend(
+        frequency.map(|FailureFrequency { runs, budget, .. }| format!("\nruns = {runs}\nbudget = {budget}")),
     );
     let mut output = StyledText::new();
-    entry
+    toml_text
         .lines()
         .for_each(|line| _ = output.plain("  ").add_with_wrap(Style::Dim, Wrap::Whole, line).end_line());
     output

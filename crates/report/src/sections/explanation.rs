@@ -1,11 +1,12 @@
-//! Shows the explanation of a failing run, as text and as JSON.
+//! Formats the explanation of a failing run (the events that led to the failure) as text and JSON.
 
 use crate::encoding::big_numbers::{DecimalString, Digest};
-use crate::encoding::tagged::{TaggedDocument, TaggedLine, document, json_line};
+use crate::encoding::tagged::{TaggedDocument, TaggedLine, json_document, json_line};
 use crate::sections::headline::{
-    UNMET_HEADING, fact_lines, fail_line, heading, replay_line, system_line, unmet_lines,
+    UNMET_EXPECTATION_HEADING, fail_line, property_heading, replay_line, system_line,
+    unmet_expectation_lines, violation_detail_lines,
 };
-use crate::sections::shrunk::{origin_of, required_faults_text};
+use crate::sections::shrunk::{required_faults_text, scenario_origin_line};
 use crate::subject::Subject;
 use crate::text::format::{format_number, pluralize, printable};
 use crate::text::styled::{Style, StyledText, Wrap};
@@ -19,28 +20,28 @@ use whitewater_sim::verdict::Verdict;
 #[doc(hidden)]
 pub use crate::compat::explanation::*;
 
-/// The value of `format` in this JSON.
-const FORMAT: &str = "whitewater/why";
+/// The value of the `format` field in the JSON output of `whitewater why`.
+const JSON_FORMAT_NAME: &str = "whitewater/why";
 
-/// The version of this format.
-const VERSION: u32 = 1;
+/// The value of the `version` field in the JSON output of `whitewater why`.
+const JSON_FORMAT_VERSION: u32 = 1;
 
-/// The default width of the table, used unless the terminal has a different width.
-const WIDTH: usize = 80;
+/// The width of the explanation table in columns, unless the terminal has a different width.
+const DEFAULT_TABLE_WIDTH: usize = 80;
 
-/// A run and its explanation.
+/// A simulation run together with the explanation of its failure.
 #[derive(Clone, Copy, Debug)]
 pub struct ExplainedRun<'a> {
-    /// The scenario or capsule.
+    /// The scenario or capsule (saved failing run) that was run.
     pub subject: &'a Subject,
-    /// The verdict on the run.
+    /// The result of the run, including any violations.
     pub verdict: &'a Verdict,
-    /// The explanation.
+    /// The explanation: the sequence of events that led to the failure.
     pub story: &'a Explanation,
 }
 
 #[derive(Serialize)]
-struct WhyJson {
+struct ExplanationJson {
     name: String,
     file: String,
     system: String,
@@ -49,7 +50,7 @@ struct WhyJson {
     digest: Digest,
     property: Option<&'static str>,
     facts: Vec<String>,
-    why: Vec<LineJson>,
+    why: Vec<ExplanationLineJson>,
     needs: Option<Vec<String>>,
     replay: String,
     exit: u8,
@@ -57,7 +58,7 @@ struct WhyJson {
 
 /// A line of an explanation, in JSON.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct LineJson {
+pub(crate) struct ExplanationLineJson {
     text: String,
     section: Option<String>,
     broken: bool,
@@ -71,9 +72,9 @@ impl ExplainedRun<'_> {
     #[must_use]
     pub fn render(&self) -> StyledText {
         let mut output = system_line(self.subject);
-        let origin = origin_of(&self.subject.scenario, self.verdict.seed, self.story);
-        output.append(explanation_with_origin(self.verdict, self.story, origin));
-        if is_passed(self.verdict) {
+        let origin_line = scenario_origin_line(&self.subject.scenario, self.verdict.seed, self.story);
+        output.append(explanation_with_origin(self.verdict, self.story, origin_line));
+        if run_passed(self.verdict) {
             return output;
         }
         output.append(replay_line(&self.subject.reproduce_command(self.verdict.seed)));
@@ -82,26 +83,31 @@ impl ExplainedRun<'_> {
 
     /// The explanation as one JSON document, with the exit code of the command.
     #[must_use]
-    pub fn document(&self, exit: u8) -> String {
-        document(&TaggedDocument { format: FORMAT, version: VERSION, rest: self.json_document(exit) })
+    pub fn document(&self, exit_code: u8) -> String {
+        json_document(&TaggedDocument {
+            format: JSON_FORMAT_NAME,
+            version: JSON_FORMAT_VERSION,
+            rest: self.json_document(exit_code),
+        })
     }
 
     /// The explanation as one line of JSON.
     #[must_use]
-    pub fn line(&self, exit: u8) -> String {
+    pub fn line(&self, exit_code: u8) -> String {
         json_line(&TaggedLine {
-            format: FORMAT,
-            version: VERSION,
+            format: JSON_FORMAT_NAME,
+            version: JSON_FORMAT_VERSION,
             line: "why",
-            rest: self.json_document(exit),
+            rest: self.json_document(exit_code),
         })
     }
 
-    fn json_document(&self, exit: u8) -> WhyJson {
+    fn json_document(&self, exit_code: u8) -> ExplanationJson {
         let violation = violation_to_explain(self.verdict);
-        let facts =
-            violation.into_iter().flat_map(|violation| violation.facts.iter().map(|fact| fact.text.clone()));
-        WhyJson {
+        let violation_details = violation
+            .into_iter()
+            .flat_map(|violation| violation.facts.iter().map(|detail| detail.text.clone()));
+        ExplanationJson {
             name: self.subject.name.clone(),
             file: self.subject.file.clone(),
             system: self.verdict.system.clone(),
@@ -109,11 +115,11 @@ impl ExplainedRun<'_> {
             seed: DecimalString(self.verdict.seed),
             digest: Digest(self.verdict.digest),
             property: violation.map(|violation| violation.property.name()),
-            facts: facts.collect(),
-            why: lines_json(self.story),
+            facts: violation_details.collect(),
+            why: explanation_lines_json(self.story),
             needs: self.story.needs.clone(),
             replay: self.subject.reproduce_command(self.verdict.seed),
-            exit,
+            exit: exit_code,
         }
     }
 }
@@ -123,11 +129,15 @@ pub(crate) fn explanation_text(verdict: &Verdict, explanation: &Explanation) -> 
     explanation_with_origin(verdict, explanation, StyledText::new())
 }
 
-/// Like [`explanation_text`], with the line `origin` above the table.
-fn explanation_with_origin(verdict: &Verdict, explanation: &Explanation, origin: StyledText) -> StyledText {
+/// Like [`explanation_text`], but prints `origin_line`, a line that names the seed, above the event table.
+fn explanation_with_origin(
+    verdict: &Verdict,
+    explanation: &Explanation,
+    origin_line: StyledText,
+) -> StyledText {
     let mut output = StyledText::new();
     let violation = violation_to_explain(verdict);
-    if is_passed(verdict) {
+    if run_passed(verdict) {
         let steps = pluralize(verdict.steps, "step");
         output.plain(format!("Seed {} passed: no violation in {steps}", verdict.seed)).end_line();
         return output;
@@ -135,12 +145,12 @@ fn explanation_with_origin(verdict: &Verdict, explanation: &Explanation, origin:
     match violation {
         Some(violation) => {
             output
-                .append(fail_line(&heading(violation.property), ""))
-                .append(fact_lines(violation, explanation));
+                .append(fail_line(&property_heading(violation.property), ""))
+                .append(violation_detail_lines(violation, explanation));
         }
-        None => _ = output.append(unmet_section(verdict)),
+        None => _ = output.append(unmet_expectations_section(verdict)),
     }
-    output.append(origin).append(explanation_table(explanation));
+    output.append(origin_line).append(explanation_table(explanation));
     if explanation.lines.is_empty() {
         output.plain("  no explanation: the trace does not show a cause").end_line();
     }
@@ -150,57 +160,66 @@ fn explanation_with_origin(verdict: &Verdict, explanation: &Explanation, origin:
     output
 }
 
-/// Lists the faults that are required for the violation. Empty if this was not tested.
+/// Lists the injected faults without which the violation does not occur. Empty if the explanation
+/// does not record which faults are required.
 pub(crate) fn required_faults(explanation: &Explanation, property: Property) -> StyledText {
     required_faults_text(explanation.needs.as_deref().unwrap_or_default(), property)
 }
 
-/// Returns the violation to explain. A stall counts as one only if the scenario expects it; otherwise
-/// it is reported as an unmet expectation.
+/// Returns the violation to explain. A stall (liveness failure) counts as a violation only if the
+/// scenario expects the stall. An unexpected stall is reported as an unmet expectation instead.
 fn violation_to_explain(verdict: &Verdict) -> Option<&Finding> {
-    let expected = || verdict.stalled.as_ref().filter(|_| verdict.unmet().next().is_none());
-    verdict.violations().next().or_else(expected)
+    let expected_stall = || verdict.stalled.as_ref().filter(|_| verdict.unmet().next().is_none());
+    verdict.violations().next().or_else(expected_stall)
 }
 
-/// Returns true if there is nothing to explain.
-fn is_passed(verdict: &Verdict) -> bool {
+/// Returns true if the run has no violation and met all its expectations.
+fn run_passed(verdict: &Verdict) -> bool {
     violation_to_explain(verdict).is_none() && verdict.unmet().next().is_none()
 }
 
-/// The expectations that were not met, one on each line.
-fn unmet_section(verdict: &Verdict) -> StyledText {
-    let title = verdict.stalled.as_ref().map_or(UNMET_HEADING.to_owned(), |stall| heading(stall.property));
+/// Formats a failure heading followed by one line for each unmet expectation.
+fn unmet_expectations_section(verdict: &Verdict) -> StyledText {
+    let title = verdict
+        .stalled
+        .as_ref()
+        .map_or(UNMET_EXPECTATION_HEADING.to_owned(), |stall| property_heading(stall.property));
     let mut output = fail_line(&title, "");
-    output.append(unmet_lines(verdict));
+    output.append(unmet_expectation_lines(verdict));
     output
 }
 
-/// The explanation as a table, indented by 2. Empty if it has no lines.
+/// Formats the explanation as a table of step, time, node and event, indented by two spaces. Empty
+/// if the explanation has no lines.
 pub(crate) fn explanation_table(explanation: &Explanation) -> StyledText {
     let mut output = StyledText::new();
-    let Some(last) = explanation.lines.last() else { return output };
+    let Some(last_line) = explanation.lines.last() else { return output };
     let step_width =
         explanation.lines.iter().map(|line| format_number(line.at.step).len()).fold("step".len(), usize::max);
-    let time_width = format_time(last.at.time, last.at.time).len().max("time".len());
+    let time_width = format_time(last_line.at.time, last_line.at.time).len().max("time".len());
     let format_columns = |step: &str, time: &str, node: &str| {
         format!("  {step:>step_width$}  {time:>time_width$}  {node:<4}  ")
     };
-    let heading = format_columns("step", "time", "node");
-    output.add(Style::Dim, format!("{heading}event")).end_line();
-    let mut latest = 1;
+    let header = format_columns("step", "time", "node");
+    output.add(Style::Dim, format!("{header}event")).end_line();
+    let mut latest_step = 1;
     for line in &explanation.lines {
-        // A fault is not a step. It carries the number of its node's last step, which may be much older.
-        let step =
-            if line.at.step >= latest || line.broken { format_number(line.at.step) } else { "-".to_owned() };
-        latest = latest.max(line.at.step);
-        let name = line.at.node.to_string();
-        let rest = line
+        // A fault has no step number of its own. It carries the number of the affected node's last step,
+        // which may be lower than that of earlier rows. Print `-` in that case.
+        let step = if line.at.step >= latest_step || line.broken {
+            format_number(line.at.step)
+        } else {
+            "-".to_owned()
+        };
+        latest_step = latest_step.max(line.at.step);
+        let node_name = line.at.node.to_string();
+        let text_after_node = line
             .text
-            .strip_prefix(&name)
+            .strip_prefix(&node_name)
             .and_then(|rest| rest.strip_prefix(' ').or(rest.strip_prefix("'s ")));
-        let (node, text) = rest.map_or(("-", line.text.as_str()), |rest| (&name, rest));
-        output.add(Style::Dim, format_columns(&step, &format_time(line.at.time, last.at.time), node));
-        output.append(event_column(line, text, heading.len())).end_line();
+        let (node, text) = text_after_node.map_or(("-", line.text.as_str()), |rest| (&node_name, rest));
+        output.add(Style::Dim, format_columns(&step, &format_time(line.at.time, last_line.at.time), node));
+        output.append(event_column(line, text, header.len())).end_line();
     }
     output
 }
@@ -209,15 +228,15 @@ pub(crate) fn explanation_table(explanation: &Explanation) -> StyledText {
 fn event_column(line: &Line, text: &str, indent: usize) -> StyledText {
     let mut output = StyledText::new();
     let mut column = indent;
-    let mut push_word = |gap: &str, style, flow, word: &str| {
+    let mut push_word = |separator: &str, style, wrap, word: &str| {
         let width = word.chars().count();
-        if column > indent && column + gap.len() + width > WIDTH {
+        if column > indent && column + separator.len() + width > DEFAULT_TABLE_WIDTH {
             output.add_with_wrap(Style::Plain, Wrap::Soft, format!("\n{:indent$}", ""));
             column = indent;
         }
-        let gap = if column > indent { gap } else { "" };
-        output.plain(gap).add_with_wrap(style, flow, word);
-        column += gap.len() + width;
+        let separator = if column > indent { separator } else { "" };
+        output.plain(separator).add_with_wrap(style, wrap, word);
+        column += separator.len() + width;
     };
     let style = if line.broken { Style::Strong } else { Style::Plain };
     split_words(&printable(text)).for_each(|word| push_word(" ", style, Wrap::Words, word));
@@ -227,28 +246,34 @@ fn event_column(line: &Line, text: &str, indent: usize) -> StyledText {
     output
 }
 
-/// Splits text at spaces, but keeps a short parenthesis such as `(term 2)` together.
+/// Splits text at spaces, but keeps a short parenthesized phrase such as `(term 2)` together.
 fn split_words(mut text: &str) -> impl Iterator<Item = &str> {
     std::iter::from_fn(move || {
-        let close = text.find(')').filter(|close| text.starts_with('(') && *close < WIDTH / 3).unwrap_or(0);
-        let (word, rest) = text.split_at(text[close..].find(' ').map_or(text.len(), |space| close + space));
+        let closing_paren = text
+            .find(')')
+            .filter(|closing_paren| text.starts_with('(') && *closing_paren < DEFAULT_TABLE_WIDTH / 3)
+            .unwrap_or(0);
+        let (word, rest) = text.split_at(
+            text[closing_paren..].find(' ').map_or(text.len(), |space_offset| closing_paren + space_offset),
+        );
         text = rest.trim_start();
         (!word.is_empty() || !text.is_empty()).then_some(word)
     })
 }
 
-/// A time in milliseconds, or in seconds if the `last` time in the table is a second or more.
-fn format_time(nanos: u64, last: u64) -> String {
+/// Formats a time for the table. The unit is milliseconds, or seconds if `last_nanos`, the time of the
+/// table's last row, is one second or more.
+fn format_time(nanos: u64, last_nanos: u64) -> String {
     let millis = nanos / 1_000_000;
-    match last < 1_000_000_000 {
+    match last_nanos < 1_000_000_000 {
         true => format!("{millis}ms"),
         false => format!("{}.{:03}s", millis / 1_000, millis % 1_000),
     }
 }
 
-/// The lines of an explanation, for JSON.
-pub(crate) fn lines_json(explanation: &Explanation) -> Vec<LineJson> {
-    let line = |line: &Line| LineJson {
+/// Converts the lines of an explanation to their JSON form.
+pub(crate) fn explanation_lines_json(explanation: &Explanation) -> Vec<ExplanationLineJson> {
+    let to_json = |line: &Line| ExplanationLineJson {
         text: line.text.clone(),
         section: Some(line.section.to_string()).filter(|section| !section.is_empty()),
         broken: line.broken,
@@ -256,15 +281,16 @@ pub(crate) fn lines_json(explanation: &Explanation) -> Vec<LineJson> {
         step: line.at.step,
         time_ns: line.at.time,
     };
-    explanation.lines.iter().map(line).collect()
+    explanation.lines.iter().map(to_json).collect()
 }
 
-/// Reads a line of an explanation from JSON. Returns `None` if its node is not valid.
-pub(crate) fn line_from_json(json: LineJson) -> Option<Line> {
-    let number: u8 = json.node.strip_prefix('n')?.parse().ok()?;
-    let at = At { time: json.time_ns, step: json.step, node: NodeId(number.checked_sub(1)?) };
+/// Converts an explanation line from its JSON form. Returns `None` if the node name is not of the
+/// form `n1`, `n2` and so on.
+pub(crate) fn explanation_line_from_json(json: ExplanationLineJson) -> Option<Line> {
+    let node_number: u8 = json.node.strip_prefix('n')?.parse().ok()?;
+    let position = At { time: json.time_ns, step: json.step, node: NodeId(node_number.checked_sub(1)?) };
     let section = json.section.unwrap_or_default().into();
-    Some(Line { at, text: json.text, section, broken: json.broken })
+    Some(Line { at: position, text: json.text, section, broken: json.broken })
 }
 
 #[cfg(test)]
@@ -272,17 +298,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn explanation_table_extracts_node_and_wraps_event_text() {
-        let line = |step, millis: u64, text: &str, breaks_rule| Line {
+    fn explanation_table_aligns_step_time_node_and_event_columns() {
+        let make_line = |step, millis: u64, text: &str, breaks_rule| Line {
             at: At { time: millis * 1_000_000, step, node: NodeId(0) },
             text: text.to_owned(),
             section: "§5.4.2".into(),
             broken: breaks_rule,
         };
         let rows = vec![
-            line(9, 28, "a partition isolates n2", false),
-            line(4, 30, "n1's disk is wiped", false),
-            line(1200, 1500, "n1 commits entry 2 (term 2) in term 4 by counting replicas (n1, n2)", true),
+            make_line(9, 28, "a partition isolates n2", false),
+            make_line(4, 30, "n1's disk is wiped", false),
+            make_line(
+                1200,
+                1500,
+                "n1 commits entry 2 (term 2) in term 4 by counting replicas (n1, n2)",
+                true,
+            ),
         ];
         let table = explanation_table(&Explanation { lines: rows, needs: None }).to_string();
         let expected = [

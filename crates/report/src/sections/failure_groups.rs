@@ -1,19 +1,20 @@
-//! The failures of a campaign as text: groups of failing runs, saved failures and hangs.
+//! Formats the failures of a campaign as text: groups of similar failing runs, failures saved by
+//! earlier campaigns, and hung runs.
 //!
-//! By default, each violated property has one heading, and only the worst failure is explained.
+//! By default, each violated property gets one heading, and only the most severe failure is explained.
 
-use crate::sections::exemptions::{group_hint, hint_line};
+use crate::sections::exemptions::{failure_group_hint, hint_line};
 use crate::sections::explanation::explanation_table;
 use crate::sections::failure::{ScenarioFailures, TraceMode};
 use crate::sections::headline::{
-    Severity, UNMET_HEADING, adds_information, detail, fail_line, group_facts, heading, replay_line,
-    short_heading, worst_last,
+    Severity, UNMET_EXPECTATION_HEADING, adds_information, detail_line, fail_line, failure_group_details,
+    join_by_severity, property_heading, replay_line, short_property_heading,
 };
-use crate::sections::scenario::{Verbosity, result};
+use crate::sections::scenario::{Verbosity, scenario_result};
 use crate::sections::scenario_line::Columns;
-use crate::sections::shrunk::{origin, summary_text};
+use crate::sections::shrunk::{seed_origin_line, summary_text};
 use crate::sections::totals::determinism_line;
-use crate::subject::{Subject, quoted};
+use crate::subject::{Subject, shell_quote};
 use crate::text::format::{format_number, pluralize};
 use crate::text::styled::{Style, StyledText, labeled_list};
 use std::cmp::Reverse;
@@ -29,29 +30,29 @@ pub use crate::compat::failure_groups::*;
 /// A failure saved by an earlier campaign, and the result of replaying it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RetriedFailure {
-    /// The file name of the capsule.
+    /// The file name of the capsule (saved failing run).
     pub capsule: String,
-    /// The path of the capsule.
+    /// The path of the capsule file that holds the saved failing run.
     pub path: String,
-    /// The property that it violated.
+    /// The property that the saved run violated.
     pub property: Property,
-    /// The result of the replay.
+    /// The result of replaying the saved failure.
     pub fate: RetryResult,
 }
 
 /// The result of replaying a saved failure.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RetryResult {
-    /// It still fails.
+    /// The saved failure still reproduces.
     Fails,
     /// The failure no longer reproduces.
     Fixed,
-    /// The system does not support the run, for the given reason.
+    /// The system under test cannot replay the saved run. The string gives the reason.
     Refused(String),
 }
 
 impl RetryResult {
-    /// The name of this result.
+    /// Returns the lowercase name of the variant: `fails`, `fixed` or `refused`.
     #[must_use]
     pub fn name(&self) -> &'static str {
         match self {
@@ -62,18 +63,19 @@ impl RetryResult {
     }
 }
 
-/// A run with a step that did not return.
+/// A run that hung: a call into the system under test never returned.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HungRun {
     /// The path of the scenario file.
     pub scenario: String,
-    /// The seed.
+    /// The seed of the hung run.
     pub seed: u64,
-    /// The path of a scenario file for this run alone, if it could be written.
+    /// The path of a scenario file that reproduces only the hung run. `None` if the file could not be
+    /// written.
     pub file: Option<String>,
 }
 
-/// The part of the report about one scenario.
+/// Formats the report section of one scenario: its result line, followed by its failures.
 #[must_use]
 pub fn scenario_section(
     subject: &Subject,
@@ -83,79 +85,99 @@ pub fn scenario_section(
     quiet: bool,
 ) -> StyledText {
     let verbosity = if quiet { Verbosity::Quiet } else { Verbosity::Normal };
-    let mut output = result(subject, summary, columns, TraceMode::Nothing, verbosity);
-    output.append(worst_last(failure_sections(&[(subject, summary)], groups, &[], &BTreeMap::new(), !quiet)));
+    let mut output = scenario_result(subject, summary, columns, TraceMode::Nothing, verbosity);
+    output.append(join_by_severity(failure_sections(
+        &[(subject, summary)],
+        groups,
+        &[],
+        &BTreeMap::new(),
+        !quiet,
+    )));
     output
 }
 
-/// The failures of these scenarios. With `verbose`, every group is explained.
+/// Formats the failures of the given scenarios. With `verbose`, every failure group is explained,
+/// not only the most severe one.
 pub(crate) fn failure_sections(
     results: &[(&Subject, &Summary)],
     groups: &[FailureGroup],
-    saved: &[RetriedFailure],
+    retried_failures: &[RetriedFailure],
     capsule_seeds: &BTreeMap<String, u64>,
     verbose: bool,
 ) -> Vec<(Severity, StyledText)> {
-    let (mut failures, mut candidates, shows_name) = (Vec::new(), Vec::new(), results.len() > 1);
+    let (mut failures, mut candidates, shows_scenario_name) = (Vec::new(), Vec::new(), results.len() > 1);
     for &(subject, summary) in results {
         let scenario_groups: Vec<&FailureGroup> =
             groups.iter().filter(|group| group.scenario == subject.file).collect();
-        let scenario = ScenarioFailures { subject, summary, shows_name };
+        let scenario = ScenarioFailures { subject, summary, shows_scenario_name };
         failures.extend(scenario.cross_run_failures().chain(ungrouped_failures(&scenario, &scenario_groups)));
         candidates.extend(scenario_groups.into_iter().map(|group| RepresentativeGroup {
             subject,
             group,
             capsule_seed: group.capsule.as_ref().and_then(|path| capsule_seeds.get(path)).copied(),
-            shows_name,
-            similar: Vec::new(),
-            also_violated: BTreeSet::new(),
+            shows_scenario_name,
+            similar_groups: Vec::new(),
+            violated_properties: BTreeSet::new(),
         }));
     }
-    candidates.sort_by_key(|example| {
-        (Reverse(example.severity()), example.group.story.lines.is_empty(), example.steps())
+    candidates.sort_by_key(|representative| {
+        (
+            Reverse(representative.severity()),
+            representative.group.story.lines.is_empty(),
+            representative.step_count(),
+        )
     });
-    let mut examples: Vec<RepresentativeGroup<'_>> = Vec::new();
-    for example in candidates {
-        match examples.iter_mut().find(|existing| !verbose && existing.represents(example.group)) {
-            Some(existing) => existing.similar.push(example.group),
-            None => examples.push(example),
+    let mut representatives: Vec<RepresentativeGroup<'_>> = Vec::new();
+    for representative in candidates {
+        match representatives
+            .iter_mut()
+            .find(|existing| !verbose && existing.represents(representative.group))
+        {
+            Some(existing) => existing.similar_groups.push(representative.group),
+            None => representatives.push(representative),
         }
     }
-    if let Some(worst) = examples.first_mut() {
-        let failed = results.iter().filter(|(_, summary)| summary.violated > 0);
-        worst.also_violated = failed.flat_map(|(_, summary)| summary.found.keys().copied()).collect();
+    if let Some(most_severe) = representatives.first_mut() {
+        let failed_scenarios = results.iter().filter(|(_, summary)| summary.violated > 0);
+        most_severe.violated_properties =
+            failed_scenarios.flat_map(|(_, summary)| summary.found.keys().copied()).collect();
     }
-    for (rank, example) in examples.iter().enumerate().rev() {
-        let is_brief = rank > 0 && !verbose && !example.group.is_unmet_expectation();
+    for (rank, representative) in representatives.iter().enumerate().rev() {
+        let is_brief = rank > 0 && !verbose && !representative.group.is_unmet_expectation();
         failures.push((
-            example.severity(),
-            if is_brief { example.summary_text() } else { example.full_text(saved, verbose) },
+            representative.severity(),
+            if is_brief {
+                representative.summary_text()
+            } else {
+                representative.full_text(retried_failures, verbose)
+            },
         ));
     }
     failures
 }
 
-/// Formats the failures that belong to no group, each with its lowest seed.
+/// Formats the failures that belong to no failure group. Each is shown with the lowest seed that
+/// reproduces it.
 fn ungrouped_failures(
     scenario: &ScenarioFailures<'_>,
     groups: &[&FailureGroup],
 ) -> Vec<(Severity, StyledText)> {
     let mut failures = Vec::new();
-    for (expectation, count) in scenario
-        .summary
-        .missed_by
-        .iter()
-        .filter(|(expectation, _)| !groups.iter().any(|group| group.covers(expectation)))
+    for (expectation, count) in
+        scenario.summary.missed_by.iter().filter(|(expectation, _)| {
+            !groups.iter().any(|group| group.reports_unmet_expectation(expectation))
+        })
     {
-        let mut output = fail_line(UNMET_HEADING, &scenario.scope(count.runs));
-        output.append(detail(format!("expected: {}", ExpectationResult::title_of(expectation))));
+        let mut output = fail_line(UNMET_EXPECTATION_HEADING, &scenario.heading_suffix(count.runs));
+        output.append(detail_line(format!("expected: {}", ExpectationResult::title_for_key(expectation))));
         output.append(replay_line(&scenario.subject.rerun_command(count.seed, "")));
         failures.push((Severity::Expectation, output));
     }
-    // A violation has no group if its rerun, which writes the capsule, was interrupted or passed.
+    // A failing seed is run a second time to save it as a capsule, which creates its failure group.
+    // If that second run was interrupted or passed, the violation has no group.
     if scenario.summary.violated > 0 && groups.iter().all(|group| group.property == Property::Progress) {
         for (property, count) in &scenario.summary.found {
-            let mut output = fail_line(&heading(*property), &scenario.scope(count.runs));
+            let mut output = fail_line(&property_heading(*property), &scenario.heading_suffix(count.runs));
             output.append(replay_line(&scenario.subject.rerun_command(count.seed, "")));
             failures.push((Severity::from_property(*property), output));
         }
@@ -163,24 +185,27 @@ fn ungrouped_failures(
     failures
 }
 
-/// The seeds that failed, and how many more there are.
+/// Lists the recorded failing seeds, followed by the number of failing seeds that were not recorded.
 pub(crate) fn failing_seeds(summary: &Summary) -> StyledText {
-    let omitted = (summary.violated + summary.unmet).saturating_sub(summary.failing.len() as u64);
-    let omitted = (omitted > 0).then(|| format!("and {} more (see --keep-going)", format_number(omitted)));
-    labeled_list("     failing seeds: ", summary.failing.iter().map(u64::to_string).chain(omitted))
+    let omitted_count = (summary.violated + summary.unmet).saturating_sub(summary.failing.len() as u64);
+    let omitted_note =
+        (omitted_count > 0).then(|| format!("and {} more (see --keep-going)", format_number(omitted_count)));
+    labeled_list("     failing seeds: ", summary.failing.iter().map(u64::to_string).chain(omitted_note))
 }
 
-/// A failure group that is displayed on behalf of the larger groups with the same heading.
+/// The failure group that is printed to represent all groups with the same property, system and
+/// planted bug. Groups with an explanation and fewer steps are preferred.
 struct RepresentativeGroup<'a> {
     subject: &'a Subject,
     group: &'a FailureGroup,
-    /// The seed that found the failure in the group's capsule, if that is known.
+    /// The seed that originally produced the group's capsule (saved failing run), if known.
     capsule_seed: Option<u64>,
-    similar: Vec<&'a FailureGroup>,
-    /// For the worst failure, every violated property, so that one suggested waiver covers them all.
-    also_violated: BTreeSet<Property>,
-    /// Whether the heading names the scenario.
-    shows_name: bool,
+    similar_groups: Vec<&'a FailureGroup>,
+    /// Every property that any run violated, so that one suggested `--waive` flag can cover them all.
+    /// Set only for the most severe failure.
+    violated_properties: BTreeSet<Property>,
+    /// Whether the failure heading includes the scenario's name.
+    shows_scenario_name: bool,
 }
 
 impl RepresentativeGroup<'_> {
@@ -192,8 +217,8 @@ impl RepresentativeGroup<'_> {
         }
     }
 
-    fn steps(&self) -> u32 {
-        self.group.shrunk.as_ref().map_or(self.group.step, |shrunk| shrunk.to.steps)
+    fn step_count(&self) -> u32 {
+        self.group.shrunk.as_ref().map_or(self.group.step, |shrink_summary| shrink_summary.to.steps)
     }
 
     fn represents(&self, other: &FailureGroup) -> bool {
@@ -203,24 +228,25 @@ impl RepresentativeGroup<'_> {
             && !other.is_unmet_expectation()
     }
 
-    fn scope(&self) -> String {
-        let groups = || self.similar.iter().chain([&self.group]);
+    fn heading_suffix(&self) -> String {
+        let groups = || self.similar_groups.iter().chain([&self.group]);
         let runs = pluralize(groups().map(|group| u128::from(group.runs)).sum::<u128>(), "run");
         match groups().map(|group| &group.scenario).collect::<BTreeSet<_>>().len() {
-            _ if !self.shows_name => runs,
+            _ if !self.shows_scenario_name => runs,
             1 => format!("{runs} of {}", self.subject.name),
-            scenarios => format!("{runs} of {scenarios} scenarios"),
+            scenario_count => format!("{runs} of {scenario_count} scenarios"),
         }
     }
 
-    /// Formats the command that opens the capsule with `subcommand` or, without a capsule, reruns the
-    /// seed.
+    /// Formats any hints, then the command that reproduces the failure. The command runs `subcommand` on
+    /// the group's capsule (saved failing run), or reruns the seed if the group has no capsule.
     fn command_lines(&self, subcommand: &str) -> StyledText {
-        let capsule_command =
-            |capsule: &String| format!("{} {subcommand} {}", self.subject.asked.program, quoted(capsule));
+        let capsule_command = |capsule_path: &String| {
+            format!("{} {subcommand} {}", self.subject.asked.program, shell_quote(capsule_path))
+        };
         let mut output = StyledText::new();
-        if !self.similar.is_empty() {
-            let count = pluralize(self.similar.len() as u64, "more variant");
+        if !self.similar_groups.is_empty() {
+            let count = pluralize(self.similar_groups.len() as u64, "more variant");
             output.add(Style::Dim, format!("  ({count} of this failure: see -v)")).end_line();
         }
         let command = self
@@ -228,53 +254,66 @@ impl RepresentativeGroup<'_> {
             .capsule
             .as_ref()
             .map_or_else(|| self.subject.rerun_command(self.group.seed, ""), capsule_command);
-        output.append(hint_line(group_hint(self.group, self.also_violated.iter().copied())));
+        output.append(hint_line(failure_group_hint(self.group, self.violated_properties.iter().copied())));
         output.append(replay_line(&command));
         output
     }
 
     fn summary_text(&self) -> StyledText {
-        let mut output = fail_line(&short_heading(self.group.property), &self.scope());
+        let mut output = fail_line(&short_property_heading(self.group.property), &self.heading_suffix());
         output.append(self.command_lines("why"));
         output
     }
 
-    fn full_text(&self, saved: &[RetriedFailure], verbose: bool) -> StyledText {
-        let FailureGroup { property, trail, seed, capsule, shrunk, story: explanation, .. } = self.group;
+    fn full_text(&self, retried_failures: &[RetriedFailure], verbose: bool) -> StyledText {
+        let FailureGroup {
+            property,
+            trail: causal_trail,
+            seed,
+            capsule: capsule_path,
+            shrunk: shrink_summary,
+            story: explanation,
+            ..
+        } = self.group;
         let is_violation = !self.group.is_unmet_expectation();
-        let title = if is_violation { heading(*property) } else { UNMET_HEADING.to_owned() };
-        let mut output = fail_line(&title, &self.scope());
-        let facts = group_facts(self.group)
+        let title =
+            if is_violation { property_heading(*property) } else { UNMET_EXPECTATION_HEADING.to_owned() };
+        let mut output = fail_line(&title, &self.heading_suffix());
+        let details = failure_group_details(self.group)
             .into_iter()
-            .filter(|fact| verbose || adds_information(explanation, *property, fact));
-        facts.for_each(|fact| _ = output.append(detail(fact)));
-        // A smaller capsule from an earlier campaign may have replaced this run.
-        let is_saved = saved
-            .iter()
-            .any(|failure| failure.fate == RetryResult::Fails && Some(&failure.path) == capsule.as_ref());
-        let other_seed = self.capsule_seed.filter(|other| other != seed);
+            .filter(|detail_text| verbose || adds_information(explanation, *property, detail_text));
+        details.for_each(|detail_text| _ = output.append(detail_line(detail_text)));
+        // The explanation may describe a different run: if an earlier campaign saved a shorter run with
+        // the same failure, that capsule was kept instead of this group's run.
+        let is_saved = retried_failures.iter().any(|failure| {
+            failure.fate == RetryResult::Fails && Some(&failure.path) == capsule_path.as_ref()
+        });
+        let other_seed = self.capsule_seed.filter(|found_seed| found_seed != seed);
         output.append(
-            match shrunk.as_ref().map(|shrunk| (shrunk.from.steps.into(), shrunk.to.steps.into())) {
+            match shrink_summary.as_ref().map(|summary| (summary.from.steps.into(), summary.to.steps.into()))
+            {
                 None if (is_saved || other_seed.is_some()) && !explanation.lines.is_empty() => {
-                    let origin = match (self.capsule_seed, other_seed) {
-                        (_, Some(other)) => format!("Seed {other}, saved earlier, fails like seed {seed}. "),
+                    let seed_prefix = match (self.capsule_seed, other_seed) {
+                        (_, Some(saved_seed)) => {
+                            format!("Seed {saved_seed}, saved earlier, fails like seed {seed}. ")
+                        }
                         (Some(_), None) => format!("Seed {seed}. "),
                         (None, None) => String::new(),
                     };
-                    detail(format!("{origin}Steps of the saved capsule:"))
+                    detail_line(format!("{seed_prefix}Steps of the saved capsule:"))
                 }
                 None if explanation.lines.is_empty() => {
-                    detail(format!("Seed {seed}. Failed at step {}.", format_number(self.group.step)))
+                    detail_line(format!("Seed {seed}. Failed at step {}.", format_number(self.group.step)))
                 }
-                steps => origin(*seed, steps, explanation),
+                step_counts => seed_origin_line(*seed, step_counts, explanation),
             },
         );
         output.append(explanation_table(explanation));
         if verbose && is_violation {
-            shrunk.iter().for_each(|shrunk| _ = output.append(summary_text(shrunk, *property)));
+            shrink_summary.iter().for_each(|summary| _ = output.append(summary_text(summary, *property)));
             output.append(labeled_list(
                 "  Causal trail, latest first: ",
-                trail.iter().map(|event| (*event).to_owned()),
+                causal_trail.iter().map(|event| (*event).to_owned()),
             ));
         }
         output.append(self.command_lines("replay"));
@@ -284,53 +323,53 @@ impl RepresentativeGroup<'_> {
 
 /// Formats the results of replaying saved failures.
 #[must_use]
-pub fn retried_failures(program: &str, retried_failures: &[RetriedFailure]) -> StyledText {
-    saved_failures(program, retried_failures, &BTreeMap::new())
+pub fn retried_failures(program: &str, failures: &[RetriedFailure]) -> StyledText {
+    saved_failures(program, failures, &BTreeMap::new())
 }
 
-/// Formats the results of replaying saved failures, with the `evidence` for each, keyed by capsule
-/// file name.
+/// Formats the results of replaying saved failures. `descriptions` maps a saved failure's file name to
+/// a description of its replay, which replaces the default text.
 #[must_use]
 pub fn saved_failures(
     program: &str,
-    retried: &[RetriedFailure],
-    evidence: &BTreeMap<String, String>,
+    failures: &[RetriedFailure],
+    descriptions: &BTreeMap<String, String>,
 ) -> StyledText {
     let mut output = StyledText::new();
-    for RetriedFailure { capsule, path, fate, .. } in retried {
-        let (style, label, result) = match fate {
+    for RetriedFailure { capsule: file_name, path, fate: retry_result, .. } in failures {
+        let (style, label, default_description) = match retry_result {
             RetryResult::Fails => (Style::Bad, "FAIL", "still reproduces"),
             RetryResult::Fixed => (Style::Good, "PASS", "no longer reproduces"),
             RetryResult::Refused(reason) => (Style::Notice, "SKIP", reason.as_str()),
         };
-        let result = evidence.get(capsule).map_or(result, String::as_str);
-        output.add(style, label).plain(format!(" saved failure {capsule}: {result}")).end_line();
-        if *fate == RetryResult::Fails {
-            output.append(replay_line(&format!("{program} replay {}", quoted(path))));
+        let description = descriptions.get(file_name).map_or(default_description, String::as_str);
+        output.add(style, label).plain(format!(" saved failure {file_name}: {description}")).end_line();
+        if *retry_result == RetryResult::Fails {
+            output.append(replay_line(&format!("{program} replay {}", shell_quote(path))));
         }
     }
     output
 }
 
-/// The runs with a step that did not return.
+/// Formats a failure for each hung run, with the command that reproduces the hang.
 #[must_use]
-pub fn hung(program: &str, hung: &[HungRun]) -> StyledText {
+pub fn hung_run_sections(program: &str, hung_runs: &[HungRun]) -> StyledText {
     let mut output = StyledText::new();
-    for HungRun { scenario, seed, file } in hung {
+    for HungRun { scenario, seed, file } in hung_runs {
         output.append(fail_line("system hung", &format!("seed {seed} of {scenario}: a step did not return")));
-        let seed = format!(" --seed {seed}");
-        let args = file.as_ref().map_or((scenario, seed.as_str()), |file| (file, ""));
-        output.append(replay_line(&format!("{program} run {}{}", quoted(args.0), args.1)));
+        let seed_flag = format!(" --seed {seed}");
+        let args = file.as_ref().map_or((scenario, seed_flag.as_str()), |file| (file, ""));
+        output.append(replay_line(&format!("{program} run {}{}", shell_quote(args.0), args.1)));
     }
     output
 }
 
-/// The result of the determinism check on a sample of the runs.
+/// Formats the result of the determinism check, which repeats a sample of the runs and compares them.
 #[must_use]
 pub fn determinism_summary<'a>(summaries: impl IntoIterator<Item = &'a Summary>) -> StyledText {
-    let count = |(runs, differing): (u64, u64), summary: &Summary| {
-        (runs + summary.repeated, differing + summary.differing)
+    let add_counts = |(runs, diverged): (u64, u64), summary: &Summary| {
+        (runs + summary.repeated, diverged + summary.differing)
     };
-    let (runs, differing) = summaries.into_iter().fold((0, 0), count);
-    determinism_line(runs, differing)
+    let (repeated_runs, diverged_runs) = summaries.into_iter().fold((0, 0), add_counts);
+    determinism_line(repeated_runs, diverged_runs)
 }

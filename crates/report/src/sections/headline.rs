@@ -1,4 +1,5 @@
-//! The lines that every failure has: the heading, the facts, and the command that reproduces it.
+//! Formats the lines that every failure report has: the heading, the details of the violation, and
+//! the command that reproduces the failure.
 
 use crate::subject::Subject;
 use crate::text::format::{format_number, printable};
@@ -6,13 +7,13 @@ use crate::text::styled::{Style, StyledText, Wrap};
 use whitewater_campaign::group::FailureGroup;
 use whitewater_campaign::why::Explanation;
 use whitewater_check::finding::Finding;
-use whitewater_check::property::{Class, Property};
+use whitewater_check::property::{Property, PropertyClass};
 use whitewater_scenario::scenario::capsule::RecordedFailure;
 use whitewater_sim::internal::{ExpectationKind, HasExpectationKind};
 use whitewater_sim::verdict::{ExpectationResult, Verdict};
 
 /// The heading of an unmet expectation.
-pub(crate) const UNMET_HEADING: &str = "expectation not met";
+pub(crate) const UNMET_EXPECTATION_HEADING: &str = "expectation not met";
 
 /// The severity of a failure, in ascending order. The order is consistent with the exit codes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -30,117 +31,127 @@ impl Severity {
         match (property, property.class()) {
             (Property::Progress, _) => Self::Liveness,
             (Property::Panicked, _) => Self::Panic,
-            (_, Class::Early) => Self::Invariant,
-            (_, Class::Outcome) => Self::Safety,
+            (_, PropertyClass::Early) => Self::Invariant,
+            (_, PropertyClass::Outcome) => Self::Safety,
         }
     }
 }
 
-/// Formats a failure heading with the property's identifier and its section of the paper.
-pub(crate) fn heading(property: Property) -> String {
-    match property.section() {
-        "" => short_heading(property),
-        section => format!("{} ({}, {section})", property.heading(), property.name()),
+/// Formats a failure heading with the property's identifier and the section of the Raft paper that
+/// states the property.
+pub(crate) fn property_heading(property: Property) -> String {
+    match property.paper_section() {
+        "" => short_property_heading(property),
+        section => format!("{} ({}, {section})", property.violation_heading(), property.name()),
     }
 }
 
 /// Formats a failure heading with the property's identifier.
-pub(crate) fn short_heading(property: Property) -> String {
-    format!("{} ({})", property.heading(), property.name())
+pub(crate) fn short_property_heading(property: Property) -> String {
+    format!("{} ({})", property.violation_heading(), property.name())
 }
 
-/// The first line of a failure. `scope` says how often or where it happened, and may be empty.
-pub(crate) fn fail_line(heading: &str, scope: &str) -> StyledText {
+/// Formats the first line of a failure: `FAIL` and the heading. `suffix`, which may be empty, says
+/// how often or in which scenario the failure occurred.
+pub(crate) fn fail_line(heading: &str, suffix: &str) -> StyledText {
     let mut output = StyledText::new();
     output.add(Style::Bad, "FAIL ").add(Style::Strong, heading);
-    if !scope.is_empty() {
-        output.plain(format!(", {scope}"));
+    if !suffix.is_empty() {
+        output.plain(format!(", {suffix}"));
     }
     output.end_line();
     output
 }
 
-/// An indented line below a heading.
-pub(crate) fn detail(text: impl AsRef<str>) -> StyledText {
+/// Formats `text` as one line, indented by two spaces to go below a failure heading.
+pub(crate) fn detail_line(text: impl AsRef<str>) -> StyledText {
     let mut output = StyledText::new();
     output.plain(format!("  {}", text.as_ref())).end_line();
     output
 }
 
-/// The line that names the system of a single run.
+/// Formats the `System: ...` line, which names the system under test.
 pub(crate) fn system_line(subject: &Subject) -> StyledText {
     let mut output = StyledText::new();
     output.add(Style::Dim, "System: ").plain(subject.tested_system().to_string()).end_line();
     output
 }
 
-/// Returns true if `fact` says something that the explanation does not. An explanation that blames a
-/// step already ends with the violating events, but stalls, panics, failed audits and
-/// non-linearizable histories are not events, so their facts are kept.
-pub(crate) fn adds_information(explanation: &Explanation, property: Property, fact: &str) -> bool {
-    let is_verdict = matches!(
+/// Returns true if `detail_text`, one detail of a violation, should be printed beside the explanation.
+///
+/// An explanation that identifies a rule-breaking step already lists the violating events, so the
+/// details would repeat it. Stalls, panics, failed audits and non-linearizable histories have no
+/// such events, so their details are printed unless the explanation contains the same text.
+pub(crate) fn adds_information(explanation: &Explanation, property: Property, detail_text: &str) -> bool {
+    let is_eventless_failure = matches!(
         property,
         Property::Progress | Property::Panicked | Property::Linearizability | Property::Audit
     );
-    let blames = explanation.lines.iter().any(|line| line.broken);
-    (is_verdict || !blames) && !explanation.lines.iter().any(|line| line.text.contains(fact))
+    let has_blamed_step = explanation.lines.iter().any(|line| line.broken);
+    (is_eventless_failure || !has_blamed_step)
+        && !explanation.lines.iter().any(|line| line.text.contains(detail_text))
 }
 
-/// The facts of a violation that the explanation does not state.
-pub(crate) fn fact_lines(violation: &Finding, explanation: &Explanation) -> StyledText {
+/// Formats the details of a violation in time order, omitting those that the explanation covers.
+pub(crate) fn violation_detail_lines(violation: &Finding, explanation: &Explanation) -> StyledText {
     let mut output = StyledText::new();
-    let mut facts: Vec<_> = violation.facts.iter().collect();
-    facts.sort_by_key(|fact| fact.at.time);
-    let mut latest = 0;
-    for fact in facts.into_iter().filter(|fact| adds_information(explanation, violation.property, &fact.text))
+    let mut details: Vec<_> = violation.facts.iter().collect();
+    details.sort_by_key(|detail| detail.at.time);
+    let mut latest_step = 0;
+    for detail in
+        details.into_iter().filter(|detail| adds_information(explanation, violation.property, &detail.text))
     {
-        output.plain(format!("  {}", fact.text));
-        // A fault carries the number of its node's last step, which may precede the other fact.
-        let location = match fact.at.step < latest {
-            true => format!(" (at {})", whitewater_scenario::text::format_duration(fact.at.time)),
-            false => format!(" (step {})", format_number(fact.at.step)),
+        output.plain(format!("  {}", detail.text));
+        // A fault carries the step number of the affected node's last step, which may be lower than that
+        // of the previous line. Print the time instead, so that step numbers never go backwards.
+        let location = match detail.at.step < latest_step {
+            true => format!(" (at {})", whitewater_scenario::text::format_duration(detail.at.time)),
+            false => format!(" (step {})", format_number(detail.at.step)),
         };
-        latest = latest.max(fact.at.step);
+        latest_step = latest_step.max(detail.at.step);
         output.add(Style::Dim, location).end_line();
     }
     output
 }
 
-/// Lists the unmet expectations of a run. A stall is listed alone, because it causes the others.
-pub(crate) fn unmet_lines(verdict: &Verdict) -> StyledText {
-    let stalled = verdict.unmet().any(|unmet| unmet.kind() == ExpectationKind::Recovery);
+/// Lists the unmet expectations of a run. If the cluster failed to recover, only that expectation
+/// is listed, because the stall also causes the other expectations to fail.
+pub(crate) fn unmet_expectation_lines(verdict: &Verdict) -> StyledText {
+    let has_stalled = verdict.unmet().any(|result| result.kind() == ExpectationKind::Recovery);
     let mut output = StyledText::new();
-    for unmet in verdict.unmet().filter(|unmet| !stalled || unmet.kind() == ExpectationKind::Recovery) {
-        output.append(detail(printable(&unmet.sentence())));
+    for result in verdict.unmet().filter(|result| !has_stalled || result.kind() == ExpectationKind::Recovery)
+    {
+        output.append(detail_line(printable(&result.sentence())));
     }
     output
 }
 
-/// The facts of a group as sentences. Those of an unmet expectation are stored as a key and a value.
-pub(crate) fn group_facts(group: &FailureGroup) -> Vec<String> {
-    let sentence = |fact: &str| {
-        let (expectation, measured) =
-            fact.strip_prefix(RecordedFailure::EXPECTATION_PREFIX)?.split_once(", measured ")?;
-        let unmet = ExpectationResult {
+/// Returns the details of a failure group as sentences. An unmet expectation is stored as its name
+/// and measured value, so it is converted to a sentence here.
+pub(crate) fn failure_group_details(group: &FailureGroup) -> Vec<String> {
+    let as_unmet_expectation = |detail: &str| {
+        let (expectation, measured_value) =
+            detail.strip_prefix(RecordedFailure::EXPECTATION_PREFIX)?.split_once(", measured ")?;
+        let unmet_result = ExpectationResult {
             what: expectation.into(),
-            measured: measured.into(),
+            measured: measured_value.into(),
             held: false,
             over_seeds: false,
         };
-        group.is_unmet_expectation().then(|| unmet.sentence())
+        group.is_unmet_expectation().then(|| unmet_result.sentence())
     };
-    group.facts.iter().map(|fact| sentence(fact).unwrap_or_else(|| fact.clone())).collect()
+    group.facts.iter().map(|detail| as_unmet_expectation(detail).unwrap_or_else(|| detail.clone())).collect()
 }
 
-/// The command that reproduces a failure.
+/// Formats the command that reproduces a failure as an indented line that is never wrapped.
 pub(crate) fn replay_line(command: &str) -> StyledText {
     let mut output = StyledText::new();
     output.plain("  ").add_with_wrap(Style::Strong, Wrap::Whole, command).end_line();
     output
 }
 
-/// Failures with the worst last, each followed by an empty line.
-pub(crate) fn worst_last(mut failures: Vec<(Severity, StyledText)>) -> StyledText {
+/// Joins failure sections in ascending order of severity, with an empty line after each.
+pub(crate) fn join_by_severity(mut failures: Vec<(Severity, StyledText)>) -> StyledText {
     failures.sort_by_key(|(severity, _)| *severity);
     let mut output = StyledText::new();
     if !failures.is_empty() {

@@ -1,4 +1,5 @@
-//! Formats measurements: one line of text per measure, and summary statistics for JSON.
+//! Formats performance metrics (measures), such as commit latency: one line of text for each metric,
+//! and summary statistics for JSON.
 
 use crate::text::format::pluralize;
 use crate::text::styled::{Style, StyledText};
@@ -7,7 +8,7 @@ use std::collections::BTreeMap;
 use whitewater_scenario::measure::{Histogram, Measure, Unit};
 use whitewater_sim::expectations::format_measure;
 
-/// The summary statistics of a measure, with its name and unit.
+/// The summary statistics of one metric, such as commit latency, with the metric's name and unit.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct MeasureStats {
     pub(crate) measure: String,
@@ -17,8 +18,9 @@ pub(crate) struct MeasureStats {
     pub(crate) numbers: HistogramStats,
 }
 
-/// The summary statistics of a histogram. If it is empty, all except `count` are `null`. Only the min
-/// and max are deserialized, because the others follow from the buckets.
+/// The summary statistics of a histogram. For an empty histogram, every field except `count` is
+/// `null`. Only the minimum and maximum are deserialized, because the other statistics can be
+/// recomputed from the histogram's buckets.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct HistogramStats {
     #[serde(skip_deserializing)]
@@ -36,64 +38,64 @@ pub(crate) struct HistogramStats {
 }
 
 impl MeasureStats {
-    fn new(measure: Measure, values: &Histogram) -> Self {
+    fn new(measure: Measure, histogram: &Histogram) -> Self {
         Self {
             measure: measure.name().to_owned(),
             unit: match measure.unit() {
                 Unit::Nanoseconds => "ns",
                 Unit::PerSecond => "per_second",
             },
-            numbers: HistogramStats::from_histogram(values),
+            numbers: HistogramStats::from_histogram(histogram),
         }
     }
 }
 
 impl HistogramStats {
-    pub(crate) fn from_histogram(values: &Histogram) -> Self {
+    pub(crate) fn from_histogram(histogram: &Histogram) -> Self {
         Self {
-            count: values.count(),
-            least: values.min(),
-            p50: values.quantile(50),
-            p90: values.quantile(90),
-            p99: values.quantile(99),
-            greatest: values.max(),
-            mean: values.mean(),
+            count: histogram.count(),
+            least: histogram.min(),
+            p50: histogram.quantile(50),
+            p90: histogram.quantile(90),
+            p99: histogram.quantile(99),
+            greatest: histogram.max(),
+            mean: histogram.mean(),
         }
     }
 }
 
-/// Returns the summary statistics of all measures.
+/// Returns the summary statistics of every metric.
 pub(crate) fn measure_stats(measures: &BTreeMap<Measure, Histogram>) -> Vec<MeasureStats> {
-    measures.iter().map(|(measure, values)| MeasureStats::new(*measure, values)).collect()
+    measures.iter().map(|(measure, histogram)| MeasureStats::new(*measure, histogram)).collect()
 }
 
-/// All measures as text, one on each line.
+/// Formats one line of percentiles, maximum and mean for each metric.
 pub(crate) fn measure_lines(measures: &BTreeMap<Measure, Histogram>) -> StyledText {
-    let name = |measure: &Measure| measure.to_string();
-    let width = measures.keys().map(|measure| name(measure).chars().count()).max().unwrap_or(0);
+    let measure_name = |measure: &Measure| measure.to_string();
+    let name_width = measures.keys().map(|measure| measure_name(measure).chars().count()).max().unwrap_or(0);
     let mut output = StyledText::new();
-    for (measure, values) in measures {
-        output.plain(format!("     {:<width$}", name(measure)));
-        output.append(stats_text(*measure, values)).end_line();
+    for (measure, histogram) in measures {
+        output.plain(format!("     {:<name_width$}", measure_name(measure)));
+        output.append(stats_text(*measure, histogram)).end_line();
     }
     output
 }
 
-fn stats_text(measure: Measure, values: &Histogram) -> StyledText {
+fn stats_text(measure: Measure, histogram: &Histogram) -> StyledText {
     let mut output = StyledText::new();
-    let quantile = |percent| values.quantile(percent);
+    let quantile = |percent| histogram.quantile(percent);
     for (label, value) in [
         ("p50", quantile(50)),
         ("p90", quantile(90)),
         ("p99", quantile(99)),
-        ("max", values.max()),
-        ("mean", values.mean()),
+        ("max", histogram.max()),
+        ("mean", histogram.mean()),
     ] {
         if let Some(value) = value {
             output.add(Style::Dim, format!("  {label} ")).plain(format_measure(measure, value));
         }
     }
-    match values.count() {
+    match histogram.count() {
         0 => output.plain("  no samples"),
         count => output.add(Style::Dim, format!("  {}", pluralize(count, "sample"))),
     };
@@ -111,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn each_measure_is_printed_on_one_line_with_its_unit() {
+    fn each_metric_is_printed_on_one_line_with_its_unit() {
         let latencies = (1..=100).map(|n| n * 20_000_000);
         let measures = BTreeMap::from([
             (Measure::CommitLatency, histogram_of(latencies)),

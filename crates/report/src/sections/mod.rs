@@ -1,4 +1,4 @@
-//! The parts of a report about one scenario.
+//! The sections that make up a text report: scenario results, failures, explanations and totals.
 
 pub mod admin_requests;
 pub(crate) mod checks;

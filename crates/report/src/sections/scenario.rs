@@ -1,10 +1,10 @@
 //! Formats the report section of one scenario: its trace if requested, its result line, its
 //! measurements and its failures.
 
-use crate::sections::failure::{TraceMode, drawn_values_with_label, failure_sections};
+use crate::sections::failure::{TraceMode, failure_sections, random_parameters_with_label};
 use crate::sections::measures;
-use crate::sections::scenario_line::{Columns, counters, has_failed};
-use crate::sections::totals::faults;
+use crate::sections::scenario_line::{Columns, counters_line, has_failed};
+use crate::sections::totals::fault_counts_line;
 use crate::subject::Subject;
 use crate::text::format::{format_number, pluralize};
 use crate::text::styled::{Style, StyledText, labeled_list};
@@ -21,22 +21,24 @@ pub use crate::compat::scenario::*;
 /// The verbosity of the text output.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Verbosity {
-    /// Only failures.
+    /// Prints only failures.
     Quiet,
-    /// Also a line for each scenario.
+    /// Prints failures and one result line for each scenario.
     #[default]
     Normal,
-    /// Like `Normal`, for a single scenario: its failure needs no line of its own.
+    /// Like `Normal`, when only one scenario runs. If the scenario fails, its result line is omitted,
+    /// because the failure section says the same.
     Alone,
-    /// Also counters, measurements, drawn values, expectations, unchecked properties and the digest.
+    /// Also prints counters, metrics, randomly drawn parameters, expectations, unchecked properties and
+    /// the digest (hash) of the runs.
     Verbose,
 }
 
 impl Verbosity {
-    /// The level for the flags `--quiet` and `--verbose`, and this number of scenarios.
+    /// Chooses the verbosity from the `--quiet` and `--verbose` flags and the number of scenarios.
     #[must_use]
-    pub fn from_flags(quiet: bool, verbose: bool, scenarios: usize) -> Self {
-        match (quiet, verbose, scenarios) {
+    pub fn from_flags(quiet: bool, verbose: bool, scenario_count: usize) -> Self {
+        match (quiet, verbose, scenario_count) {
             (true, _, _) => Self::Quiet,
             (false, true, _) => Self::Verbose,
             (false, false, 1) => Self::Alone,
@@ -54,103 +56,124 @@ pub fn scenario_section(
     trace_mode: TraceMode,
     verbosity: Verbosity,
 ) -> StyledText {
-    let mut output = result(subject, summary, columns, trace_mode, verbosity);
+    let mut output = scenario_result(subject, summary, columns, trace_mode, verbosity);
     output.append(failure_sections(subject, summary, trace_mode));
     output
 }
 
 /// Like [`scenario_section`], without the failures.
 #[must_use]
-pub fn result(
+pub fn scenario_result(
     subject: &Subject,
     summary: &Summary,
     columns: Columns,
     trace_mode: TraceMode,
     verbosity: Verbosity,
 ) -> StyledText {
-    result_with_logs(subject, summary, columns, trace_mode, verbosity, &|_, _| NodeLog::default())
+    scenario_result_with_logs(subject, summary, columns, trace_mode, verbosity, &|_, _| NodeLog::default())
 }
 
-/// Like [`result`], with the nodes' log lines in the trace.
+/// Like [`scenario_result`], with the nodes' log lines in the trace.
 #[must_use]
-pub fn result_with_logs(
+pub fn scenario_result_with_logs(
     subject: &Subject,
     summary: &Summary,
     columns: Columns,
     trace_mode: TraceMode,
     verbosity: Verbosity,
-    logs: LogSource<'_>,
+    log_source: LogSource<'_>,
 ) -> StyledText {
     let mut output = StyledText::new();
     if let (ScenarioStatus::Held, Some(verdict)) =
         (summary.evaluate(&subject.scenario).status(), &summary.only)
     {
-        output.append(trace(subject, verdict, trace_mode, logs));
+        output.append(passed_run_trace(subject, verdict, trace_mode, log_source));
     }
-    let has_line = match verbosity {
+    let shows_result_line = match verbosity {
         Verbosity::Quiet => summary.status() == ScenarioStatus::Refused,
         Verbosity::Alone => !has_failed(subject, summary),
         Verbosity::Normal | Verbosity::Verbose => true,
     };
-    if has_line {
+    if shows_result_line {
         output.append(columns.line(subject, summary));
     }
     if verbosity == Verbosity::Verbose && summary.totals.runs > 0 {
-        output.append(counters(summary)).append(faults("     faults: ", &summary.totals));
+        output.append(counters_line(summary)).append(fault_counts_line("     faults: ", &summary.totals));
         output.append(measures::measure_lines(&summary.measures));
-        // A failure shows its own drawn values.
+        // Print the randomly drawn parameters only for a passing run. A failure section includes them.
         let passed_run =
             summary.only.iter().filter(|_| summary.violation.is_none() && summary.missed.is_none());
-        passed_run
-            .for_each(|verdict| _ = output.append(drawn_values_with_label("     drawn values: ", verdict)));
+        passed_run.for_each(|verdict| {
+            _ = output.append(random_parameters_with_label("     drawn values: ", verdict))
+        });
         output.append(expectation_lines(subject, summary));
     }
     output
 }
 
-/// The trace of a run that passed.
-fn trace(subject: &Subject, verdict: &Verdict, trace_mode: TraceMode, logs: LogSource<'_>) -> StyledText {
+/// Formats the trace of a run that passed. Empty unless `trace_mode` asks for the whole trace.
+fn passed_run_trace(
+    subject: &Subject,
+    verdict: &Verdict,
+    trace_mode: TraceMode,
+    log_source: LogSource<'_>,
+) -> StyledText {
     match trace_mode {
         TraceMode::All(style) => {
-            styled_trace(&verdict.trace, &subject.timeline(verdict.seed), &logs(subject, verdict), style, "")
-                .1
+            styled_trace(
+                &verdict.trace,
+                &subject.timeline(verdict.seed),
+                &log_source(subject, verdict),
+                style,
+                "",
+            )
+            .1
         }
         TraceMode::LastLines | TraceMode::Story | TraceMode::Nothing => StyledText::new(),
     }
 }
 
 fn expectation_label(expectation: &str) -> String {
-    // A verdict lists an omitted probe among its expectations, although no scenario expects one.
-    let verb = if ExpectationKind::of(expectation) == ExpectationKind::ProbeOmitted { "" } else { "expect " };
-    format!("{verb}{}", ExpectationResult::title_of(expectation))
+    // A skipped liveness probe is recorded in the list of expectation results, but the scenario did
+    // not declare it as an expectation, so it gets no `expect` prefix.
+    let prefix =
+        if ExpectationKind::from_key(expectation) == ExpectationKind::ProbeOmitted { "" } else { "expect " };
+    format!("{prefix}{}", ExpectationResult::title_for_key(expectation))
 }
 
-/// The expectations with their results, the properties that could not be observed or are waived, and the digest.
+/// Formats the verbose details of a scenario: the result of each expectation, the properties that
+/// were unobserved or waived, and the digest (hash) of the runs.
 fn expectation_lines(subject: &Subject, summary: &Summary) -> StyledText {
     let mut output = StyledText::new();
-    let mut line = |text: String| _ = output.plain(format!("     {text}")).end_line();
-    let bounds: BTreeMap<usize, ExpectationResult> = summary.bound_results().collect();
+    let mut add_line = |text: String| _ = output.plain(format!("     {text}")).end_line();
+    let bound_results: BTreeMap<usize, ExpectationResult> = summary.bound_results().collect();
     match &summary.only {
-        Some(verdict) => verdict.expected.iter().enumerate().for_each(|(index, expected)| {
-            let is_decidable =
-                !expected.over_seeds || bounds.contains_key(&index) || subject.scenario.single_run_can_fail();
+        Some(verdict) => verdict.expected.iter().enumerate().for_each(|(expectation_index, result)| {
+            let is_decidable = !result.over_seeds
+                || bound_results.contains_key(&expectation_index)
+                || subject.scenario.single_run_can_fail();
             let suffix = if is_decidable { "" } else { " (needs more seeds)" };
-            line(format!("{}: {}{suffix}", expectation_label(&expected.what), expected.measured));
+            add_line(format!("{}: {}{suffix}", expectation_label(&result.what), result.measured));
         }),
-        None => summary.expectations.iter().for_each(|((index, name), counts)| match bounds.get(index) {
-            Some(bound) => line(format!("expect {name}: {}", bound.measured)),
-            None if ExpectationKind::of(name) == ExpectationKind::ProbeOmitted => {
-                line(format!("{} in {}", expectation_label(name), pluralize(counts.met, "run")));
-            }
-            None => {
-                let (met, total) = (format_number(counts.met), format_number(counts.met + counts.unmet));
-                line(format!("{}: met in {met} of {total}", expectation_label(name)));
-            }
-        }),
+        None => {
+            summary.expectations.iter().for_each(|((expectation_index, name), counts)| {
+                match bound_results.get(expectation_index) {
+                    Some(bound) => add_line(format!("expect {name}: {}", bound.measured)),
+                    None if ExpectationKind::from_key(name) == ExpectationKind::ProbeOmitted => {
+                        add_line(format!("{} in {}", expectation_label(name), pluralize(counts.met, "run")));
+                    }
+                    None => {
+                        let (met_runs, total_runs) =
+                            (format_number(counts.met), format_number(counts.met + counts.unmet));
+                        add_line(format!("{}: met in {met_runs} of {total_runs}", expectation_label(name)));
+                    }
+                }
+            })
+        }
     }
     for (label, properties) in [("not observed", &summary.not_observed), ("waived", &summary.waived)] {
-        let titles = properties.iter().map(|property| property.name().to_owned());
-        output.append(labeled_list(&format!("     {label}: "), titles));
+        let property_names = properties.iter().map(|property| property.name().to_owned());
+        output.append(labeled_list(&format!("     {label}: "), property_names));
     }
     output.add(Style::Dim, format!("     digest {:#018x}", summary.digest)).end_line();
     output

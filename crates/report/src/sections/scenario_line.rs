@@ -1,4 +1,4 @@
-//! The line of a scenario in a report: its result, its name and its seeds.
+//! Formats the one-line result of a scenario in a report: its status, its name and its seeds.
 
 use crate::subject::Subject;
 use crate::text::format::{format_number, pad_to_width, pluralize};
@@ -8,38 +8,38 @@ use whitewater_campaign::summary::{ScenarioStatus, Summary};
 use whitewater_check::markers::Marker;
 use whitewater_scenario::plan::Expect;
 
-/// The widths of the columns that depend on the requested scenarios.
+/// The widths of the name and seeds columns, which align the result lines of all scenarios.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Columns {
-    name: usize,
-    seeds: usize,
+    name_width: usize,
+    seeds_width: usize,
 }
 
 impl Columns {
     /// Makes the columns wide enough for all of these scenarios.
     #[must_use]
     pub fn of<'a>(subjects: impl IntoIterator<Item = &'a Subject>) -> Self {
-        subjects.into_iter().fold(Self { name: 0, seeds: 0 }, |widest, subject| Self {
-            name: widest.name.max(subject.name.width()),
-            seeds: widest.seeds.max(subject.seeds().width()),
+        subjects.into_iter().fold(Self { name_width: 0, seeds_width: 0 }, |widths, subject| Self {
+            name_width: widths.name_width.max(subject.name.width()),
+            seeds_width: widths.seeds_width.max(subject.seeds().width()),
         })
     }
 
-    /// The line of a scenario.
+    /// Formats the one-line result of a scenario, padded to these column widths.
     #[must_use]
     pub fn line(self, subject: &Subject, summary: &Summary) -> StyledText {
         let (style, label) = status_label(summary.evaluate(&subject.scenario).status());
         let mut output = StyledText::new();
-        output.add(style, label).plain(" ").plain(pad_to_width(&subject.name, self.name));
+        output.add(style, label).plain(" ").plain(pad_to_width(&subject.name, self.name_width));
         if let (Some(reason), ScenarioStatus::Refused) = (&summary.refused, summary.status()) {
             output.plain("  ").add(Style::Notice, reason).end_line();
             return output;
         }
         output.plain(format!("  {}", subject.seeds()));
         if let Some((style, note)) = status_note(subject, summary) {
-            let flow = if style == Style::Good { Wrap::Spare } else { Wrap::Words };
-            output.plain(" ".repeat(self.seeds.saturating_sub(subject.seeds().width())));
-            output.add_with_wrap(style, flow, format!("  {note}"));
+            let wrap = if style == Style::Good { Wrap::Spare } else { Wrap::Words };
+            output.plain(" ".repeat(self.seeds_width.saturating_sub(subject.seeds().width())));
+            output.add_with_wrap(style, wrap, format!("  {note}"));
         }
         output.end_line();
         output
@@ -47,10 +47,10 @@ impl Columns {
 }
 
 /// Lists the totals of a scenario's runs: nodes, steps, leaders, faults and client commands.
-pub(crate) fn counters(summary: &Summary) -> StyledText {
+pub(crate) fn counters_line(summary: &Summary) -> StyledText {
     let totals = &summary.totals;
     let counts = [
-        node_count(summary.nodes),
+        format_node_count(summary.nodes),
         pluralize(totals.steps, "step"),
         pluralize(totals.markers.count(Marker::LeaderElected), "leader"),
         pluralize(totals.faults, "fault"),
@@ -59,9 +59,9 @@ pub(crate) fn counters(summary: &Summary) -> StyledText {
     labeled_list("     ", counts.into_iter().filter(|_| totals.runs > 0))
 }
 
-/// The label at the start of the line.
-pub(crate) fn status_label(standing: ScenarioStatus) -> (Style, &'static str) {
-    match standing {
+/// Returns the style and the label, such as `PASS`, that start a scenario's result line.
+pub(crate) fn status_label(status: ScenarioStatus) -> (Style, &'static str) {
+    match status {
         ScenarioStatus::Held => (Style::Good, "PASS"),
         ScenarioStatus::Unmet | ScenarioStatus::Violated | ScenarioStatus::Differs => (Style::Bad, "FAIL"),
         ScenarioStatus::Refused => (Style::Notice, "SKIP"),
@@ -77,16 +77,17 @@ pub(crate) fn has_failed(subject: &Subject, summary: &Summary) -> bool {
     )
 }
 
-fn node_count((min, max): (u8, u8)) -> String {
+fn format_node_count((min, max): (u8, u8)) -> String {
     match min == max {
         true => pluralize(min, "node"),
-        // No run has finished, so the range is empty.
+        // The range of cluster sizes is empty (min > max) until the first run finishes.
         false if min > max => pluralize(0_u8, "node"),
         false => format!("{min}-{max} nodes"),
     }
 }
 
-/// Returns a note for the result line, unless the scenario passed without qualification.
+/// Returns the note that ends a scenario's result line, such as `failed in 3 of 100 runs`. Returns
+/// `None` if the scenario was skipped, or passed with nothing more to report.
 fn status_note(subject: &Subject, summary: &Summary) -> Option<(Style, String)> {
     let with_run_count = |count: u64, text: &str| match summary.wanted {
         1 => text.to_owned(),
@@ -102,8 +103,9 @@ fn status_note(subject: &Subject, summary: &Summary) -> Option<(Style, String)> 
         }
         ScenarioStatus::Unmet => Some((Style::Bad, "expectation over all seeds not met".to_owned())),
         ScenarioStatus::Unfinished => {
-            let (done, planned) = (format_number(summary.totals.runs), pluralize(summary.wanted, "run"));
-            Some((Style::Notice, format!("{done} of {planned} finished")))
+            let (finished_runs, planned_runs) =
+                (format_number(summary.totals.runs), pluralize(summary.wanted, "run"));
+            Some((Style::Notice, format!("{finished_runs} of {planned_runs} finished")))
         }
         ScenarioStatus::Held if summary.totals.impossible > 0 => {
             let reason = summary
@@ -114,8 +116,8 @@ fn status_note(subject: &Subject, summary: &Summary) -> Option<(Style, String)> 
             Some((Style::Notice, with_run_count(summary.totals.impossible, reason)))
         }
         ScenarioStatus::Held if summary.omitted_probes() > 0 => {
-            let unfinished = summary.only.as_ref().and_then(|verdict| verdict.omitted_probe());
-            let text = unfinished
+            let omission_reason = summary.only.as_ref().and_then(|verdict| verdict.omitted_probe());
+            let text = omission_reason
                 .map_or("liveness probe omitted".to_owned(), |reason| format!("not probed: {reason}"));
             Some((Style::Notice, with_run_count(summary.omitted_probes(), &text)))
         }
@@ -129,8 +131,9 @@ fn status_note(subject: &Subject, summary: &Summary) -> Option<(Style, String)> 
 
 pub(crate) fn expected_violation(subject: &Subject) -> Option<String> {
     let plan = subject.scenario.plan(subject.seeds.first());
-    let violated =
-        |expect: &Expect| if let Expect::Violates(property) = expect { Some(*property) } else { None };
-    let property = plan.expect.iter().find_map(violated)?;
+    let expected_property = |expectation: &Expect| {
+        if let Expect::Violates(property) = expectation { Some(*property) } else { None }
+    };
+    let property = plan.expect.iter().find_map(expected_property)?;
     Some(format!("violates {}, as expected", property.name()))
 }

@@ -1,8 +1,8 @@
 //! Reports the result of shrinking: the size before and after, and the faults that remain.
 
-use crate::encoding::tagged::document;
-use crate::sections::headline::{detail, replay_line};
-use crate::subject::quoted;
+use crate::encoding::tagged::json_document;
+use crate::sections::headline::{detail_line, replay_line};
+use crate::subject::shell_quote;
 use crate::text::format::{format_number, pluralize};
 use crate::text::styled::{StyledText, labeled_list};
 use serde::{Deserialize, Serialize};
@@ -17,30 +17,30 @@ use whitewater_sim::expectations::format_duration;
 #[doc(hidden)]
 pub use crate::compat::shrunk::*;
 
-/// The value of `format` in this JSON.
-const FORMAT: &str = "whitewater/shrink";
+/// The value of the `format` field in the JSON output of `whitewater shrink`.
+const JSON_FORMAT_NAME: &str = "whitewater/shrink";
 
-/// The version of this format.
-const VERSION: u32 = 1;
+/// The value of the `version` field in the JSON output of `whitewater shrink`.
+const JSON_FORMAT_VERSION: u32 = 1;
 
 /// Converts the result of shrinking to its summary for reports.
 #[must_use]
-pub fn summarize(shrunk: &ShrinkResult) -> ShrinkSummary {
-    ShrinkSummary { from: shrunk.from, to: shrunk.to, needs: describe_faults(&shrunk.plan, &shrunk.needs) }
+pub fn summarize(result: &ShrinkResult) -> ShrinkSummary {
+    ShrinkSummary { from: result.from, to: result.to, needs: describe_faults(&result.plan, &result.needs) }
 }
 
-/// Describes the faults at these positions of the timeline.
+/// Describes the faults at the given indexes of the plan's timeline.
 #[must_use]
-pub fn describe_faults(plan: &Plan, indexes: &[usize]) -> Vec<String> {
-    indexes.iter().filter_map(|index| plan.timeline.get(*index)).map(describe_fault).collect()
+pub fn describe_faults(plan: &Plan, timeline_indexes: &[usize]) -> Vec<String> {
+    timeline_indexes.iter().filter_map(|index| plan.timeline.get(*index)).map(describe_fault).collect()
 }
 
 /// Describes a fault and when it happens.
-fn describe_fault(entry: &TimelineEntry) -> String {
-    match &entry.due {
-        Trigger::At(time) => format!("{} at {}", entry.act.describe(0), format_duration(*time)),
+fn describe_fault(timeline_entry: &TimelineEntry) -> String {
+    match &timeline_entry.due {
+        Trigger::At(time) => format!("{} at {}", timeline_entry.act.describe(0), format_duration(*time)),
         Trigger::When(predicate, _) | Trigger::Whenever(predicate, _) => {
-            format!("{} when {predicate}", entry.act.describe(0))
+            format!("{} when {predicate}", timeline_entry.act.describe(0))
         }
     }
 }
@@ -48,11 +48,11 @@ fn describe_fault(entry: &TimelineEntry) -> String {
 /// Formats the size of a shrunk run and the faults required for its violation of `property`.
 #[must_use]
 pub fn summary_text(
-    ShrinkSummary { from, to, needs: required }: &ShrinkSummary,
+    ShrinkSummary { from: original_size, to: shrunk_size, needs: required_faults }: &ShrinkSummary,
     property: Property,
 ) -> StyledText {
-    let mut output = size_change(from, to, property);
-    output.append(required_faults_text(required, property));
+    let mut output = size_change_line(original_size, shrunk_size, property);
+    output.append(required_faults_text(required_faults, property));
     output
 }
 
@@ -62,79 +62,96 @@ pub(crate) fn result_without_fault(property: Property) -> &'static str {
 }
 
 /// Lists the faults that are required for the failure. Empty if there are none.
-pub(crate) fn required_faults_text(required: &[String], property: Property) -> StyledText {
-    let failure = if property == Property::Progress { "stall" } else { "violation" };
-    labeled_list(&format!("  The {failure} needs: "), required.iter().cloned())
+pub(crate) fn required_faults_text(required_faults: &[String], property: Property) -> StyledText {
+    let failure_kind = if property == Property::Progress { "stall" } else { "violation" };
+    labeled_list(&format!("  The {failure_kind} needs: "), required_faults.iter().cloned())
 }
 
-/// The line above an explanation. It names the seed, and the run that the step numbers belong to. `shrunk` has
-/// the number of steps before and after shrinking.
-pub(crate) fn origin(seed: u64, shrunk: Option<(u64, u64)>, explanation: &Explanation) -> StyledText {
+/// Formats the line above an explanation, which names the seed and says whether the step numbers
+/// refer to the original or the shrunk run. `step_counts` is the number of steps before and after
+/// shrinking, if the run was shrunk.
+pub(crate) fn seed_origin_line(
+    seed: u64,
+    step_counts: Option<(u64, u64)>,
+    explanation: &Explanation,
+) -> StyledText {
     let last_step = explanation.lines.iter().map(|line| u64::from(line.at.step)).max().unwrap_or(0);
-    let (size, run) = match shrunk {
+    let (size_note, run_kind) = match step_counts {
         // A stall is reported at the step where it began, but the run continues until its deadline.
-        Some((_, to)) if last_step > to => {
-            (format!(", shrunk; the failure begins at step {}", format_number(to)), "shrunk")
+        Some((_, after)) if last_step > after => {
+            (format!(", shrunk; the failure begins at step {}", format_number(after)), "shrunk")
         }
-        // The shrinker accepts more steps in return for fewer faults or less randomness.
-        Some((from, to)) if to > from => {
-            (format!(", simplified to a run of {}", pluralize(to, "step")), "shrunk")
+        // A shrunk run can be longer than the original, because the shrinker accepts more steps in
+        // exchange for fewer faults or less randomness.
+        Some((before, after)) if after > before => {
+            (format!(", simplified to a run of {}", pluralize(after, "step")), "shrunk")
         }
-        Some((from, to)) if from == to => (format!(", {} after shrinking", pluralize(to, "step")), "shrunk"),
-        Some((from, to)) => {
-            (format!(", shrunk from {} to {}", pluralize(from, "step"), format_number(to)), "shrunk")
+        Some((before, after)) if before == after => {
+            (format!(", {} after shrinking", pluralize(after, "step")), "shrunk")
+        }
+        Some((before, after)) => {
+            (format!(", shrunk from {} to {}", pluralize(before, "step"), format_number(after)), "shrunk")
         }
         None => (String::new(), "original"),
     };
-    let steps =
-        if explanation.lines.is_empty() { String::new() } else { format!(" Steps of the {run} run:") };
-    detail(format!("Seed {seed}{size}.{steps}"))
+    let steps_caption =
+        if explanation.lines.is_empty() { String::new() } else { format!(" Steps of the {run_kind} run:") };
+    detail_line(format!("Seed {seed}{size_note}.{steps_caption}"))
 }
 
-/// Like [`origin`], for a run of a scenario or capsule.
-pub(crate) fn origin_of(scenario: &Scenario, seed: u64, explanation: &Explanation) -> StyledText {
-    match scenario.recorded_failure().and_then(|found| Some((found.shrunk_from.as_ref()?, found.step))) {
-        Some((from, steps)) => origin(from.seed, Some((from.steps, steps)), explanation),
-        None => origin(seed, None, explanation),
+/// Like [`seed_origin_line`], but takes the step counts from `scenario` if it is a saved, shrunk failing run.
+pub(crate) fn scenario_origin_line(scenario: &Scenario, seed: u64, explanation: &Explanation) -> StyledText {
+    match scenario.recorded_failure().and_then(|failure| Some((failure.shrunk_from.as_ref()?, failure.step)))
+    {
+        Some((original, steps)) => {
+            seed_origin_line(original.seed, Some((original.steps, steps)), explanation)
+        }
+        None => seed_origin_line(seed, None, explanation),
     }
 }
 
-/// The line that compares the sizes.
-fn size_change(from: &RunSize, to: &RunSize, property: Property) -> StyledText {
-    let until = if property == Property::Progress { " until the stall" } else { "" };
-    detail(format!(
-        "Shrunk: {} -> {}{until}, {} -> {}, {} -> {}",
-        format_number(from.steps),
-        pluralize(to.steps, "step"),
-        format_number(from.faults as u64),
-        pluralize(to.faults as u64, "fault"),
-        from.nodes,
-        pluralize(to.nodes, "node")
+/// Formats the line that compares the numbers of steps, faults and nodes before and after shrinking.
+fn size_change_line(before: &RunSize, after: &RunSize, property: Property) -> StyledText {
+    let steps_suffix = if property == Property::Progress { " until the stall" } else { "" };
+    detail_line(format!(
+        "Shrunk: {} -> {}{steps_suffix}, {} -> {}, {} -> {}",
+        format_number(before.steps),
+        pluralize(after.steps, "step"),
+        format_number(before.faults as u64),
+        pluralize(after.faults as u64, "fault"),
+        before.nodes,
+        pluralize(after.nodes, "node")
     ))
 }
 
-/// Like [`summary_text`], with the command that replays the capsule.
+/// Like [`summary_text`], followed by the command that replays the capsule (saved failing run).
 #[must_use]
 pub fn summary_with_replay(
-    shrunk: &ShrinkSummary,
+    summary: &ShrinkSummary,
     property: Property,
     program: &str,
-    capsule: &str,
+    capsule_path: &str,
 ) -> StyledText {
-    let mut output = summary_text(shrunk, property);
-    output.append(replay_line(&format!("{program} replay {}", quoted(capsule))));
+    let mut output = summary_text(summary, property);
+    output.append(replay_line(&format!("{program} replay {}", shell_quote(capsule_path))));
     output
 }
 
 /// The result of shrinking as one JSON document, with the exit code of the command.
 #[must_use]
-pub fn to_json(shrunk: &ShrinkSummary, capsule: &str, exit: u8) -> String {
-    let summary = ShrinkSummaryJson::from_summary(shrunk);
-    document(&Document { format: FORMAT, version: VERSION, capsule, smaller: summary, exit })
+pub fn to_json(shrink_summary: &ShrinkSummary, capsule_path: &str, exit_code: u8) -> String {
+    let summary = ShrinkSummaryJson::from_summary(shrink_summary);
+    json_document(&ShrinkDocument {
+        format: JSON_FORMAT_NAME,
+        version: JSON_FORMAT_VERSION,
+        capsule: capsule_path,
+        smaller: summary,
+        exit: exit_code,
+    })
 }
 
 #[derive(Serialize)]
-struct Document<'a> {
+struct ShrinkDocument<'a> {
     format: &'static str,
     version: u32,
     capsule: &'a str,
@@ -143,30 +160,30 @@ struct Document<'a> {
     exit: u8,
 }
 
-/// The sizes before and after shrinking, in JSON.
+/// The JSON form of a shrink result: the run's size before and after, and the required faults.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct ShrinkSummaryJson {
-    from: SizeJson,
-    to: SizeJson,
+    from: RunSizeJson,
+    to: RunSizeJson,
     needs: Vec<String>,
 }
 
 /// The size of a run, in JSON.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct SizeJson {
+pub(crate) struct RunSizeJson {
     steps: u32,
     faults: usize,
     nodes: u8,
 }
 
-impl From<RunSize> for SizeJson {
+impl From<RunSize> for RunSizeJson {
     fn from(size: RunSize) -> Self {
         Self { steps: size.steps, faults: size.faults, nodes: size.nodes }
     }
 }
 
 impl ShrinkSummaryJson {
-    /// Converts the result to JSON.
+    /// Converts a shrink summary to its JSON form.
     pub(crate) fn from_summary(summary: &ShrinkSummary) -> Self {
         Self { from: summary.from.into(), to: summary.to.into(), needs: summary.needs.clone() }
     }
@@ -174,8 +191,9 @@ impl ShrinkSummaryJson {
 
 impl From<ShrinkSummaryJson> for ShrinkSummary {
     fn from(json: ShrinkSummaryJson) -> Self {
-        let size = |size: SizeJson| RunSize { steps: size.steps, faults: size.faults, nodes: size.nodes };
-        Self { from: size(json.from), to: size(json.to), needs: json.needs }
+        let to_run_size =
+            |size: RunSizeJson| RunSize { steps: size.steps, faults: size.faults, nodes: size.nodes };
+        Self { from: to_run_size(json.from), to: to_run_size(json.to), needs: json.needs }
     }
 }
 
@@ -184,25 +202,28 @@ mod tests {
     use super::*;
 
     #[test]
-    fn origin_line_matches_the_explained_step_numbers() {
+    fn shrunk_run_caption_gives_step_count_consistent_with_explanation() {
         use whitewater_campaign::why::Line;
         use whitewater_check::types::At;
-        for (sizes, step, expected) in [
+        for (step_counts, step, expected) in [
             ((90, 20), 20, "Seed 7, shrunk from 90 steps to 20."),
             ((90, 20), 200, "Seed 7, shrunk; the failure begins at step 20."),
             ((13, 16), 16, "Seed 7, simplified to a run of 16 steps."),
         ] {
-            let at = At { step, ..At::default() };
-            let line = Line { at, text: String::new(), section: "".into(), broken: false };
-            let text = origin(7, Some(sizes), &Explanation { lines: vec![line], needs: None }).to_string();
+            let position = At { step, ..At::default() };
+            let line = Line { at: position, text: String::new(), section: "".into(), broken: false };
+            let text =
+                seed_origin_line(7, Some(step_counts), &Explanation { lines: vec![line], needs: None })
+                    .to_string();
             assert_eq!(text, format!("  {expected} Steps of the shrunk run:\n"));
         }
     }
 
     #[test]
-    fn required_faults_line_distinguishes_stall_from_violation() {
-        let line = |property| required_faults_text(&["crash n1 at 1s".to_owned()], property).to_string();
-        assert_eq!(line(Property::Progress), "  The stall needs: crash n1 at 1s\n");
-        assert_eq!(line(Property::LogMatching), "  The violation needs: crash n1 at 1s\n");
+    fn required_faults_line_says_stall_only_for_liveness_failure() {
+        let faults_line =
+            |property| required_faults_text(&["crash n1 at 1s".to_owned()], property).to_string();
+        assert_eq!(faults_line(Property::Progress), "  The stall needs: crash n1 at 1s\n");
+        assert_eq!(faults_line(Property::LogMatching), "  The violation needs: crash n1 at 1s\n");
     }
 }

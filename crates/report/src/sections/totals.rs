@@ -1,6 +1,7 @@
-//! Counters over all runs, and the number of scenarios with each result.
+//! Formats counters summed over all runs, and the number of scenarios with each result.
 //!
-//! A run in which nothing happened proves nothing. So the report also names the markers that were never reached.
+//! A run that exercises nothing passes trivially, so the totals also list the coverage markers
+//! (notable events, such as a split vote) that no run reached.
 
 use crate::subject::Subject;
 use crate::text::format::{format_number, pluralize};
@@ -11,8 +12,8 @@ use whitewater_check::markers::Marker;
 #[doc(hidden)]
 pub use crate::compat::totals::*;
 
-/// The markers that the first line of the totals counts, with their nouns.
-const HEADLINE_MARKERS: [(Marker, &str); 4] = [
+/// The coverage markers that the `Total:` line counts, each with the noun that is printed for it.
+const HEADLINE_COVERAGE_MARKERS: [(Marker, &str); 4] = [
     (Marker::LeaderElected, "leader"),
     (Marker::Crashes, "crash"),
     (Marker::Restarts, "restart"),
@@ -22,7 +23,7 @@ const HEADLINE_MARKERS: [(Marker, &str); 4] = [
 /// The number of scenarios with each result.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Tally {
-    /// All scenarios.
+    /// The total number of scenarios.
     pub scenarios: usize,
     /// The number of scenarios that passed.
     pub held: usize,
@@ -30,7 +31,7 @@ pub struct Tally {
     pub violated: usize,
     /// Scenarios with an unmet expectation.
     pub unmet: usize,
-    /// Scenarios with a seed whose two runs differ.
+    /// The number of nondeterministic scenarios, in which two runs of the same seed differed.
     pub differing: usize,
     /// Scenarios that the system cannot run.
     pub skipped: usize,
@@ -42,19 +43,21 @@ impl Tally {
     /// Counts the results of these summaries.
     #[must_use]
     pub fn of<'a>(summaries: impl IntoIterator<Item = &'a Summary>) -> Self {
-        Self::count(summaries.into_iter().map(Summary::status))
+        Self::from_statuses(summaries.into_iter().map(Summary::status))
     }
 
     /// Like [`Self::of`], but takes the `min_runs` of each scenario into account.
     pub(crate) fn of_results(results: &[(&Subject, &Summary)]) -> Self {
-        Self::count(results.iter().map(|(subject, summary)| summary.evaluate(&subject.scenario).status()))
+        Self::from_statuses(
+            results.iter().map(|(subject, summary)| summary.evaluate(&subject.scenario).status()),
+        )
     }
 
-    fn count(standings: impl Iterator<Item = ScenarioStatus>) -> Self {
+    fn from_statuses(statuses: impl Iterator<Item = ScenarioStatus>) -> Self {
         let mut tally = Self::default();
-        for standing in standings {
+        for status in statuses {
             tally.scenarios += 1;
-            *match standing {
+            *match status {
                 ScenarioStatus::Held => &mut tally.held,
                 ScenarioStatus::Violated => &mut tally.violated,
                 ScenarioStatus::Unmet => &mut tally.unmet,
@@ -66,7 +69,7 @@ impl Tally {
         tally
     }
 
-    /// The counts as one line.
+    /// Formats the counts as one line, such as `8 scenarios: 6 passed, 1 failed, 1 skipped`.
     #[must_use]
     pub fn line(&self) -> StyledText {
         let mut output = StyledText::new();
@@ -88,28 +91,31 @@ impl Tally {
     }
 }
 
-/// Adds up all totals.
+/// Adds up the run totals of all given summaries.
 #[must_use]
-pub fn sum<'a>(summaries: impl IntoIterator<Item = &'a Summary>) -> Totals {
+pub fn sum_totals<'a>(summaries: impl IntoIterator<Item = &'a Summary>) -> Totals {
     let mut totals = Totals::default();
     summaries.into_iter().for_each(|summary| totals.merge(&summary.totals));
     totals
 }
 
-/// The result of the determinism check, if every run was repeated.
+/// Formats the result of the determinism check for a campaign that ran every seed twice.
 #[must_use]
 pub fn determinism_summary(summaries: &[Summary]) -> StyledText {
-    determinism_line(sum(summaries).runs, summaries.iter().map(|summary| summary.differing).sum())
+    determinism_line(sum_totals(summaries).runs, summaries.iter().map(|summary| summary.differing).sum())
 }
 
-/// The result of repeating this many runs. Empty if there were none.
-pub(crate) fn determinism_line(runs: u64, differing: u64) -> StyledText {
-    let (mut output, total) = (StyledText::new(), pluralize(runs, "run"));
-    match differing {
+/// Formats the result of the determinism check: `runs` runs were repeated, and `diverged_runs` of those
+/// gave a different result. Empty if no run was repeated.
+pub(crate) fn determinism_line(runs: u64, diverged_runs: u64) -> StyledText {
+    let (mut output, runs_text) = (StyledText::new(), pluralize(runs, "run"));
+    match diverged_runs {
         _ if runs == 0 => return output,
-        0 => output.plain(format!("Determinism check passed ({total})")),
-        _ => output
-            .add(Style::Bad, format!("Determinism check failed ({} of {total})", format_number(differing))),
+        0 => output.plain(format!("Determinism check passed ({runs_text})")),
+        _ => output.add(
+            Style::Bad,
+            format!("Determinism check failed ({} of {runs_text})", format_number(diverged_runs)),
+        ),
     };
     output.end_line();
     output
@@ -118,64 +124,69 @@ pub(crate) fn determinism_line(runs: u64, differing: u64) -> StyledText {
 /// Formats the totals over all runs: counters, faults, coverage markers and liveness checks.
 #[must_use]
 pub fn totals_text(totals: &Totals) -> StyledText {
-    let mut main = vec![pluralize(totals.runs, "run"), pluralize(totals.commits, "client command")];
-    main.extend(HEADLINE_MARKERS.map(|(marker, noun)| plural(totals.markers.count(marker), noun)));
-    main.push(pluralize(totals.faults, "fault"));
-    main.push(pluralize(totals.steps, "step"));
-    let other_markers = totals
-        .markers
-        .iter()
-        .filter(|(marker, _)| !HEADLINE_MARKERS.iter().any(|(other, _)| other == marker));
-    let mut output = labeled_list("Total:   ", main);
-    output.append(faults("Faults:  ", totals));
+    let mut headline_counts =
+        vec![pluralize(totals.runs, "run"), pluralize(totals.commits, "client command")];
+    headline_counts.extend(
+        HEADLINE_COVERAGE_MARKERS
+            .map(|(coverage_marker, noun)| pluralize_with_es(totals.markers.count(coverage_marker), noun)),
+    );
+    headline_counts.push(pluralize(totals.faults, "fault"));
+    headline_counts.push(pluralize(totals.steps, "step"));
+    let other_markers = totals.markers.iter().filter(|(coverage_marker, _)| {
+        !HEADLINE_COVERAGE_MARKERS.iter().any(|(headline_marker, _)| headline_marker == coverage_marker)
+    });
+    let mut output = labeled_list("Total:   ", headline_counts);
+    output.append(fault_counts_line("Faults:  ", totals));
     output.append(labeled_list(
         "Markers: ",
         other_markers
             .filter(|(_, count)| *count > 0)
-            .map(|(marker, count)| format!("{marker} {}", format_number(count))),
+            .map(|(coverage_marker, count)| format!("{coverage_marker} {}", format_number(count))),
     ));
-    output.append(marker_coverage(totals)).append(liveness_summary(totals));
+    output.append(marker_coverage_line(totals)).append(liveness_summary(totals));
     output
 }
 
-/// The number of faults of each kind, after a label. Empty if there were none.
-pub(crate) fn faults(label: &str, totals: &Totals) -> StyledText {
+/// Formats `label` followed by the number of faults of each kind. Empty if no fault was injected.
+pub(crate) fn fault_counts_line(label: &str, totals: &Totals) -> StyledText {
     labeled_list(
         label,
-        totals.faults_by_kind().map(|(family, count)| format!("{} {}", family.name(), format_number(count))),
+        totals
+            .faults_by_kind()
+            .map(|(fault_kind, count)| format!("{} {}", fault_kind.name(), format_number(count))),
     )
 }
 
-/// Says that every marker was reached, or lists those that were not.
-fn marker_coverage(totals: &Totals) -> StyledText {
-    let unreached: Vec<String> = totals
+/// Formats a line that lists the coverage markers that no run reached, or says that all were reached.
+fn marker_coverage_line(totals: &Totals) -> StyledText {
+    let unreached_markers: Vec<String> = totals
         .markers
         .iter()
         .filter(|(_, count)| *count == 0)
-        .map(|(marker, _)| marker.to_string())
+        .map(|(coverage_marker, _)| coverage_marker.to_string())
         .collect();
     let mut output = StyledText::new();
-    match unreached.is_empty() {
+    match unreached_markers.is_empty() {
         true => output.add(Style::Good, format!("All {} markers reached", Marker::COUNT)).end_line(),
-        false => output.append(labeled_list("Never reached: ", unreached)),
+        false => output.append(labeled_list("Never reached: ", unreached_markers)),
     };
     output
 }
 
-/// Counts the runs whose cluster did not recover, if there are any.
+/// Formats the numbers of failed and skipped liveness checks. Empty if both are zero.
 fn liveness_summary(totals: &Totals) -> StyledText {
-    let Totals { runs, stalled, impossible, .. } = *totals;
+    let Totals { runs, stalled: stalled_runs, impossible: skipped_runs, .. } = *totals;
     let mut output = StyledText::new();
-    if stalled > 0 || impossible > 0 {
-        let (stalled, skipped, runs) =
-            (format_number(stalled), format_number(impossible), pluralize(runs, "run"));
-        output.plain(format!("Liveness checks: {stalled} failed and {skipped} skipped in {runs}")).end_line();
+    if stalled_runs > 0 || skipped_runs > 0 {
+        let (failed, skipped, runs) =
+            (format_number(stalled_runs), format_number(skipped_runs), pluralize(runs, "run"));
+        output.plain(format!("Liveness checks: {failed} failed and {skipped} skipped in {runs}")).end_line();
     }
     output
 }
 
-/// A number with its noun, whose plural may end in -es.
-fn plural(count: u64, noun: &str) -> String {
+/// Formats a count with its noun. Unlike `pluralize`, adds "es" to a noun that ends in "h".
+fn pluralize_with_es(count: u64, noun: &str) -> String {
     match noun.ends_with('h') && count != 1 {
         true => format!("{} {noun}es", format_number(count)),
         false => pluralize(count, noun),
@@ -188,7 +199,7 @@ mod tests {
     use whitewater_scenario::family::Family;
 
     #[test]
-    fn tally_line_omits_zero_counts() {
+    fn scenario_count_line_omits_results_with_zero_scenarios() {
         let tally = Tally { scenarios: 12, held: 12, ..Tally::default() };
         assert_eq!(tally.line().to_string(), "12 scenarios: 12 passed\n");
         let tally = Tally { scenarios: 8, held: 6, violated: 1, skipped: 1, ..Tally::default() };
@@ -200,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn totals_list_counters_faults_and_unreached_markers() {
+    fn run_totals_list_counters_faults_and_unreached_coverage_markers() {
         let mut totals = Totals { runs: 2, commits: 1_000, ..Totals::default() };
         totals.markers.add(Marker::Crashes);
         totals.markers.add(Marker::SplitVote);
@@ -215,23 +226,23 @@ mod tests {
         assert!(text.contains("\nFaults:  ring 1,000\n"), "{text}");
         assert!(text.contains("Markers: split_vote 1\n") && text.contains("write_torn,"), "{text}");
         assert!(text.contains("\nNever reached: leader_elected, two_leaders, stale_candidate,"), "{text}");
-        assert_eq!(plural(2, "crash"), "2 crashes");
+        assert_eq!(pluralize_with_es(2, "crash"), "2 crashes");
     }
 
     #[test]
-    fn full_marker_coverage_is_reported() {
+    fn coverage_line_says_when_all_coverage_markers_were_reached() {
         let mut totals = Totals { runs: 1, ..Totals::default() };
-        Marker::ALL.into_iter().for_each(|marker| totals.markers.add(marker));
-        assert_eq!(marker_coverage(&totals).to_string(), "All 22 markers reached\n");
+        Marker::ALL.into_iter().for_each(|coverage_marker| totals.markers.add(coverage_marker));
+        assert_eq!(marker_coverage_line(&totals).to_string(), "All 22 markers reached\n");
     }
 
     #[test]
     fn liveness_summary_counts_failed_and_skipped_checks() {
-        let summary = |runs, impossible, stalled| {
-            liveness_summary(&Totals { runs, impossible, stalled, ..Totals::default() }).to_string()
+        let summary_for = |runs, skipped, stalled| {
+            liveness_summary(&Totals { runs, impossible: skipped, stalled, ..Totals::default() }).to_string()
         };
-        assert_eq!(summary(200, 0, 0), "");
-        assert_eq!(summary(5_000, 3, 0), "Liveness checks: 0 failed and 3 skipped in 5,000 runs\n");
-        assert_eq!(summary(200, 0, 2), "Liveness checks: 2 failed and 0 skipped in 200 runs\n");
+        assert_eq!(summary_for(200, 0, 0), "");
+        assert_eq!(summary_for(5_000, 3, 0), "Liveness checks: 0 failed and 3 skipped in 5,000 runs\n");
+        assert_eq!(summary_for(200, 0, 2), "Liveness checks: 2 failed and 0 skipped in 200 runs\n");
     }
 }

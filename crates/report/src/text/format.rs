@@ -27,7 +27,8 @@ pub fn pluralize(number: impl Into<u128>, noun: &str) -> String {
     format!("{} {noun}{}", format_number(number), if number == 1 { "" } else { "s" })
 }
 
-/// Replaces control characters and line breaks in a text from a file by spaces.
+/// Replaces control characters, including line breaks, with spaces, so that untrusted text prints
+/// safely on one line.
 #[must_use]
 pub fn printable(text: &str) -> String {
     text.chars().map(|c| if is_terminal_control(c) { ' ' } else { c }).collect()
@@ -37,43 +38,48 @@ pub fn printable(text: &str) -> String {
 #[must_use]
 pub fn sanitize(text: impl Into<String>) -> String {
     let text = text.into();
-    let is_unsafe = |c: char| c != '\n' && is_terminal_control(c);
-    if !text.contains(is_unsafe) {
+    let is_control_char = |c: char| c != '\n' && is_terminal_control(c);
+    if !text.contains(is_control_char) {
         return text;
     }
-    // Stack traces are indented with tabs, and end their lines with CR LF on Windows.
-    text.trim_end_matches('\r').replace("\r\n", "\n").replace('\t', "    ").replace(is_unsafe, "\u{fffd}")
+    // Stack traces from external programs contain tabs and, on Windows, CR LF line endings. Convert
+    // those first, so that they do not become replacement characters.
+    text.trim_end_matches('\r')
+        .replace("\r\n", "\n")
+        .replace('\t', "    ")
+        .replace(is_control_char, "\u{fffd}")
 }
 
-/// Appends spaces until the text fills `width` terminal columns. `format!` would count characters instead.
+/// Appends spaces until the text fills `width` terminal columns. The padding of `format!` counts
+/// characters, which misaligns wide and combining characters.
 pub(crate) fn pad_to_width(text: &str, width: usize) -> String {
     text.to_owned() + &" ".repeat(width.saturating_sub(text.width()))
 }
 
 /// Escapes text for an attribute or element of XML or HTML. Characters that XML forbids become U+FFFD.
 pub(crate) fn escape_xml(text: &str) -> String {
-    let mut safe = String::with_capacity(text.len());
+    let mut escaped = String::with_capacity(text.len());
     for c in text.chars() {
         match c {
-            '&' => safe.push_str("&amp;"),
-            '<' => safe.push_str("&lt;"),
-            '>' => safe.push_str("&gt;"),
-            '"' => safe.push_str("&quot;"),
-            '\'' => safe.push_str("&#39;"),
-            '\n' => safe.push_str("&#10;"),
-            '\r' => safe.push_str("&#13;"),
-            '\t' => safe.push_str("&#9;"),
-            '\0'..'\u{20}' | '\u{fffe}' | '\u{ffff}' => safe.push(char::REPLACEMENT_CHARACTER),
-            c => safe.push(c),
+            '&' => escaped.push_str("&amp;"),
+            '<' => escaped.push_str("&lt;"),
+            '>' => escaped.push_str("&gt;"),
+            '"' => escaped.push_str("&quot;"),
+            '\'' => escaped.push_str("&#39;"),
+            '\n' => escaped.push_str("&#10;"),
+            '\r' => escaped.push_str("&#13;"),
+            '\t' => escaped.push_str("&#9;"),
+            '\0'..'\u{20}' | '\u{fffe}' | '\u{ffff}' => escaped.push(char::REPLACEMENT_CHARACTER),
+            c => escaped.push(c),
         }
     }
-    safe
+    escaped
 }
 
-/// The first sentence of a text from a file.
+/// Returns the first sentence of `text`, with control characters replaced by spaces.
 pub(crate) fn first_sentence(text: &str) -> String {
     let text = printable(text);
-    let end = text.find(". ").map_or(text.len(), |period| period + 1);
+    let end = text.find(". ").map_or(text.len(), |period_offset| period_offset + 1);
     text[..end].to_owned()
 }
 
@@ -82,7 +88,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn padding_counts_terminal_columns() {
+    fn text_is_padded_by_display_width_not_character_count() {
         assert_eq!(
             ["日本", "e\u{301}", "longer"].map(|text| pad_to_width(text, 5)),
             ["日本 ", "e\u{301}    ", "longer"]
@@ -90,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn escaped_text_survives_an_xml_parser() {
+    fn escaped_attribute_text_round_trips_through_an_xml_parser() {
         let xml = format!("<a b='{}'/>", escape_xml("<&'\"\n\r\t\0\u{ffff}"));
         let document = roxmltree::Document::parse(&xml).unwrap();
         assert_eq!(document.root_element().attribute("b"), Some("<&'\"\n\r\t\u{fffd}\u{fffd}"));
@@ -105,20 +111,20 @@ mod tests {
     }
 
     #[test]
-    fn control_characters_are_blanked_and_first_sentence_is_found() {
+    fn display_text_replaces_control_characters_and_keeps_first_sentence() {
         assert_eq!(printable("a\u{1b}[31m\nb"), "a [31m b");
         assert_eq!(first_sentence("One falls. Two stand."), "One falls.");
         assert_eq!(first_sentence("No stop 1.5 s"), "No stop 1.5 s");
     }
 
     #[test]
-    fn sanitize_keeps_line_breaks_and_expands_tabs() {
+    fn sanitized_text_keeps_line_breaks_but_no_other_control_characters() {
         assert_eq!(sanitize("boom\r\n\tat A.b\r"), "boom\n    at A.b");
         assert_eq!(sanitize("FAIL\rPASS\u{1b}"), "FAIL\u{fffd}PASS\u{fffd}");
     }
 
     #[test]
-    fn escape_xml_escapes_html_markup() {
+    fn html_tags_and_quotes_are_escaped_as_entities() {
         assert_eq!(
             escape_xml("</script><img onerror='\"&"),
             "&lt;/script&gt;&lt;img onerror=&#39;&quot;&amp;"

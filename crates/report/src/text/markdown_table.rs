@@ -7,7 +7,7 @@ pub(crate) enum Align {
     Right,
 }
 
-/// The header row and the delimiter row.
+/// Formats the header row and the delimiter row of a Markdown table.
 pub(crate) fn header<'a>(columns: impl IntoIterator<Item = (&'a str, Align)>) -> String {
     let delimiter = |align| match align {
         Align::Left => "---|",
@@ -18,7 +18,7 @@ pub(crate) fn header<'a>(columns: impl IntoIterator<Item = (&'a str, Align)>) ->
     format!("{}|{delimiters}\n", row(titles))
 }
 
-/// A row. Cells are Markdown, so only `|` is escaped.
+/// Formats one table row. The cells are already Markdown, so only `|` is escaped.
 pub(crate) fn row(cells: impl IntoIterator<Item = impl AsRef<str>>) -> String {
     let cells: Vec<String> = cells.into_iter().map(|cell| cell.as_ref().replace('|', "\\|")).collect();
     format!("| {} |\n", cells.join(" | "))
@@ -29,7 +29,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn table_aligns_columns_and_escapes_pipes() {
+    fn markdown_table_sets_column_alignment_and_escapes_pipes() {
         let table = header([("a", Align::Left), ("b", Align::Right)]) + &row(["`x|y`", "1"]);
         assert_eq!(table, "| a | b |\n|---|--:|\n| `x\\|y` | 1 |\n");
     }

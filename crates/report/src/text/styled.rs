@@ -1,4 +1,5 @@
-//! Text with styles. The command decides about colours and line lengths when it prints the text.
+//! Text with semantic styles. The command-line tool chooses the colours and wraps the lines when it
+//! prints the text.
 
 use crate::text::format::sanitize;
 use std::fmt;
@@ -15,9 +16,9 @@ const MAX_LIST_WIDTH: usize = 108;
 pub enum Style {
     /// Normal text.
     Plain,
-    /// A success.
+    /// Text that reports a success.
     Good,
-    /// A failure or an error.
+    /// Text that reports a failure or an error.
     Bad,
     /// A warning or a note.
     Notice,
@@ -30,13 +31,13 @@ pub enum Style {
 /// How a text span is wrapped if its line is too long for the terminal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Wrap {
-    /// Break it between words.
+    /// The span may be broken between words.
     Words,
-    /// Keep it on one line, so that it can be copied.
+    /// The span is never broken, so that the user can copy it as one line.
     Whole,
-    /// Optional text: truncate or omit it.
+    /// The span is optional, and is truncated or omitted if the line is too long.
     Spare,
-    /// A line break with indentation, which becomes a space if there is room.
+    /// The span is a soft line break with indentation. It is printed as a space if the line has room.
     Soft,
 }
 
@@ -53,8 +54,8 @@ impl StyledText {
         Self::default()
     }
 
-    /// Adds text in a style. Control characters in the text are replaced, so that a file name cannot control the
-    /// terminal.
+    /// Appends text in the given style. Control characters are replaced, so that untrusted text such as
+    /// a file name cannot inject terminal escape sequences.
     pub fn add(&mut self, style: Style, text: impl Into<String>) -> &mut Self {
         self.add_with_wrap(style, Wrap::Words, text)
     }
@@ -104,33 +105,34 @@ impl fmt::Display for StyledText {
     }
 }
 
-/// Items after a label, separated by commas, on as many lines as needed.
+/// Formats `label` followed by the comma-separated items, wrapped with a hanging indent. Empty if
+/// there are no items.
 pub(crate) fn labeled_list(label: &str, items: impl IntoIterator<Item = String>) -> StyledText {
     let mut text = StyledText::new();
-    let mut remaining = 0;
-    let mut is_first = true;
+    let mut remaining_width = 0;
+    let mut is_first_item = true;
     for item in items {
-        if is_first {
+        if is_first_item {
             text.add(Style::Dim, label);
-            remaining = MAX_LIST_WIDTH.saturating_sub(label.width());
+            remaining_width = MAX_LIST_WIDTH.saturating_sub(label.width());
         } else {
             text.plain(",");
-            if item.width() + 2 > remaining {
+            if item.width() + 2 > remaining_width {
                 let indent = " ".repeat(label.width());
                 text.add_with_wrap(Style::Plain, Wrap::Soft, format!("\n{indent}"));
-                remaining = MAX_LIST_WIDTH.saturating_sub(label.width());
+                remaining_width = MAX_LIST_WIDTH.saturating_sub(label.width());
             } else {
                 text.plain(" ");
-                remaining -= 2;
+                remaining_width -= 2;
             }
         }
-        remaining = remaining.saturating_sub(item.width());
+        remaining_width = remaining_width.saturating_sub(item.width());
         // An item that is itself a list may wrap between words.
         let wrap = if item.contains(", ") { Wrap::Words } else { Wrap::Whole };
         text.add_with_wrap(Style::Plain, wrap, item);
-        is_first = false;
+        is_first_item = false;
     }
-    if !is_first {
+    if !is_first_item {
         text.end_line();
     }
     text

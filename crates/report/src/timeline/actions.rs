@@ -1,6 +1,7 @@
-//! Describes the actions of a timeline as text, each with its note.
+//! Describes the actions of a scenario's timeline, such as crashes and partitions, as text. Each
+//! description includes the note that the scenario's author attached to the action.
 //!
-//! The text is about the plan of one run: every random choice is already made.
+//! The timeline is that of a single run, so all random choices in it are already resolved.
 
 use crate::text::format::printable;
 use whitewater_scenario::plan::{Action, TimelineEntry, TrafficAction};
@@ -9,16 +10,16 @@ use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::expectations::format_duration;
 use whitewater_sim::trace::{Record, RecordKind};
 
-/// Describes action `number` (1-based): what it does, its target nodes, its duration and its note.
-/// `targets` is the bitset of the nodes that it affected, or 0 if unknown.
-pub(crate) fn describe_action(number: u32, timeline: &[TimelineEntry], targets: u64) -> String {
-    let action = (number as usize).checked_sub(1).and_then(|index| timeline.get(index));
-    let Some(TimelineEntry { act: action, lasts: duration, note, .. }) = action else {
-        return format!("action {number}");
+/// Describes the timeline action with the 1-based `action_number`: its effect, target nodes, duration and
+/// author's note. `target_mask` is the bitmask of the nodes that the action affected, or 0 if unknown.
+pub(crate) fn describe_action(action_number: u32, timeline: &[TimelineEntry], target_mask: u64) -> String {
+    let timeline_entry = (action_number as usize).checked_sub(1).and_then(|index| timeline.get(index));
+    let Some(TimelineEntry { act: action, lasts: duration, note, .. }) = timeline_entry else {
+        return format!("action {action_number}");
     };
-    let mut text = format!("action {number}");
+    let mut text = format!("action {action_number}");
     if *action != Action::Nothing {
-        text += &format!(": {}", action.describe(targets));
+        text += &format!(": {}", action.describe(target_mask));
     }
     if let Some(duration) = duration {
         text += &format!(" for {}", format_duration(*duration));
@@ -29,38 +30,45 @@ pub(crate) fn describe_action(number: u32, timeline: &[TimelineEntry], targets: 
     text
 }
 
-/// Returns the bitset of the nodes that the action at trace index `index` affected, inferred from the
-/// preceding records with the same timestamp.
-pub(crate) fn target_nodes(records: &[Record], index: usize, timeline: &[TimelineEntry]) -> u64 {
-    let action_record = &records[index];
+/// Returns the bitmask of the nodes affected by the timeline action recorded at `records[index]`.
+/// An action's effects are recorded just before the action, with the same timestamp.
+pub(crate) fn target_node_mask(records: &[Record], record_index: usize, timeline: &[TimelineEntry]) -> u64 {
+    let action_record = &records[record_index];
     let Some(action) = timeline_action(action_record, timeline) else { return 0 };
-    let before = records[..index].iter().rev();
-    let before =
-        before.take_while(|record| record.time == action_record.time && record.what != RecordKind::Act);
-    before.filter_map(|record| affected_nodes(action, record)).fold(0, |set, nodes| set | nodes)
+    let preceding_records = records[..record_index].iter().rev();
+    let preceding_records = preceding_records
+        .take_while(|record| record.time == action_record.time && record.what != RecordKind::Act);
+    preceding_records
+        .filter_map(|record| affected_node_mask(action, record))
+        .fold(0, |mask, node_mask| mask | node_mask)
 }
 
 /// Returns the timeline action that a trace record refers to.
 fn timeline_action<'a>(record: &Record, timeline: &'a [TimelineEntry]) -> Option<&'a Action> {
-    let TraceEvent::Act { number } = record.event() else { return None };
-    timeline.get((number as usize).checked_sub(1)?).map(|entry| &entry.act)
+    let TraceEvent::Act { number: action_number } = record.event() else { return None };
+    timeline.get((action_number as usize).checked_sub(1)?).map(|timeline_entry| &timeline_entry.act)
 }
 
-/// Returns true if the description of the next action already covers the record at `index`.
-pub(crate) fn is_covered_by_action(records: &[Record], index: usize, timeline: &[TimelineEntry]) -> bool {
-    let record = &records[index];
-    let mut simultaneous = records[index..].iter().take_while(|other| other.time == record.time);
-    let action = simultaneous.find(|other| other.what == RecordKind::Act);
-    action.and_then(|action| timeline_action(action, timeline)).is_some_and(|action| {
+/// Returns true if the record at `record_index` is an effect of the next timeline action, whose description
+/// therefore already covers the record.
+pub(crate) fn is_covered_by_action(
+    records: &[Record],
+    record_index: usize,
+    timeline: &[TimelineEntry],
+) -> bool {
+    let record = &records[record_index];
+    let mut same_time_records = records[record_index..].iter().take_while(|other| other.time == record.time);
+    let action_record = same_time_records.find(|other| other.what == RecordKind::Act);
+    action_record.and_then(|action_record| timeline_action(action_record, timeline)).is_some_and(|action| {
         let is_partition = matches!(action, Action::Partition(_) | Action::Ring)
             && matches!(record.what, RecordKind::Partitioned(_));
         let is_heal = *action == Action::Heal && record.what == RecordKind::Healed;
-        is_partition || is_heal || affected_nodes(action, record).is_some()
+        is_partition || is_heal || affected_node_mask(action, record).is_some()
     })
 }
 
 /// Returns the bitset of the nodes that `record` affects, if `action` could have caused that record.
-fn affected_nodes(action: &Action, record: &Record) -> Option<u64> {
+fn affected_node_mask(action: &Action, record: &Record) -> Option<u64> {
     if let TraceEvent::Partitioned { partition } = record.event() {
         let has_target = matches!(
             action,
@@ -72,11 +80,11 @@ fn affected_nodes(action: &Action, record: &Record) -> Option<u64> {
         return has_target.then_some(partition.nodes);
     }
     if let Action::Administer(..) = action {
-        let is_request = matches!(
-            AdminEvent::of(record),
+        let is_admin_request = matches!(
+            AdminEvent::from_record(record),
             Some(AdminEvent::TransferAsked | AdminEvent::ChangeAsked | AdminEvent::SnapshotAsked)
         );
-        return is_request.then_some(record.node.bit());
+        return is_admin_request.then_some(record.node.bit());
     }
     match (action, record.what) {
         (Action::Crash(_), RecordKind::Crashed)
@@ -105,9 +113,9 @@ mod tests {
     use whitewater_check::observe::Kind;
     use whitewater_check::types::NodeId;
     use whitewater_scenario::plan::{Direction, Interference, MessageFilter, Target, Trigger};
-    use whitewater_sim::trace::Shape;
+    use whitewater_sim::trace::PartitionShape;
 
-    fn entry(action: Action, note: Option<&str>) -> TimelineEntry {
+    fn timeline_entry(action: Action, note: Option<&str>) -> TimelineEntry {
         TimelineEntry {
             due: Trigger::At(0),
             act: action,
@@ -117,70 +125,70 @@ mod tests {
         }
     }
 
-    fn record(what: RecordKind, node: u8, a: u32) -> Record {
+    fn trace_record(kind: RecordKind, node: u8, a: u32) -> Record {
         let (node, peer) = (NodeId(node), NodeId(0));
-        Record { time: 7, step: 1, cause: 0, term: 1, a, b: 0, node, peer, what }
+        Record { time: 7, step: 1, cause: 0, term: 1, a, b: 0, node, peer, what: kind }
     }
 
     #[test]
-    fn action_text_includes_targets_duration_and_note() {
-        let drop = MessageFilter {
+    fn scenario_action_description_includes_target_nodes_and_duration() {
+        let drop_filter = MessageFilter {
             kind: Some(Kind::AppendEntries),
             from: 1,
             to: u64::MAX,
             term: Some(3),
             nth: Some(2),
         };
-        let table = [
-            (entry(Action::Crash(Target::Leader), None), 0b100, "action 1: crash the leader (n3)"),
+        let cases = [
+            (timeline_entry(Action::Crash(Target::Leader), None), 0b100, "action 1: crash the leader (n3)"),
             (
-                entry(Action::Crash(Target::Leader), Some("It\u{1b} falls.")),
+                timeline_entry(Action::Crash(Target::Leader), Some("It\u{1b} falls.")),
                 0,
                 "action 1: crash the leader   It  falls.",
             ),
-            (entry(Action::Nothing, Some("All is calm.")), 0, "action 1   All is calm."),
+            (timeline_entry(Action::Nothing, Some("All is calm.")), 0, "action 1   All is calm."),
             (
-                entry(Action::Partition(vec![0b11, 0b100]), None),
+                timeline_entry(Action::Partition(vec![0b11, 0b100]), None),
                 0,
                 "action 1: partition into n1 n2 | n3 | the rest",
             ),
             (
-                entry(Action::Intercept(drop, Interference::Drop), None),
+                timeline_entry(Action::Intercept(drop_filter, Interference::Drop), None),
                 0,
                 "action 1: drop AppendEntries #2 from n1 of term 3",
             ),
             (
                 TimelineEntry {
                     lasts: Some(2_000_000_000),
-                    ..entry(Action::Pause(Target::Nodes(0b10)), None)
+                    ..timeline_entry(Action::Pause(Target::Nodes(0b10)), None)
                 },
                 0,
                 "action 1: pause n2 for 2.000s",
             ),
         ];
-        for (action, targets, expected) in table {
-            assert_eq!(describe_action(1, &[action], targets), expected);
+        for (entry_under_test, target_mask, expected) in cases {
+            assert_eq!(describe_action(1, &[entry_under_test], target_mask), expected);
         }
         assert_eq!(describe_action(4, &[], 0), "action 4");
     }
 
     #[test]
-    fn action_targets_are_inferred_from_preceding_records() {
+    fn scenario_action_target_nodes_are_inferred_from_preceding_trace_records() {
         let timeline = [
-            entry(Action::Crash(Target::Minority), None),
-            entry(Action::Isolate(Target::Leader, Direction::Both), None),
+            timeline_entry(Action::Crash(Target::Minority), None),
+            timeline_entry(Action::Isolate(Target::Leader, Direction::Both), None),
         ];
         let records = [
-            record(RecordKind::Crashed, 4, 0),
-            record(RecordKind::Act, 0, 9),
-            record(RecordKind::Crashed, 0, 0),
-            record(RecordKind::Crashed, 1, 0),
-            record(RecordKind::Act, 0, 1),
-            record(RecordKind::Partitioned(Shape::Isolated), 0, 0b1000),
-            record(RecordKind::Act, 0, 2),
+            trace_record(RecordKind::Crashed, 4, 0),
+            trace_record(RecordKind::Act, 0, 9),
+            trace_record(RecordKind::Crashed, 0, 0),
+            trace_record(RecordKind::Crashed, 1, 0),
+            trace_record(RecordKind::Act, 0, 1),
+            trace_record(RecordKind::Partitioned(PartitionShape::Isolated), 0, 0b1000),
+            trace_record(RecordKind::Act, 0, 2),
         ];
-        assert_eq!(target_nodes(&records, 4, &timeline), 0b11);
-        assert_eq!(target_nodes(&records, 6, &timeline), 0b1000);
-        assert_eq!(target_nodes(&records, 1, &timeline), 0);
+        assert_eq!(target_node_mask(&records, 4, &timeline), 0b11);
+        assert_eq!(target_node_mask(&records, 6, &timeline), 0b1000);
+        assert_eq!(target_node_mask(&records, 1, &timeline), 0);
     }
 }

@@ -1,4 +1,4 @@
-//! Describes a trace event in words, for the text trace, the exports and the run page.
+//! Describes a trace event in words, for the text trace, the export formats and the HTML run viewer.
 
 use crate::timeline::event_fields::role_name;
 use whitewater_check::observe::{Kind, Role};
@@ -6,36 +6,44 @@ use whitewater_scenario::plan::Direction;
 use whitewater_scenario::text::{format_duration, format_rate, node_names};
 use whitewater_sim::contract_types::Transferred;
 use whitewater_sim::decoded::{LinkState, Partition, Payload, TraceEvent, TracedMessage};
-use whitewater_sim::trace::{DiskState, Record, Shape};
+use whitewater_sim::trace::{DiskState, PartitionShape, Record};
 
-/// Like [`describe_event`], but also lists the partitions that remain after the event. `links` returns the link
-/// state after it.
-pub(crate) fn describe_with_partitions(record: &Record, links: impl FnOnce() -> LinkState) -> String {
+/// Like [`describe_event`], but also lists the network partitions that remain after the event.
+/// `link_state_after` returns the state of the network links after the event.
+pub(crate) fn describe_with_partitions(
+    record: &Record,
+    link_state_after: impl FnOnce() -> LinkState,
+) -> String {
     let text = describe_event(record);
-    let Some(remaining @ 1..) = record.event().remaining_partitions() else { return text };
+    let Some(remaining_partitions @ 1..) = record.event().remaining_partitions() else { return text };
     let partitions: Vec<String> =
-        links().partitions().map(|(_, partition)| describe_partition(partition)).collect();
-    // A trace excerpt may lack the records at which those partitions began.
-    if partitions.len() < remaining as usize { text } else { format!("{text} ({})", partitions.join("; ")) }
+        link_state_after().partitions().map(|(_, partition)| describe_partition(partition)).collect();
+    // If `link_state_after` was computed from only part of the trace, it may miss partitions that began earlier.
+    // Omit the list rather than print an incomplete one.
+    if partitions.len() < remaining_partitions as usize {
+        text
+    } else {
+        format!("{text} ({})", partitions.join("; "))
+    }
 }
 
 /// Describes an event, without its time and node.
 #[expect(clippy::too_many_lines, reason = "a table with one arm for each event")]
 pub(crate) fn describe_event(record: &Record) -> String {
-    // Every node first starts at time 0.
-    let verb = if record.time == 0 { "starts" } else { "restarts" };
+    // Every node boots at time 0, so a later `Started` event is a restart.
+    let start_verb = if record.time == 0 { "starts" } else { "restarts" };
     match record.event() {
         TraceEvent::Started { term, last_index, snapshot_index: 0 } => {
-            format!("{verb} in term {term} with {}", entry_count(last_index))
+            format!("{start_verb} in term {term} with {}", format_entry_count(last_index))
         }
         TraceEvent::Started { term, last_index, snapshot_index } => {
             format!(
-                "{verb} in term {term} with a snapshot at index {snapshot_index} and {}",
-                entry_count(last_index.saturating_sub(snapshot_index))
+                "{start_verb} in term {term} with a snapshot at index {snapshot_index} and {}",
+                format_entry_count(last_index.saturating_sub(snapshot_index))
             )
         }
         TraceEvent::ElectionTimeout => "election timeout".to_owned(),
-        TraceEvent::Interval { timer: Some(timer) } => format!("timer {timer} fires"),
+        TraceEvent::Interval { timer: Some(timer_id) } => format!("timer {timer_id} fires"),
         TraceEvent::Interval { .. } => "interval timer fires".to_owned(),
         TraceEvent::Received { message } => describe_message_event("<-", message, ""),
         TraceEvent::Requested { request } => format!("receives request {request}"),
@@ -51,24 +59,28 @@ pub(crate) fn describe_event(record: &Record) -> String {
         }
         TraceEvent::Held { message } => describe_message_event("->", message, "  (held by the scenario)"),
         TraceEvent::Missed { message } => describe_message_event("<-", message, "  (lost: receiver is down)"),
-        TraceEvent::Wrote { term, from, entries } => describe_write(term, from, entries),
-        TraceEvent::WroteSnapshot { last_term, last_index, applied } if last_index == applied => {
+        TraceEvent::Wrote { term, from: first_index, entries: entry_total } => {
+            describe_write(term, first_index, entry_total)
+        }
+        TraceEvent::WroteSnapshot { last_term, last_index, applied: applied_index }
+            if last_index == applied_index =>
+        {
             format!("writes a snapshot at index {last_index} (term {last_term})")
         }
-        TraceEvent::WroteSnapshot { last_term, last_index, applied } => {
+        TraceEvent::WroteSnapshot { last_term, last_index, applied: applied_index } => {
             format!(
-                "writes a snapshot at index {last_index} (term {last_term}) with state as of index {applied}"
+                "writes a snapshot at index {last_index} (term {last_term}) with state as of index {applied_index}"
             )
         }
-        TraceEvent::Restored { last_index, applied } if last_index == applied => {
+        TraceEvent::Restored { last_index, applied: applied_index } if last_index == applied_index => {
             format!("restores the snapshot at index {last_index}")
         }
-        TraceEvent::Restored { last_index, applied } => {
-            format!("restores the snapshot at index {last_index} with state as of index {applied}")
+        TraceEvent::Restored { last_index, applied: applied_index } => {
+            format!("restores the snapshot at index {last_index} with state as of index {applied_index}")
         }
         TraceEvent::Syncing => "waits for fsync".to_owned(),
         TraceEvent::Synced { records: 1 } => "fsync completes (1 write)".to_owned(),
-        TraceEvent::Synced { records } => format!("fsync completes ({records} writes)"),
+        TraceEvent::Synced { records: write_count } => format!("fsync completes ({write_count} writes)"),
         TraceEvent::Applied { index, request: Some(request) } => format!("applies entry {index} ({request})"),
         TraceEvent::Applied { index, .. } => format!("applies entry {index} (no command)"),
         TraceEvent::Replied { request, index } => format!("replies to {request} (index {index})"),
@@ -77,13 +89,22 @@ pub(crate) fn describe_event(record: &Record) -> String {
             let preposition = if role == Role::Leader { "of" } else { "in" };
             format!("becomes {} {preposition} term {term} (last index {last_index})", role_name(role))
         }
-        TraceEvent::Committed { from, commit_index, .. } => format!("commitIndex {from} -> {commit_index}"),
-        TraceEvent::Truncated { last_index, from } => {
-            format!("truncates its log (last index {from} -> {last_index})")
+        TraceEvent::Committed { from: old_commit_index, commit_index, .. } => {
+            format!("commitIndex {old_commit_index} -> {commit_index}")
         }
-        TraceEvent::Crashed { survived, lost } if survived + lost == 0 => "crashes".to_owned(),
-        TraceEvent::Crashed { survived, lost } => {
-            format!("crashes: {lost} of {} lost", unsynced_count(survived + lost))
+        TraceEvent::Truncated { last_index, from: old_last_index } => {
+            format!("truncates its log (last index {old_last_index} -> {last_index})")
+        }
+        TraceEvent::Crashed { survived: surviving_writes, lost: lost_writes }
+            if surviving_writes + lost_writes == 0 =>
+        {
+            "crashes".to_owned()
+        }
+        TraceEvent::Crashed { survived: surviving_writes, lost: lost_writes } => {
+            format!(
+                "crashes: {lost_writes} of {} lost",
+                format_unsynced_writes(surviving_writes + lost_writes)
+            )
         }
         TraceEvent::Paused => "is paused".to_owned(),
         TraceEvent::Resumed => "resumes".to_owned(),
@@ -91,10 +112,15 @@ pub(crate) fn describe_event(record: &Record) -> String {
         TraceEvent::Healed { remaining: 0, .. } => "network heals".to_owned(),
         TraceEvent::Healed { .. } => "one partition heals; links are still cut".to_owned(),
         TraceEvent::Released { messages: 1 } => "1 held message is released".to_owned(),
-        TraceEvent::Released { messages } => format!("{messages} held messages are released"),
-        TraceEvent::Act { number } => format!("action {number}"),
-        TraceEvent::Torn { readable, entries } => {
-            format!("torn write: {readable} of {} readable, the last only in part", entry_count(entries))
+        TraceEvent::Released { messages: message_count } => {
+            format!("{message_count} held messages are released")
+        }
+        TraceEvent::Act { number: action_number } => format!("action {action_number}"),
+        TraceEvent::Torn { readable: readable_entries, entries: entry_total } => {
+            format!(
+                "torn write: {readable_entries} of {} readable, the last only in part",
+                format_entry_count(entry_total)
+            )
         }
         TraceEvent::Failed => "disk write or fsync fails".to_owned(),
         TraceEvent::Halted => "shuts itself down".to_owned(),
@@ -119,40 +145,42 @@ pub(crate) fn describe_event(record: &Record) -> String {
         TraceEvent::Answered { request } => format!("client receives the reply to {request}"),
         TraceEvent::Settling { remaining: 0 } => "faults end; settle phase begins".to_owned(),
         TraceEvent::Settling { .. } => "faults end; settle phase begins, but links are still cut".to_owned(),
-        TraceEvent::TransferAsked { to } => format!("is asked to transfer leadership to {to}"),
-        TraceEvent::TransferEnded { to, outcome } => match outcome {
-            Transferred::Done => format!("reports the leadership transfer to {to} as complete"),
-            Transferred::GaveUp => format!("aborts the leadership transfer to {to}"),
-            Transferred::Refused => format!("rejects the leadership transfer to {to}"),
+        TraceEvent::TransferAsked { to: target } => format!("is asked to transfer leadership to {target}"),
+        TraceEvent::TransferEnded { to: target, outcome } => match outcome {
+            Transferred::Done => format!("reports the leadership transfer to {target} as complete"),
+            Transferred::GaveUp => format!("aborts the leadership transfer to {target}"),
+            Transferred::Refused => format!("rejects the leadership transfer to {target}"),
         },
         TraceEvent::ChangeAsked { members } => format!("is asked to change the configuration to {members}"),
         TraceEvent::MembersChanged { members } => format!("commits a membership change: {members}"),
         TraceEvent::ChangeRefused => "rejects the membership change".to_owned(),
         TraceEvent::SnapshotAsked => "is asked to take a snapshot".to_owned(),
-        unknown => format!("{unknown:?}"),
+        unknown_event => format!("{unknown_event:?}"),
     }
 }
 
-fn describe_write(term: u32, from: Option<u32>, entries: u32) -> String {
-    match (term, from, entries) {
+fn describe_write(term: u32, first_index: Option<u32>, entry_total: u32) -> String {
+    match (term, first_index, entry_total) {
         (0, None, _) => "writes metadata".to_owned(),
         (_, None, _) => format!("writes term {term}"),
-        (0, Some(from), 0) => format!("truncates its log on disk after index {}", from - 1),
-        (_, Some(from), 0) => {
-            format!("writes term {term} and truncates its log on disk after index {}", from - 1)
+        (0, Some(first_index), 0) => format!("truncates its log on disk after index {}", first_index - 1),
+        (_, Some(first_index), 0) => {
+            format!("writes term {term} and truncates its log on disk after index {}", first_index - 1)
         }
-        (_, Some(from), _) => format!("writes {} at index {from}", entry_count(entries)),
+        (_, Some(first_index), _) => {
+            format!("writes {} at index {first_index}", format_entry_count(entry_total))
+        }
     }
 }
 
-fn describe_message_event(direction: &str, message: TracedMessage, suffix: &str) -> String {
-    format!("{direction} {}  {}{suffix}", message.peer, message_text(message))
+fn describe_message_event(arrow: &str, message: TracedMessage, suffix: &str) -> String {
+    format!("{arrow} {}  {}{suffix}", message.peer, message_text(message))
 }
 
-/// Describes a message and its content, as far as the record holds it.
+/// Describes a message: its kind, its term, and the parts of its payload that the trace recorded.
 pub(crate) fn message_text(message: TracedMessage) -> String {
     let TracedMessage { kind, term, payload, .. } = message;
-    // A message without a term, perhaps because its protocol has none.
+    // Term 0 means that this system-specific message has no term, so print only the message's name.
     if let (Kind::Named(name), 0) = (kind, term) {
         return name.text().to_owned();
     }
@@ -166,18 +194,18 @@ pub(crate) fn message_text(message: TracedMessage) -> String {
         Payload::AppendEntries { prev_log_index, entries: 0 } => {
             format!(", heartbeat after index {prev_log_index}")
         }
-        Payload::AppendEntries { prev_log_index, entries } => {
-            format!(", {} after index {prev_log_index}", entry_count(entries))
+        Payload::AppendEntries { prev_log_index, entries: entry_total } => {
+            format!(", {} after index {prev_log_index}", format_entry_count(entry_total))
         }
         Payload::AppendEntriesReply { success: Some(false), .. } => ", rejected".to_owned(),
-        // The trace cannot distinguish index 0 from an index that the system did not report.
+        // A match index of 0 may also mean that the system did not report one, so do not print it.
         Payload::AppendEntriesReply { match_index: 0, .. } => ", accepted".to_owned(),
         Payload::AppendEntriesReply { match_index, .. } => format!(", matchIndex {match_index}"),
         Payload::InstallSnapshot { last_index, piece: 0 } => format!(", last index {last_index}"),
-        Payload::InstallSnapshot { last_index, piece: chunk } => {
-            format!(", last index {last_index}, chunk {chunk}")
+        Payload::InstallSnapshot { last_index, piece: chunk_number } => {
+            format!(", last index {last_index}, chunk {chunk_number}")
         }
-        unknown => format!(", {unknown:?}"),
+        unknown_payload => format!(", {unknown_payload:?}"),
     };
     format!("{} term {term}{details}", kind.name())
 }
@@ -197,20 +225,20 @@ fn describe_partition(partition: Partition) -> String {
     let groups: Vec<String> = partition.groups().into_iter().map(node_names).collect();
     let names = node_names(partition.nodes);
     match partition.shape {
-        Shape::Isolated => format!("isolated: {names}"),
-        Shape::Deaf => format!("inbound links cut: {names}"),
-        Shape::Mute => format!("outbound links cut: {names}"),
-        Shape::Groups => format!("partitioned into {}", groups.join(" | ")),
-        Shape::Bridge => format!("partitioned into two halves, bridged by {names}"),
-        Shape::Ring => "ring partition: each node reaches only its neighbours".to_owned(),
+        PartitionShape::Isolated => format!("isolated: {names}"),
+        PartitionShape::Deaf => format!("inbound links cut: {names}"),
+        PartitionShape::Mute => format!("outbound links cut: {names}"),
+        PartitionShape::Groups => format!("partitioned into {}", groups.join(" | ")),
+        PartitionShape::Bridge => format!("partitioned into two halves, bridged by {names}"),
+        PartitionShape::Ring => "ring partition: each node reaches only its neighbours".to_owned(),
     }
 }
 
-/// A number of entries, as text.
-pub(crate) fn entry_count(count: u32) -> String {
+/// Formats a number of log entries, such as `1 entry` or `3 entries`.
+pub(crate) fn format_entry_count(count: u32) -> String {
     format!("{count} {}", if count == 1 { "entry" } else { "entries" })
 }
 
-fn unsynced_count(count: u32) -> String {
+fn format_unsynced_writes(count: u32) -> String {
     format!("{count} unsynced {}", if count == 1 { "write" } else { "writes" })
 }

@@ -9,7 +9,7 @@ use whitewater_scenario::plan::Direction;
 use whitewater_scenario::text::nodes_in_mask;
 use whitewater_sim::contract_types::Transferred;
 use whitewater_sim::decoded::{LinkState, Partition, Payload, RequestId, TraceEvent, TracedMessage};
-use whitewater_sim::trace::{DiskState, Record, Shape};
+use whitewater_sim::trace::{DiskState, PartitionShape, Record};
 
 /// The value of an event field.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -28,58 +28,58 @@ pub(crate) enum FieldValue {
 pub(crate) struct EventFields(Vec<(&'static str, FieldValue)>);
 
 impl EventFields {
-    fn number(self, name: &'static str, value: u32) -> Self {
-        self.with(name, FieldValue::Number(u64::from(value)))
+    fn with_number(self, name: &'static str, value: u32) -> Self {
+        self.with_field(name, FieldValue::Number(u64::from(value)))
     }
 
-    fn word(self, name: &'static str, value: &'static str) -> Self {
-        self.with(name, FieldValue::Word(value))
+    fn with_keyword(self, name: &'static str, value: &'static str) -> Self {
+        self.with_field(name, FieldValue::Word(value))
     }
 
-    fn flag(self, name: &'static str, value: bool) -> Self {
-        self.with(name, FieldValue::Flag(value))
+    fn with_flag(self, name: &'static str, value: bool) -> Self {
+        self.with_field(name, FieldValue::Flag(value))
     }
 
-    /// Adds a set of nodes, unless it is empty.
-    fn nodes(self, name: &'static str, set: u64) -> Self {
-        match set {
+    /// Adds a field that lists the nodes in the bitmask `node_mask`. Adds nothing if the bitmask is empty.
+    fn with_nodes(self, name: &'static str, node_mask: u64) -> Self {
+        match node_mask {
             0 => self,
-            _ => self.with(name, FieldValue::Nodes(node_names(set))),
+            _ => self.with_field(name, FieldValue::Nodes(node_names(node_mask))),
         }
     }
 
-    fn peer(self, peer: NodeId) -> Self {
-        self.with("peer", FieldValue::Node(peer.to_string()))
+    fn with_peer(self, peer: NodeId) -> Self {
+        self.with_field("peer", FieldValue::Node(peer.to_string()))
     }
 
-    fn optional(self, name: &'static str, value: Option<u32>) -> Self {
+    fn with_optional_number(self, name: &'static str, value: Option<u32>) -> Self {
         match value {
-            Some(value) => self.number(name, value),
+            Some(value) => self.with_number(name, value),
             None => self,
         }
     }
 
-    fn request(self, request: RequestId) -> Self {
-        self.number("client", request.client).number("serial", request.serial)
+    fn with_request(self, request: RequestId) -> Self {
+        self.with_number("client", request.client).with_number("serial", request.serial)
     }
 
-    fn members(self, members: Membership) -> Self {
-        self.nodes("voters", members.voters).nodes("learners", members.learners)
+    fn with_members(self, members: Membership) -> Self {
+        self.with_nodes("voters", members.voters).with_nodes("learners", members.learners)
     }
 
-    fn links(self, links: &LinkState) -> Self {
+    fn with_cut_links(self, links: &LinkState) -> Self {
         let pairs = links.cut_links().into_iter().map(|(from, to)| vec![from.to_string(), to.to_string()]);
-        self.with("cut_links", FieldValue::NodeLists(pairs.collect()))
+        self.with_field("cut_links", FieldValue::NodeLists(pairs.collect()))
     }
 
     /// Returns the numeric fields.
-    pub(crate) fn numbers(&self) -> impl Iterator<Item = (&'static str, u64)> {
+    pub(crate) fn numeric_fields(&self) -> impl Iterator<Item = (&'static str, u64)> {
         self.0.iter().filter_map(|(name, value)| {
             if let FieldValue::Number(value) = value { Some((*name, *value)) } else { None }
         })
     }
 
-    fn with(mut self, name: &'static str, value: FieldValue) -> Self {
+    fn with_field(mut self, name: &'static str, value: FieldValue) -> Self {
         self.0.push((name, value));
         self
     }
@@ -97,23 +97,25 @@ impl Serialize for EventFields {
 
 /// Returns the name and fields of a record's event. `links` is the link state after the record.
 #[expect(clippy::too_many_lines, reason = "a table with one arm for each event")]
-pub(crate) fn name_and_fields(record: &Record, links: &LinkState) -> (&'static str, EventFields) {
+pub(crate) fn event_name_and_fields(record: &Record, links: &LinkState) -> (&'static str, EventFields) {
     let fields = EventFields::default();
     match record.event() {
         TraceEvent::Started { term, last_index, snapshot_index: 0 } => {
-            ("started", fields.number("term", term).number("entries", last_index))
+            ("started", fields.with_number("term", term).with_number("entries", last_index))
         }
         TraceEvent::Started { term, last_index, snapshot_index } => (
             "started",
             fields
-                .number("term", term)
-                .number("entries", last_index.saturating_sub(snapshot_index))
-                .number("snapshot", snapshot_index),
+                .with_number("term", term)
+                .with_number("entries", last_index.saturating_sub(snapshot_index))
+                .with_number("snapshot", snapshot_index),
         ),
         TraceEvent::ElectionTimeout => ("election_timeout", fields),
-        TraceEvent::Interval { timer } => ("interval", fields.optional("timer", timer)),
+        TraceEvent::Interval { timer: timer_id } => {
+            ("interval", fields.with_optional_number("timer", timer_id))
+        }
         TraceEvent::Received { message } => ("received", message_fields(message)),
-        TraceEvent::Requested { request } => ("requested", fields.request(request)),
+        TraceEvent::Requested { request } => ("requested", fields.with_request(request)),
         TraceEvent::Durable => ("durable", fields),
         TraceEvent::Sent { message } => ("sent", message_fields(message)),
         TraceEvent::Lost { message } => ("lost", message_fields(message)),
@@ -122,101 +124,124 @@ pub(crate) fn name_and_fields(record: &Record, links: &LinkState) -> (&'static s
         TraceEvent::Dropped { message } => ("dropped", message_fields(message)),
         TraceEvent::Held { message } => ("held", message_fields(message)),
         TraceEvent::Missed { message } => ("missed", message_fields(message)),
-        TraceEvent::Wrote { term, from, entries } => {
-            ("wrote", fields.number("term", term).number("entries", entries).optional("index", from))
-        }
-        TraceEvent::WroteSnapshot { last_term, last_index, applied } => (
-            "wrote_snapshot",
-            fields.number("term", last_term).number("last_index", last_index).number("applied", applied),
+        TraceEvent::Wrote { term, from: first_index, entries: entry_count } => (
+            "wrote",
+            fields
+                .with_number("term", term)
+                .with_number("entries", entry_count)
+                .with_optional_number("index", first_index),
         ),
-        TraceEvent::Restored { last_index, applied } => {
-            ("restored", fields.number("last_index", last_index).number("applied", applied))
+        TraceEvent::WroteSnapshot { last_term, last_index, applied: applied_index } => (
+            "wrote_snapshot",
+            fields
+                .with_number("term", last_term)
+                .with_number("last_index", last_index)
+                .with_number("applied", applied_index),
+        ),
+        TraceEvent::Restored { last_index, applied: applied_index } => {
+            ("restored", fields.with_number("last_index", last_index).with_number("applied", applied_index))
         }
         TraceEvent::Syncing => ("syncing", fields),
-        TraceEvent::Synced { records } => ("synced", fields.number("records", records)),
+        TraceEvent::Synced { records: write_count } => ("synced", fields.with_number("records", write_count)),
         TraceEvent::Applied { index, request: Some(request) } => {
-            ("applied", fields.number("index", index).request(request))
+            ("applied", fields.with_number("index", index).with_request(request))
         }
-        TraceEvent::Applied { index, .. } => ("applied", fields.number("index", index)),
-        TraceEvent::Replied { request, index } => ("replied", fields.request(request).number("index", index)),
-        TraceEvent::Refused { request } => ("refused", fields.request(request)),
+        TraceEvent::Applied { index, .. } => ("applied", fields.with_number("index", index)),
+        TraceEvent::Replied { request, index } => {
+            ("replied", fields.with_request(request).with_number("index", index))
+        }
+        TraceEvent::Refused { request } => ("refused", fields.with_request(request)),
         TraceEvent::Became { role, term, last_index } => (
             "became",
-            fields.word("role", role_name(role)).number("term", term).number("last_index", last_index),
+            fields
+                .with_keyword("role", role_name(role))
+                .with_number("term", term)
+                .with_number("last_index", last_index),
         ),
-        TraceEvent::Committed { from, commit_index, .. } => {
-            ("committed", fields.number("from", from).number("commit_index", commit_index))
+        TraceEvent::Committed { from: old_commit_index, commit_index, .. } => (
+            "committed",
+            fields.with_number("from", old_commit_index).with_number("commit_index", commit_index),
+        ),
+        TraceEvent::Truncated { last_index, from: old_last_index } => {
+            ("truncated", fields.with_number("last_index", last_index).with_number("from", old_last_index))
         }
-        TraceEvent::Truncated { last_index, from } => {
-            ("truncated", fields.number("last_index", last_index).number("from", from))
-        }
-        TraceEvent::Crashed { survived, lost } => {
-            ("crashed", fields.number("survived", survived).number("lost", lost))
+        TraceEvent::Crashed { survived: surviving_writes, lost: lost_writes } => {
+            ("crashed", fields.with_number("survived", surviving_writes).with_number("lost", lost_writes))
         }
         TraceEvent::Paused => ("paused", fields),
         TraceEvent::Resumed => ("resumed", fields),
-        TraceEvent::Partitioned { partition } => ("partitioned", partition_fields(partition).links(links)),
-        TraceEvent::Healed { .. } => ("healed", fields.links(links)),
-        TraceEvent::Released { messages } => ("released", fields.number("messages", messages)),
-        TraceEvent::Act { number } => ("act", fields.number("act", number)),
-        TraceEvent::Settling { .. } => ("settling", fields.links(links)),
-        TraceEvent::Torn { readable, entries } => {
-            ("torn", fields.number("entries", entries).number("readable", readable))
+        TraceEvent::Partitioned { partition } => {
+            ("partitioned", partition_fields(partition).with_cut_links(links))
+        }
+        TraceEvent::Healed { .. } => ("healed", fields.with_cut_links(links)),
+        TraceEvent::Released { messages: message_count } => {
+            ("released", fields.with_number("messages", message_count))
+        }
+        TraceEvent::Act { number: action_number } => ("act", fields.with_number("act", action_number)),
+        TraceEvent::Settling { .. } => ("settling", fields.with_cut_links(links)),
+        TraceEvent::Torn { readable: readable_entries, entries: entry_count } => {
+            ("torn", fields.with_number("entries", entry_count).with_number("readable", readable_entries))
         }
         TraceEvent::Failed => ("failed", fields),
         TraceEvent::Halted => ("halted", fields),
         TraceEvent::DidNotStart => ("did_not_start", fields),
-        TraceEvent::Disk { state } => ("disk", fields.word("state", disk_state_name(state))),
-        TraceEvent::Clogged { direction } => ("clogged", fields.word("direction", direction_name(direction))),
+        TraceEvent::Disk { state } => ("disk", fields.with_keyword("state", disk_state_name(state))),
+        TraceEvent::Clogged { direction } => {
+            ("clogged", fields.with_keyword("direction", direction_name(direction)))
+        }
         TraceEvent::Unclogged => ("unclogged", fields),
         TraceEvent::ClockRate { parts_per_million, ahead_ms } => {
-            let rate = fields.number("parts_per_million", parts_per_million);
-            ("clock_rate", if ahead_ms > 0 { rate.number("ahead_ms", ahead_ms) } else { rate })
+            let rate_fields = fields.with_number("parts_per_million", parts_per_million);
+            (
+                "clock_rate",
+                if ahead_ms > 0 { rate_fields.with_number("ahead_ms", ahead_ms) } else { rate_fields },
+            )
         }
-        TraceEvent::Asked { request } => ("asked", fields.request(request)),
-        TraceEvent::AskedAgain { request } => ("asked_again", fields.request(request)),
-        TraceEvent::RequestLost { request } => ("request_lost", fields.request(request)),
-        TraceEvent::AnswerLost { request } => ("answer_lost", fields.request(request)),
-        TraceEvent::Answered { request } => ("answered", fields.request(request)),
-        TraceEvent::TransferAsked { to } => ("transfer_asked", fields.peer(to)),
-        TraceEvent::TransferEnded { to, outcome } => match outcome {
-            Transferred::Done => ("transfer_done", fields.peer(to)),
-            Transferred::GaveUp => ("transfer_gave_up", fields.peer(to)),
-            Transferred::Refused => ("transfer_refused", fields.peer(to)),
+        TraceEvent::Asked { request } => ("asked", fields.with_request(request)),
+        TraceEvent::AskedAgain { request } => ("asked_again", fields.with_request(request)),
+        TraceEvent::RequestLost { request } => ("request_lost", fields.with_request(request)),
+        TraceEvent::AnswerLost { request } => ("answer_lost", fields.with_request(request)),
+        TraceEvent::Answered { request } => ("answered", fields.with_request(request)),
+        TraceEvent::TransferAsked { to: target } => ("transfer_asked", fields.with_peer(target)),
+        TraceEvent::TransferEnded { to: target, outcome } => match outcome {
+            Transferred::Done => ("transfer_done", fields.with_peer(target)),
+            Transferred::GaveUp => ("transfer_gave_up", fields.with_peer(target)),
+            Transferred::Refused => ("transfer_refused", fields.with_peer(target)),
         },
-        TraceEvent::ChangeAsked { members } => ("change_asked", fields.members(members)),
-        TraceEvent::MembersChanged { members } => ("members_changed", fields.members(members)),
+        TraceEvent::ChangeAsked { members } => ("change_asked", fields.with_members(members)),
+        TraceEvent::MembersChanged { members } => ("members_changed", fields.with_members(members)),
         TraceEvent::ChangeRefused => ("change_refused", fields),
         TraceEvent::SnapshotAsked => ("snapshot_asked", fields),
         _ => ("unknown", fields),
     }
 }
 
-/// The kind and the content of a message, as far as the record holds them.
+/// Returns a message's peer, kind and term, and the parts of its payload that the trace recorded.
 fn message_fields(message: TracedMessage) -> EventFields {
     let TracedMessage { kind, peer, term, payload, .. } = message;
-    let base_fields = |name| EventFields::default().peer(peer).word("message", name).number("term", term);
+    let base_fields =
+        |name| EventFields::default().with_peer(peer).with_keyword("message", name).with_number("term", term);
     match payload {
         Payload::RequestVote => base_fields("request_vote"),
         Payload::RequestVoteReply { granted: Some(granted) } => {
-            base_fields("request_vote_reply").flag("granted", granted)
+            base_fields("request_vote_reply").with_flag("granted", granted)
         }
         Payload::RequestVoteReply { .. } => base_fields("request_vote_reply"),
-        Payload::AppendEntries { prev_log_index, entries } => {
-            base_fields("append_entries").number("prev_log_index", prev_log_index).number("entries", entries)
-        }
+        Payload::AppendEntries { prev_log_index, entries: entry_count } => base_fields("append_entries")
+            .with_number("prev_log_index", prev_log_index)
+            .with_number("entries", entry_count),
         Payload::AppendEntriesReply { success, match_index } => {
-            let reply = base_fields("append_entries_reply");
+            let reply_fields = base_fields("append_entries_reply");
             match success {
-                Some(false) => reply.flag("success", false),
-                Some(true) => reply.flag("success", true).number("match_index", match_index),
-                None if match_index == 0 => reply,
-                None => reply.number("match_index", match_index),
+                Some(false) => reply_fields.with_flag("success", false),
+                Some(true) => reply_fields.with_flag("success", true).with_number("match_index", match_index),
+                None if match_index == 0 => reply_fields,
+                None => reply_fields.with_number("match_index", match_index),
             }
         }
-        Payload::InstallSnapshot { last_index, piece: chunk } => base_fields("install_snapshot")
-            .number("last_index", last_index)
-            .optional("piece", (chunk > 0).then_some(chunk)),
+        Payload::InstallSnapshot { last_index, piece: chunk_number } => base_fields("install_snapshot")
+            .with_number("last_index", last_index)
+            .with_optional_number("piece", (chunk_number > 0).then_some(chunk_number)),
         Payload::Other { .. } => {
             base_fields(if let Kind::Named(name) = kind { name.text() } else { "other" })
         }
@@ -224,24 +249,24 @@ fn message_fields(message: TracedMessage) -> EventFields {
     }
 }
 
-fn node_names(set: u64) -> Vec<String> {
-    nodes_in_mask(set).map(|node| node.to_string()).collect()
+fn node_names(node_mask: u64) -> Vec<String> {
+    nodes_in_mask(node_mask).map(|node| node.to_string()).collect()
 }
 
 fn partition_fields(partition: Partition) -> EventFields {
-    let name = match partition.shape {
-        Shape::Isolated => "isolated",
-        Shape::Deaf => "deaf",
-        Shape::Mute => "mute",
-        Shape::Groups => "groups",
-        Shape::Bridge => "bridge",
-        Shape::Ring => "ring",
+    let shape_name = match partition.shape {
+        PartitionShape::Isolated => "isolated",
+        PartitionShape::Deaf => "deaf",
+        PartitionShape::Mute => "mute",
+        PartitionShape::Groups => "groups",
+        PartitionShape::Bridge => "bridge",
+        PartitionShape::Ring => "ring",
     };
-    let details = EventFields::default()
-        .word("shape", name)
-        .with("nodes", FieldValue::Nodes(node_names(partition.nodes)));
+    let fields = EventFields::default()
+        .with_keyword("shape", shape_name)
+        .with_field("nodes", FieldValue::Nodes(node_names(partition.nodes)));
     let groups: Vec<_> = partition.groups().into_iter().map(node_names).collect();
-    if groups.is_empty() { details } else { details.with("groups", FieldValue::NodeLists(groups)) }
+    if groups.is_empty() { fields } else { fields.with_field("groups", FieldValue::NodeLists(groups)) }
 }
 
 fn disk_state_name(state: DiskState) -> &'static str {
@@ -280,16 +305,16 @@ mod tests {
 
     fn event_json(kind: RecordKind, term: u32, a: u32, b: u32) -> String {
         let (node, peer) = (NodeId(0), NodeId(2));
-        let (name, details) = name_and_fields(
+        let (name, fields) = event_name_and_fields(
             &Record { time: 7, step: 1, cause: 0, term, a, b, node, peer, what: kind },
             &LinkState::default(),
         );
-        format!("{name} {}", serde_json::to_string(&details).unwrap())
+        format!("{name} {}", serde_json::to_string(&fields).unwrap())
     }
 
     #[test]
-    fn events_serialize_with_named_fields() {
-        let table = [
+    fn trace_events_serialize_to_json_with_named_fields() {
+        let cases = [
             (event_json(RecordKind::Wrote, 0, 4, 0), r#"wrote {"term":0,"entries":0,"index":4}"#),
             (event_json(RecordKind::Wrote, 3, 0, 0), r#"wrote {"term":3,"entries":0}"#),
             (event_json(RecordKind::Interval, 3, 0, 0), r#"interval {}"#),
@@ -313,33 +338,33 @@ mod tests {
                 r#"became {"role":"leader","term":3,"last_index":8}"#,
             ),
             (
-                event_json(RecordKind::Partitioned(Shape::Deaf), 0, 0b101, 0),
+                event_json(RecordKind::Partitioned(PartitionShape::Deaf), 0, 0b101, 0),
                 r#"partitioned {"shape":"deaf","nodes":["n1","n3"],"cut_links":[]}"#,
             ),
             (event_json(RecordKind::Disk(DiskState::Full), 0, 0, 0), r#"disk {"state":"full"}"#),
         ];
-        for (actual, expected) in table {
+        for (actual, expected) in cases {
             assert_eq!(actual, expected);
         }
     }
 
     #[test]
-    fn formats_doc_covers_every_event_field_and_value() {
+    fn reference_docs_mention_every_trace_event_name_field_and_value() {
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../whitewater/docs/reference/formats.md");
-        let reference = std::fs::read_to_string(path).unwrap();
-        let mut words = BTreeSet::new();
+        let formats_doc = std::fs::read_to_string(path).unwrap();
+        let mut terms = BTreeSet::new();
         for record in records_of_every_kind() {
-            let (name, details) = name_and_fields(&record, &LinkState::default());
-            words.insert(name);
-            for (field, value) in details.0 {
-                words.insert(field);
-                if let FieldValue::Word(word) = value {
-                    words.insert(word);
+            let (name, fields) = event_name_and_fields(&record, &LinkState::default());
+            terms.insert(name);
+            for (field, value) in fields.0 {
+                terms.insert(field);
+                if let FieldValue::Word(keyword) = value {
+                    terms.insert(keyword);
                 }
             }
         }
-        assert!(words.len() > 100 && !words.contains("unknown"), "{words:?}");
-        words.retain(|word| !reference.contains(&format!("`{word}`")));
-        assert!(words.is_empty(), "docs/reference/formats.md does not describe {words:?}");
+        assert!(terms.len() > 100 && !terms.contains("unknown"), "{terms:?}");
+        terms.retain(|word| !formats_doc.contains(&format!("`{word}`")));
+        assert!(terms.is_empty(), "docs/reference/formats.md does not describe {terms:?}");
     }
 }

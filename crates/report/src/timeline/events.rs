@@ -1,12 +1,12 @@
-//! Writes the whole trace of one run as lines of JSON, for programs that analyse it: a header, a line for each record,
-//! and a short verdict.
+//! Writes the whole trace of one run as JSON Lines, for programs that analyse traces. The output is
+//! a header line, one line for each trace record, and a final line with the run's result.
 
 use crate::encoding::big_numbers::{DecimalString, Digest};
 use crate::encoding::tagged::{TaggedLine, json_line};
 use crate::subject::Subject;
-use crate::timeline::event_fields::{EventFields, name_and_fields};
-use crate::timeline::node_states::{StateFields, StateIndex};
-use crate::timeline::trace::{describe_at, is_cluster_wide};
+use crate::timeline::event_fields::{EventFields, event_name_and_fields};
+use crate::timeline::node_states::{NodeStateIndex, StateFields};
+use crate::timeline::trace::{describe_record_at, is_cluster_wide};
 use serde::Serialize;
 use whitewater_campaign::recording::Recording;
 use whitewater_scenario::plan::TimelineEntry;
@@ -17,15 +17,15 @@ use whitewater_sim::verdict::{Outcome, Verdict};
 #[doc(hidden)]
 pub use crate::compat::events::*;
 
-/// The value of `format` in this JSON.
-const FORMAT: &str = "whitewater/events";
+/// The value of the `format` field in the header line of a JSON trace.
+const JSON_FORMAT_NAME: &str = "whitewater/events";
 
-/// The version of this format.
-const VERSION: u32 = 1;
+/// The value of the `version` field in the header line of a JSON trace.
+const JSON_FORMAT_VERSION: u32 = 1;
 
 /// The fields that identify the run.
 #[derive(Debug, Serialize)]
-pub(crate) struct Header<'a> {
+pub(crate) struct RunHeader<'a> {
     scenario: &'a str,
     seed: DecimalString,
     system: &'a str,
@@ -33,7 +33,7 @@ pub(crate) struct Header<'a> {
     nodes: u8,
 }
 
-impl<'a> Header<'a> {
+impl<'a> RunHeader<'a> {
     pub(crate) fn from_verdict(verdict: &'a Verdict) -> Self {
         Self {
             scenario: &verdict.scenario,
@@ -45,7 +45,7 @@ impl<'a> Header<'a> {
     }
 }
 
-/// A record of the trace.
+/// The JSON form of one trace record.
 #[derive(Debug, Serialize)]
 struct EventJson {
     line: &'static str,
@@ -68,12 +68,13 @@ struct EventJson {
 #[derive(Debug, Serialize)]
 struct DetailedHeader<'a> {
     #[serde(flatten)]
-    run: Header<'a>,
-    /// The fields that the system does not report, and that events therefore lack.
+    run: RunHeader<'a>,
+    /// The event fields that are missing from this trace because the system under test does not report
+    /// them.
     not_observed: Vec<&'static str>,
 }
 
-/// The short verdict in the last line.
+/// The last line of a JSON trace, which summarises the run's result.
 #[derive(Debug, Serialize)]
 pub(crate) struct VerdictJson<'a> {
     line: &'static str,
@@ -86,62 +87,77 @@ pub(crate) struct VerdictJson<'a> {
     digest: Digest,
 }
 
-/// The lines of a run, each with its newline. The verdict must hold the whole trace.
+/// Returns the JSON lines of a run's trace, each ending in a newline. `verdict` must hold the
+/// complete trace, not only its end.
 pub fn lines<'a>(subject: &Subject, verdict: &'a Verdict) -> impl Iterator<Item = String> + use<'a> {
-    let header =
-        TaggedLine { format: FORMAT, version: VERSION, line: "header", rest: Header::from_verdict(verdict) };
+    let header = TaggedLine {
+        format: JSON_FORMAT_NAME,
+        version: JSON_FORMAT_VERSION,
+        line: "header",
+        rest: RunHeader::from_verdict(verdict),
+    };
     let timeline = subject.timeline(verdict.seed);
     let mut links = LinkState::default();
     let events = (0..verdict.trace.len())
-        .map(move |index| json_line(&event_json(&verdict.trace, index, &timeline, &mut links)));
+        .map(move |record_index| json_line(&event_json(&verdict.trace, record_index, &timeline, &mut links)));
     std::iter::once(json_line(&header))
         .chain(events)
         .chain(std::iter::once_with(|| json_line(&VerdictJson::from_verdict(verdict))))
 }
 
 /// Like [`lines`], plus the fields needed to track each node's term, vote, log, commit index and role.
-/// The recording must come from `record_with_contents`, together with this verdict.
+/// `recording` and `verdict` must come from the same call to `record_with_contents`.
 pub fn lines_with_state<'a>(
     subject: &Subject,
     verdict: &'a Verdict,
     recording: &'a Recording,
 ) -> impl Iterator<Item = String> + use<'a> {
-    let states = StateIndex::from_recording(recording);
-    let rest = DetailedHeader { run: Header::from_verdict(verdict), not_observed: states.not_observed() };
-    let header = json_line(&TaggedLine { format: FORMAT, version: VERSION, line: "header", rest });
+    let state_index = NodeStateIndex::from_recording(recording);
+    let header_fields = DetailedHeader {
+        run: RunHeader::from_verdict(verdict),
+        not_observed: state_index.unreported_fields(),
+    };
+    let header = json_line(&TaggedLine {
+        format: JSON_FORMAT_NAME,
+        version: JSON_FORMAT_VERSION,
+        line: "header",
+        rest: header_fields,
+    });
     let timeline = subject.timeline(verdict.seed);
     let mut links = LinkState::default();
-    let events = (0..verdict.trace.len()).map(move |index| {
-        let log_lines = recording.log().after(index).map(|line| line.text.clone()).collect();
-        let event = event_json(&verdict.trace, index, &timeline, &mut links);
-        json_line(&EventJson { full: states.fields_at(index), log_lines, ..event })
+    let events = (0..verdict.trace.len()).map(move |record_index| {
+        let log_lines =
+            recording.log().lines_after_record(record_index).map(|line| line.text.clone()).collect();
+        let event = event_json(&verdict.trace, record_index, &timeline, &mut links);
+        json_line(&EventJson { full: state_index.fields_at(record_index), log_lines, ..event })
     });
     std::iter::once(header)
         .chain(events)
         .chain(std::iter::once_with(|| json_line(&VerdictJson::from_verdict(verdict))))
 }
 
-/// Converts the record at `index` to JSON, and applies it to `links`.
+/// Converts the record at `record_index` to JSON. Also updates the network link state `links` with the record.
 fn event_json(
     records: &[Record],
-    index: usize,
+    record_index: usize,
     timeline: &[TimelineEntry],
     links: &mut LinkState,
 ) -> EventJson {
-    let record = &records[index];
-    links.apply(index, record);
-    let (name, details) = name_and_fields(record, links);
-    // A step's own effects have that step as their cause, which is redundant, so omit it.
-    let cause = (record.cause != 0 && record.cause != record.step).then_some(record.cause);
+    let record = &records[record_index];
+    links.apply(record_index, record);
+    let (name, fields) = event_name_and_fields(record, links);
+    // `cause_step` is the step that triggered the event. Omit it if there is none (0), or if it is the
+    // event's own step.
+    let cause_step = (record.cause != 0 && record.cause != record.step).then_some(record.cause);
     EventJson {
         line: "event",
         time_ns: record.time,
         step: record.step,
-        cause,
+        cause: cause_step,
         node: (!is_cluster_wide(record.what)).then(|| record.node.to_string()),
         what: name,
-        details,
-        text: (record.what == RecordKind::Act).then(|| describe_at(records, index, timeline)),
+        details: fields,
+        text: (record.what == RecordKind::Act).then(|| describe_record_at(records, record_index, timeline)),
         full: StateFields::default(),
         log_lines: Vec::new(),
     }

@@ -1,7 +1,9 @@
-//! Selects the trace lines that explain a violation: its steps, and the last lines before it.
+//! Selects the trace lines that explain a violation: the lines of the steps in which the violation
+//! occurred, and the last lines before the violation.
 
 use crate::timeline::trace::{
-    format_line, is_cluster_wide, line_at, log_lines_after, log_text, short_trace_indexes,
+    format_log_message, format_trace_line, is_cluster_wide, log_lines_after, short_trace_indexes,
+    trace_line_at,
 };
 use std::collections::BTreeSet;
 use std::iter::once;
@@ -11,24 +13,25 @@ use whitewater_scenario::plan::TimelineEntry;
 use whitewater_scenario::text::node_names;
 use whitewater_sim::trace::{LogLine, NodeLog, Record, RecordKind};
 
-/// The number of lines that are shown by default.
-const MAX_LINES: usize = 30;
+/// The number of trace records that an excerpt shows. Violating steps are shown in full even if they
+/// exceed this limit.
+const MAX_EXCERPT_LINES: usize = 30;
 
-/// The number of log lines that are shown with a panic.
-const MAX_LOG_LINES: usize = 10;
+/// The number of the node's most recent log messages that are shown with a panic.
+const MAX_PANIC_LOG_LINES: usize = 10;
 
 /// The trace lines that explain a violation.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Excerpt {
-    /// All lines of the steps in which the violation and its facts occurred.
-    pub(crate) steps: Vec<String>,
-    /// The last lines before the violation, excluding those steps.
-    pub(crate) last: Vec<String>,
-    /// If the last lines only cover some nodes, the names of these nodes. Otherwise empty.
+pub(crate) struct TraceExcerpt {
+    /// All trace lines of the steps that the violation refers to.
+    pub(crate) violating_step_lines: Vec<String>,
+    /// The last trace lines before the violation, excluding the lines of the violating steps.
+    pub(crate) preceding_lines: Vec<String>,
+    /// The names of the nodes to which `last` was restricted. Empty if it covers all nodes.
     pub(crate) node_names: String,
 }
 
-impl Excerpt {
+impl TraceExcerpt {
     /// Selects the lines that explain `violation`, or the end of the trace if it is `None`.
     pub(crate) fn new(
         records: &[Record],
@@ -36,43 +39,55 @@ impl Excerpt {
         log: &NodeLog,
         violation: Option<&Finding>,
     ) -> Self {
-        let lines = |index: &usize| {
-            once(line_at(records, *index, timeline)).chain(log_lines_after(records, *index, log))
+        let lines_of_record = |index: &usize| {
+            once(trace_line_at(records, *index, timeline)).chain(log_lines_after(records, *index, log))
         };
         let locations: Vec<At> = violation.into_iter().flat_map(violation_locations).collect();
-        let steps: BTreeSet<u32> = locations.iter().map(|at| at.step).collect();
-        let nodes = locations.iter().fold(0, |nodes, at| nodes | at.node.bit());
-        let in_steps = |index: &usize| steps.contains(&records[*index].step);
-        let steps: Vec<usize> = (0..records.len()).filter(in_steps).collect();
-        let max_lines = MAX_LINES.saturating_sub(steps.len());
-        let until = violation.map_or(Nanos::MAX, |violation| violation.at.time);
-        let before = &records[..records.partition_point(|record| record.time <= until)];
-        let is_relevant = |index: &usize| before[*index].what != RecordKind::Requested && !in_steps(index);
-        let candidates: Vec<usize> = short_trace_indexes(before).filter(is_relevant).collect();
-        let is_involved = |record: &Record| is_cluster_wide(record.what) || record.node.bit() & nodes != 0;
-        let involved: Vec<usize> =
-            candidates.iter().copied().filter(|&index| is_involved(&before[index])).collect();
-        let is_filtered = involved.len() >= max_lines && involved.len() < candidates.len();
-        let last = if is_filtered { involved } else { candidates };
+        let violating_steps: BTreeSet<u32> = locations.iter().map(|location| location.step).collect();
+        let involved_mask = locations.iter().fold(0, |mask, location| mask | location.node.bit());
+        let is_in_violating_step = |index: &usize| violating_steps.contains(&records[*index].step);
+        let step_indexes: Vec<usize> = (0..records.len()).filter(is_in_violating_step).collect();
+        let max_lines = MAX_EXCERPT_LINES.saturating_sub(step_indexes.len());
+        let violation_time = violation.map_or(Nanos::MAX, |violation| violation.at.time);
+        let earlier_records = &records[..records.partition_point(|record| record.time <= violation_time)];
+        let is_relevant = |index: &usize| {
+            earlier_records[*index].what != RecordKind::Requested && !is_in_violating_step(index)
+        };
+        let candidate_indexes: Vec<usize> =
+            short_trace_indexes(earlier_records).filter(is_relevant).collect();
+        let is_involved =
+            |record: &Record| is_cluster_wide(record.what) || record.node.bit() & involved_mask != 0;
+        let involved_indexes: Vec<usize> =
+            candidate_indexes.iter().copied().filter(|&index| is_involved(&earlier_records[index])).collect();
+        let only_involved_nodes =
+            involved_indexes.len() >= max_lines && involved_indexes.len() < candidate_indexes.len();
+        let shown_indexes = if only_involved_nodes { involved_indexes } else { candidate_indexes };
         Self {
-            steps: steps.iter().flat_map(lines).collect(),
-            last: last[last.len().saturating_sub(max_lines)..].iter().flat_map(lines).collect(),
-            node_names: if is_filtered { node_names(nodes) } else { String::new() },
+            violating_step_lines: step_indexes.iter().flat_map(lines_of_record).collect(),
+            preceding_lines: shown_indexes[shown_indexes.len().saturating_sub(max_lines)..]
+                .iter()
+                .flat_map(lines_of_record)
+                .collect(),
+            node_names: if only_involved_nodes { node_names(involved_mask) } else { String::new() },
         }
     }
 }
 
-/// Returns the steps and nodes at which a violation and its facts occurred.
+/// Returns the location (time, step and node) of a violation and of each event that it cites.
 fn violation_locations(violation: &Finding) -> impl Iterator<Item = At> {
-    violation.facts.iter().map(|fact| fact.at).chain([violation.at])
+    violation.facts.iter().map(|detail| detail.at).chain([violation.at])
 }
 
-/// Returns the last lines logged by the violating node, except those that the facts already quote.
+/// Returns the last log messages of the node that caused the violation, except those that the
+/// violation's description already quotes.
 pub(crate) fn last_log_lines(records: &[Record], log: &NodeLog, violation: &Finding) -> Vec<String> {
-    let quoted: Vec<&str> =
-        violation.facts.iter().flat_map(|fact| fact.text.lines()).map(str::trim).collect();
-    let is_new = |line: &&LogLine| line.at.node == violation.at.node && !quoted.contains(&line.text.trim());
-    let lines: Vec<&LogLine> = log.lines().filter(is_new).collect();
-    let last = lines[lines.len().saturating_sub(MAX_LOG_LINES)..].iter();
-    last.filter_map(|line| Some(format_line(records.get(line.record)?, &log_text(line)))).collect()
+    let quoted_lines: Vec<&str> =
+        violation.facts.iter().flat_map(|detail| detail.text.lines()).map(str::trim).collect();
+    let is_unquoted =
+        |line: &&LogLine| line.at.node == violation.at.node && !quoted_lines.contains(&line.text.trim());
+    let lines: Vec<&LogLine> = log.lines().filter(is_unquoted).collect();
+    let last_lines = lines[lines.len().saturating_sub(MAX_PANIC_LOG_LINES)..].iter();
+    last_lines
+        .filter_map(|line| Some(format_trace_line(records.get(line.record)?, &format_log_message(line))))
+        .collect()
 }

@@ -1,7 +1,7 @@
-//! The events that summarise a run without an explanation: faults, elections, and the results of
-//! leadership transfers and membership changes, in order.
+//! Selects the key events that summarise a run when there is no failure explanation: faults,
+//! elections, and the results of leadership transfers and membership changes, in time order.
 
-use crate::timeline::trace::{describe_at, is_cluster_wide};
+use crate::timeline::trace::{describe_record_at, is_cluster_wide};
 use std::borrow::Cow;
 use whitewater_campaign::why::{Explanation, Line};
 use whitewater_check::observe::Role;
@@ -14,37 +14,37 @@ use whitewater_sim::trace::{Record, RecordKind};
 
 /// A notable event: a fault, a timeline action, an election, or the outcome of an admin request.
 pub(crate) struct KeyEvent {
-    /// The index of its record in the trace.
-    pub(crate) index: usize,
+    /// The index of the event's record in the trace.
+    pub(crate) record_index: usize,
     /// The affected node, or the first one if there are several.
     pub(crate) node: NodeId,
     pub(crate) text: String,
 }
 
-/// Returns the notable events of a run. An action's effects are recorded just before it, with the
-/// same timestamp, and are merged into its event.
-pub(crate) fn highlights(records: &[Record], timeline: &[TimelineEntry]) -> Vec<KeyEvent> {
+/// Returns the notable events of a run. The effects of a timeline action, such as a crash, are
+/// recorded just before the action with the same timestamp. They are merged into the action's event.
+pub(crate) fn select_key_events(records: &[Record], timeline: &[TimelineEntry]) -> Vec<KeyEvent> {
     let mut events: Vec<KeyEvent> = Vec::new();
     for (index, record) in records.iter().enumerate().filter(|(_, record)| is_key_event(record)) {
-        let is_same_halt = |event: &KeyEvent| {
-            let Record { what: kind, time, node, .. } = records[event.index];
+        let is_halt_of_same_node = |event: &KeyEvent| {
+            let Record { what: kind, time, node, .. } = records[event.record_index];
             kind == RecordKind::Halted && (time, node) == (record.time, record.node)
         };
-        if record.what == RecordKind::Crashed && events.last().is_some_and(is_same_halt) {
+        if record.what == RecordKind::Crashed && events.last().is_some_and(is_halt_of_same_node) {
             continue;
         }
         let mut event = KeyEvent {
-            index,
-            node: subject_node(record),
+            record_index: index,
+            node: affected_node(record),
             text: describe_key_event(records, index, timeline),
         };
-        let is_effect = |event: &&KeyEvent| {
-            let Record { what: kind, time, .. } = records[event.index];
+        let is_effect_of_action = |event: &&KeyEvent| {
+            let Record { what: kind, time, .. } = records[event.record_index];
             record.what == RecordKind::Act
                 && time == record.time
                 && !matches!(kind, RecordKind::Act | RecordKind::Became(_) | RecordKind::Sent(_))
         };
-        while let Some(effect) = events.last().filter(is_effect) {
+        while let Some(effect) = events.last().filter(is_effect_of_action) {
             event.node = effect.node;
             events.pop();
         }
@@ -53,11 +53,13 @@ pub(crate) fn highlights(records: &[Record], timeline: &[TimelineEntry]) -> Vec<
     events
 }
 
-/// The elections among these events, as an explanation, so that the page can show their votes.
+/// Wraps the election events in an `Explanation`. The HTML viewer draws the votes of the elections
+/// that an explanation mentions.
 pub(crate) fn elections_as_explanation(records: &[Record], events: &[KeyEvent]) -> Explanation {
-    let elected = events.iter().filter(|event| matches!(records[event.index].what, RecordKind::Became(_)));
-    let line = |event: &KeyEvent| {
-        let Record { time, step, node, .. } = records[event.index];
+    let election_events =
+        events.iter().filter(|event| matches!(records[event.record_index].what, RecordKind::Became(_)));
+    let to_line = |event: &KeyEvent| {
+        let Record { time, step, node, .. } = records[event.record_index];
         Line {
             at: At { time, step, node },
             text: event.text.clone(),
@@ -65,13 +67,13 @@ pub(crate) fn elections_as_explanation(records: &[Record], events: &[KeyEvent]) 
             broken: false,
         }
     };
-    Explanation { lines: elected.map(line).collect(), needs: None }
+    Explanation { lines: election_events.map(to_line).collect(), needs: None }
 }
 
 fn is_key_event(record: &Record) -> bool {
-    let is_outcome =
-        matches!(AdminEvent::of(record), Some(AdminEvent::TransferEnded(_) | AdminEvent::Changed));
-    let is_listed = matches!(
+    let is_admin_outcome =
+        matches!(AdminEvent::from_record(record), Some(AdminEvent::TransferEnded(_) | AdminEvent::Changed));
+    let is_notable_kind = matches!(
         record.what,
         RecordKind::Act
             | RecordKind::Became(Role::Leader)
@@ -88,11 +90,12 @@ fn is_key_event(record: &Record) -> bool {
             | RecordKind::ClockRate
             | RecordKind::Settling
     );
-    is_listed || is_outcome
+    is_notable_kind || is_admin_outcome
 }
 
-/// The node of a record. For a partition, the first node that it names.
-fn subject_node(record: &Record) -> NodeId {
+/// Returns the node that a record is about. For a network partition, returns the first node that
+/// the partition lists.
+fn affected_node(record: &Record) -> NodeId {
     let TraceEvent::Partitioned { partition } = record.event() else { return record.node };
     nodes_in_mask(partition.nodes).next().unwrap_or(record.node)
 }
@@ -100,15 +103,15 @@ fn subject_node(record: &Record) -> NodeId {
 fn describe_key_event(records: &[Record], index: usize, timeline: &[TimelineEntry]) -> String {
     let record = &records[index];
     let Record { node, term, .. } = *record;
-    if let TraceEvent::Act { number } = record.event() {
-        let line = describe_at(records, index, timeline);
-        let text = line.trim_start_matches(&format!("action {number}")).trim_start_matches([':', ' ']);
+    if let TraceEvent::Act { number: action_number } = record.event() {
+        let line = describe_record_at(records, index, timeline);
+        let text = line.trim_start_matches(&format!("action {action_number}")).trim_start_matches([':', ' ']);
         return text.replacen("   ", ". ", 1);
     }
     if record.what == RecordKind::Became(Role::Leader) {
         return format!("{node} becomes leader of term {term}");
     }
-    let text = describe_at(records, index, timeline).replace(" it ", &format!(" {node} "));
+    let text = describe_record_at(records, index, timeline).replace(" it ", &format!(" {node} "));
     match text.strip_prefix("its ") {
         Some(rest) => format!("{node}'s {rest}"),
         None if is_cluster_wide(record.what) || text.starts_with("messages ") => text,
@@ -120,31 +123,32 @@ fn describe_key_event(records: &[Record], index: usize, timeline: &[TimelineEntr
 mod tests {
     use super::*;
     use whitewater_scenario::plan::{Action, Direction, Target, Trigger};
-    use whitewater_sim::trace::{DiskState, Shape};
+    use whitewater_sim::trace::{DiskState, PartitionShape};
 
-    fn record(time: u64, node: u8, kind: RecordKind) -> Record {
-        let (a, b) = if kind == RecordKind::Partitioned(Shape::Isolated) { (0b100, 0) } else { (1, 0) };
+    fn trace_record(time: u64, node: u8, kind: RecordKind) -> Record {
+        let (a, b) =
+            if kind == RecordKind::Partitioned(PartitionShape::Isolated) { (0b100, 0) } else { (1, 0) };
         Record { time, step: 1, cause: 0, term: 4, a, b, node: NodeId(node), peer: NodeId(0), what: kind }
     }
 
     #[test]
-    fn highlights_merge_action_effects_and_name_the_node() {
+    fn run_summary_has_one_event_per_fault_or_election() {
         let action = Action::Isolate(Target::Leader, Direction::Both);
         let note = Some("It is alone.".to_owned());
         let timeline =
             [TimelineEntry { due: Trigger::At(0), act: action, lasts: None, standing: false, note }];
         let records = [
-            record(1, 0, RecordKind::Started),
-            record(2, 2, RecordKind::Became(Role::Leader)),
-            record(3, 0, RecordKind::Disk(DiskState::Full)),
-            record(4, 0, RecordKind::Halted),
-            record(4, 0, RecordKind::Crashed),
-            record(5, 0, RecordKind::Partitioned(Shape::Isolated)),
-            record(5, 0, RecordKind::Act),
-            record(6, 1, RecordKind::Clogged(Direction::Both)),
-            Record { a: 0, ..record(7, 0, RecordKind::Healed) },
+            trace_record(1, 0, RecordKind::Started),
+            trace_record(2, 2, RecordKind::Became(Role::Leader)),
+            trace_record(3, 0, RecordKind::Disk(DiskState::Full)),
+            trace_record(4, 0, RecordKind::Halted),
+            trace_record(4, 0, RecordKind::Crashed),
+            trace_record(5, 0, RecordKind::Partitioned(PartitionShape::Isolated)),
+            trace_record(5, 0, RecordKind::Act),
+            trace_record(6, 1, RecordKind::Clogged(Direction::Both)),
+            Record { a: 0, ..trace_record(7, 0, RecordKind::Healed) },
         ];
-        let events = highlights(&records, &timeline);
+        let events = select_key_events(&records, &timeline);
         let actual: Vec<(u8, &str)> =
             events.iter().map(|event| (event.node.0, event.text.as_str())).collect();
         let expected = [

@@ -1,7 +1,7 @@
 //! Tracks each message from when it is sent until it is delivered or lost.
 //!
-//! This adds what diagrams need to the message paths of a recording: why a message was not delivered,
-//! whether it is a duplicate, and whether a later message overtook it.
+//! A recording pairs each send with its arrival. This module adds what sequence diagrams also need:
+//! why a message was not delivered, whether it is a duplicate, and whether a later message overtook it.
 
 use std::collections::{BTreeMap, VecDeque};
 use whitewater_campaign::recording::indexed_trace::{IndexedTrace, MessagePath, sent_kind};
@@ -17,63 +17,70 @@ pub use crate::compat::messages::*;
 pub enum Delivery {
     /// The message was delivered.
     Arrived,
-    /// It was lost at random.
+    /// The network dropped the message at random.
     Lost,
-    /// Its link was already cut when it was sent.
+    /// The link was already cut by a partition when the message was sent.
     Cut,
-    /// A scenario action dropped it.
+    /// A scenario action dropped the message.
     Dropped,
-    /// Its link was cut while it was in flight.
+    /// A partition cut the link while the message was in flight.
     Severed,
-    /// Its receiver was down.
+    /// The receiving node was down when the message arrived.
     Missed,
-    /// It was still in flight when the run ended.
+    /// The message was still in flight when the run ended.
     Flying,
 }
 
-/// A message, or one copy of a duplicated message.
+/// The path of one message from sender to receiver. Each copy of a duplicated message has its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MessageTrip {
-    /// The trace index of the record that sent it.
+    /// The trace index of the record in which the message was sent.
     pub sent: usize,
-    /// The trace index of the record that delivered or dropped it. Equals `sent` if there is none.
+    /// The trace index of the record in which the message was delivered or dropped. Equals `send_index` if the
+    /// trace has no such later record.
     pub end: usize,
     /// The delivery outcome.
     pub fate: Delivery,
-    /// Whether it is the second copy of a message that has already arrived.
+    /// Whether this is a duplicate of a message that has already arrived.
     pub copy: bool,
     /// Whether a message that was sent later on the same link arrived first.
     pub late: bool,
 }
 
-/// All messages of a run, in the order of sending.
+/// Returns all messages of a run with their delivery outcomes, in the order in which they were sent.
 #[must_use]
 pub fn message_trips(trace: &IndexedTrace) -> Vec<MessageTrip> {
     let records = trace.records();
-    let mut drops = DropIndex::from_records(records);
-    let mut last_sent = None;
+    let mut dropped_messages = DroppedMessages::from_records(records);
+    let mut previous_send_index = None;
     let mut trips: Vec<MessageTrip> = Vec::new();
-    for MessagePath { sent, arrived } in trace.message_paths() {
-        let is_duplicate = last_sent.replace(sent) == Some(sent);
-        let (end, delivery) = match arrived {
-            Some(end) => (end, Delivery::Arrived),
-            None => drops.take(records, sent),
+    for MessagePath { sent: send_index, arrived: arrival_index } in trace.message_paths() {
+        let is_duplicate = previous_send_index.replace(send_index) == Some(send_index);
+        let (end_index, delivery) = match arrival_index {
+            Some(end_index) => (end_index, Delivery::Arrived),
+            None => dropped_messages.take_outcome(records, send_index),
         };
-        trips.push(MessageTrip { sent, end, fate: delivery, copy: is_duplicate, late: false });
+        trips.push(MessageTrip {
+            sent: send_index,
+            end: end_index,
+            fate: delivery,
+            copy: is_duplicate,
+            late: false,
+        });
     }
-    mark_late(records, &mut trips);
+    mark_overtaken(records, &mut trips);
     trips
 }
 
 /// The trace index and cause of each message that was dropped in flight or at a crashed receiver.
-struct DropIndex(BTreeMap<MessageKey, VecDeque<(usize, Delivery)>>);
+struct DroppedMessages(BTreeMap<MessageKey, VecDeque<(usize, Delivery)>>);
 
-/// What identifies a message: the step that sent it, sender, receiver, kind and term.
+/// Identifies a message by its sending step, sender, receiver, kind and term.
 type MessageKey = (u32, NodeId, NodeId, Kind, u32);
 
-impl DropIndex {
+impl DroppedMessages {
     fn from_records(records: &[Record]) -> Self {
-        let mut drops: BTreeMap<_, VecDeque<_>> = BTreeMap::new();
+        let mut dropped_messages: BTreeMap<_, VecDeque<_>> = BTreeMap::new();
         for (index, record) in records.iter().enumerate() {
             #[expect(
                 clippy::wildcard_enum_match_arm,
@@ -85,39 +92,40 @@ impl DropIndex {
                 _ => continue,
             };
             let key = (record.cause, record.peer, record.node, kind, record.term);
-            drops.entry(key).or_default().push_back((index, delivery));
+            dropped_messages.entry(key).or_default().push_back((index, delivery));
         }
-        Self(drops)
+        Self(dropped_messages)
     }
 
-    /// Returns the end index and outcome of the undelivered message sent at trace index `sent`.
-    fn take(&mut self, records: &[Record], sent: usize) -> (usize, Delivery) {
-        let record = &records[sent];
+    /// Returns the end index and outcome of the undelivered message sent at trace index `send_index`.
+    fn take_outcome(&mut self, records: &[Record], send_index: usize) -> (usize, Delivery) {
+        let record = &records[send_index];
         #[expect(clippy::wildcard_enum_match_arm, reason = "all other messages are still on their way")]
         match record.what {
-            RecordKind::Lost(_) => (sent, Delivery::Lost),
-            RecordKind::Cut(_) => (sent, Delivery::Cut),
-            RecordKind::Dropped(_) => (sent, Delivery::Dropped),
-            what => {
-                let kind = sent_kind(what).map_or(Kind::Other, |(kind, _)| kind);
+            RecordKind::Lost(_) => (send_index, Delivery::Lost),
+            RecordKind::Cut(_) => (send_index, Delivery::Cut),
+            RecordKind::Dropped(_) => (send_index, Delivery::Dropped),
+            record_kind => {
+                let kind = sent_kind(record_kind).map_or(Kind::Other, |(kind, _)| kind);
                 let key = (record.step, record.node, record.peer, kind, record.term);
-                let end = self.0.get_mut(&key).and_then(VecDeque::pop_front);
-                end.unwrap_or((sent, Delivery::Flying))
+                let drop_info = self.0.get_mut(&key).and_then(VecDeque::pop_front);
+                drop_info.unwrap_or((send_index, Delivery::Flying))
             }
         }
     }
 }
 
 /// Marks messages that were overtaken by a later one on the same link.
-fn mark_late(records: &[Record], trips: &mut [MessageTrip]) {
+fn mark_overtaken(records: &[Record], trips: &mut [MessageTrip]) {
     let mut arrivals: Vec<usize> = (0..trips.len()).filter(|&i| trips[i].fate == Delivery::Arrived).collect();
     arrivals.sort_unstable_by_key(|&i| trips[i].end);
-    let mut newest: BTreeMap<(NodeId, NodeId), usize> = BTreeMap::new();
+    let mut latest_send_by_link: BTreeMap<(NodeId, NodeId), usize> = BTreeMap::new();
     for i in arrivals {
-        let MessageTrip { sent, copy: is_duplicate, .. } = trips[i];
-        let newest = newest.entry((records[sent].node, records[sent].peer)).or_default();
-        trips[i].late = !is_duplicate && sent < *newest;
-        *newest = sent.max(*newest);
+        let MessageTrip { sent: send_index, copy: is_duplicate, .. } = trips[i];
+        let latest_send =
+            latest_send_by_link.entry((records[send_index].node, records[send_index].peer)).or_default();
+        trips[i].late = !is_duplicate && send_index < *latest_send;
+        *latest_send = send_index.max(*latest_send);
     }
 }
 
@@ -125,39 +133,43 @@ fn mark_late(records: &[Record], trips: &mut [MessageTrip]) {
 mod tests {
     use super::*;
 
-    fn record(step: u32, cause: u32, node: u8, peer: u8, what: RecordKind) -> Record {
+    fn trace_record(step: u32, cause_step: u32, node: u8, peer: u8, kind: RecordKind) -> Record {
         Record {
             time: 0,
             step,
-            cause,
+            cause: cause_step,
             term: 1,
             a: 0,
-            b: step.max(cause),
+            b: step.max(cause_step),
             node: NodeId(node),
             peer: NodeId(peer),
-            what,
+            what: kind,
         }
     }
 
     #[test]
     fn messages_are_classified_by_delivery_outcome() {
         let kind = Kind::AppendEntries;
-        let send = |step, peer, what| record(step, 0, 0, peer, what);
-        let end = |cause, node, what| Record { step: 9, b: cause, ..record(9, cause, node, 0, what) };
+        let send_record = |step, peer, record_kind| trace_record(step, 0, 0, peer, record_kind);
+        let arrival_record = |cause_step, node, record_kind| Record {
+            step: 9,
+            b: cause_step,
+            ..trace_record(9, cause_step, node, 0, record_kind)
+        };
         let records = vec![
-            send(1, 1, RecordKind::Sent(kind)),
-            send(2, 1, RecordKind::Sent(kind)),
-            send(2, 2, RecordKind::Lost(kind)),
-            send(3, 2, RecordKind::Cut(kind)),
-            send(4, 2, RecordKind::Dropped(kind)),
-            send(5, 2, RecordKind::Held(kind)),
-            send(6, 2, RecordKind::Sent(kind)),
-            send(7, 2, RecordKind::Sent(kind)),
-            end(2, 1, RecordKind::Received(kind)),
-            end(1, 1, RecordKind::Received(kind)),
-            end(2, 1, RecordKind::Received(kind)),
-            end(6, 2, RecordKind::Severed(kind)),
-            end(7, 2, RecordKind::Missed(kind)),
+            send_record(1, 1, RecordKind::Sent(kind)),
+            send_record(2, 1, RecordKind::Sent(kind)),
+            send_record(2, 2, RecordKind::Lost(kind)),
+            send_record(3, 2, RecordKind::Cut(kind)),
+            send_record(4, 2, RecordKind::Dropped(kind)),
+            send_record(5, 2, RecordKind::Held(kind)),
+            send_record(6, 2, RecordKind::Sent(kind)),
+            send_record(7, 2, RecordKind::Sent(kind)),
+            arrival_record(2, 1, RecordKind::Received(kind)),
+            arrival_record(1, 1, RecordKind::Received(kind)),
+            arrival_record(2, 1, RecordKind::Received(kind)),
+            arrival_record(6, 2, RecordKind::Severed(kind)),
+            arrival_record(7, 2, RecordKind::Missed(kind)),
         ];
         let actual: Vec<_> = message_trips(&IndexedTrace::new(records))
             .iter()

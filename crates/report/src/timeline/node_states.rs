@@ -1,6 +1,6 @@
-//! Adds state to trace events: a node's state after each step that changed it, the votes and entries
-//! that it writes, and the entries that messages carry. With these, a program can track the term,
-//! vote, log, commit index and role of every node.
+//! Adds Raft state to the events of a JSON trace: a node's state after each step that changed that
+//! state, the votes and log entries that a node writes, and the entries that messages carry. These
+//! fields let a program track the term, vote, log, commit index and role of every node.
 
 use crate::timeline::event_fields::role_name;
 use crate::timeline::trace::is_cluster_wide;
@@ -12,7 +12,7 @@ use whitewater_check::membership::Membership;
 use whitewater_check::observe::Kind;
 use whitewater_check::types::{Entry, Index, NodeId, Term};
 use whitewater_scenario::text::nodes_in_mask;
-use whitewater_sim::contents::Content;
+use whitewater_sim::contents::RecordContent;
 use whitewater_sim::contract_types::HardState;
 use whitewater_sim::trace::{Record, RecordKind};
 
@@ -29,9 +29,9 @@ pub(crate) struct StateFields {
     #[serde(skip_serializing_if = "Option::is_none")]
     log_from: Option<Index>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    log: Option<Vec<EntryJson>>,
+    log: Option<Vec<LogEntryJson>>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    removed: Option<Vec<EntryJson>>,
+    removed: Option<Vec<LogEntryJson>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     after: Option<NodeStateJson>,
 }
@@ -45,38 +45,38 @@ struct NodeStateJson {
     commit_index: Index,
     last_index: Index,
     snapshot_index: Index,
-    /// The index from which `log` replaces the whole suffix of the node's log.
+    /// The log index of the first entry in `log`. Those entries replace the node's log from this index on.
     #[serde(skip_serializing_if = "Option::is_none")]
     log_from: Option<Index>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    log: Option<Vec<EntryJson>>,
+    log: Option<Vec<LogEntryJson>>,
 }
 
-/// An entry of a log.
+/// The JSON form of a Raft log entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-struct EntryJson {
+struct LogEntryJson {
     term: Term,
     #[serde(flatten)]
-    command: Option<Command>,
+    command: Option<CommandJson>,
 }
 
 /// The command in a log entry: a client request or a cluster configuration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(untagged)]
-enum Command {
+enum CommandJson {
     Request { client: u32, serial: u64 },
     Members { voters: Vec<String>, outgoing: Vec<String>, learners: Vec<String> },
 }
 
-impl EntryJson {
+impl LogEntryJson {
     fn from_entry(entry: &Entry) -> Self {
-        let names = |set| nodes_in_mask(set).map(|node| node.to_string()).collect();
+        let node_names = |node_mask| nodes_in_mask(node_mask).map(|node| node.to_string()).collect();
         let command = entry.command.map(|command| match Membership::from_command(command) {
-            None => Command::Request { client: command.client() + 1, serial: command.serial() },
-            Some(Membership { voters, outgoing, learners }) => Command::Members {
-                voters: names(voters),
-                outgoing: names(outgoing),
-                learners: names(learners),
+            None => CommandJson::Request { client: command.client() + 1, serial: command.serial() },
+            Some(Membership { voters, outgoing, learners }) => CommandJson::Members {
+                voters: node_names(voters),
+                outgoing: node_names(outgoing),
+                learners: node_names(learners),
             },
         });
         Self { term: entry.term, command }
@@ -87,14 +87,14 @@ impl EntryJson {
     }
 }
 
-/// The state fields of all events of a run.
+/// Looks up the Raft state fields of any event of a run by the event's trace index.
 #[derive(Debug)]
-pub(crate) struct StateIndex<'a> {
+pub(crate) struct NodeStateIndex<'a> {
     recording: &'a Recording,
     /// The node's state after each step, keyed by the trace index of the step's last record.
-    after: BTreeMap<usize, NodeStateJson>,
+    state_after_step: BTreeMap<usize, NodeStateJson>,
     /// The log entries removed by each truncation, keyed by its trace index.
-    removed: BTreeMap<usize, Vec<EntryJson>>,
+    truncated_entries: BTreeMap<usize, Vec<LogEntryJson>>,
 }
 
 /// A node's state as reconstructed so far from the recording.
@@ -103,90 +103,99 @@ struct NodeTracker {
     incarnation: u32,
     hard_state: HardState,
     /// The number of recorded log changes that have been applied to `log`.
-    applied_changes: usize,
+    applied_log_changes: usize,
     log: Vec<Entry>,
     last_state: Option<NodeStateJson>,
 }
 
-impl<'a> StateIndex<'a> {
+impl<'a> NodeStateIndex<'a> {
     pub(crate) fn from_recording(recording: &'a Recording) -> Self {
-        let mut states = Self { recording, after: BTreeMap::new(), removed: BTreeMap::new() };
-        let mut nodes = vec![NodeTracker::default(); usize::from(recording.nodes())];
+        let mut state_index =
+            Self { recording, state_after_step: BTreeMap::new(), truncated_entries: BTreeMap::new() };
+        let mut trackers = vec![NodeTracker::default(); usize::from(recording.nodes())];
         let mut record_count = 0;
-        for (moment, instant) in recording.moments().iter().enumerate() {
-            for index in record_count..instant.noted {
-                if let Some(Content { hard_state: Some(hard_state), .. }) = recording.content(index) {
-                    nodes[states.record(index).node.slot()].hard_state = *hard_state;
+        for (point_index, point_info) in recording.moments().iter().enumerate() {
+            for index in record_count..point_info.noted {
+                if let Some(RecordContent { hard_state: Some(hard_state), .. }) = recording.content(index) {
+                    trackers[state_index.record_at(index).node.slot()].hard_state = *hard_state;
                 }
             }
-            // All nodes count as up before the first starts, so the recording omits who took that step.
-            let first =
-                || states.recording.trace().records().first().map(|record| (record.step, record.node));
-            let ended = instant.ended.and_then(|ended| if ended.0 > 0 { Some(ended) } else { first() });
-            if let Some((step, node)) = ended {
-                states.add_state((step, node), moment, instant.noted, &mut nodes[node.slot()]);
+            // The recording does not say which node took the very first step of a run, and gives step 0
+            // instead. In that case, take the step and node from the first trace record.
+            let first_step =
+                || state_index.recording.trace().records().first().map(|record| (record.step, record.node));
+            let ended_step = point_info.ended.and_then(|step_and_node| {
+                if step_and_node.0 > 0 { Some(step_and_node) } else { first_step() }
+            });
+            if let Some((step, node)) = ended_step {
+                state_index.add_state_after_step(
+                    (step, node),
+                    point_index,
+                    point_info.noted,
+                    &mut trackers[node.slot()],
+                );
             }
-            record_count = instant.noted;
+            record_count = point_info.noted;
         }
-        states
+        state_index
     }
 
-    fn record(&self, index: usize) -> &Record {
+    fn record_at(&self, index: usize) -> &Record {
         &self.recording.trace().records()[index]
     }
 
-    /// Adds the state of a node after a step, if the step changed it.
-    fn add_state(
+    /// Stores a node's state after a step, unless the step left the state unchanged.
+    fn add_state_after_step(
         &mut self,
         (step, node): (u32, NodeId),
-        moment: Moment,
+        point_index: Moment,
         record_count: usize,
         tracker: &mut NodeTracker,
     ) {
         let is_in_step = |&index: &usize| {
-            let record = self.record(index);
+            let record = self.record_at(index);
             record.step == step && record.node == node && !is_cluster_wide(record.what)
         };
         let Some(index) = (0..record_count).rev().find(is_in_step) else { return };
-        let frame = self.recording.state(node, moment);
-        let has_restarted = std::mem::replace(&mut tracker.incarnation, frame.life) != frame.life;
-        let (changed, removed) = tracker.advance_log(self.recording, node, moment);
-        let log_from = if has_restarted { Some(1) } else { changed };
-        let log_from = log_from.map(|from| from.max(frame.covered + 1));
-        let vote = tracker.hard_state.vote.filter(|_| tracker.hard_state.term == frame.term);
-        let after = NodeStateJson {
-            role: role_name(frame.role),
-            term: frame.term,
+        let node_state = self.recording.state(node, point_index);
+        let has_restarted = std::mem::replace(&mut tracker.incarnation, node_state.life) != node_state.life;
+        let (first_changed_index, removed_entries) = tracker.advance_log(self.recording, node, point_index);
+        let log_from = if has_restarted { Some(1) } else { first_changed_index };
+        let log_from = log_from.map(|first_index| first_index.max(node_state.covered + 1));
+        let vote = tracker.hard_state.vote.filter(|_| tracker.hard_state.term == node_state.term);
+        let state_after = NodeStateJson {
+            role: role_name(node_state.role),
+            term: node_state.term,
             voted_for: vote.map(|node| node.to_string()),
-            commit_index: frame.commit_index,
-            last_index: frame.last_index,
-            snapshot_index: frame.covered,
+            commit_index: node_state.commit_index,
+            last_index: node_state.last_index,
+            snapshot_index: node_state.covered,
             log_from,
-            log: log_from.map(|from| {
-                EntryJson::from_entries(tracker.log.get(from as usize - 1..).unwrap_or_default())
+            log: log_from.map(|first_index| {
+                LogEntryJson::from_entries(tracker.log.get(first_index as usize - 1..).unwrap_or_default())
             }),
         };
-        let state = NodeStateJson { log_from: None, log: None, ..after.clone() };
-        if tracker.last_state.as_ref() != Some(&state) || log_from.is_some() {
-            tracker.last_state = Some(state);
-            self.after.insert(index, after);
+        let state_without_log = NodeStateJson { log_from: None, log: None, ..state_after.clone() };
+        if tracker.last_state.as_ref() != Some(&state_without_log) || log_from.is_some() {
+            tracker.last_state = Some(state_without_log);
+            self.state_after_step.insert(index, state_after);
         }
-        // A truncation, if any, is among the last three records of the step.
+        // If the step truncated the log, the `Truncated` record is among the step's last three records.
         let mut last_records = (index.saturating_sub(2)..=index).rev();
-        let truncated = last_records.find(|&index| {
-            let record = self.record(index);
+        let truncation_index = last_records.find(|&index| {
+            let record = self.record_at(index);
             record.what == RecordKind::Truncated && record.node == node && record.step == step
         });
-        if let Some(index) = truncated {
-            self.removed.insert(index, removed);
+        if let Some(index) = truncation_index {
+            self.truncated_entries.insert(index, removed_entries);
         }
     }
 
     /// Returns the state fields of the event at this trace index.
     pub(crate) fn fields_at(&self, index: usize) -> StateFields {
-        let (record, content) = (self.record(index), self.recording.content(index));
+        let (record, content) = (self.record_at(index), self.recording.content(index));
         let hard_state = content.and_then(|content| content.hard_state);
-        let suffix = content.and_then(|content| content.suffix.as_ref());
+        let written_suffix = content.and_then(|content| content.suffix.as_ref());
         let carried_entries = content.and_then(|content| content.carries.as_deref());
         StateFields {
             current_term: hard_state
@@ -194,57 +203,57 @@ impl<'a> StateIndex<'a> {
                 .map(|state| state.term),
             voted_for: hard_state.map(|state| state.vote.map(|node| node.to_string())),
             commit_index: content.and_then(|content| content.commit_index),
-            log_from: suffix.map(|(from, _)| *from),
-            log: suffix
+            log_from: written_suffix.map(|(first_index, _)| *first_index),
+            log: written_suffix
                 .map(|(_, entries)| entries.as_slice())
                 .or(carried_entries)
-                .map(EntryJson::from_entries),
-            removed: self.removed.get(&index).cloned(),
-            after: self.after.get(&index).cloned(),
+                .map(LogEntryJson::from_entries),
+            removed: self.truncated_entries.get(&index).cloned(),
+            after: self.state_after_step.get(&index).cloned(),
         }
     }
 
-    /// Returns the required message fields that this system does not report.
-    pub(crate) fn not_observed(&self) -> Vec<&'static str> {
+    /// Returns the names of the AppendEntries fields that the system under test does not report.
+    pub(crate) fn unreported_fields(&self) -> Vec<&'static str> {
         let records = self.recording.trace().records().iter().enumerate();
         let is_append =
             |(_, record): &(usize, &Record)| record.what == RecordKind::Received(Kind::AppendEntries);
         let mut appends = records
             .filter(is_append)
             .map(|(index, record)| (self.recording.content(index), !is_heartbeat(record)));
-        let mut missing = Vec::new();
+        let mut missing_fields = Vec::new();
         if appends.clone().any(|(content, has_entries)| {
             has_entries && content.is_none_or(|content| content.carries.is_none())
         }) {
-            missing.push("log of append_entries");
+            missing_fields.push("log of append_entries");
         }
         if appends.any(|(content, _)| content.is_none_or(|content| content.commit_index.is_none())) {
-            missing.push("commit_index of append_entries");
+            missing_fields.push("commit_index of append_entries");
         }
-        missing
+        missing_fields
     }
 }
 
 impl NodeTracker {
-    /// Applies the node's log changes up to `moment`. Returns the first changed index and the entries
-    /// that were previously stored from there on.
+    /// Applies the node's recorded log changes up to the recording point `point_index`. Returns the lowest log
+    /// index that changed, and the entries that the log held from that index on before the changes.
     fn advance_log(
         &mut self,
         recording: &Recording,
         node: NodeId,
-        moment: Moment,
-    ) -> (Option<Index>, Vec<EntryJson>) {
-        let changes = &recording.history(node).memory.changes[self.applied_changes..];
-        let until = changes.partition_point(|change| change.moment <= moment);
-        let first = changes[..until].iter().map(|change| change.from).min();
-        let removed = first.map_or(Vec::new(), |from| {
-            EntryJson::from_entries(self.log.get(from as usize - 1..).unwrap_or_default())
+        point_index: Moment,
+    ) -> (Option<Index>, Vec<LogEntryJson>) {
+        let pending_changes = &recording.history(node).memory.changes[self.applied_log_changes..];
+        let due_count = pending_changes.partition_point(|log_change| log_change.moment <= point_index);
+        let first_changed_index = pending_changes[..due_count].iter().map(|log_change| log_change.from).min();
+        let removed_entries = first_changed_index.map_or(Vec::new(), |first_index| {
+            LogEntryJson::from_entries(self.log.get(first_index as usize - 1..).unwrap_or_default())
         });
-        for change in &changes[..until] {
-            self.log.truncate(change.from as usize - 1);
-            self.log.extend_from_slice(&change.entries);
+        for log_change in &pending_changes[..due_count] {
+            self.log.truncate(log_change.from as usize - 1);
+            self.log.extend_from_slice(&log_change.entries);
         }
-        self.applied_changes += until;
-        (first, removed)
+        self.applied_log_changes += due_count;
+        (first_changed_index, removed_entries)
     }
 }

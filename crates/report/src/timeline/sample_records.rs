@@ -3,14 +3,15 @@
 use whitewater_check::observe::{Kind, MessageName, Role};
 use whitewater_check::types::NodeId;
 use whitewater_scenario::plan::Direction;
-use whitewater_sim::trace::{DiskState, Record, RecordKind, Shape};
+use whitewater_sim::trace::{DiskState, PartitionShape, Record, RecordKind};
 
-/// Returns records of every kind, each with zero, equal and distinct field values.
+/// Returns sample trace records for every `RecordKind`. Each kind appears with several combinations
+/// of numeric field values: zero, equal and distinct.
 pub(crate) fn records_of_every_kind() -> Vec<Record> {
     use DiskState::*;
     use Kind::*;
+    use PartitionShape::*;
     use RecordKind::*;
-    use Shape::*;
     let mut kinds = vec![
         Started,
         ElectionTimeout,
@@ -54,14 +55,24 @@ pub(crate) fn records_of_every_kind() -> Vec<Record> {
     kinds.extend([Isolated, Deaf, Mute, Groups, Bridge, Ring].map(Partitioned));
     kinds.extend([Works, Stalled, Failing, Full, Damaged, Wiped].map(Disk));
     kinds.extend([Direction::Both, Direction::In, Direction::Out].map(Clogged));
-    let named = |name| Named(MessageName::new(name).expect("the name is valid"));
-    kinds.extend(["TransferLeadership", "ChangeMembers", "TakeSnapshot"].map(named).map(Received));
-    kinds.extend(["TransferDone", "TransferGivenUp", "TransferRefused"].map(named).map(Sent));
-    kinds.extend(["MembersChanged", "ChangeRefused"].map(named).map(Sent));
+    let named_kind = |name| Named(MessageName::new(name).expect("the name is valid"));
+    kinds.extend(["TransferLeadership", "ChangeMembers", "TakeSnapshot"].map(named_kind).map(Received));
+    kinds.extend(["TransferDone", "TransferGivenUp", "TransferRefused"].map(named_kind).map(Sent));
+    kinds.extend(["MembersChanged", "ChangeRefused"].map(named_kind).map(Sent));
     let (node, peer) = (NodeId(0), NodeId(2));
-    let details = [(0, 0, 0), (0, 4, 0), (1, 1, 1), (3, 12, 2)];
-    let records = |kind| {
-        details.map(|(term, a, b)| Record { time: 7, step: 1, cause: 0, term, a, b, node, peer, what: kind })
+    let field_values = [(0, 0, 0), (0, 4, 0), (1, 1, 1), (3, 12, 2)];
+    let records_of_kind = |kind| {
+        field_values.map(|(term, a, b)| Record {
+            time: 7,
+            step: 1,
+            cause: 0,
+            term,
+            a,
+            b,
+            node,
+            peer,
+            what: kind,
+        })
     };
-    kinds.into_iter().flat_map(records).collect()
+    kinds.into_iter().flat_map(records_of_kind).collect()
 }

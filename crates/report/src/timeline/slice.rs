@@ -1,7 +1,8 @@
-//! Selects the part of a run that a picture of a violation shows: steps, and the messages between them.
+//! Selects the steps and messages of a run that a diagram of a violation shows.
 //!
-//! The steps are those of the explanation and of the facts, the votes that belong to them, up to two causes of each,
-//! and the steps that overwrote entries afterwards.
+//! The diagram shows the steps that the explanation or the violation mentions, the votes that elected
+//! the leaders in the explanation, and up to two causal predecessors of each such step. It also shows
+//! the steps that overwrote log entries after the violation.
 
 use crate::timeline::messages::{Delivery, MessageTrip, message_trips};
 use std::collections::BTreeSet;
@@ -15,51 +16,55 @@ use whitewater_sim::verdict::Verdict;
 #[doc(hidden)]
 pub use crate::compat::slice::*;
 
-/// The number of causes to follow for each step.
-pub(crate) const CAUSE_DEPTH: usize = 2;
+/// The number of causal predecessors of each step that the diagram includes.
+pub(crate) const MAX_CAUSE_DEPTH: usize = 2;
 
-/// Returns the steps to draw. Empty if the run has no violation.
+/// Returns the numbers of the steps that a diagram of the violation shows. Empty if the run has no
+/// violation.
 #[must_use]
 pub fn relevant_steps(recording: &Recording, verdict: &Verdict, explanation: &Explanation) -> BTreeSet<u32> {
     let mut steps = BTreeSet::new();
-    let explained = explanation.lines.iter().map(|line| line.at.step);
+    let explanation_steps = explanation.lines.iter().map(|line| line.at.step);
     let violation = verdict.violations().next();
-    let facts = violation
+    let violation_steps = violation
         .into_iter()
-        .flat_map(|violation| violation.facts.iter().map(|fact| fact.at.step).chain([violation.at.step]));
-    explained.chain(facts).for_each(|step| add_with_causes(recording, &mut steps, step, CAUSE_DEPTH));
+        .flat_map(|violation| violation.facts.iter().map(|detail| detail.at.step).chain([violation.at.step]));
+    explanation_steps
+        .chain(violation_steps)
+        .for_each(|step| add_step_with_causes(recording, &mut steps, step, MAX_CAUSE_DEPTH));
     let leaders = elected_leaders(recording, explanation);
     for record in recording.trace().records() {
         let is_granted_vote =
             record.what == RecordKind::Received(Kind::RequestVoteReply) && record.granted() == Some(true);
         if is_granted_vote && leaders.contains(&(record.node, record.term)) {
-            add_with_causes(recording, &mut steps, record.step, CAUSE_DEPTH);
+            add_step_with_causes(recording, &mut steps, record.step, MAX_CAUSE_DEPTH);
         }
     }
-    let overwritten = overwritten(recording, verdict);
-    overwritten.iter().for_each(|(index, _)| {
-        add_with_causes(recording, &mut steps, recording.trace().records()[*index].step, 1)
+    let overwrites = log_overwrites(recording, verdict);
+    overwrites.iter().for_each(|(index, _)| {
+        add_step_with_causes(recording, &mut steps, recording.trace().records()[*index].step, 1)
     });
     steps
 }
 
-/// The messages to show: those between two of the steps, and those from one of the steps that did not arrive.
+/// Returns the messages that a diagram shows: those sent in one of `steps` that were either received
+/// in one of `steps` or lost.
 #[must_use]
 pub fn relevant_messages(recording: &Recording, steps: &BTreeSet<u32>) -> Vec<MessageTrip> {
     let records = recording.trace().records();
     let is_selected = |index: usize| steps.contains(&records[index].step);
     let mut messages = message_trips(recording.trace());
-    messages.retain(|flight| {
-        let is_end_selected = flight.fate != Delivery::Arrived || is_selected(flight.end);
-        is_selected(flight.sent) && is_end_selected && flight.fate != Delivery::Flying
+    messages.retain(|trip| {
+        let is_end_selected = trip.fate != Delivery::Arrived || is_selected(trip.end);
+        is_selected(trip.sent) && is_end_selected && trip.fate != Delivery::Flying
     });
     messages
 }
 
-/// The entries that were replaced in logs after the violation that ended the run. Each item has a position in the trace
-/// and a description.
+/// Returns the log truncations that happened after the run's safety violation, as pairs of trace
+/// index and description.
 #[must_use]
-pub fn overwritten(recording: &Recording, verdict: &Verdict) -> Vec<(usize, String)> {
+pub fn log_overwrites(recording: &Recording, verdict: &Verdict) -> Vec<(usize, String)> {
     let Some(violation) = &verdict.violation else { return Vec::new() };
     let is_later_truncation = |(_, record): &(usize, &Record)| {
         record.what == RecordKind::Truncated && record.step > violation.at.step
@@ -74,27 +79,35 @@ pub fn overwritten(recording: &Recording, verdict: &Verdict) -> Vec<(usize, Stri
         .collect()
 }
 
-/// Describes how a log was overwritten: the first entry that was removed, and the one that replaced it.
+/// Describes a log truncation: the first entry that was removed, and the entry that replaced it, if any.
 fn describe_overwrite(recording: &Recording, record: &Record) -> String {
-    let index = record.event().log_index() + 1;
-    let moment = recording.step_end(record.step, record.node);
-    let old = recording.entry(record.node, index, moment.saturating_sub(1));
-    let old_term = old.map_or(String::new(), |old| format!(" (term {})", old.term));
-    match recording.entry(record.node, index, moment) {
-        Some(new) => {
-            format!("{} overwrites entry {index}{old_term} with an entry from term {}", record.node, new.term)
+    let log_index = record.event().log_index() + 1;
+    let step_end = recording.step_end(record.step, record.node);
+    let old_entry = recording.entry(record.node, log_index, step_end.saturating_sub(1));
+    let old_term = old_entry.map_or(String::new(), |entry| format!(" (term {})", entry.term));
+    match recording.entry(record.node, log_index, step_end) {
+        Some(new_entry) => {
+            format!(
+                "{} overwrites entry {log_index}{old_term} with an entry from term {}",
+                record.node, new_entry.term
+            )
         }
-        None => format!("{} removes entry {index}{old_term}", record.node),
+        None => format!("{} removes entry {log_index}{old_term}", record.node),
     }
 }
 
-/// Adds a step and up to `depth` causes.
-pub(crate) fn add_with_causes(recording: &Recording, steps: &mut BTreeSet<u32>, step: u32, depth: usize) {
-    let events = recording.trace().causes(step).take(depth + 1);
-    steps.extend(events.map(|(_, event)| event.step));
+/// Adds `step` to `steps`, along with up to `depth` earlier steps from the chain that caused it.
+pub(crate) fn add_step_with_causes(
+    recording: &Recording,
+    steps: &mut BTreeSet<u32>,
+    step: u32,
+    depth: usize,
+) {
+    let causal_chain = recording.trace().causes(step).take(depth + 1);
+    steps.extend(causal_chain.map(|(_, event)| event.step));
 }
 
-/// The nodes that became leader in a step of the explanation, with their terms.
+/// Returns the node and term of each leader election that the explanation mentions.
 fn elected_leaders(recording: &Recording, explanation: &Explanation) -> BTreeSet<(NodeId, u32)> {
     let is_explained_election = |record: &&Record| {
         let is_same_step = |line: &Line| line.at.step == record.step && line.at.node == record.node;

@@ -1,7 +1,9 @@
-//! Tests of the machine-readable formats, each checked against the rules of its consumer.
+//! Tests of the output formats for CI (JUnit XML, GitHub annotations, Markdown and JSON lines). Each
+//! format is checked against the rules of the tool that reads it.
 
 use crate::fixtures::{
-    bounded_summary, measured_verdict, subject, summary, unmet_verdict, verdict, violated_verdict,
+    passing_verdict, summary_of_runs, summary_with_election_bound, test_subject, unmet_expectation_verdict,
+    verdict_with_elections, violated_verdict,
 };
 use roxmltree::{Document, Node};
 use serde_json::Value;
@@ -26,16 +28,16 @@ use whitewater_sim::verdict::Verdict;
 /// Text with characters that need escaping in every output format.
 const SPECIAL_CHARS: &str = "a%b\r\nc: d, e::error::f <g> & \"h\" | `i` *j* \u{1b}[31m]]>";
 
-/// The heading of every [`group`].
-const HEADING: &str = "leader is missing a committed entry (leader_completeness)";
+/// The failure heading that reports print for the failure groups that [`failure_group`] creates.
+const FAILURE_HEADING: &str = "leader is missing a committed entry (leader_completeness)";
 
-fn group(scenario: &str, seed: u64, trail: &[&'static str]) -> FailureGroup {
+fn failure_group(scenario_file: &str, seed: u64, causal_trail: &[&'static str]) -> FailureGroup {
     FailureGroup {
-        scenario: scenario.to_owned(),
+        scenario: scenario_file.to_owned(),
         system: "whitewater".to_owned(),
         bug: Some("commits-older-term".to_owned()),
         property: Property::LeaderCompleteness,
-        trail: trail.to_vec(),
+        trail: causal_trail.to_vec(),
         runs: 3,
         seed,
         step: 7_837,
@@ -50,29 +52,42 @@ fn group(scenario: &str, seed: u64, trail: &[&'static str]) -> FailureGroup {
     }
 }
 
-fn range(text: &str) -> SeedRange {
+fn seed_range(text: &str) -> SeedRange {
     text.parse().expect("it is a range of seeds")
 }
 
 /// Returns four scenarios: one passed, one with two failure groups, one with nondeterminism and unmet
 /// expectations, and one skipped.
 fn sample_campaign() -> (Vec<(Subject, Summary)>, Vec<FailureGroup>) {
-    let seeds = range("1..2");
-    let passed = summary(seeds, vec![measured_verdict(1, &[150]), measured_verdict(2, &[250])]);
-    let failing = summary(range("1..4"), (1..=4).map(violated_verdict).collect());
-    let mut mixed =
-        bounded_summary(range("1..3"), Bound::AtMost(1), vec![measured_verdict(1, &[100]), verdict(3)]);
-    mixed.add(unmet_verdict(2));
-    mixed.add_difference(Difference { seed: 3, step: Some(1_200), digests: (1, 2) });
-    let mut refused = Summary::new(seeds);
-    refused.record_rejection(SPECIAL_CHARS.to_owned());
-    let groups = vec![group("bad", 2, &["vote", "crash"]), group("bad", 3, &[]), group("elsewhere", 1, &[])];
-    let with_subject = |(name, summary): (&str, Summary)| (subject(name, seeds), summary);
+    let seeds = seed_range("1..2");
+    let passed_summary =
+        summary_of_runs(seeds, vec![verdict_with_elections(1, &[150]), verdict_with_elections(2, &[250])]);
+    let failed_summary = summary_of_runs(seed_range("1..4"), (1..=4).map(violated_verdict).collect());
+    let mut mixed_summary = summary_with_election_bound(
+        seed_range("1..3"),
+        Bound::AtMost(1),
+        vec![verdict_with_elections(1, &[100]), passing_verdict(3)],
+    );
+    mixed_summary.add(unmet_expectation_verdict(2));
+    mixed_summary.add_difference(Difference { seed: 3, step: Some(1_200), digests: (1, 2) });
+    let mut skipped_summary = Summary::new(seeds);
+    skipped_summary.record_rejection(SPECIAL_CHARS.to_owned());
+    let groups = vec![
+        failure_group("bad", 2, &["vote", "crash"]),
+        failure_group("bad", 3, &[]),
+        failure_group("elsewhere", 1, &[]),
+    ];
+    let with_subject = |(name, summary): (&str, Summary)| (test_subject(name, seeds), summary);
     (
-        vec![("held", passed), ("bad", failing), ("odd", mixed), ("refused", refused)]
-            .into_iter()
-            .map(with_subject)
-            .collect(),
+        vec![
+            ("held", passed_summary),
+            ("bad", failed_summary),
+            ("odd", mixed_summary),
+            ("refused", skipped_summary),
+        ]
+        .into_iter()
+        .map(with_subject)
+        .collect(),
         groups,
     )
 }
@@ -83,25 +98,28 @@ fn render(renderer: Renderer, scenarios: &[(Subject, Summary)], groups: &[Failur
     renderer(&scenarios.iter().map(|(subject, summary)| (subject, summary)).collect::<Vec<_>>(), groups)
 }
 
-/// Renders a campaign whose names and facts are all `SPECIAL_CHARS`, without and with failure groups. The two
-/// outputs are separated by NUL.
+/// Renders a campaign whose scenario name, file name and violation details are all `SPECIAL_CHARS`.
+/// Returns two renderings separated by NUL: the first without failure groups, the second with one.
 fn render_special_chars(renderer: Renderer) -> String {
-    let seeds = range("1..2");
+    let seeds = seed_range("1..2");
     let mut verdict = violated_verdict(1);
     verdict.violation.as_mut().expect("it is violated").facts[0].text = SPECIAL_CHARS.to_owned();
-    let subject =
-        Subject { name: SPECIAL_CHARS.to_owned(), file: SPECIAL_CHARS.to_owned(), ..subject("a", seeds) };
+    let subject = Subject {
+        name: SPECIAL_CHARS.to_owned(),
+        file: SPECIAL_CHARS.to_owned(),
+        ..test_subject("a", seeds)
+    };
     let group = FailureGroup {
         facts: vec![SPECIAL_CHARS.to_owned()],
         capsule: Some(SPECIAL_CHARS.to_owned()),
-        ..group(SPECIAL_CHARS, 1, &[])
+        ..failure_group(SPECIAL_CHARS, 1, &[])
     };
-    let summary = summary(seeds, vec![verdict, unmet_verdict(2)]);
+    let summary = summary_of_runs(seeds, vec![verdict, unmet_expectation_verdict(2)]);
     let scenarios = [(subject, summary)];
     render(renderer, &scenarios, &[]) + "\0" + &render(renderer, &scenarios, &[group])
 }
 
-fn elements<'a>(node: Node<'a, 'a>) -> impl Iterator<Item = Node<'a, 'a>> {
+fn child_elements<'a>(node: Node<'a, 'a>) -> impl Iterator<Item = Node<'a, 'a>> {
     node.children().filter(Node::is_element)
 }
 
@@ -109,55 +127,61 @@ fn numeric_attribute(node: Node<'_, '_>, name: &str) -> usize {
     node.attribute(name).and_then(|text| text.parse().ok()).unwrap_or_else(|| panic!("{name} of {node:?}"))
 }
 
-fn assert_only_attributes(node: Node<'_, '_>, names: &[&str]) {
-    let unexpected = node.attributes().map(|attribute| attribute.name()).find(|name| !names.contains(name));
-    assert_eq!(unexpected, None, "of {node:?}");
+fn assert_only_attributes(node: Node<'_, '_>, allowed_names: &[&str]) {
+    let unexpected_attribute =
+        node.attributes().map(|attribute| attribute.name()).find(|name| !allowed_names.contains(name));
+    assert_eq!(unexpected_attribute, None, "of {node:?}");
 }
 
 /// Asserts that `text` conforms to the JUnit XML schema that Jenkins and other CI services use.
-fn assert_is_junit(text: &str) {
+fn assert_is_valid_junit(text: &str) {
     let document = Document::parse(text).unwrap_or_else(|error| panic!("{error}\n{text}"));
     let root = document.root_element();
     assert_eq!(root.tag_name().name(), "testsuites");
     assert_only_attributes(root, &["name", "time", "tests", "failures", "disabled", "errors"]);
-    for count in ["tests", "failures", "errors"] {
-        let sum: usize = elements(root).map(|suite| numeric_attribute(suite, count)).sum();
-        assert_eq!(numeric_attribute(root, count), sum, "{count}");
+    for attribute in ["tests", "failures", "errors"] {
+        let sum: usize = child_elements(root).map(|suite| numeric_attribute(suite, attribute)).sum();
+        assert_eq!(numeric_attribute(root, attribute), sum, "{attribute}");
     }
-    let timed =
+    let needs_time_attribute =
         |node: &Node<'_, '_>| matches!(node.tag_name().name(), "testsuites" | "testsuite" | "testcase");
-    for node in document.descendants().filter(timed) {
+    for node in document.descendants().filter(needs_time_attribute) {
         assert_eq!(node.attribute("time"), Some("0"), "a reader without a time shows NaN: {node:?}");
     }
-    for suite in elements(root) {
+    for suite in child_elements(root) {
         assert_eq!(suite.tag_name().name(), "testsuite");
         assert!(suite.has_attribute("name") && suite.has_attribute("file"));
         assert_only_attributes(suite, &["name", "file", "time", "tests", "failures", "errors", "skipped"]);
-        let cases: Vec<Node<'_, '_>> = elements(suite).collect();
+        let cases: Vec<Node<'_, '_>> = child_elements(suite).collect();
         assert_eq!(cases.len(), numeric_attribute(suite, "tests"));
-        for (count, tag) in [("failures", "failure"), ("skipped", "skipped"), ("errors", "error")] {
-            let has_tag = |case: &&Node<'_, '_>| elements(**case).any(|inner| inner.tag_name().name() == tag);
-            assert_eq!(cases.iter().filter(has_tag).count(), numeric_attribute(suite, count), "{count}");
+        for (attribute, tag) in [("failures", "failure"), ("skipped", "skipped"), ("errors", "error")] {
+            let has_tag =
+                |case: &&Node<'_, '_>| child_elements(**case).any(|child| child.tag_name().name() == tag);
+            assert_eq!(
+                cases.iter().filter(has_tag).count(),
+                numeric_attribute(suite, attribute),
+                "{attribute}"
+            );
         }
         let names: BTreeSet<_> =
             cases.iter().map(|case| case.attribute("name").expect("it has a name")).collect();
         assert_eq!(names.len(), cases.len(), "names are told apart: {names:?}");
-        cases.into_iter().for_each(assert_is_case);
+        cases.into_iter().for_each(assert_is_junit_testcase);
     }
 }
 
-fn assert_is_case(case: Node<'_, '_>) {
+fn assert_is_junit_testcase(case: Node<'_, '_>) {
     assert_eq!(case.tag_name().name(), "testcase");
     assert!(case.has_attribute("classname"));
     assert_only_attributes(case, &["name", "classname", "time"]);
-    for inner in elements(case) {
-        match inner.tag_name().name() {
-            "failure" => assert_only_attributes(inner, &["type", "message"]),
-            "skipped" => assert_only_attributes(inner, &["message"]),
-            "system-out" => assert_only_attributes(inner, &[]),
+    for child in child_elements(case) {
+        match child.tag_name().name() {
+            "failure" => assert_only_attributes(child, &["type", "message"]),
+            "skipped" => assert_only_attributes(child, &["message"]),
+            "system-out" => assert_only_attributes(child, &[]),
             other => panic!("<{other}> in a case"),
         }
-        assert_eq!(elements(inner).count(), 0, "only text is in {inner:?}");
+        assert_eq!(child_elements(child).count(), 0, "only text is in {child:?}");
     }
 }
 
@@ -165,19 +189,22 @@ fn assert_is_case(case: Node<'_, '_>) {
 fn junit_output_is_valid_with_one_case_per_failure() {
     let (scenarios, groups) = sample_campaign();
     let text = render(junit::campaign, &scenarios, &groups);
-    assert_is_junit(&text);
+    assert_is_valid_junit(&text);
     let document = Document::parse(&text).unwrap();
-    let names = |name: &str| {
-        let suite = elements(document.root_element()).find(|suite| suite.attribute("name") == Some(name));
-        elements(suite.unwrap()).map(|case| case.attribute("name").unwrap().to_owned()).collect::<Vec<_>>()
+    let case_names_of = |suite_name: &str| {
+        let suite =
+            child_elements(document.root_element()).find(|suite| suite.attribute("name") == Some(suite_name));
+        child_elements(suite.unwrap())
+            .map(|case| case.attribute("name").unwrap().to_owned())
+            .collect::<Vec<_>>()
     };
-    assert_eq!(names("held"), ["passing runs"]);
-    assert_eq!(names("bad"), [&format!("{HEADING} after vote, crash"), HEADING]);
-    let mixed =
+    assert_eq!(case_names_of("held"), ["passing runs"]);
+    assert_eq!(case_names_of("bad"), [&format!("{FAILURE_HEADING} after vote, crash"), FAILURE_HEADING]);
+    let expected_names =
         ["nondeterministic", "expectation not met", "election time p50 at most 0.0ms", "passing runs"];
-    assert_eq!(names("odd"), mixed);
-    assert_eq!(names("refused"), ["runs"]);
-    assert!(text.contains(&format!(r#"message="{HEADING}, 3 of 4 runs""#)), "{text}");
+    assert_eq!(case_names_of("odd"), expected_names);
+    assert_eq!(case_names_of("refused"), ["runs"]);
+    assert!(text.contains(&format!(r#"message="{FAILURE_HEADING}, 3 of 4 runs""#)), "{text}");
     assert!(
         text.contains("replay: whitewater replay reports/failures/leader-completeness-9f3c.json"),
         "{text}"
@@ -186,14 +213,17 @@ fn junit_output_is_valid_with_one_case_per_failure() {
 
 #[test]
 fn junit_case_names_do_not_depend_on_seeds() {
-    let case_names = |seeds: &str| {
-        let seeds = range(seeds);
-        let failing = (seeds.first()..=seeds.first() + 1)
+    let case_names = |seed_range_text: &str| {
+        let seeds = seed_range(seed_range_text);
+        let verdicts = (seeds.first()..=seeds.first() + 1)
             .map(violated_verdict)
-            .chain([verdict(seeds.last())])
+            .chain([passing_verdict(seeds.last())])
             .collect();
-        let partial = summary(seeds, vec![verdict(seeds.first())]);
-        let scenarios = [(subject("bad", seeds), summary(seeds, failing)), (subject("part", seeds), partial)];
+        let partial_summary = summary_of_runs(seeds, vec![passing_verdict(seeds.first())]);
+        let scenarios = [
+            (test_subject("bad", seeds), summary_of_runs(seeds, verdicts)),
+            (test_subject("part", seeds), partial_summary),
+        ];
         let text = render(junit::campaign, &scenarios, &[]);
         let document = Document::parse(&text).unwrap();
         let cases = document.descendants().filter(|node| node.has_tag_name("testcase"));
@@ -205,25 +235,28 @@ fn junit_case_names_do_not_depend_on_seeds() {
 
 #[test]
 fn junit_marks_unfinished_runs_as_skipped() {
-    let scenarios = [(subject("part", range("1..9")), summary(range("1..9"), vec![verdict(1)]))];
+    let scenarios = [(
+        test_subject("part", seed_range("1..9")),
+        summary_of_runs(seed_range("1..9"), vec![passing_verdict(1)]),
+    )];
     let text = render(junit::campaign, &scenarios, &[]);
-    assert_is_junit(&text);
+    assert_is_valid_junit(&text);
     assert!(text.contains(r#"<skipped message="1 of 9 runs finished"/>"#), "{text}");
     assert!(text.contains("1 of 1 run passed; total: 2,310 steps"), "{text}");
 }
 
 #[test]
-fn empty_campaign_gives_valid_junit_and_no_annotations() {
-    assert_is_junit(&junit::campaign(&[], &[]));
+fn empty_campaign_gives_valid_junit_and_no_github_annotations() {
+    assert_is_valid_junit(&junit::campaign(&[], &[]));
     assert_eq!(github::campaign(&[], &[]), "");
 }
 
 #[test]
 fn junit_escapes_special_characters() {
     for text in render_special_chars(junit::campaign).split('\0') {
-        assert_is_junit(text);
+        assert_is_valid_junit(text);
         let document = Document::parse(text).unwrap();
-        let suite = elements(document.root_element()).next().unwrap();
+        let suite = child_elements(document.root_element()).next().unwrap();
         let expected = SPECIAL_CHARS.replace('\u{1b}', "\u{fffd}");
         assert_eq!(suite.attribute("name"), Some(expected.as_str()));
         let failure = document.descendants().find(|node| node.has_tag_name("failure")).unwrap();
@@ -231,18 +264,19 @@ fn junit_escapes_special_characters() {
     }
 }
 
-/// The properties and the text of a workflow command, unescaped as the runner does it.
+/// Parses a GitHub Actions workflow command into its name, properties and message, and unescapes
+/// them as the Actions runner does.
 fn parse_workflow_command(line: &str) -> (String, Vec<(String, String)>, String) {
-    let (head, data) =
+    let (name_and_properties, message) =
         line.strip_prefix("::").and_then(|line| line.split_once("::")).expect("it is a command");
-    let (name, properties) = head.split_once(' ').expect("it has properties");
+    let (name, properties) = name_and_properties.split_once(' ').expect("it has properties");
     let unescape_data = |text: &str| text.replace("%0D", "\r").replace("%0A", "\n").replace("%25", "%");
     let unescape_property = |text: &str| unescape_data(&text.replace("%3A", ":").replace("%2C", ","));
-    let pair = |pair: &str| {
-        let (name, value) = pair.split_once('=').expect("a property has a value");
+    let parse_property = |assignment: &str| {
+        let (name, value) = assignment.split_once('=').expect("a property has a value");
         (name.to_owned(), unescape_property(value))
     };
-    (name.to_owned(), properties.split(',').map(pair).collect(), unescape_data(data))
+    (name.to_owned(), properties.split(',').map(parse_property).collect(), unescape_data(message))
 }
 
 #[test]
@@ -251,31 +285,34 @@ fn github_emits_one_annotation_per_distinct_failure() {
     let text = render(github::campaign, &scenarios, &groups);
     let commands: Vec<_> = text.lines().map(parse_workflow_command).collect();
     assert_eq!(commands.len(), 5, "{text}");
-    let (name, properties, data) = &commands[0];
+    let (name, properties, message) = &commands[0];
     assert_eq!(name, "error");
-    let title = format!("bad: {HEADING}, 3 of 4 runs");
+    let title = format!("bad: {FAILURE_HEADING}, 3 of 4 runs");
     let expected = [("file".to_owned(), "scenarios/bad.json".to_owned()), ("title".to_owned(), title)];
     assert_eq!(properties, &expected);
     let expected = "replay: whitewater replay reports/failures/leader-completeness-9f3c.json\nn4 held [129]\nn1 leads without it\nexample: seed 2, step 7,837";
-    assert_eq!(data, expected, "GitHub cuts the end of a long message");
-    let last = "replay: whitewater run scenarios/odd.json --seeds 1..2\nexpected election time p50 at most 0.0ms, measured 100.0ms (samples: 1)";
-    assert_eq!(commands[4].2, last);
+    assert_eq!(message, expected, "GitHub cuts the end of a long message");
+    let expected_last_message = "replay: whitewater run scenarios/odd.json --seeds 1..2\nexpected election time p50 at most 0.0ms, measured 100.0ms (samples: 1)";
+    assert_eq!(commands[4].2, expected_last_message);
 }
 
 #[test]
 fn github_annotations_are_capped_at_ten_with_a_notice() {
-    let seeds = range("1..9");
+    let seeds = seed_range("1..9");
     let scenarios: Vec<_> = (0..13)
-        .map(|n| (subject(&format!("s{n}"), seeds), summary(seeds, vec![violated_verdict(1)])))
+        .map(|n| (test_subject(&format!("s{n}"), seeds), summary_of_runs(seeds, vec![violated_verdict(1)])))
         .collect();
-    let lines = |count: usize| {
-        let text = render(github::campaign, &scenarios[..count], &[]);
+    let annotation_lines = |scenario_count: usize| {
+        let text = render(github::campaign, &scenarios[..scenario_count], &[]);
         text.lines().map(str::to_owned).collect::<Vec<_>>()
     };
-    assert_eq!((lines(10).len(), lines(11).len(), lines(13).len()), (10, 11, 11));
-    assert!(lines(13)[..10].iter().all(|line| line.starts_with("::error file=")));
-    assert_eq!(lines(11)[10], "::notice title=whitewater::1 more failure not shown");
-    assert_eq!(lines(13)[10], "::notice title=whitewater::3 more failures not shown");
+    assert_eq!(
+        (annotation_lines(10).len(), annotation_lines(11).len(), annotation_lines(13).len()),
+        (10, 11, 11)
+    );
+    assert!(annotation_lines(13)[..10].iter().all(|line| line.starts_with("::error file=")));
+    assert_eq!(annotation_lines(11)[10], "::notice title=whitewater::1 more failure not shown");
+    assert_eq!(annotation_lines(13)[10], "::notice title=whitewater::3 more failures not shown");
 }
 
 #[test]
@@ -288,8 +325,8 @@ fn github_annotations_escape_workflow_commands() {
             assert_eq!(properties[0].1, SPECIAL_CHARS);
             assert!(properties[1].1.starts_with(&format!("{SPECIAL_CHARS}: ")), "{line}");
         }
-        let (.., data) = parse_workflow_command(text.lines().next().unwrap());
-        assert!(data.starts_with("replay: ") && data.contains(&format!("\n{SPECIAL_CHARS}")), "{text}");
+        let (.., message) = parse_workflow_command(text.lines().next().unwrap());
+        assert!(message.starts_with("replay: ") && message.contains(&format!("\n{SPECIAL_CHARS}")), "{text}");
     }
 }
 
@@ -300,11 +337,11 @@ fn cell_count(row: &str) -> usize {
 
 /// Asserts that all rows of each table have the same number of cells. Returns the section headings.
 fn assert_tables_are_rectangular(text: &str) -> Vec<&str> {
-    let mut width = None;
+    let mut column_count = None;
     for line in text.lines() {
         match line.starts_with('|') {
-            true => assert_eq!(cell_count(line), *width.get_or_insert(cell_count(line)), "{line}"),
-            false => width = None,
+            true => assert_eq!(cell_count(line), *column_count.get_or_insert(cell_count(line)), "{line}"),
+            false => column_count = None,
         }
     }
     text.lines().filter(|line| line.starts_with('#')).collect()
@@ -315,8 +352,8 @@ fn markdown_lists_failures_scenarios_and_measurements() {
     let (scenarios, groups) = sample_campaign();
     let text = render(markdown::campaign, &scenarios, &groups);
     let headings = assert_tables_are_rectangular(&text);
-    let first = "## whitewater: 4 scenarios: 1 passed, 2 failed, 1 skipped";
-    assert_eq!(headings, [first, "### Failures", "### Scenarios", "### Measurements"]);
+    let title = "## whitewater: 4 scenarios: 1 passed, 2 failed, 1 skipped";
+    assert_eq!(headings, [title, "### Failures", "### Scenarios", "### Measurements"]);
     for row in [
         "| PASS | held | seeds 1..2 | 2 | 2 | 0 | 4,620 | 0 | 824 |",
         "| FAIL | bad | seeds 1..2 | 4 | 0 | 4 | 9,240 | 0 | 1,648 |",
@@ -333,8 +370,11 @@ fn markdown_lists_failures_scenarios_and_measurements() {
 }
 
 #[test]
-fn markdown_omits_failures_section_when_all_pass() {
-    let scenarios = [(subject("a", range("1..2")), summary(range("1..2"), vec![verdict(1), verdict(2)]))];
+fn markdown_omits_failures_section_when_all_scenarios_pass() {
+    let scenarios = [(
+        test_subject("a", seed_range("1..2")),
+        summary_of_runs(seed_range("1..2"), vec![passing_verdict(1), passing_verdict(2)]),
+    )];
     let text = render(markdown::campaign, &scenarios, &[]);
     assert_eq!(
         assert_tables_are_rectangular(&text),
@@ -348,10 +388,11 @@ fn markdown_escapes_special_characters() {
     for text in render_special_chars(markdown::campaign).split('\0') {
         assert_eq!(assert_tables_are_rectangular(text).len(), 4, "{text}");
         let rows = text.lines().filter(|line| line.starts_with('|'));
-        let unescaped =
-            rows.flat_map(|row| row.match_indices(['<', '`', '*']).map(move |(at, _)| &row[..at]));
+        let text_before_markup =
+            rows.flat_map(|row| row.match_indices(['<', '`', '*']).map(move |(offset, _)| &row[..offset]));
         assert!(
-            unescaped.clone().count() > 0 && unescaped.clone().all(|before| before.ends_with('\\')),
+            text_before_markup.clone().count() > 0
+                && text_before_markup.clone().all(|prefix| prefix.ends_with('\\')),
             "{text}"
         );
         assert!(text.chars().all(|c| c == '\n' || !c.is_control()), "{text:?}");
@@ -360,25 +401,28 @@ fn markdown_escapes_special_characters() {
 
 #[test]
 fn markdown_lists_at_most_50_failures() {
-    let seeds = range("1..9");
-    let scenarios = [(subject("a", seeds), summary(seeds, vec![violated_verdict(1)]))];
-    let groups: Vec<FailureGroup> = (0..1_000).map(|seed| group("a", seed, &[])).collect();
+    let seeds = seed_range("1..9");
+    let scenarios = [(test_subject("a", seeds), summary_of_runs(seeds, vec![violated_verdict(1)]))];
+    let groups: Vec<FailureGroup> = (0..1_000).map(|seed| failure_group("a", seed, &[])).collect();
     let text = render(markdown::campaign, &scenarios, &groups);
     assert_eq!(text.matches("| leader is missing a committed entry (leader\\_completeness) |").count(), 50);
     assert!(text.contains("\nand 950 more failures\n"), "{text}");
 }
 
 #[test]
-fn oversized_markdown_keeps_failures_and_counts_omitted_rows() {
-    let seeds = range("1..9");
-    let passed = summary(seeds, vec![measured_verdict(1, &[150]), measured_verdict(2, &[250])]);
-    let failing = summary(seeds, vec![violated_verdict(1)]);
-    let name = |n: usize| format!("held-{n}-{}", "long".repeat(60));
-    let passed: Vec<_> = (0..20).map(|n| (subject(&name(n), seeds), passed.clone())).collect();
+fn markdown_over_size_limit_drops_scenario_rows_but_keeps_failures() {
+    let seeds = seed_range("1..9");
+    let passed_summary =
+        summary_of_runs(seeds, vec![verdict_with_elections(1, &[150]), verdict_with_elections(2, &[250])]);
+    let failed_summary = summary_of_runs(seeds, vec![violated_verdict(1)]);
+    let long_name = |n: usize| format!("held-{n}-{}", "long".repeat(60));
+    let passed_scenarios: Vec<_> =
+        (0..20).map(|n| (test_subject(&long_name(n), seeds), passed_summary.clone())).collect();
     let mut scenarios: Vec<(&Subject, &Summary)> = Vec::new();
-    (0..60).for_each(|_| scenarios.extend(passed.iter().map(|(subject, summary)| (subject, summary))));
-    let last = subject("bad", seeds);
-    scenarios.push((&last, &failing));
+    (0..60)
+        .for_each(|_| scenarios.extend(passed_scenarios.iter().map(|(subject, summary)| (subject, summary))));
+    let failed_subject = test_subject("bad", seeds);
+    scenarios.push((&failed_subject, &failed_summary));
     let text = markdown::campaign(&scenarios, &[]);
     assert!(
         text.len() <= markdown::MAX_SUMMARY_BYTES && text.len() > markdown::MAX_SUMMARY_BYTES / 3,
@@ -387,11 +431,13 @@ fn oversized_markdown_keeps_failures_and_counts_omitted_rows() {
     );
     assert_eq!(assert_tables_are_rectangular(&text).len(), 4);
     let offset_of = |needle: &str| text.find(needle).unwrap_or_else(|| panic!("{needle} is missing"));
-    let order = ["Failures", "whitewater run scenarios/bad.json", "| FAIL | bad |", "| PART | held-0-"];
-    assert!(order.map(offset_of).is_sorted(), "{}", &text[..2_000]);
-    let rows = text.matches("| PART |").count() + 1;
-    let omitted_note = format!("\nand {} more scenarios\n", format_number((scenarios.len() - rows) as u64));
-    assert!(text.contains(&omitted_note), "no {omitted_note:?} of {rows} rows");
+    let expected_order =
+        ["Failures", "whitewater run scenarios/bad.json", "| FAIL | bad |", "| PART | held-0-"];
+    assert!(expected_order.map(offset_of).is_sorted(), "{}", &text[..2_000]);
+    let shown_rows = text.matches("| PART |").count() + 1;
+    let omitted_note =
+        format!("\nand {} more scenarios\n", format_number((scenarios.len() - shown_rows) as u64));
+    assert!(text.contains(&omitted_note), "no {omitted_note:?} of {shown_rows} rows");
     for max_bytes in [0, 100, 3_000, 50_000] {
         let text = markdown::campaign_within(&scenarios, &[], max_bytes);
         assert!(text.len() <= max_bytes, "{} of {max_bytes} bytes", text.len());
@@ -400,11 +446,11 @@ fn oversized_markdown_keeps_failures_and_counts_omitted_rows() {
 }
 
 #[test]
-fn campaign_json_lines_are_tagged_and_carry_results() {
+fn campaign_json_lines_contain_format_version_and_run_results() {
     let (scenarios, groups) = sample_campaign();
-    let (failing, summary) = &scenarios[1];
-    let failed = FailedRun {
-        subject: failing,
+    let (failed_subject, summary) = &scenarios[1];
+    let failed_run = FailedRun {
+        subject: failed_subject,
         seed: u64::MAX,
         property: Property::LogMatching,
         step: 7,
@@ -413,8 +459,8 @@ fn campaign_json_lines_are_tagged_and_carry_results() {
     let env = Env { version: "0.1.0", threads: 2, elapsed_ms: 5 };
     let lines = [
         begin_line(scenarios.iter().map(|(subject, _)| subject)),
-        failed_line(failed),
-        scenario_line(failing, summary),
+        failed_line(failed_run),
+        scenario_line(failed_subject, summary),
         group_line(&groups[0]),
         end_line(CommandSummary::new(std::slice::from_ref(summary), false, 1, env)),
     ];
@@ -423,27 +469,30 @@ fn campaign_json_lines_are_tagged_and_carry_results() {
         serde_json::from_str::<Value>(&line).unwrap()
     });
     assert!(lines.iter().all(|line| line["format"] == "whitewater/campaign" && line["version"] == 1));
-    let [begin, failed, scenario, group, end] = &lines;
-    assert_eq!(begin["scenarios"][1]["file"], "scenarios/bad.json");
+    let [begin_json, failed_json, scenario_json, group_json, end_json] = &lines;
+    assert_eq!(begin_json["scenarios"][1]["file"], "scenarios/bad.json");
     assert_eq!(
-        (&failed["seed"], &failed["property"]),
+        (&failed_json["seed"], &failed_json["property"]),
         (&"18446744073709551615".into(), &"log_matching".into())
     );
-    assert_eq!((&failed["class"], &failed["capsule"]), (&"outcome".into(), &Value::Null));
-    assert_eq!((&scenario["line"], &scenario["runs"]["violated"]), (&"scenario".into(), &4.into()));
+    assert_eq!((&failed_json["class"], &failed_json["capsule"]), (&"outcome".into(), &Value::Null));
+    assert_eq!((&scenario_json["line"], &scenario_json["runs"]["violated"]), (&"scenario".into(), &4.into()));
     assert_eq!(
-        (&group["trail"][1], &group["runs"], &group["seed"]),
+        (&group_json["trail"][1], &group_json["runs"], &group_json["seed"]),
         (&"crash".into(), &3.into(), &"2".into())
     );
-    assert_eq!((&end["summary"]["violated"], &end["exit"]), (&1.into(), &1.into()));
+    assert_eq!((&end_json["summary"]["violated"], &end_json["exit"]), (&1.into(), &1.into()));
 }
 
 #[test]
-fn annotations_fall_back_to_summary_without_failure_groups() {
-    let seeds = range("1..2");
+fn github_annotations_report_failures_that_belong_to_no_failure_group() {
+    let seeds = seed_range("1..2");
     let scenarios = [(
-        subject("a", seeds),
-        summary(seeds, vec![violated_verdict(1), Verdict { seed: 2, ..unmet_verdict(2) }]),
+        test_subject("a", seeds),
+        summary_of_runs(
+            seeds,
+            vec![violated_verdict(1), Verdict { seed: 2, ..unmet_expectation_verdict(2) }],
+        ),
     )];
     let text = render(github::campaign, &scenarios, &[]);
     let commands: Vec<_> = text.lines().map(parse_workflow_command).collect();

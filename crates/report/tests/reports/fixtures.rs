@@ -1,4 +1,5 @@
-//! Test fixtures: hard-coded scenarios, verdicts and summaries.
+//! Test fixtures: hard-coded scenarios, verdicts (results of one run) and summaries (results of all
+//! runs of a scenario).
 
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_campaign::summary::Summary;
@@ -14,23 +15,23 @@ use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::trace::{Record, RecordKind};
 use whitewater_sim::verdict::{ExpectationResult, RecoveryOutcome, Verdict};
 
-pub(crate) fn subject(name: &str, seeds: SeedRange) -> Subject {
+pub(crate) fn test_subject(name: &str, seeds: SeedRange) -> Subject {
     let options = CommandOptions { program: "whitewater".to_owned(), ..CommandOptions::default() };
-    let text = r#"{ "version": 1, "name": "a", "about": "A.", "nodes": 5, "run_for": "8s", "timeline": [
+    let scenario_json = r#"{ "version": 1, "name": "a", "about": "A.", "nodes": 5, "run_for": "8s", "timeline": [
         { "at": "20ms", "do": { "crash": { "node": "n2" } }, "note": "One falls." }] }"#;
     let file = format!("scenarios/{name}.json");
-    let scenario = Scenario::parse(&file, text).expect("the scenario is right");
+    let scenario = Scenario::parse(&file, scenario_json).expect("the scenario is right");
     Subject { name: name.to_owned(), file, scenario, seeds, fixed: false, asked: options }
 }
 
-pub(crate) fn at(milliseconds: u64, step: u32) -> At {
-    At { time: milliseconds * 1_000_000, step, node: NodeId(4) }
+pub(crate) fn location_at(time_ms: u64, step: u32) -> At {
+    At { time: time_ms * 1_000_000, step, node: NodeId(4) }
 }
 
-pub(crate) fn verdict(seed: u64) -> Verdict {
-    let mut markers = Markers::default();
-    markers.add(Marker::LeaderElected);
-    let record = |step| Record {
+pub(crate) fn passing_verdict(seed: u64) -> Verdict {
+    let mut coverage_markers = Markers::default();
+    coverage_markers.add(Marker::LeaderElected);
+    let record_at_step = |step| Record {
         time: u64::from(step) * 1_000_000,
         step,
         cause: 0,
@@ -58,7 +59,7 @@ pub(crate) fn verdict(seed: u64) -> Verdict {
         early: Vec::new(),
         expected: Vec::new(),
         not_observed: vec![Property::Audit],
-        markers,
+        markers: coverage_markers,
         families: [0; Family::COUNT],
         measures: Vec::new(),
         settling: RecoveryOutcome::Settled,
@@ -66,57 +67,68 @@ pub(crate) fn verdict(seed: u64) -> Verdict {
         history: None,
         drawn: Vec::new(),
         story: None,
-        trace: (1..=40).map(record).collect(),
+        trace: (1..=40).map(record_at_step).collect(),
     }
 }
 
 pub(crate) fn violated_verdict(seed: u64) -> Verdict {
-    let facts = vec![
-        Fact::new(at(1_907, 61), "n1 applied [2] c1#1 (term 1)"),
-        Fact::new(at(2_318, 87), "n5 applied [2] c2#1 (term 2)"),
+    let violation_details = vec![
+        Fact::new(location_at(1_907, 61), "n1 applied [2] c1#1 (term 1)"),
+        Fact::new(location_at(2_318, 87), "n5 applied [2] c2#1 (term 2)"),
     ];
-    let invariant = Finding {
+    let invariant_violation = Finding {
         property: Property::CommittedByTheRule,
-        at: at(1_900, 61),
-        facts: vec![Fact::new(at(1_900, 61), "n1 led term 3 and committed [2] of term 1 by counting")],
+        at: location_at(1_900, 61),
+        facts: vec![Fact::new(
+            location_at(1_900, 61),
+            "n1 led term 3 and committed [2] of term 1 by counting",
+        )],
     };
-    let drawn = vec![("nodes".to_owned(), "5".to_owned()), ("network.loss".to_owned(), "0.12".to_owned())];
+    let random_parameters =
+        vec![("nodes".to_owned(), "5".to_owned()), ("network.loss".to_owned(), "0.12".to_owned())];
     Verdict {
-        violation: Some(Finding { property: Property::StateMachineSafety, at: at(2_318, 87), facts }),
-        early: vec![InvariantViolation { finding: invariant, count: 3 }],
-        drawn,
-        ..verdict(seed)
+        violation: Some(Finding {
+            property: Property::StateMachineSafety,
+            at: location_at(2_318, 87),
+            facts: violation_details,
+        }),
+        early: vec![InvariantViolation { finding: invariant_violation, count: 3 }],
+        drawn: random_parameters,
+        ..passing_verdict(seed)
     }
 }
 
-pub(crate) fn unmet_verdict(seed: u64) -> Verdict {
-    let result = |description: &str, measured: &str, passed| ExpectationResult {
+pub(crate) fn unmet_expectation_verdict(seed: u64) -> Verdict {
+    let expectation_result = |description: &str, measured_value: &str, passed| ExpectationResult {
         what: description.to_owned(),
-        measured: measured.to_owned(),
+        measured: measured_value.to_owned(),
         held: passed,
         over_seeds: false,
     };
-    let expected =
-        vec![result("leader within 1.000s", "151.2ms", true), result("finally logs equal", "no", false)];
-    Verdict { expected, ..verdict(seed) }
+    let expectation_results = vec![
+        expectation_result("leader within 1.000s", "151.2ms", true),
+        expectation_result("finally logs equal", "no", false),
+    ];
+    Verdict { expected: expectation_results, ..passing_verdict(seed) }
 }
 
-/// Returns a verdict with two crashes, a ring partition, the given election times and one randomly
-/// drawn value.
-pub(crate) fn measured_verdict(seed: u64, milliseconds: &[u64]) -> Verdict {
-    let mut values = Histogram::default();
-    milliseconds.iter().for_each(|time| values.add(time * 1_000_000));
-    let mut verdict = verdict(seed);
+/// Returns a passing run's result with two crashes, a ring partition, the given election times and
+/// one randomly chosen scenario parameter.
+pub(crate) fn verdict_with_elections(seed: u64, election_times_ms: &[u64]) -> Verdict {
+    let mut histogram = Histogram::default();
+    election_times_ms.iter().for_each(|time_ms| histogram.add(time_ms * 1_000_000));
+    let mut verdict = passing_verdict(seed);
     (verdict.families[Family::Crash as usize], verdict.families[Family::Ring as usize]) = (2, 1);
-    verdict.measures = vec![(Measure::ElectionTime, values)];
+    verdict.measures = vec![(Measure::ElectionTime, histogram)];
     verdict.drawn = vec![("chaos[0].swarm".to_owned(), "crash, ring off".to_owned())];
     verdict
 }
 
-/// Returns the summary of these runs for a multi-seed plan that bounds the median election time.
-pub(crate) fn bounded_summary(seeds: SeedRange, bound: Bound, verdicts: Vec<Verdict>) -> Summary {
-    let expect = Expect::Measured { measure: Measure::ElectionTime, percent: 50, bound };
-    let plan = Plan { expect: vec![expect], free: true, ..subject("a", seeds).scenario.plan(1) };
+/// Summarises `verdicts` for a scenario that expects the median election time, taken over all seeds,
+/// to satisfy `bound`.
+pub(crate) fn summary_with_election_bound(seeds: SeedRange, bound: Bound, verdicts: Vec<Verdict>) -> Summary {
+    let expectation = Expect::Measured { measure: Measure::ElectionTime, percent: 50, bound };
+    let plan = Plan { expect: vec![expectation], free: true, ..test_subject("a", seeds).scenario.plan(1) };
     let mut summary = Summary::for_plan(seeds, &plan);
     for mut verdict in verdicts {
         let description = "election time p50 bounded".to_owned();
@@ -131,7 +143,7 @@ pub(crate) fn bounded_summary(seeds: SeedRange, bound: Bound, verdicts: Vec<Verd
     summary
 }
 
-pub(crate) fn summary(seeds: SeedRange, verdicts: Vec<Verdict>) -> Summary {
+pub(crate) fn summary_of_runs(seeds: SeedRange, verdicts: Vec<Verdict>) -> Summary {
     let mut summary = Summary::new(seeds);
     verdicts.into_iter().for_each(|verdict| summary.add(verdict));
     summary

@@ -1,4 +1,6 @@
-//! Tests of the bug zoo report: detection speed, shrunk sizes and blame accuracy for each bug.
+//! Tests of the report on the bug zoo (the catalogue of bugs planted in the built-in Raft). For each
+//! bug, the report shows how many seeds it takes to detect the bug, how far the failing run shrinks,
+//! and how often the explanation identifies the faulty step.
 
 use serde_json::{Value, json};
 use whitewater_campaign::blame_check::BlameCheckTotals;
@@ -11,21 +13,27 @@ use whitewater_report::zoo::{BugResult, CheckedBugResult, document, json_lines, 
 /// The terminal width that the tables must fit.
 const SCREEN_WIDTH: usize = 120;
 
-type DetectionSpec = Option<(u64, &'static str)>;
+type SeedsAndViolation = Option<(u64, &'static str)>;
 
-fn detection_results(campaigns: &[(DetectionSpec, DetectionSpec)]) -> DetectionResults {
-    let detection = |(seeds, name): (u64, &str)| Detection { seeds, what: name.to_owned() };
-    let campaign_result = |&(invariant, property): &(DetectionSpec, DetectionSpec)| CampaignResult {
-        early: invariant.map(detection),
-        outcome: property.map(detection),
-        runs: 10,
+fn detection_results(campaigns: &[(SeedsAndViolation, SeedsAndViolation)]) -> DetectionResults {
+    let to_detection = |(seeds_to_detect, violation_name): (u64, &str)| Detection {
+        seeds: seeds_to_detect,
+        what: violation_name.to_owned(),
     };
+    let campaign_result =
+        |&(invariant_violation, property_violation): &(SeedsAndViolation, SeedsAndViolation)| {
+            CampaignResult {
+                early: invariant_violation.map(to_detection),
+                outcome: property_violation.map(to_detection),
+                runs: 10,
+            }
+        };
     DetectionResults { campaigns: campaigns.iter().map(campaign_result).collect() }
 }
 
 fn bug_result(
     bug: Option<&'static str>,
-    campaign: &'static str,
+    campaign_name: &'static str,
     properties: &[Property],
     results: DetectionResults,
 ) -> BugResult {
@@ -35,7 +43,7 @@ fn bug_result(
         section: "§5.3",
         properties: properties.to_vec(),
         seen: &["somewhere#1", "elsewhere#2"],
-        campaign,
+        campaign: campaign_name,
         bag: results,
         smallest: None,
         hunt_ms: 7,
@@ -43,31 +51,36 @@ fn bug_result(
     }
 }
 
-/// Returns results for a shrunk safety bug with the longest names, a liveness bug, a missed bug and
-/// the correct Raft.
+/// Returns sample results for four cases: a safety bug whose failing run was shrunk (with long names,
+/// to test column widths), a liveness bug, an undetected bug, and Raft without a planted bug.
 fn sample_results() -> Vec<BugResult> {
     use Property::{AcknowledgedMeansKept, CommittedByTheRule, LogMatching, Progress};
-    let both = (Some((9, "committed_by_the_rule")), Some((1_029, "acknowledged_means_kept")));
-    let safety = [CommittedByTheRule, AcknowledgedMeansKept];
-    let shrunk = SmallestRun {
+    let both_detected = (Some((9, "committed_by_the_rule")), Some((1_029, "acknowledged_means_kept")));
+    let safety_properties = [CommittedByTheRule, AcknowledgedMeansKept];
+    let shrunk_run = SmallestRun {
         seed: 1_029,
         property: AcknowledgedMeansKept,
         from: RunSize { steps: 12_340, faults: 107, nodes: 5 },
         to: RunSize { steps: 31, faults: 2, nodes: 3 },
     };
-    let slow = (None, Some((20, "commit latency p50 at most 150.0ms")));
+    let latency_detected = (None, Some((20, "commit latency p50 at most 150.0ms")));
     vec![
         BugResult {
-            smallest: Some(shrunk),
+            smallest: Some(shrunk_run),
             shrink_ms: 5,
             ..bug_result(
                 Some("forgets-sessions-with-the-leader"),
                 "small",
-                &safety,
-                detection_results(&[both; 2]),
+                &safety_properties,
+                detection_results(&[both_detected; 2]),
             )
         },
-        bug_result(Some("redirects-to-itself"), "liveness", &[Progress], detection_results(&[slow; 2])),
+        bug_result(
+            Some("redirects-to-itself"),
+            "liveness",
+            &[Progress],
+            detection_results(&[latency_detected; 2]),
+        ),
         bug_result(
             Some("skips-replay"),
             "default",
@@ -79,9 +92,9 @@ fn sample_results() -> Vec<BugResult> {
 }
 
 #[test]
-fn zoo_tables_show_detection_and_shrinking_and_fit_the_screen() {
+fn planted_bug_tables_show_seeds_to_detection_and_shrunk_run_sizes() {
     let text = table(&sample_results()).to_string();
-    let lines = [
+    let expected_lines = [
         "     bug                               campaign  median  p90  property  first violations",
         "PASS forgets-sessions-with-the-leader  small          9    9     1,029  committed_by_the_rule -> acknowledged_means_kept",
         "PASS redirects-to-itself               liveness      20   20        20  commit latency p50 at most 150.0ms",
@@ -95,14 +108,15 @@ fn zoo_tables_show_detection_and_shrinking_and_fit_the_screen() {
         "",
         "3 passed, 1 failed",
     ];
-    assert_eq!(text.lines().collect::<Vec<_>>(), lines);
+    assert_eq!(text.lines().collect::<Vec<_>>(), expected_lines);
     assert!(text.lines().all(|line| line.chars().count() <= SCREEN_WIDTH), "{text}");
 }
 
 #[test]
-fn blame_counts_appear_in_table_markdown_and_json() {
-    let blame_counts =
-        |named, false_accusations| Some(BlameCheckTotals { told: 25, named, false_accusations });
+fn root_cause_accuracy_counts_appear_in_table_markdown_and_json() {
+    let blame_counts = |causes_found, false_blames| {
+        Some(BlameCheckTotals { told: 25, named: causes_found, false_accusations: false_blames })
+    };
     let with_blame = |(result, counts): (BugResult, Option<BlameCheckTotals>)| CheckedBugResult {
         hunted: result,
         stories: counts,
@@ -132,18 +146,18 @@ fn blame_counts_appear_in_table_markdown_and_json() {
     );
     let json: Value =
         serde_json::from_str(&document(&rows, "whitewater zoo", (2, 1_000), 1)).expect("it is one document");
-    let counts_of = |row: usize| json["bugs"][row]["stories"].clone();
-    assert_eq!(counts_of(0), json!({ "told": 25, "named": 24, "false_accusations": 0 }));
-    assert_eq!(counts_of(1), Value::Null);
+    let blame_counts_of = |row: usize| json["bugs"][row]["stories"].clone();
+    assert_eq!(blame_counts_of(0), json!({ "told": 25, "named": 24, "false_accusations": 0 }));
+    assert_eq!(blame_counts_of(1), Value::Null);
 }
 
 #[test]
 fn untriggered_bug_is_distinguished_from_missed_bug() {
-    let missed = sample_results().swap_remove(2);
-    let row = CheckedBugResult { hunted: missed, stories: None, untried: 1 };
+    let missed_bug = sample_results().swap_remove(2);
+    let row = CheckedBugResult { hunted: missed_bug, stories: None, untried: 1 };
     let text = table(std::slice::from_ref(&row)).to_string();
-    let note = "     missed by 2 of 2 campaigns; the bug was never triggered in 1 of them";
-    assert_eq!(text.lines().nth(2), Some(note));
+    let expected_note = "     missed by 2 of 2 campaigns; the bug was never triggered in 1 of them";
+    assert_eq!(text.lines().nth(2), Some(expected_note));
     assert!(markdown(&[row], "whitewater zoo", (2, 1_000)).contains("| 0/2, 1 not triggered | - | - |"));
 }
 
@@ -155,27 +169,28 @@ fn shrink_table_is_omitted_when_nothing_was_shrunk() {
 
 #[test]
 fn violation_without_planted_bug_is_reported_as_failure() {
-    let found = detection_results(&[(None, None), (None, Some((4, "log_matching")))]);
-    let text = table(&[bug_result(None, "small", &[], found)]).to_string();
+    let detections = detection_results(&[(None, None), (None, Some((4, "log_matching")))]);
+    let text = table(&[bug_result(None, "small", &[], detections)]).to_string();
     let rows: Vec<&str> = text.lines().skip(1).collect();
     assert!(rows[0].starts_with("FAIL (no bug)") && rows[0].ends_with("log_matching"), "{text}");
     assert_eq!(rows[1], "     the correct Raft failed in 1 of 2 campaigns");
 }
 
 #[test]
-fn zoo_markdown_dashes_missing_values_and_explains_columns() {
+fn planted_bug_markdown_shows_a_dash_for_missing_values() {
     let text = markdown(&sample_results(), "whitewater zoo", (2, 1_000));
-    let rows = |start| text.lines().filter_map(|line| line.strip_prefix(start)).collect::<Vec<_>>();
+    let rows_starting_with =
+        |prefix| text.lines().filter_map(|line| line.strip_prefix(prefix)).collect::<Vec<_>>();
     assert_eq!(
-        rows("| forgets-sessions-with-the-leader "),
+        rows_starting_with("| forgets-sessions-with-the-leader "),
         [
             "| small | 2/2 | 9 | 9 | committed_by_the_rule | acknowledged_means_kept | 1,029 |",
             "| 12,340 -> 31 | 107 -> 2 | - | - |",
             "| Something is wrong. | §5.3 | somewhere#1, elsewhere#2 |",
         ]
     );
-    assert_eq!(rows("| redirects-to-itself ")[1], "| - | - | - | - |");
-    let headings = [rows("| bug "), rows("| campaign ")].concat().concat();
+    assert_eq!(rows_starting_with("| redirects-to-itself ")[1], "| - | - | - | - |");
+    let headings = [rows_starting_with("| bug "), rows_starting_with("| campaign ")].concat().concat();
     for heading in headings.split('|').map(str::trim).filter(|heading| !["", "description"].contains(heading))
     {
         assert!(text.contains(&format!("*{heading}*")), "{heading} is explained:\n{text}");
@@ -183,35 +198,39 @@ fn zoo_markdown_dashes_missing_values_and_explains_columns() {
 }
 
 #[test]
-fn zoo_markdown_counts_missed_bugs_and_smaller_samples() {
-    let page = |campaigns| markdown(&sample_results(), "whitewater zoo", (campaigns, 1_000));
-    assert!(page(2).contains("covers 3 bugs: 2 found by every campaign"));
-    assert!(!page(2).contains("The sample is smaller"));
-    assert!(page(3).contains("The sample is smaller for 3 bugs"));
+fn planted_bug_markdown_notes_bugs_with_fewer_campaigns_than_requested() {
+    let markdown_for =
+        |campaign_count| markdown(&sample_results(), "whitewater zoo", (campaign_count, 1_000));
+    assert!(markdown_for(2).contains("covers 3 bugs: 2 found by every campaign"));
+    assert!(!markdown_for(2).contains("The sample is smaller"));
+    assert!(markdown_for(3).contains("The sample is smaller for 3 bugs"));
 }
 
 #[test]
-fn zoo_markdown_marks_bugs_without_public_reports() {
-    let unreported: Vec<BugResult> =
+fn planted_bug_markdown_marks_bugs_with_no_known_real_world_report() {
+    let unreported_bugs: Vec<BugResult> =
         sample_results().into_iter().map(|bug| BugResult { seen: &[], ..bug }).collect();
-    let text = markdown(&unreported, "whitewater zoo", (2, 1_000));
+    let text = markdown(&unreported_bugs, "whitewater zoo", (2, 1_000));
     assert_eq!(text.matches("| §5.3 | none known |").count(), 3, "{text}");
     assert!(text.contains("and 0 with a public report"), "{text}");
 }
 
 #[test]
-fn zoo_json_includes_sizes_before_and_after_shrinking() {
-    let all: Value =
+fn planted_bug_json_includes_run_sizes_before_and_after_shrinking() {
+    let zoo_json: Value =
         serde_json::from_str(&document(&sample_results(), "whitewater zoo", (2, 1_000), 3)).unwrap();
-    let size =
+    let size_json =
         |steps: u32, faults: u32, nodes: u32| json!({"steps": steps, "faults": faults, "nodes": nodes});
-    let shrunk = json!({
-        "seed": "1029", "property": "acknowledged_means_kept", "from": size(12_340, 107, 5), "to": size(31, 2, 3)
+    let expected_shrunk = json!({
+        "seed": "1029", "property": "acknowledged_means_kept", "from": size_json(12_340, 107, 5), "to": size_json(31, 2, 3)
     });
-    assert_eq!((&all["bugs"][0]["shrunk"], &all["bugs"][1]["shrunk"]), (&shrunk, &Value::Null));
-    assert_eq!(all["env"]["elapsed_ms"], 33);
-    assert_eq!(all["env"]["shrink_ms"], json!([5, 0, 0, 0]));
+    assert_eq!(
+        (&zoo_json["bugs"][0]["shrunk"], &zoo_json["bugs"][1]["shrunk"]),
+        (&expected_shrunk, &Value::Null)
+    );
+    assert_eq!(zoo_json["env"]["elapsed_ms"], 33);
+    assert_eq!(zoo_json["env"]["shrink_ms"], json!([5, 0, 0, 0]));
     let lines = json_lines(&sample_results());
-    let first: Value = serde_json::from_str(lines.lines().next().unwrap()).unwrap();
-    assert_eq!(first["shrunk"], shrunk);
+    let first_line: Value = serde_json::from_str(lines.lines().next().unwrap()).unwrap();
+    assert_eq!(first_line["shrunk"], expected_shrunk);
 }

@@ -1,6 +1,6 @@
 //! The failure recorded in a capsule (a saved failing run).
 
-use crate::duration::{DisplayDuration, Time};
+use crate::duration::{DisplayDuration, DurationSpec};
 use crate::file::names::PropertyName;
 use crate::syntax::json::Json;
 use schemars::JsonSchema;
@@ -18,18 +18,18 @@ pub use crate::compat::scenario_capsule::*;
 #[schemars(rename = "Found")]
 pub struct RecordedFailure {
     /// The property that was violated.
-    #[serde(deserialize_with = "property")]
+    #[serde(deserialize_with = "deserialize_property")]
     #[schemars(with = "PropertyName")]
     pub property: Property,
     /// The step at which the violation was detected, counted from 1.
     #[schemars(extend("minimum" = 1, "maximum" = u32::MAX))]
     pub step: u64,
     /// The virtual time of that step.
-    #[serde(default, deserialize_with = "time")]
-    #[schemars(with = "Option<Time>")]
+    #[serde(default, deserialize_with = "deserialize_time")]
+    #[schemars(with = "Option<DurationSpec>")]
     pub time: Option<Nanos>,
     /// The digest of the run, in hexadecimal.
-    #[serde(deserialize_with = "digest")]
+    #[serde(deserialize_with = "deserialize_digest")]
     #[schemars(with = "String", extend("pattern" = "^0x[0-9a-fA-F]{1,16}$"))]
     pub digest: u64,
     /// The version of Whitewater that recorded the failure.
@@ -70,67 +70,77 @@ pub struct ShrunkFrom {
 impl ShrunkFrom {
     fn to_json(&self) -> Json {
         let mut json = Json::Object(vec![("scenario".to_owned(), Json::string(&self.scenario))]);
-        let numbers =
+        let numeric_fields =
             [("seed", self.seed), ("steps", self.steps), ("faults", self.faults), ("nodes", self.nodes)];
-        numbers.into_iter().for_each(|(name, number)| json.push(name, Json::Leaf(number.to_string())));
+        numeric_fields
+            .into_iter()
+            .for_each(|(name, number)| json.push_field(name, Json::Scalar(number.to_string())));
         json
     }
 }
 
 impl RecordedFailure {
-    /// The prefix of a fact that reports an unmet expectation.
+    /// The prefix that marks a line of evidence in `facts` as an unmet scenario expectation.
     pub const EXPECTATION_PREFIX: &str = "expected ";
 
-    /// Returns true if the recorded failure is an unmet expectation of the scenario.
+    /// Returns true if the run failed because one of the scenario's `expect` assertions was not met.
     #[must_use]
     pub fn is_unmet_expectation(&self) -> bool {
         self.property == Property::Progress
-            && self.facts.iter().any(|fact| fact.starts_with(Self::EXPECTATION_PREFIX))
+            && self.facts.iter().any(|evidence_line| evidence_line.starts_with(Self::EXPECTATION_PREFIX))
     }
 
-    /// Serializes the failure for a capsule's `found` field.
+    /// Serializes the failure as the `found` field of a capsule (a saved failing run).
     pub(crate) fn to_json(&self) -> Json {
         let mut json = Json::Object(Vec::new());
-        json.push("property", Json::string(self.property.name()));
-        json.push("step", Json::Leaf(self.step.to_string()));
-        let optional = [
+        json.push_field("property", Json::string(self.property.name()));
+        json.push_field("step", Json::Scalar(self.step.to_string()));
+        let optional_fields = [
             ("time", self.time.map(|time| DisplayDuration(time).to_string())),
             ("digest", Some(format!("{:#018x}", self.digest))),
             ("version", self.version.clone()),
             ("system", self.system.clone()),
         ];
-        for (name, value) in optional {
-            value.iter().for_each(|value| json.push(name, Json::string(value)));
+        for (name, value) in optional_fields {
+            value.iter().for_each(|value| json.push_field(name, Json::string(value)));
         }
-        self.shrunk_from.iter().for_each(|origin| json.push("shrunk_from", origin.to_json()));
+        self.shrunk_from
+            .iter()
+            .for_each(|original_run| json.push_field("shrunk_from", original_run.to_json()));
         if !self.facts.is_empty() {
-            json.push("facts", Json::List(self.facts.iter().map(|fact| Json::string(fact)).collect()));
+            json.push_field(
+                "facts",
+                Json::List(self.facts.iter().map(|evidence_line| Json::string(evidence_line)).collect()),
+            );
         }
-        self.ladder.iter().for_each(|ladder| json.push("ladder", Json::string(ladder)));
+        self.ladder
+            .iter()
+            .for_each(|encoded_checkpoints| json.push_field("ladder", Json::string(encoded_checkpoints)));
         json
     }
 }
 
 /// Returns true if `text` is a version such as `1.2.3`, with an optional suffix.
-pub(crate) fn is_version(text: &str) -> bool {
-    let (numbers, suffix) = text.split_at(text.find(['-', '+']).unwrap_or(text.len()));
-    let is_number = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
+pub(crate) fn is_valid_version(text: &str) -> bool {
+    let (version_core, suffix) = text.split_at(text.find(['-', '+']).unwrap_or(text.len()));
+    let is_number =
+        |component: &str| !component.is_empty() && component.bytes().all(|byte| byte.is_ascii_digit());
     let is_suffix_byte = |byte: u8| byte.is_ascii_alphanumeric() || b".+-".contains(&byte);
-    numbers.split('.').count() == 3
-        && numbers.split('.').all(is_number)
+    version_core.split('.').count() == 3
+        && version_core.split('.').all(is_number)
         && suffix.len() != 1
         && suffix.bytes().all(is_suffix_byte)
 }
 
-fn property<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Property, D::Error> {
+fn deserialize_property<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Property, D::Error> {
     PropertyName::deserialize(deserializer).map(|name| name.0)
 }
 
-fn time<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Nanos>, D::Error> {
-    Option::<Time>::deserialize(deserializer).map(|time| time.map(|time| time.0))
+fn deserialize_time<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Nanos>, D::Error> {
+    Option::<DurationSpec>::deserialize(deserializer).map(|time| time.map(|time| time.0))
 }
 
-fn digest<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u64, D::Error> {
+fn deserialize_digest<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u64, D::Error> {
     deserializer.deserialize_str(DigestVisitor)
 }
 
@@ -144,10 +154,11 @@ impl Visitor<'_> for DigestVisitor {
     }
 
     fn visit_str<E: de::Error>(self, text: &str) -> Result<u64, E> {
-        let digits = text.strip_prefix("0x").filter(|digits| digits.bytes().all(|b| b.is_ascii_hexdigit()));
+        let digits =
+            text.strip_prefix("0x").filter(|digits| digits.bytes().all(|byte| byte.is_ascii_hexdigit()));
         let digest = digits.and_then(|digits| u64::from_str_radix(digits, 16).ok());
-        let bounded = digest.filter(|_| text.len() <= "0x".len() + 16);
-        bounded.ok_or_else(|| E::invalid_value(de::Unexpected::Str(text), &self))
+        let valid_digest = digest.filter(|_| text.len() <= "0x".len() + 16);
+        valid_digest.ok_or_else(|| E::invalid_value(de::Unexpected::Str(text), &self))
     }
 }
 
@@ -157,12 +168,13 @@ mod tests {
 
     #[test]
     fn version_requires_three_numeric_components() {
-        for valid in ["0.1.0", "10.20.30", "1.0.0-rc.1", "1.0.0+a-b"] {
-            assert!(is_version(valid), "{valid}");
+        for valid_version in ["0.1.0", "10.20.30", "1.0.0-rc.1", "1.0.0+a-b"] {
+            assert!(is_valid_version(valid_version), "{valid_version}");
         }
-        for invalid in ["", "1", "1.0", "1.0.0.0", "1..0", "v1.0.0", "1.0.0-", "1.0.0 ", "1.0.x", "1.0.0-é"]
+        for invalid_version in
+            ["", "1", "1.0", "1.0.0.0", "1..0", "v1.0.0", "1.0.0-", "1.0.0 ", "1.0.x", "1.0.0-é"]
         {
-            assert!(!is_version(invalid), "{invalid}");
+            assert!(!is_valid_version(invalid_version), "{invalid_version}");
         }
     }
 }

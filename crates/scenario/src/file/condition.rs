@@ -1,45 +1,49 @@
-//! Predicates in a scenario file. They may name the markers of `whitewater_check`.
+//! Predicates in a scenario file. A predicate may name a coverage marker: an event of interest
+//! that `whitewater_check` counts during a run.
 //!
-//! An invalid predicate is stored with its syntax error, so that validation can report the exact
-//! position inside the string along with all other errors.
+//! An invalid predicate is stored as its syntax error instead of failing deserialization. This lets
+//! validation report the exact position inside the string, together with all other errors.
 
-use crate::predicate::{self, CompareOp, Group, Predicate, SyntaxError};
+use crate::predicate::{self, CompareOp, NodeGroup, Predicate, SyntaxError};
 use serde::de::{self, Deserialize, Deserializer, Visitor};
 use std::fmt;
 use whitewater_check::markers::Marker;
 
-/// The markers that predicates may name. A predicate refers to a marker by its position in this list.
+/// The names of the coverage markers (events counted during a run) that predicates may use. A parsed
+/// predicate refers to a marker by its position in this list.
 #[must_use]
-pub fn marker_names() -> Vec<&'static str> {
+pub fn coverage_marker_names() -> Vec<&'static str> {
     Marker::ALL.iter().map(|marker| marker.name()).collect()
 }
 
 /// A parsed predicate, or its syntax error.
 #[derive(Clone, Debug)]
-pub(crate) struct Condition(pub(crate) Result<predicate::Condition, SyntaxError>);
+pub(crate) struct ConditionSpec(pub(crate) Result<predicate::Condition, SyntaxError>);
 
-impl Condition {
-    pub(crate) fn parsed(&self) -> &predicate::Condition {
+impl ConditionSpec {
+    pub(crate) fn parsed_condition(&self) -> &predicate::Condition {
         self.0.as_ref().expect("a file with a wrong predicate does not become a scenario")
     }
 
-    /// The condition, if a [`Predicate`] can represent it.
+    /// Converts the condition to a [`Predicate`]. Returns `None` if it uses syntax that type lacks.
     pub(crate) fn as_predicate(&self) -> Option<Predicate> {
-        self.parsed().as_predicate().cloned()
+        self.parsed_condition().as_predicate().cloned()
     }
 
-    /// The condition, if a plan must carry it as an annotation.
-    pub(crate) fn annotation(&self) -> Option<predicate::Condition> {
-        Some(self.parsed()).filter(|parsed| parsed.as_predicate().is_none()).cloned()
+    /// Returns the condition if it uses syntax that [`Predicate`] cannot represent. A plan stores such a
+    /// condition as an annotation on an action.
+    pub(crate) fn extended_condition(&self) -> Option<predicate::Condition> {
+        Some(self.parsed_condition()).filter(|condition| condition.as_predicate().is_none()).cloned()
     }
 
-    /// The predicate for a trigger. It is always true if the real condition is in an annotation.
+    /// The predicate to store in a plan's trigger. If [`Predicate`] cannot represent the condition,
+    /// returns an always-true placeholder, and an annotation on the action holds the real condition.
     pub(crate) fn trigger_predicate(&self) -> Predicate {
-        self.as_predicate().unwrap_or(Predicate::Count(Group::Up, CompareOp::AtLeast, 0))
+        self.as_predicate().unwrap_or(Predicate::Count(NodeGroup::Up, CompareOp::AtLeast, 0))
     }
 }
 
-impl<'de> Deserialize<'de> for Condition {
+impl<'de> Deserialize<'de> for ConditionSpec {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         deserializer.deserialize_str(ConditionVisitor)
     }
@@ -48,13 +52,13 @@ impl<'de> Deserialize<'de> for Condition {
 struct ConditionVisitor;
 
 impl Visitor<'_> for ConditionVisitor {
-    type Value = Condition;
+    type Value = ConditionSpec;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("a predicate such as \"leader elected\"")
     }
 
-    fn visit_str<E: de::Error>(self, text: &str) -> Result<Condition, E> {
-        Ok(Condition(predicate::Condition::parse(text, &marker_names())))
+    fn visit_str<E: de::Error>(self, text: &str) -> Result<ConditionSpec, E> {
+        Ok(ConditionSpec(predicate::Condition::parse(text, &coverage_marker_names())))
     }
 }

@@ -10,38 +10,40 @@ use std::ops::RangeInclusive;
 
 /// The scale and valid range of a fixed-point decimal.
 #[derive(Clone, Debug)]
-pub(crate) struct FixedPoint {
+pub(crate) struct FixedPointFormat {
     /// The integer that represents 1.0.
     pub(crate) scale: u64,
     /// The valid range, after scaling.
-    pub(crate) allowed: RangeInclusive<u64>,
-    /// Describes a valid value in error messages.
-    pub(crate) expected: &'static str,
+    pub(crate) allowed_range: RangeInclusive<u64>,
+    /// Describes the valid values, for the "expected ..." part of an error message.
+    pub(crate) expected_description: &'static str,
 }
 
-impl FixedPoint {
+impl FixedPointFormat {
     /// Deserializes a decimal and returns its scaled integer value.
     pub(crate) fn deserialize<'de, D: Deserializer<'de>>(self, deserializer: D) -> Result<u64, D::Error> {
         deserializer.deserialize_f64(self)
     }
 
-    fn to_fixed(&self, number: f64) -> Option<u64> {
+    fn to_fixed_point(&self, number: f64) -> Option<u64> {
         let scale = self.scale as f64;
-        let (min, max) = (*self.allowed.start() as f64 / scale, *self.allowed.end() as f64 / scale);
+        let (min, max) =
+            (*self.allowed_range.start() as f64 / scale, *self.allowed_range.end() as f64 / scale);
         (min..=max).contains(&number).then(|| (number * scale).round() as u64)
     }
 }
 
-impl Visitor<'_> for FixedPoint {
+impl Visitor<'_> for FixedPointFormat {
     type Value = u64;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.expected)
+        f.write_str(self.expected_description)
     }
 
     fn visit_u64<E: de::Error>(self, number: u64) -> Result<u64, E> {
-        let scaled = number.checked_mul(self.scale).filter(|scaled| self.allowed.contains(scaled));
-        scaled.ok_or_else(|| E::invalid_value(Unexpected::Unsigned(number), &self))
+        let scaled_value =
+            number.checked_mul(self.scale).filter(|scaled_value| self.allowed_range.contains(scaled_value));
+        scaled_value.ok_or_else(|| E::invalid_value(Unexpected::Unsigned(number), &self))
     }
 
     fn visit_i64<E: de::Error>(self, number: i64) -> Result<u64, E> {
@@ -49,16 +51,16 @@ impl Visitor<'_> for FixedPoint {
     }
 
     fn visit_f64<E: de::Error>(self, number: f64) -> Result<u64, E> {
-        self.to_fixed(number).ok_or_else(|| E::invalid_value(Unexpected::Float(number), &self))
+        self.to_fixed_point(number).ok_or_else(|| E::invalid_value(Unexpected::Float(number), &self))
     }
 }
 
-/// Writes `scaled` / `scale` as an exact decimal. `scale` must be a power of ten.
-pub(crate) fn write_decimal(f: &mut fmt::Formatter<'_>, scaled: u64, scale: u64) -> fmt::Result {
-    let decimals = scale.ilog10() as usize;
-    let fraction = format!("{:0decimals$}", scaled % scale);
+/// Writes `scaled_value` / `scale` as an exact decimal. `scale` must be a power of ten.
+pub(crate) fn write_decimal(f: &mut fmt::Formatter<'_>, scaled_value: u64, scale: u64) -> fmt::Result {
+    let decimal_places = scale.ilog10() as usize;
+    let fraction = format!("{:0decimal_places$}", scaled_value % scale);
     match fraction.trim_end_matches('0') {
-        "" => write!(f, "{}", scaled / scale),
-        digits => write!(f, "{}.{digits}", scaled / scale),
+        "" => write!(f, "{}", scaled_value / scale),
+        fraction_digits => write!(f, "{}.{fraction_digits}", scaled_value / scale),
     }
 }

@@ -2,10 +2,10 @@
 //! `{"exponential": {"mean": m}}` or `{"lognormal": {"median": m, "p99": p}}`. Each parameter may
 //! itself be random.
 
-use crate::duration::Time;
+use crate::duration::DurationSpec;
 use crate::file::random_value::{MaybeRandom, Sampler};
 use crate::random::distribution::Distribution;
-use crate::syntax::path::Path;
+use crate::syntax::path::JsonPath;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde::de::value::MapAccessDeserializer;
@@ -17,70 +17,77 @@ use whitewater_check::types::Nanos;
 #[derive(Clone, Debug)]
 pub(crate) enum DistributionSpec {
     /// A constant duration.
-    Constant(MaybeRandom<Time>),
+    Constant(MaybeRandom<DurationSpec>),
     /// Uniform between a min and a max.
-    Uniform(MaybeRandom<Time>, MaybeRandom<Time>),
+    Uniform(MaybeRandom<DurationSpec>, MaybeRandom<DurationSpec>),
     /// An exponential distribution.
-    Exponential(Exponential),
+    ExponentialParams(ExponentialParams),
     /// A lognormal distribution.
-    Lognormal(Lognormal),
+    LognormalParams(LognormalParams),
 }
 
 /// An exponential distribution.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, expecting = "an object with `mean`")]
-pub(crate) struct Exponential {
+#[schemars(rename = "Exponential")]
+pub(crate) struct ExponentialParams {
     /// The mean.
-    pub(crate) mean: MaybeRandom<Time>,
+    pub(crate) mean: MaybeRandom<DurationSpec>,
 }
 
 /// A lognormal distribution.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, expecting = "an object with `median` and `p99`")]
-pub(crate) struct Lognormal {
+#[schemars(rename = "Lognormal")]
+pub(crate) struct LognormalParams {
     /// The median.
-    pub(crate) median: MaybeRandom<Time>,
+    pub(crate) median: MaybeRandom<DurationSpec>,
     /// The 99th percentile.
-    pub(crate) p99: MaybeRandom<Time>,
+    pub(crate) p99: MaybeRandom<DurationSpec>,
 }
 
 impl DistributionSpec {
-    /// A lower bound on the median over all seeds, in nanoseconds.
+    /// A lower bound, in nanoseconds, on the distribution's median, whichever parameter values a seed
+    /// samples.
     pub(crate) fn min_median(&self) -> Nanos {
-        let min = |value: &MaybeRandom<Time>| value.range().map_or(0, |(low, _)| low);
+        let lower_bound =
+            |value: &MaybeRandom<DurationSpec>| value.possible_range().map_or(0, |(low, _)| low);
         match self {
-            Self::Constant(time) => min(time),
-            Self::Uniform(low, high) => min(low) / 2 + min(high) / 2,
-            Self::Exponential(params) => Distribution::exponential(min(&params.mean)).sample(1 << 31),
-            Self::Lognormal(params) => min(&params.median),
+            Self::Constant(duration) => lower_bound(duration),
+            Self::Uniform(low, high) => lower_bound(low) / 2 + lower_bound(high) / 2,
+            Self::ExponentialParams(params) => {
+                Distribution::exponential(lower_bound(&params.mean)).sample(1 << 31)
+            }
+            Self::LognormalParams(params) => lower_bound(&params.median),
         }
     }
 
-    /// A representative duration in nanoseconds. If that parameter is random, returns its minimum, or
-    /// `None` if its range is empty.
-    pub(crate) fn typical(&self) -> Option<Nanos> {
-        let time = match self {
+    /// A representative duration in nanoseconds: the constant, the uniform maximum, the exponential
+    /// mean or the lognormal median. If this parameter is random, returns its smallest possible value,
+    /// or `None` if it has no possible value.
+    pub(crate) fn typical_duration(&self) -> Option<Nanos> {
+        let duration = match self {
             Self::Constant(time) | Self::Uniform(_, time) => time,
-            Self::Exponential(params) => &params.mean,
-            Self::Lognormal(params) => &params.median,
+            Self::ExponentialParams(params) => &params.mean,
+            Self::LognormalParams(params) => &params.median,
         };
-        time.range().map(|(low, _)| low)
+        duration.possible_range().map(|(low, _)| low)
     }
 
-    /// Converts the distribution for one run, sampling its random parameters.
-    pub(crate) fn resolve(&self, sampler: &mut Sampler, path: &Path<'_>) -> Distribution {
+    /// Converts the distribution to its form in one run's plan, sampling any random parameters.
+    pub(crate) fn resolve(&self, sampler: &mut Sampler, path: &JsonPath<'_>) -> Distribution {
         match self {
-            Self::Constant(time) => Distribution::constant(sampler.sample(path, time).0),
+            Self::Constant(duration) => Distribution::constant(sampler.sample(path, duration).0),
             Self::Uniform(low, high) => {
                 let path = path.field("uniform");
                 let low = sampler.sample(&path.item(0), low);
                 Distribution::uniform(low.0, sampler.sample(&path.item(1), high).0)
             }
-            Self::Exponential(params) => {
+            Self::ExponentialParams(params) => {
                 let path = path.field("exponential");
                 Distribution::exponential(sampler.sample(&path.field("mean"), &params.mean).0)
             }
-            Self::Lognormal(params) => {
+            Self::LognormalParams(params) => {
                 let path = path.field("lognormal");
                 let median = sampler.sample(&path.field("median"), &params.median);
                 Distribution::lognormal(median.0, sampler.sample(&path.field("p99"), &params.p99).0)
@@ -89,15 +96,16 @@ impl DistributionSpec {
     }
 }
 
-/// The object forms accepted here: the distributions, and the two forms of a random constant.
+/// The JSON objects that are accepted as a distribution. `between` and `one_of` give a constant
+/// duration that is sampled once per run.
 #[derive(Deserialize)]
 #[serde(rename_all = "snake_case")]
-enum Form {
-    Uniform(MaybeRandom<Time>, MaybeRandom<Time>),
-    Exponential(Exponential),
-    Lognormal(Lognormal),
-    Between(Time, Time),
-    OneOf(Vec<Time>),
+enum DistributionObject {
+    Uniform(MaybeRandom<DurationSpec>, MaybeRandom<DurationSpec>),
+    Exponential(ExponentialParams),
+    Lognormal(LognormalParams),
+    Between(DurationSpec, DurationSpec),
+    OneOf(Vec<DurationSpec>),
 }
 
 impl<'de> Deserialize<'de> for DistributionSpec {
@@ -117,16 +125,20 @@ impl<'de> Visitor<'de> for DistributionVisitor {
     }
 
     fn visit_str<E: de::Error>(self, text: &str) -> Result<DistributionSpec, E> {
-        Time::deserialize(text.into_deserializer()).map(MaybeRandom::Plain).map(DistributionSpec::Constant)
+        DurationSpec::deserialize(text.into_deserializer())
+            .map(MaybeRandom::Constant)
+            .map(DistributionSpec::Constant)
     }
 
     fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<DistributionSpec, A::Error> {
-        Ok(match Form::deserialize(MapAccessDeserializer::new(map))? {
-            Form::Uniform(low, high) => DistributionSpec::Uniform(low, high),
-            Form::Exponential(params) => DistributionSpec::Exponential(params),
-            Form::Lognormal(params) => DistributionSpec::Lognormal(params),
-            Form::Between(low, high) => DistributionSpec::Constant(MaybeRandom::Between(low, high)),
-            Form::OneOf(times) => DistributionSpec::Constant(MaybeRandom::OneOf(times)),
+        Ok(match DistributionObject::deserialize(MapAccessDeserializer::new(map))? {
+            DistributionObject::Uniform(low, high) => DistributionSpec::Uniform(low, high),
+            DistributionObject::Exponential(params) => DistributionSpec::ExponentialParams(params),
+            DistributionObject::Lognormal(params) => DistributionSpec::LognormalParams(params),
+            DistributionObject::Between(low, high) => {
+                DistributionSpec::Constant(MaybeRandom::Between(low, high))
+            }
+            DistributionObject::OneOf(durations) => DistributionSpec::Constant(MaybeRandom::OneOf(durations)),
         })
     }
 }

@@ -1,11 +1,12 @@
-//! Expectations in a scenario file: what must hold in addition to safety.
+//! Expectations in a scenario file: assertions about a run, checked in addition to Raft's safety
+//! properties.
 
-use crate::duration::Time;
-use crate::file::condition::Condition;
+use crate::duration::DurationSpec;
+use crate::file::condition::ConditionSpec;
 use crate::file::names::{MeasureName, PropertyName};
 use crate::measure::{Measure, Unit};
 use crate::model::plan;
-use crate::model::plan::{Action, Annotated, Bound, Quantifier, TimelineEntry, Trigger};
+use crate::model::plan::{Action, AnnotatedAction, Bound, Quantifier, TimelineEntry, Trigger};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde::de::{self, Deserializer, IntoDeserializer, Visitor};
@@ -19,17 +20,17 @@ pub(crate) enum Expectation {
     /// The run violates this property. A run without the violation fails.
     Violates(PropertyName),
     /// A leader is elected within this time from the start.
-    LeaderWithin(Time),
+    LeaderWithin(DurationSpec),
     /// At least this many client commands are committed.
     CommittedAtLeast(u64),
     /// The predicate is true at the end of the run, after recovery.
-    Finally(Condition),
+    Finally(ConditionSpec),
     /// The predicate is true at the end of `run_for`, before the recovery check ends faults or crashes a node.
-    BeforeRecovery(Condition),
+    BeforeRecovery(ConditionSpec),
     /// The predicate is true after at least one step. In a campaign, one seed is enough.
-    Sometimes(Condition),
+    Sometimes(ConditionSpec),
     /// The predicate is false after every step.
-    Never(Condition),
+    Never(ConditionSpec),
     /// A percentile of a measure is within a bound.
     Measured(MeasureBound),
 }
@@ -49,29 +50,29 @@ pub(crate) struct MeasureBound {
     /// The measure. It must also be listed in `measure`.
     pub(crate) what: MeasureName,
     /// The percentile: 0 is the min, 50 the median and 100 the max.
-    #[serde(default = "median")]
+    #[serde(default = "default_percentile")]
     #[schemars(extend("maximum" = 100))]
     pub(crate) percent: u64,
     /// The inclusive upper bound.
-    pub(crate) at_most: Option<Limit>,
+    pub(crate) at_most: Option<MeasureLimit>,
     /// The inclusive lower bound.
-    pub(crate) at_least: Option<Limit>,
+    pub(crate) at_least: Option<MeasureLimit>,
 }
 
-fn median() -> u64 {
+fn default_percentile() -> u64 {
     50
 }
 
 /// A bound on a measured value: a duration, or an integer rate per second.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Limit {
+pub(crate) enum MeasureLimit {
     /// A duration.
-    Time(Time),
+    Time(DurationSpec),
     /// A rate per second.
     PerSecond(u64),
 }
 
-impl Limit {
+impl MeasureLimit {
     /// Returns true if the limit is in the unit of `measure`.
     pub(crate) fn matches_unit(self, measure: Measure) -> bool {
         match (self, measure.unit()) {
@@ -89,29 +90,33 @@ impl Limit {
 }
 
 impl Expectation {
-    /// Converts the expectation for a plan. Returns `None` if it must be carried by an annotation.
+    /// Converts the expectation to a `plan::Expect`. Returns `None` if that type cannot represent the
+    /// expectation, in which case `to_annotation_entry` stores it in the plan's timeline.
     pub(crate) fn resolve(&self) -> Option<plan::Expect> {
         Some(match self {
             Self::Violates(property) => plan::Expect::Violates(property.0),
             Self::LeaderWithin(time) => plan::Expect::LeaderWithin(time.0),
-            Self::CommittedAtLeast(commands) => plan::Expect::CommittedAtLeast(*commands),
+            Self::CommittedAtLeast(command_count) => plan::Expect::CommittedAtLeast(*command_count),
             Self::Finally(condition) => plan::Expect::Finally(condition.as_predicate()?),
             Self::Sometimes(condition) => plan::Expect::Sometimes(condition.as_predicate()?),
             Self::Never(condition) => plan::Expect::Never(condition.as_predicate()?),
             Self::BeforeRecovery(_) => return None,
-            Self::Measured(measured) => measured.resolve(),
+            Self::Measured(measure_bound) => measure_bound.resolve(),
         })
     }
 
-    /// The timeline entry that carries an expectation which `resolve` cannot represent.
-    pub(crate) fn annotation(&self) -> Option<TimelineEntry> {
-        let (quantifier, condition) = self.condition().filter(|_| self.resolve().is_none())?;
-        let expect = Some((quantifier, condition.parsed().clone()));
-        let action = Annotated { action: Action::Nothing, id: None, when: None, expect }.into_action();
+    /// Wraps the expectation in a no-op timeline entry if `plan::Expect` cannot represent it. Otherwise
+    /// returns `None`.
+    pub(crate) fn to_annotation_entry(&self) -> Option<TimelineEntry> {
+        let (quantifier, condition) = self.quantified_condition().filter(|_| self.resolve().is_none())?;
+        let expectation = Some((quantifier, condition.parsed_condition().clone()));
+        let action =
+            AnnotatedAction { action: Action::Nothing, id: None, trigger_condition: None, expectation }
+                .into_action();
         Some(TimelineEntry { due: Trigger::At(0), act: action, lasts: None, standing: false, note: None })
     }
 
-    pub(crate) fn condition(&self) -> Option<(Quantifier, &Condition)> {
+    pub(crate) fn quantified_condition(&self) -> Option<(Quantifier, &ConditionSpec)> {
         match self {
             Self::Finally(condition) => Some((Quantifier::Finally, condition)),
             Self::Sometimes(condition) => Some((Quantifier::Sometimes, condition)),
@@ -124,8 +129,8 @@ impl Expectation {
 
 impl MeasureBound {
     fn resolve(self) -> plan::Expect {
-        let min = self.at_least.map(|min| Bound::AtLeast(min.to_number()));
-        let bound = self.at_most.map(|max| Bound::AtMost(max.to_number())).or(min);
+        let lower_bound = self.at_least.map(|min| Bound::AtLeast(min.to_number()));
+        let bound = self.at_most.map(|max| Bound::AtMost(max.to_number())).or(lower_bound);
         plan::Expect::Measured {
             measure: self.what.0,
             percent: self.percent as u8,
@@ -134,26 +139,26 @@ impl MeasureBound {
     }
 }
 
-impl<'de> Deserialize<'de> for Limit {
+impl<'de> Deserialize<'de> for MeasureLimit {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_any(LimitVisitor)
+        deserializer.deserialize_any(MeasureLimitVisitor)
     }
 }
 
-struct LimitVisitor;
+struct MeasureLimitVisitor;
 
-impl Visitor<'_> for LimitVisitor {
-    type Value = Limit;
+impl Visitor<'_> for MeasureLimitVisitor {
+    type Value = MeasureLimit;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("a duration such as \"150ms\", or a whole number per second")
     }
 
-    fn visit_str<E: de::Error>(self, text: &str) -> Result<Limit, E> {
-        Time::deserialize(text.into_deserializer()).map(Limit::Time)
+    fn visit_str<E: de::Error>(self, text: &str) -> Result<MeasureLimit, E> {
+        DurationSpec::deserialize(text.into_deserializer()).map(MeasureLimit::Time)
     }
 
-    fn visit_u64<E: de::Error>(self, number: u64) -> Result<Limit, E> {
-        Ok(Limit::PerSecond(number))
+    fn visit_u64<E: de::Error>(self, number: u64) -> Result<MeasureLimit, E> {
+        Ok(MeasureLimit::PerSecond(number))
     }
 }

@@ -3,11 +3,11 @@
 //!
 //! Message types from the Raft paper are lowercase. All others are capitalised, like `PreVote`.
 
-use crate::duration::Time;
+use crate::duration::DurationSpec;
 use crate::file::random_value::{MaybeRandom, Sampler};
 use crate::file::target::TargetSpec;
 use crate::model::plan;
-use crate::syntax::path::Path;
+use crate::syntax::path::JsonPath;
 use crate::syntax::suggest::edit_distance;
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -40,7 +40,7 @@ pub(crate) struct MessageFilter {
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, expecting = "a message filter with `takes`")]
 #[schemars(rename = "Timed")]
-pub(crate) struct TimedFilter {
+pub(crate) struct FilterWithLatency {
     /// The message type.
     pub(crate) kind: Option<MessageKind>,
     /// The senders.
@@ -54,23 +54,23 @@ pub(crate) struct TimedFilter {
     /// Select the nth match and all later ones. Cannot be combined with `nth`.
     pub(crate) from_nth: Option<MaybeRandom<u64>>,
     /// The latency of the delayed message, or of the copy.
-    pub(crate) takes: MaybeRandom<Time>,
+    pub(crate) takes: MaybeRandom<DurationSpec>,
 }
 
-impl TimedFilter {
+impl FilterWithLatency {
     /// The message filter without the latency.
-    pub(crate) fn filter(&self) -> MessageFilter {
+    pub(crate) fn message_filter(&self) -> MessageFilter {
         let Self { kind, from, to, term, nth, from_nth, .. } = self.clone();
         MessageFilter { kind, from, to, term, nth, from_nth }
     }
 }
 
-/// A message type: either from the Raft paper, or specific to the system under test.
+/// A message type: either one from the Raft paper, or one specific to the system under test.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct MessageKind(observe::Kind);
 
-/// The message types of the paper and of common extensions.
-const COMMON_KINDS: &[&str] = &[
+/// The names of the message types in the Raft paper and in common Raft extensions.
+const COMMON_MESSAGE_KINDS: &[&str] = &[
     "request_vote",
     "request_vote_reply",
     "append_entries",
@@ -89,25 +89,27 @@ const COMMON_KINDS: &[&str] = &[
 ];
 
 impl MessageKind {
-    /// The name and the common type that it resembles, if it differs only in case or by one character.
+    /// Detects a probably misspelled message type. If the name differs from a common message type only
+    /// in case, underscores or one character, returns the name as written and the suggested name.
     pub(crate) fn likely_typo(self) -> Option<(String, &'static str)> {
         let observe::Kind::Named(name) = self.0 else { return None };
         let name = name.text();
-        let suggestion =
-            COMMON_KINDS.iter().find(|known| edit_distance(name, &known.replace('_', "")) <= 1)?;
-        (!COMMON_KINDS.contains(&name)).then(|| (name.to_owned(), *suggestion))
+        let suggestion = COMMON_MESSAGE_KINDS
+            .iter()
+            .find(|known_kind| edit_distance(name, &known_kind.replace('_', "")) <= 1)?;
+        (!COMMON_MESSAGE_KINDS.contains(&name)).then(|| (name.to_owned(), *suggestion))
     }
 }
 
 impl<'de> Deserialize<'de> for MessageKind {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_str(KindVisitor)
+        deserializer.deserialize_str(MessageKindVisitor)
     }
 }
 
-struct KindVisitor;
+struct MessageKindVisitor;
 
-impl Visitor<'_> for KindVisitor {
+impl Visitor<'_> for MessageKindVisitor {
     type Value = MessageKind;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -116,10 +118,12 @@ impl Visitor<'_> for KindVisitor {
 
     fn visit_str<E: de::Error>(self, text: &str) -> Result<MessageKind, E> {
         if !MessageName::is_valid(text) {
-            return Kind::deserialize(text.into_deserializer()).map(|kind| MessageKind(kind.to_observed()));
+            return RaftMessageKind::deserialize(text.into_deserializer())
+                .map(|kind| MessageKind(kind.to_observed_kind()));
         }
-        let name = MessageName::new(text).map(observe::Kind::Named);
-        name.map(MessageKind)
+        let named_kind = MessageName::new(text).map(observe::Kind::Named);
+        named_kind
+            .map(MessageKind)
             .ok_or_else(|| E::custom("too many distinct custom message types in this process"))
     }
 }
@@ -127,7 +131,8 @@ impl Visitor<'_> for KindVisitor {
 /// A message type from the Raft paper.
 #[derive(Clone, Copy, Debug, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Kind {
+#[schemars(rename = "Kind")]
+pub(crate) enum RaftMessageKind {
     /// A RequestVote request.
     RequestVote,
     /// A RequestVote response.
@@ -143,16 +148,18 @@ pub(crate) enum Kind {
 }
 
 impl MessageFilter {
-    /// Converts the filter for one run, sampling its random values.
-    pub(crate) fn resolve(&self, sampler: &mut Sampler, path: &Path<'_>) -> plan::MessageSelector {
-        let mut sample = |name, spec: &Option<MaybeRandom<u64>>| {
-            spec.as_ref().map(|spec| sampler.sample(&path.field(name), spec))
+    /// Converts the filter to the message selector of one run's plan, sampling any random values.
+    pub(crate) fn resolve(&self, sampler: &mut Sampler, path: &JsonPath<'_>) -> plan::MessageSelector {
+        let mut sample_field = |field_name, field_value: &Option<MaybeRandom<u64>>| {
+            field_value.as_ref().map(|field_value| sampler.sample(&path.field(field_name), field_value))
         };
-        let to_target = |spec: Option<TargetSpec>| spec.map_or(plan::Target::All, |spec| spec.0);
+        let to_target = |target_spec: Option<TargetSpec>| {
+            target_spec.map_or(plan::Target::All, |target_spec| target_spec.0)
+        };
         let mut selector = plan::MessageSelector::default();
-        (selector.kind, selector.term) = (self.kind.map(|kind| kind.0), sample("term", &self.term));
+        (selector.kind, selector.term) = (self.kind.map(|kind| kind.0), sample_field("term", &self.term));
         (selector.from, selector.to) = (to_target(self.from), to_target(self.to));
-        selector.nth = match (sample("nth", &self.nth), sample("from_nth", &self.from_nth)) {
+        selector.nth = match (sample_field("nth", &self.nth), sample_field("from_nth", &self.from_nth)) {
             (Some(nth), _) => plan::Nth::Only(nth as u32),
             (None, Some(nth)) => plan::Nth::From(nth as u32),
             (None, None) => plan::Nth::Every,
@@ -160,11 +167,12 @@ impl MessageFilter {
         selector
     }
 
-    /// Builds the action that applies `interference` to the matching messages.
-    pub(crate) fn to_action(
+    /// Builds the action that drops, holds, delays or duplicates the matching messages, as
+    /// `interference` specifies.
+    pub(crate) fn to_intercept_action(
         &self,
         sampler: &mut Sampler,
-        path: &Path<'_>,
+        path: &JsonPath<'_>,
         interference: plan::Interference,
     ) -> plan::Action {
         let selector = self.resolve(sampler, path);
@@ -175,7 +183,7 @@ impl MessageFilter {
     }
 }
 
-impl Kind {
+impl RaftMessageKind {
     /// The name of a message type in a scenario file.
     pub(crate) fn name(kind: observe::Kind) -> &'static str {
         match kind {
@@ -189,7 +197,7 @@ impl Kind {
         }
     }
 
-    fn to_observed(self) -> observe::Kind {
+    fn to_observed_kind(self) -> observe::Kind {
         match self {
             Self::RequestVote => observe::Kind::RequestVote,
             Self::RequestVoteReply => observe::Kind::RequestVoteReply,

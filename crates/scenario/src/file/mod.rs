@@ -1,8 +1,8 @@
 //! The deserialized form of a scenario file, with its defaults.
 //!
-//! Enums are externally tagged and unknown fields are rejected, so that every error has a position
-//! and a name. Only the shape of each value is checked here. The `validate` module checks the
-//! semantics, and `resolve` builds a plan.
+//! Enums are externally tagged and unknown fields are rejected, so that every error can name the
+//! offending field and its position. Only the shape of each value is checked here. The `validate`
+//! module checks the semantics, and the `resolve` module builds the plan for a run.
 
 pub(crate) mod action;
 pub mod capsule;
@@ -25,19 +25,19 @@ pub(crate) mod target;
 pub(crate) mod to_json;
 pub(crate) mod write_resolved;
 
-use crate::duration::Time;
+use crate::duration::DurationSpec;
 use crate::file::action::Action;
 use crate::file::capsule::RecordedFailure;
-use crate::file::clients::Clients;
-use crate::file::condition::Condition;
+use crate::file::clients::ClientGroup;
+use crate::file::condition::ConditionSpec;
 use crate::file::distribution::DistributionSpec;
 use crate::file::exemptions::{KnownFailure, Waiver};
 use crate::file::expect::Expectation;
 use crate::file::names::MeasureName;
 use crate::file::probability::Probability;
 use crate::file::random_value::MaybeRandom;
-use crate::file::system::System;
-use crate::file::target::Nodes;
+use crate::file::system::SystemSpec;
+use crate::file::target::NodeSet;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use whitewater_check::types::Term;
@@ -62,51 +62,51 @@ pub(crate) struct ScenarioFile {
     #[schemars(extend("pattern" = "\\S"))]
     pub(crate) about: String,
     /// The number of nodes.
-    #[schemars(schema_with = "crate::file::schema::nodes")]
+    #[schemars(schema_with = "crate::file::schema::node_count_schema")]
     pub(crate) nodes: MaybeRandom<u64>,
     /// The default seed.
     pub(crate) seed: Option<u64>,
     /// Whether the scenario can run with other seeds. Default: `"free"`.
     #[serde(default)]
-    pub(crate) seeds: SeedsMode,
+    pub(crate) seeds: SeedMode,
     /// How long to inject faults and run clients, in virtual time. The cluster must then recover.
-    pub(crate) run_for: MaybeRandom<Time>,
+    pub(crate) run_for: MaybeRandom<DurationSpec>,
     /// The deadline for each stage of recovery. Default: 20 times the max election timeout, plus time to
     /// clear the backlog.
-    pub(crate) settle_within: Option<MaybeRandom<Time>>,
+    pub(crate) settle_within: Option<MaybeRandom<DurationSpec>>,
     /// Whether to check that the cluster recovers. If false, the run ends at `run_for`.
-    #[serde(default = "default_settle")]
+    #[serde(default = "default_check_recovery")]
     pub(crate) settle: bool,
     /// The Raft implementation under test. Default: `whitewater`, the built-in Raft.
     #[serde(default)]
-    pub(crate) system: System,
+    pub(crate) system: SystemSpec,
     /// The min and max election timeout. Default: 150ms and 300ms.
-    #[serde(default = "election_timeout")]
-    pub(crate) election_timeout: (MaybeRandom<Time>, MaybeRandom<Time>),
+    #[serde(default = "default_election_timeout")]
+    pub(crate) election_timeout: (MaybeRandom<DurationSpec>, MaybeRandom<DurationSpec>),
     /// The heartbeat interval. Default: 50ms.
-    #[serde(default = "heartbeat")]
-    pub(crate) heartbeat: MaybeRandom<Time>,
+    #[serde(default = "default_heartbeat")]
+    pub(crate) heartbeat: MaybeRandom<DurationSpec>,
     /// Message latency, loss, duplication and reordering.
     #[serde(default)]
-    pub(crate) network: Network,
+    pub(crate) network: NetworkSpec,
     /// Fsync latency, and which writes survive a crash.
     #[serde(default)]
-    pub(crate) disk: Disk,
+    pub(crate) disk: DiskSpec,
     /// Clock drift and offset. Default: none.
     #[serde(default)]
-    pub(crate) clock: Clock,
+    pub(crate) clock: ClockSpec,
     /// The initial persisted state. Unlisted nodes start with an empty disk.
     #[serde(default)]
     pub(crate) start: Vec<InitialStateSpec>,
     /// The client workload.
     #[serde(default)]
-    pub(crate) clients: Vec<Clients>,
+    pub(crate) clients: Vec<ClientGroup>,
     /// Scripted actions, each triggered by a time or a predicate.
     #[serde(default)]
-    pub(crate) timeline: Vec<Entry>,
+    pub(crate) timeline: Vec<TimelineEntrySpec>,
     /// Random faults.
     #[serde(default)]
-    pub(crate) chaos: Vec<Chaos>,
+    pub(crate) chaos: Vec<ChaosSpec>,
     /// Allow faults outside Raft's fault model, such as `wipe`.
     #[serde(default)]
     pub(crate) beyond_raft: bool,
@@ -133,17 +133,21 @@ pub(crate) struct ScenarioFile {
 }
 
 impl ScenarioFile {
-    /// Iterates over the actions in the timeline and in `chaos`.
+    /// Iterates over the scripted actions in the timeline, followed by the random faults in `chaos`.
     pub(crate) fn actions(&self) -> impl Iterator<Item = &Action> {
-        let choices = self.chaos.iter().flat_map(|chaos| &chaos.pick);
-        self.timeline.iter().filter_map(|entry| entry.act.as_ref()).chain(choices.map(|choice| &choice.act))
+        let fault_choices = self.chaos.iter().flat_map(|chaos_spec| &chaos_spec.pick);
+        self.timeline
+            .iter()
+            .filter_map(|timeline_entry| timeline_entry.act.as_ref())
+            .chain(fault_choices.map(|fault_choice| &fault_choice.act))
     }
 }
 
 /// Which seeds a scenario runs with.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case", expecting = "\"fixed\" or \"free\"")]
-pub(crate) enum SeedsMode {
+#[schemars(rename = "SeedsMode")]
+pub(crate) enum SeedMode {
     /// Run once, with `seed` only.
     Fixed,
     /// Run with any seed.
@@ -154,7 +158,8 @@ pub(crate) enum SeedsMode {
 /// Network behaviour, with optional overrides for individual links.
 #[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, expecting = "an object that describes the network")]
-pub(crate) struct Network {
+#[schemars(rename = "Network")]
+pub(crate) struct NetworkSpec {
     /// The one-way latency. Default: uniform from 1ms to 10ms.
     pub(crate) latency: Option<DistributionSpec>,
     /// The probability that a message is lost.
@@ -171,21 +176,22 @@ pub(crate) struct Network {
     /// How much latency varies between links. Each direction of each link is scaled by a factor between 1 -
     /// asymmetry and 1 + asymmetry, chosen once per run.
     #[serde(default)]
-    #[schemars(schema_with = "crate::file::schema::part")]
+    #[schemars(schema_with = "crate::file::schema::fraction_schema")]
     pub(crate) asymmetry: Option<MaybeRandom<Probability>>,
     /// Overrides for individual links. The last match wins.
     #[serde(default)]
-    pub(crate) links: Vec<Link>,
+    pub(crate) links: Vec<LinkOverride>,
 }
 
 /// Overrides for a set of links. Omitted settings are inherited from `network`.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, expecting = "an object that describes a link")]
-pub(crate) struct Link {
+#[schemars(rename = "Link")]
+pub(crate) struct LinkOverride {
     /// The senders. Default: all nodes.
-    pub(crate) from: Option<Nodes>,
+    pub(crate) from: Option<NodeSet>,
     /// The receivers. Default: all nodes.
-    pub(crate) to: Option<Nodes>,
+    pub(crate) to: Option<NodeSet>,
     /// The one-way latency of these links.
     pub(crate) latency: Option<DistributionSpec>,
     /// The probability that a message is lost on these links.
@@ -199,7 +205,8 @@ pub(crate) struct Link {
 /// Disk behaviour, the same for all nodes.
 #[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, expecting = "an object that describes the disks")]
-pub(crate) struct Disk {
+#[schemars(rename = "Disk")]
+pub(crate) struct DiskSpec {
     /// The fsync latency. Default: uniform from 100us to 2ms.
     pub(crate) sync: Option<DistributionSpec>,
     /// Which unsynced writes survive a crash. Default: `"some"`.
@@ -227,13 +234,14 @@ pub(crate) enum CrashMode {
 /// Clock error. Each node's rate and offset are chosen once per run.
 #[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, expecting = "an object that describes the clocks")]
-pub(crate) struct Clock {
+#[schemars(rename = "Clock")]
+pub(crate) struct ClockSpec {
     /// The max deviation of a clock's rate from virtual time: 0.05 means up to 5% fast or slow.
     #[serde(default)]
-    #[schemars(schema_with = "crate::file::schema::part")]
+    #[schemars(schema_with = "crate::file::schema::fraction_schema")]
     pub(crate) drift: Option<MaybeRandom<Probability>>,
     /// The max amount by which a clock starts ahead of virtual time.
-    pub(crate) offset: Option<MaybeRandom<Time>>,
+    pub(crate) offset: Option<MaybeRandom<DurationSpec>>,
 }
 
 /// The persisted state of some nodes at the start of the run.
@@ -242,7 +250,7 @@ pub(crate) struct Clock {
 #[schemars(rename = "Start")]
 pub(crate) struct InitialStateSpec {
     /// The nodes.
-    pub(crate) node: Nodes,
+    pub(crate) node: NodeSet,
     /// Their current term.
     pub(crate) term: u64,
     /// The term of each log entry, starting at index 1. Entries with the same index and term are identical.
@@ -256,10 +264,11 @@ pub(crate) struct InitialStateSpec {
 }
 
 impl InitialStateSpec {
-    /// Returns the log with `count` entries of the current term appended.
-    pub(crate) fn extended_log(&self, count: u64) -> Vec<Term> {
+    /// Returns the term of each initial log entry: the listed terms, followed by `entry_count` entries of the
+    /// current term.
+    pub(crate) fn extended_log(&self, entry_count: u64) -> Vec<Term> {
         let mut log = self.log.clone();
-        log.resize(log.len() + count as usize, self.term);
+        log.resize(log.len() + entry_count as usize, self.term);
         log
     }
 }
@@ -275,27 +284,28 @@ impl InitialStateSpec {
         {"when": "leader elected", "after": "500ms", "do": {"crash": {"node": "leader"}}},
     ],
 ))]
-pub(crate) struct Entry {
+#[schemars(rename = "Entry")]
+pub(crate) struct TimelineEntrySpec {
     /// A name for a client request, transfer, membership change or disk replacement, so that a predicate can
     /// refer to it: `completed(ID)`.
     #[schemars(extend("pattern" = "^[A-Za-z_][A-Za-z0-9_]{0,63}$"))]
     pub(crate) id: Option<String>,
     /// Run at this virtual time, measured from the start of the run.
-    pub(crate) at: Option<MaybeRandom<Time>>,
+    pub(crate) at: Option<MaybeRandom<DurationSpec>>,
     /// Run when this predicate is true. It is evaluated only after the previous entry has run.
-    pub(crate) when: Option<Condition>,
+    pub(crate) when: Option<ConditionSpec>,
     /// Whether `when` waits for the previous entry. If false, it is evaluated from the start of the run, so
     /// several triggers can be pending at once.
-    #[serde(default = "default_waits")]
+    #[serde(default = "default_waits_for_previous")]
     pub(crate) waits: bool,
     /// The delay between `when` becoming true and the action.
-    pub(crate) after: Option<MaybeRandom<Time>>,
+    pub(crate) after: Option<MaybeRandom<DurationSpec>>,
     /// The action. If omitted, the entry only adds its `note` to the trace.
     #[serde(rename = "do")]
     pub(crate) act: Option<Action>,
     /// Undo the fault after this duration.
     #[serde(rename = "for")]
-    pub(crate) lasts: Option<MaybeRandom<Time>>,
+    pub(crate) lasts: Option<MaybeRandom<DurationSpec>>,
     /// Keep the fault active during recovery. Cannot be combined with `for`.
     #[serde(default)]
     pub(crate) standing: bool,
@@ -306,11 +316,12 @@ pub(crate) struct Entry {
 /// A stream of random faults, triggered by either `every` or `when`.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, expecting = "an object with `every` or `when`, and `pick`")]
-pub(crate) struct Chaos {
+#[schemars(rename = "Chaos")]
+pub(crate) struct ChaosSpec {
     /// The interval between faults.
     pub(crate) every: Option<DistributionSpec>,
     /// Inject a fault each time this predicate becomes true.
-    pub(crate) when: Option<Condition>,
+    pub(crate) when: Option<ConditionSpec>,
     /// The delay between `when` becoming true and the fault. Default: 0s.
     pub(crate) after: Option<DistributionSpec>,
     /// Swarm testing: disable each kind of fault in about half of the seeds. This finds more bugs than mixing
@@ -327,7 +338,7 @@ pub(crate) struct Chaos {
 #[schemars(rename = "Pick")]
 pub(crate) struct FaultChoice {
     /// The relative frequency of this choice; 0 disables it.
-    #[serde(default = "default_weight")]
+    #[serde(default = "default_fault_weight")]
     pub(crate) weight: u64,
     /// The action.
     #[serde(rename = "do")]
@@ -337,24 +348,23 @@ pub(crate) struct FaultChoice {
     pub(crate) lasts: Option<DistributionSpec>,
 }
 
-fn election_timeout() -> (MaybeRandom<Time>, MaybeRandom<Time>) {
-    (MaybeRandom::Plain(Time(150_000_000)), MaybeRandom::Plain(Time(300_000_000)))
+fn default_election_timeout() -> (MaybeRandom<DurationSpec>, MaybeRandom<DurationSpec>) {
+    (MaybeRandom::Constant(DurationSpec(150_000_000)), MaybeRandom::Constant(DurationSpec(300_000_000)))
 }
 
-/// The default heartbeat interval.
-pub(crate) fn heartbeat() -> MaybeRandom<Time> {
-    MaybeRandom::Plain(Time(50_000_000))
+pub(crate) fn default_heartbeat() -> MaybeRandom<DurationSpec> {
+    MaybeRandom::Constant(DurationSpec(50_000_000))
 }
 
-fn default_settle() -> bool {
+fn default_check_recovery() -> bool {
     true
 }
 
-fn default_waits() -> bool {
+fn default_waits_for_previous() -> bool {
     true
 }
 
-fn default_weight() -> u64 {
+fn default_fault_weight() -> u64 {
     1
 }
 

@@ -1,6 +1,6 @@
 //! Probabilities in a scenario file: decimals from 0 to 1, stored in parts per billion.
 
-use crate::file::decimal::{self, FixedPoint};
+use crate::file::decimal::{self, FixedPointFormat};
 use crate::random::draws::Chance;
 use serde::de::{Deserialize, Deserializer};
 use std::fmt;
@@ -12,12 +12,12 @@ const BILLION: u64 = 1_000_000_000;
 pub(crate) struct Probability(u64);
 
 impl Probability {
-    /// Describes a valid value in error messages.
-    pub(crate) const EXPECTED: &str = "a probability from 0 to 1";
+    /// Describes a valid probability, for the "expected ..." part of an error message.
+    pub(crate) const EXPECTED_DESCRIPTION: &str = "a probability from 0 to 1";
 
     /// Creates a probability from parts per billion, clamped to 1.
-    pub(crate) const fn per_billion(parts: u64) -> Self {
-        Self(if parts < BILLION { parts } else { BILLION })
+    pub(crate) const fn from_per_billion(parts_per_billion: u64) -> Self {
+        Self(if parts_per_billion < BILLION { parts_per_billion } else { BILLION })
     }
 
     /// The probability in parts per billion.
@@ -39,8 +39,12 @@ impl fmt::Display for Probability {
 
 impl<'de> Deserialize<'de> for Probability {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let decimal = FixedPoint { scale: BILLION, allowed: 0..=BILLION, expected: Self::EXPECTED };
-        decimal.deserialize(deserializer).map(Self)
+        let fixed_point = FixedPointFormat {
+            scale: BILLION,
+            allowed_range: 0..=BILLION,
+            expected_description: Self::EXPECTED_DESCRIPTION,
+        };
+        fixed_point.deserialize(deserializer).map(Self)
     }
 }
 
@@ -50,7 +54,7 @@ mod tests {
 
     #[test]
     fn probability_parses_to_parts_per_billion() {
-        let table = [
+        let cases = [
             ("0", 0, "0"),
             ("1", BILLION, "1"),
             ("1.0", BILLION, "1"),
@@ -62,13 +66,13 @@ mod tests {
             ("1e-10", 0, "0"),
             ("-0.0", 0, "0"),
         ];
-        for (text, parts, formatted) in table {
+        for (text, parts_per_billion, expected_text) in cases {
             let probability: Probability = serde_json::from_str(text).unwrap();
-            assert_eq!(probability.to_per_billion(), parts, "{text}");
-            assert_eq!(probability.to_string(), formatted, "{text}");
+            assert_eq!(probability.to_per_billion(), parts_per_billion, "{text}");
+            assert_eq!(probability.to_string(), expected_text, "{text}");
         }
-        for invalid in ["1.000000001", "2", "-1", "-0.1", "1e300", "\"0.1\"", "null", "[0]"] {
-            assert!(serde_json::from_str::<Probability>(invalid).is_err(), "{invalid}");
+        for invalid_json in ["1.000000001", "2", "-1", "-0.1", "1e300", "\"0.1\"", "null", "[0]"] {
+            assert!(serde_json::from_str::<Probability>(invalid_json).is_err(), "{invalid_json}");
         }
     }
 }

@@ -1,13 +1,13 @@
 //! Scenario values that may be random: a constant, `{"between": [a, b]}` or `{"one_of": [...]}`.
 //!
-//! A random value is sampled once per run. The sample is keyed by the value's path in the file, so
-//! making one value constant does not change the others.
+//! A random value is sampled once per run. Each sample depends only on the seed and the value's
+//! path in the file, so replacing one random value with a constant does not change the others.
 
-use crate::duration::{DisplayDuration, Time};
+use crate::duration::{DisplayDuration, DurationSpec};
 use crate::file::probability::Probability;
-use crate::file::rate::Rate;
-use crate::random::draws::{Key, Purpose, address_of, between};
-use crate::syntax::path::Path;
+use crate::file::rate::ClockRate;
+use crate::random::draws::{Key, KeyPurpose, address_of, uniform_between};
+use crate::syntax::path::JsonPath;
 use serde::Deserialize;
 use serde::de::value::MapAccessDeserializer;
 use serde::de::{self, Deserializer, IntoDeserializer, MapAccess, Visitor};
@@ -16,8 +16,8 @@ use std::marker::PhantomData;
 
 /// A type that can be sampled, by mapping its values to integers.
 pub(crate) trait Sampleable: Copy + fmt::Debug {
-    /// Describes a valid constant in error messages.
-    const EXPECTED: &'static str;
+    /// Describes a valid constant of this type, for the "expected ..." part of an error message.
+    const EXPECTED_DESCRIPTION: &'static str;
 
     /// Converts an integer to a value.
     fn from_number(number: u64) -> Self;
@@ -26,11 +26,11 @@ pub(crate) trait Sampleable: Copy + fmt::Debug {
     fn to_number(self) -> u64;
 
     /// Formats the value in scenario file syntax.
-    fn render(self) -> String;
+    fn to_scenario_text(self) -> String;
 }
 
 impl Sampleable for u64 {
-    const EXPECTED: &'static str = "a whole number";
+    const EXPECTED_DESCRIPTION: &'static str = "a whole number";
 
     fn from_number(number: u64) -> Self {
         number
@@ -40,13 +40,13 @@ impl Sampleable for u64 {
         self
     }
 
-    fn render(self) -> String {
+    fn to_scenario_text(self) -> String {
         self.to_string()
     }
 }
 
-impl Sampleable for Time {
-    const EXPECTED: &'static str = "a duration such as \"150ms\"";
+impl Sampleable for DurationSpec {
+    const EXPECTED_DESCRIPTION: &'static str = "a duration such as \"150ms\"";
 
     fn from_number(number: u64) -> Self {
         Self(number)
@@ -56,39 +56,39 @@ impl Sampleable for Time {
         self.0
     }
 
-    fn render(self) -> String {
+    fn to_scenario_text(self) -> String {
         DisplayDuration(self.0).to_string()
     }
 }
 
 impl Sampleable for Probability {
-    const EXPECTED: &'static str = Self::EXPECTED;
+    const EXPECTED_DESCRIPTION: &'static str = Self::EXPECTED_DESCRIPTION;
 
     fn from_number(number: u64) -> Self {
-        Self::per_billion(number)
+        Self::from_per_billion(number)
     }
 
     fn to_number(self) -> u64 {
         self.to_per_billion()
     }
 
-    fn render(self) -> String {
+    fn to_scenario_text(self) -> String {
         self.to_string()
     }
 }
 
-impl Sampleable for Rate {
-    const EXPECTED: &'static str = Self::EXPECTED;
+impl Sampleable for ClockRate {
+    const EXPECTED_DESCRIPTION: &'static str = Self::EXPECTED_DESCRIPTION;
 
     fn from_number(number: u64) -> Self {
-        Self::ppm(number)
+        Self::from_ppm(number)
     }
 
     fn to_number(self) -> u64 {
         self.to_ppm()
     }
 
-    fn render(self) -> String {
+    fn to_scenario_text(self) -> String {
         self.to_string()
     }
 }
@@ -96,19 +96,19 @@ impl Sampleable for Rate {
 /// A constant, or a value that is sampled once per run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum MaybeRandom<T> {
-    /// Exactly this value.
-    Plain(T),
+    /// A constant value, the same in every run.
+    Constant(T),
     /// A random value in this inclusive range.
     Between(T, T),
-    /// One of these, all equally likely. A value that is listed twice is twice as likely.
+    /// A value chosen uniformly from the list. A value that is listed twice is twice as likely.
     OneOf(Vec<T>),
 }
 
 impl<T: Sampleable> MaybeRandom<T> {
     /// The min and max possible value, or `None` if the range or list is empty.
-    pub(crate) fn range(&self) -> Option<(u64, u64)> {
+    pub(crate) fn possible_range(&self) -> Option<(u64, u64)> {
         match self {
-            Self::Plain(value) => Some((value.to_number(), value.to_number())),
+            Self::Constant(value) => Some((value.to_number(), value.to_number())),
             Self::Between(low, high) if low.to_number() > high.to_number() => None,
             Self::Between(low, high) => Some((low.to_number(), high.to_number())),
             Self::OneOf(values) => {
@@ -122,59 +122,62 @@ impl<T: Sampleable> MaybeRandom<T> {
 /// Samples and records the random values of one run.
 #[derive(Debug)]
 pub(crate) struct Sampler {
-    key: Key,
-    sampled: Vec<(String, String)>,
+    random_key: Key,
+    sampled_values: Vec<(String, String)>,
 }
 
 impl Sampler {
     /// Creates the sampler for the run with this seed.
     pub(crate) fn new(seed: u64) -> Self {
-        Self { key: Key::new(seed, Purpose::Scenario, 0), sampled: Vec::new() }
+        Self { random_key: Key::new(seed, KeyPurpose::Scenario, 0), sampled_values: Vec::new() }
     }
 
-    /// Samples the value at `path`. An empty range or list, which is an error in the file, yields 0.
-    pub(crate) fn sample<T: Sampleable>(&mut self, path: &Path<'_>, spec: &MaybeRandom<T>) -> T {
-        if spec.range().is_none() {
+    /// Samples and records the value at `path` in the scenario file. Returns 0 for an empty range or
+    /// list, which validation reports as an error.
+    pub(crate) fn sample<T: Sampleable>(&mut self, path: &JsonPath<'_>, maybe_random: &MaybeRandom<T>) -> T {
+        if maybe_random.possible_range().is_none() {
             return T::from_number(0);
         }
-        let random_bits = |path: &str| self.key.draw(address_of(path));
-        let (path, value) = match spec {
-            MaybeRandom::Plain(value) => return *value,
+        let random_bits = |path: &str| self.random_key.draw(address_of(path));
+        let (path, value) = match maybe_random {
+            MaybeRandom::Constant(value) => return *value,
             MaybeRandom::Between(low, high) => {
                 let path = path.to_string();
-                let number = between(random_bits(&path), low.to_number(), high.to_number());
+                let number = uniform_between(random_bits(&path), low.to_number(), high.to_number());
                 (path, T::from_number(number))
             }
             MaybeRandom::OneOf(values) => {
                 let path = path.to_string();
-                let index = between(random_bits(&path), 0, values.len() as u64 - 1);
+                let index = uniform_between(random_bits(&path), 0, values.len() as u64 - 1);
                 (path, values[index as usize])
             }
         };
-        self.sampled.push((path, value.render()));
+        self.sampled_values.push((path, value.to_scenario_text()));
         value
     }
 
-    /// Flips a fair coin, keyed by `path`, to decide whether an option is disabled in this run.
-    pub(crate) fn is_disabled(&self, path: &Path<'_>) -> bool {
-        self.key.draw(address_of(&path.to_string())) & 1 == 1
+    /// Returns true for about half of all seeds. Swarm testing uses this coin flip to decide whether the
+    /// fault kind that `path` names is disabled in this run.
+    pub(crate) fn is_disabled_by_coin_flip(&self, path: &JsonPath<'_>) -> bool {
+        self.random_key.draw(address_of(&path.to_string())) & 1 == 1
     }
 
-    /// Records a random choice that was not made by `sample`.
-    pub(crate) fn record(&mut self, path: &Path<'_>, value: String) {
-        self.sampled.push((path.to_string(), value));
+    /// Adds a random choice that the caller made itself to the list of this run's sampled values.
+    pub(crate) fn record_choice(&mut self, path: &JsonPath<'_>, value: String) {
+        self.sampled_values.push((path.to_string(), value));
     }
 
     /// Returns the path and text of each sampled value, in sampling order.
-    pub(crate) fn into_sampled(self) -> Vec<(String, String)> {
-        self.sampled
+    pub(crate) fn into_sampled_values(self) -> Vec<(String, String)> {
+        self.sampled_values
     }
 }
 
-/// The forms of a random value. Externally tagged, so that errors keep their positions.
+/// The JSON forms of a random value: `{"between": [a, b]}` or `{"one_of": [...]}`. The enum is
+/// externally tagged, because serde would otherwise lose the positions of errors.
 #[derive(Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Open<T> {
+pub(crate) enum RandomValueForm<T> {
     Between(T, T),
     OneOf(Vec<T>),
 }
@@ -191,29 +194,29 @@ impl<'de, T: Sampleable + Deserialize<'de>> Visitor<'de> for MaybeRandomVisitor<
     type Value = MaybeRandom<T>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}, {{\"between\": [low, high]}} or {{\"one_of\": [...]}}", T::EXPECTED)
+        write!(f, "{}, {{\"between\": [low, high]}} or {{\"one_of\": [...]}}", T::EXPECTED_DESCRIPTION)
     }
 
     fn visit_str<E: de::Error>(self, text: &str) -> Result<MaybeRandom<T>, E> {
-        T::deserialize(text.into_deserializer()).map(MaybeRandom::Plain)
+        T::deserialize(text.into_deserializer()).map(MaybeRandom::Constant)
     }
 
     fn visit_u64<E: de::Error>(self, number: u64) -> Result<MaybeRandom<T>, E> {
-        T::deserialize(number.into_deserializer()).map(MaybeRandom::Plain)
+        T::deserialize(number.into_deserializer()).map(MaybeRandom::Constant)
     }
 
     fn visit_i64<E: de::Error>(self, number: i64) -> Result<MaybeRandom<T>, E> {
-        T::deserialize(number.into_deserializer()).map(MaybeRandom::Plain)
+        T::deserialize(number.into_deserializer()).map(MaybeRandom::Constant)
     }
 
     fn visit_f64<E: de::Error>(self, number: f64) -> Result<MaybeRandom<T>, E> {
-        T::deserialize(number.into_deserializer()).map(MaybeRandom::Plain)
+        T::deserialize(number.into_deserializer()).map(MaybeRandom::Constant)
     }
 
     fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<MaybeRandom<T>, A::Error> {
-        Ok(match Open::deserialize(MapAccessDeserializer::new(map))? {
-            Open::Between(low, high) => MaybeRandom::Between(low, high),
-            Open::OneOf(values) => MaybeRandom::OneOf(values),
+        Ok(match RandomValueForm::deserialize(MapAccessDeserializer::new(map))? {
+            RandomValueForm::Between(low, high) => MaybeRandom::Between(low, high),
+            RandomValueForm::OneOf(values) => MaybeRandom::OneOf(values),
         })
     }
 }

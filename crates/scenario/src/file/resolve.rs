@@ -1,66 +1,74 @@
-//! Builds a plan from a file and a seed by sampling every random value and applying the defaults.
+//! Builds a run's plan from a scenario file and a seed, by sampling every random value and applying
+//! the defaults.
 //!
-//! This cannot fail, because validation rejects any file that has no valid plan for some seed.
+//! Building a plan cannot fail, because validation accepts only files that are valid for every seed.
 
-use crate::duration::Time;
+use crate::duration::DurationSpec;
 use crate::family::Family;
-use crate::file::condition::Condition;
+use crate::file::condition::ConditionSpec;
 use crate::file::distribution::DistributionSpec;
 use crate::file::expect::Expectation;
 use crate::file::probability::Probability;
 use crate::file::random_value::{MaybeRandom, Sampler};
 use crate::file::{
-    Chaos, Clock, CrashMode, Entry, FaultChoice, InitialStateSpec, Link, Network, ScenarioFile, SeedsMode,
+    ChaosSpec, ClockSpec, CrashMode, FaultChoice, InitialStateSpec, LinkOverride, NetworkSpec, ScenarioFile,
+    SeedMode, TimelineEntrySpec,
 };
 use crate::model::plan;
 use crate::model::plan::{
-    Annotated, ChaosTrigger, ClockPlan, DiskPlan, InitialState, LinkPlan, NetworkPlan, Plan, TimelineEntry,
-    Timing, Trigger,
+    AnnotatedAction, ChaosTrigger, ClockPlan, DiskPlan, InitialState, LinkPlan, NetworkPlan, Plan,
+    TimelineEntry, Timing, Trigger,
 };
 use crate::random::distribution::Distribution;
 use crate::random::draws::Chance;
-use crate::syntax::path::Path;
+use crate::syntax::path::JsonPath;
 use whitewater_check::markers::Marker;
 
 /// The default min and max network latency, in nanoseconds.
-pub(crate) const DEFAULT_LATENCY: (u64, u64) = (1_000_000, 10_000_000);
+pub(crate) const DEFAULT_LATENCY_RANGE: (u64, u64) = (1_000_000, 10_000_000);
 
-/// The default interval between random faults. Never used, because validation rejects chaos with
-/// neither `every` nor `when`.
-const NEVER: (u64, u64) = (u64::MAX, u64::MAX);
+/// The fallback for the min and max interval between random faults. The value is never used, because
+/// validation requires each `"chaos"` entry to have an interval or a trigger condition.
+const INFINITE_INTERVAL: (u64, u64) = (u64::MAX, u64::MAX);
 
-/// The default delay between a chaos entry's `when` becoming true and its fault.
-const NO_DELAY: (u64, u64) = (0, 0);
+/// The default min and max delay between a random fault's trigger condition becoming true and the
+/// fault being injected.
+const ZERO_DELAY_RANGE: (u64, u64) = (0, 0);
 
 /// The default min and max fsync latency, in nanoseconds.
-pub(crate) const DEFAULT_SYNC: (u64, u64) = (100_000, 2_000_000);
+pub(crate) const DEFAULT_FSYNC_RANGE: (u64, u64) = (100_000, 2_000_000);
 
 impl ScenarioFile {
     /// Builds the plan for `seed`.
-    pub(crate) fn plan(&self, seed: u64) -> Plan {
-        let root = &Path::Root;
+    pub(crate) fn build_plan(&self, seed: u64) -> Plan {
+        let root_path = &JsonPath::Root;
         let sampler = &mut Sampler::new(seed);
-        let nodes = sampler.sample(&root.field("nodes"), &self.nodes) as u8;
-        let sync = self.disk.sync.as_ref();
-        let disk = root.field("disk");
+        let node_count = sampler.sample(&root_path.field("nodes"), &self.nodes) as u8;
+        let fsync_latency = self.disk.sync.as_ref();
+        let disk_path = root_path.field("disk");
         let mut plan = Plan {
             name: self.name.clone(),
             seed,
-            nodes,
-            run_for: sampler.sample(&root.field("run_for"), &self.run_for).0,
+            nodes: node_count,
+            run_for: sampler.sample(&root_path.field("run_for"), &self.run_for).0,
             settle_within: self
                 .settle_within
                 .as_ref()
-                .map(|time| sampler.sample(&root.field("settle_within"), time).0),
+                .map(|deadline| sampler.sample(&root_path.field("settle_within"), deadline).0),
             settles: self.settle,
-            system: self.system.resolve(sampler, &root.field("system")),
-            timing: self.timing(sampler, root),
-            network: self.network.resolve(sampler, &root.field("network"), (1 << nodes) - 1),
-            stored: resolve_each(&self.start, &root.field("start"), |start, path| {
-                start.resolve(sampler, path)
+            system: self.system.resolve(sampler, &root_path.field("system")),
+            timing: self.resolve_timing(sampler, root_path),
+            network: self.network.resolve(sampler, &root_path.field("network"), (1 << node_count) - 1),
+            stored: resolve_each(&self.start, &root_path.field("start"), |initial_state, path| {
+                initial_state.resolve(sampler, path)
             }),
             disk: DiskPlan {
-                sync: distribution(sampler, &disk.field("sync"), sync, DEFAULT_SYNC),
+                sync: resolve_distribution(
+                    sampler,
+                    &disk_path.field("sync"),
+                    fsync_latency,
+                    DEFAULT_FSYNC_RANGE,
+                ),
                 crash_leaves: match self.disk.crash_leaves {
                     CrashMode::Some => plan::CrashMode::Some,
                     CrashMode::Nothing => plan::CrashMode::Nothing,
@@ -68,71 +76,83 @@ impl ScenarioFile {
                     CrashMode::Any => plan::CrashMode::Any,
                 },
             },
-            clock: self.clock.resolve(sampler, &root.field("clock")),
-            clients: resolve_each(&self.clients, &root.field("clients"), |clients, path| {
-                clients.resolve(sampler, path)
+            clock: self.clock.resolve(sampler, &root_path.field("clock")),
+            clients: resolve_each(&self.clients, &root_path.field("clients"), |client_group, path| {
+                client_group.resolve(sampler, path)
             }),
-            timeline: resolve_each(&self.timeline, &root.field("timeline"), |entry, path| {
-                entry.resolve(sampler, path)
+            timeline: resolve_each(&self.timeline, &root_path.field("timeline"), |timeline_entry, path| {
+                timeline_entry.resolve(sampler, path)
             }),
-            chaos: resolve_each(&self.chaos, &root.field("chaos"), |chaos, path| {
-                chaos.resolve(sampler, path)
+            chaos: resolve_each(&self.chaos, &root_path.field("chaos"), |chaos_spec, path| {
+                chaos_spec.resolve(sampler, path)
             }),
             measures: self.measure.iter().map(|measure| measure.0).collect(),
             expect: self
                 .expect
                 .iter()
                 .filter_map(Expectation::resolve)
-                .filter(|expect| self.network.can_satisfy(expect))
+                .filter(|expectation| self.network.can_satisfy(expectation))
                 .collect(),
-            free: self.seeds == SeedsMode::Free,
+            free: self.seeds == SeedMode::Free,
             drawn: Vec::new(),
         };
-        plan.timeline.extend(self.expect.iter().filter_map(Expectation::annotation));
-        plan.drawn = std::mem::replace(sampler, Sampler::new(seed)).into_sampled();
+        plan.timeline.extend(self.expect.iter().filter_map(Expectation::to_annotation_entry));
+        plan.drawn = std::mem::replace(sampler, Sampler::new(seed)).into_sampled_values();
         plan
     }
 
-    fn timing(&self, sampler: &mut Sampler, root: &Path<'_>) -> Timing {
+    fn resolve_timing(&self, sampler: &mut Sampler, root_path: &JsonPath<'_>) -> Timing {
         let (min, max) = &self.election_timeout;
-        let path = root.field("election_timeout");
+        let path = root_path.field("election_timeout");
         Timing {
             election_timeout_min: sampler.sample(&path.item(0), min).0,
             election_timeout_max: sampler.sample(&path.item(1), max).0,
-            heartbeat: sampler.sample(&root.field("heartbeat"), &self.heartbeat).0,
+            heartbeat: sampler.sample(&root_path.field("heartbeat"), &self.heartbeat).0,
         }
     }
 }
 
-/// Resolves each list element, passing it the element's path.
-fn resolve_each<T, R>(list: &[T], path: &Path<'_>, mut resolve: impl FnMut(&T, &Path<'_>) -> R) -> Vec<R> {
+/// Calls `resolve` with each element of `list` and that element's path in the scenario file.
+fn resolve_each<T, R>(
+    list: &[T],
+    path: &JsonPath<'_>,
+    mut resolve: impl FnMut(&T, &JsonPath<'_>) -> R,
+) -> Vec<R> {
     list.iter().enumerate().map(|(index, item)| resolve(item, &path.item(index))).collect()
 }
 
-/// Resolves a distribution. If it is omitted, returns a uniform distribution over `default`.
-fn distribution(
+/// Samples the parameters of a distribution. If the scenario file omits the distribution, returns a
+/// uniform distribution over `default_range`.
+fn resolve_distribution(
     sampler: &mut Sampler,
-    path: &Path<'_>,
-    distribution: Option<&DistributionSpec>,
-    default: (u64, u64),
+    path: &JsonPath<'_>,
+    distribution_spec: Option<&DistributionSpec>,
+    default_range: (u64, u64),
 ) -> Distribution {
-    distribution
-        .map_or_else(|| Distribution::uniform(default.0, default.1), |spread| spread.resolve(sampler, path))
+    distribution_spec.map_or_else(
+        || Distribution::uniform(default_range.0, default_range.1),
+        |distribution| distribution.resolve(sampler, path),
+    )
 }
 
 fn resolve_chance(
     sampler: &mut Sampler,
-    path: &Path<'_>,
-    spec: Option<&MaybeRandom<Probability>>,
-    default: Chance,
+    path: &JsonPath<'_>,
+    probability: Option<&MaybeRandom<Probability>>,
+    default_chance: Chance,
 ) -> Chance {
-    spec.map_or(default, |spec| sampler.sample(path, spec).to_chance())
+    probability.map_or(default_chance, |probability| sampler.sample(path, probability).to_chance())
 }
 
-impl Network {
-    fn resolve(&self, sampler: &mut Sampler, path: &Path<'_>, all_nodes: u64) -> NetworkPlan {
+impl NetworkSpec {
+    fn resolve(&self, sampler: &mut Sampler, path: &JsonPath<'_>, all_nodes_mask: u64) -> NetworkPlan {
         let default_link = LinkPlan {
-            latency: distribution(sampler, &path.field("latency"), self.latency.as_ref(), DEFAULT_LATENCY),
+            latency: resolve_distribution(
+                sampler,
+                &path.field("latency"),
+                self.latency.as_ref(),
+                DEFAULT_LATENCY_RANGE,
+            ),
             loss: resolve_chance(sampler, &path.field("loss"), self.loss.as_ref(), Chance::NEVER),
             duplicate: resolve_chance(
                 sampler,
@@ -143,34 +163,35 @@ impl Network {
             reorder: resolve_chance(sampler, &path.field("reorder"), self.reorder.as_ref(), Chance::NEVER),
         };
         let links = resolve_each(&self.links, &path.field("links"), |link, path| {
-            link.resolve(sampler, path, &default_link, all_nodes)
+            link.resolve(sampler, path, &default_link, all_nodes_mask)
         });
         let asymmetry =
             resolve_chance(sampler, &path.field("asymmetry"), self.asymmetry.as_ref(), Chance::NEVER);
-        let plan = NetworkPlan { all: default_link, links, asymmetry };
-        if self.in_order { plan.in_order() } else { plan }
+        let network_plan = NetworkPlan { all: default_link, links, asymmetry };
+        if self.in_order { network_plan.in_order() } else { network_plan }
     }
 
-    /// Returns false if the expectation needs reordering or duplication on an ordered network. Dropping
-    /// such expectations lets every campaign run over ordered connections.
-    fn can_satisfy(&self, expect: &plan::Expect) -> bool {
-        !self.in_order || !expect.expects_marker(&[Marker::Overtaken, Marker::Duplicate])
+    /// Returns false if the network is ordered (like TCP) and the expectation requires a reordered or
+    /// duplicated message. The caller drops such expectations, so that any scenario can also run over
+    /// ordered connections.
+    fn can_satisfy(&self, expectation: &plan::Expect) -> bool {
+        !self.in_order || !expectation.expects_coverage_marker(&[Marker::Overtaken, Marker::Duplicate])
     }
 }
 
-impl Link {
+impl LinkOverride {
     fn resolve(
         &self,
         sampler: &mut Sampler,
-        path: &Path<'_>,
+        path: &JsonPath<'_>,
         default_link: &LinkPlan,
-        all_nodes: u64,
+        all_nodes_mask: u64,
     ) -> (u64, u64, LinkPlan) {
         let latency = self.latency.as_ref();
-        let plan = LinkPlan {
+        let link_plan = LinkPlan {
             latency: latency.map_or_else(
                 || default_link.latency.clone(),
-                |spec| spec.resolve(sampler, &path.field("latency")),
+                |latency_spec| latency_spec.resolve(sampler, &path.field("latency")),
             ),
             loss: resolve_chance(sampler, &path.field("loss"), self.loss.as_ref(), default_link.loss),
             duplicate: resolve_chance(
@@ -186,12 +207,16 @@ impl Link {
                 default_link.reorder,
             ),
         };
-        (self.from.map_or(all_nodes, |nodes| nodes.0), self.to.map_or(all_nodes, |nodes| nodes.0), plan)
+        (
+            self.from.map_or(all_nodes_mask, |nodes| nodes.0),
+            self.to.map_or(all_nodes_mask, |nodes| nodes.0),
+            link_plan,
+        )
     }
 }
 
-impl Clock {
-    fn resolve(&self, sampler: &mut Sampler, path: &Path<'_>) -> ClockPlan {
+impl ClockSpec {
+    fn resolve(&self, sampler: &mut Sampler, path: &JsonPath<'_>) -> ClockPlan {
         let drift = self.drift.as_ref().map(|drift| sampler.sample(&path.field("drift"), drift));
         let offset = self.offset.as_ref().map(|offset| sampler.sample(&path.field("offset"), offset));
         ClockPlan {
@@ -202,83 +227,106 @@ impl Clock {
 }
 
 impl InitialStateSpec {
-    fn resolve(&self, sampler: &mut Sampler, path: &Path<'_>) -> InitialState {
-        let entries =
-            self.entries.as_ref().map_or(0, |entries| sampler.sample(&path.field("entries"), entries));
-        InitialState { nodes: self.node.0, term: self.term, log: self.extended_log(entries) }
+    fn resolve(&self, sampler: &mut Sampler, path: &JsonPath<'_>) -> InitialState {
+        let entry_count = self
+            .entries
+            .as_ref()
+            .map_or(0, |entry_count| sampler.sample(&path.field("entries"), entry_count));
+        InitialState { nodes: self.node.0, term: self.term, log: self.extended_log(entry_count) }
     }
 }
 
-impl Entry {
-    fn resolve(&self, sampler: &mut Sampler, path: &Path<'_>) -> TimelineEntry {
-        let mut time = |name, spec: &Option<MaybeRandom<Time>>| {
-            Some(sampler.sample(&path.field(name), spec.as_ref()?).0)
+impl TimelineEntrySpec {
+    fn resolve(&self, sampler: &mut Sampler, path: &JsonPath<'_>) -> TimelineEntry {
+        let mut sample_duration = |field_name, duration_spec: &Option<MaybeRandom<DurationSpec>>| {
+            Some(sampler.sample(&path.field(field_name), duration_spec.as_ref()?).0)
         };
-        let (at, after, duration) =
-            (time("at", &self.at), time("after", &self.after), time("for", &self.lasts));
-        let due = match &self.when {
-            None => Trigger::At(at.unwrap_or(0)),
-            Some(condition) if self.waits => Trigger::When(condition.trigger_predicate(), after.unwrap_or(0)),
-            Some(condition) => Trigger::Whenever(condition.trigger_predicate(), after.unwrap_or(0)),
+        let (start_time, delay, duration) = (
+            sample_duration("at", &self.at),
+            sample_duration("after", &self.after),
+            sample_duration("for", &self.lasts),
+        );
+        let trigger = match &self.when {
+            None => Trigger::At(start_time.unwrap_or(0)),
+            Some(condition) if self.waits => Trigger::When(condition.trigger_predicate(), delay.unwrap_or(0)),
+            Some(condition) => Trigger::Whenever(condition.trigger_predicate(), delay.unwrap_or(0)),
         };
         let action = self
             .act
             .as_ref()
             .map_or(plan::Action::Nothing, |action| action.resolve(sampler, &path.field("do")));
-        let when = self.when.as_ref().and_then(Condition::annotation);
-        let action = Annotated { action, id: self.id.clone(), when, expect: None }.into_action();
-        TimelineEntry { due, act: action, lasts: duration, standing: self.standing, note: self.note.clone() }
+        let condition = self.when.as_ref().and_then(ConditionSpec::extended_condition);
+        let action =
+            AnnotatedAction { action, id: self.id.clone(), trigger_condition: condition, expectation: None }
+                .into_action();
+        TimelineEntry {
+            due: trigger,
+            act: action,
+            lasts: duration,
+            standing: self.standing,
+            note: self.note.clone(),
+        }
     }
 }
 
-impl Chaos {
-    fn resolve(&self, sampler: &mut Sampler, path: &Path<'_>) -> plan::Chaos {
+impl ChaosSpec {
+    fn resolve(&self, sampler: &mut Sampler, path: &JsonPath<'_>) -> plan::Chaos {
         let trigger = match &self.when {
-            None => {
-                ChaosTrigger::Every(distribution(sampler, &path.field("every"), self.every.as_ref(), NEVER))
-            }
-            Some(when) => ChaosTrigger::When(
-                when.trigger_predicate(),
-                distribution(sampler, &path.field("after"), self.after.as_ref(), NO_DELAY),
+            None => ChaosTrigger::Every(resolve_distribution(
+                sampler,
+                &path.field("every"),
+                self.every.as_ref(),
+                INFINITE_INTERVAL,
+            )),
+            Some(condition) => ChaosTrigger::When(
+                condition.trigger_predicate(),
+                resolve_distribution(sampler, &path.field("after"), self.after.as_ref(), ZERO_DELAY_RANGE),
             ),
         };
-        let mut choices =
-            resolve_each(&self.pick, &path.field("pick"), |choices, path| choices.resolve(sampler, path));
+        let mut fault_choices =
+            resolve_each(&self.pick, &path.field("pick"), |choice, path| choice.resolve(sampler, path));
         if self.swarm {
-            apply_swarm(&mut choices, sampler, &path.field("swarm"));
+            apply_swarm_testing(&mut fault_choices, sampler, &path.field("swarm"));
         }
-        if let Some(when) = self.when.as_ref().and_then(Condition::annotation) {
-            for plan::FaultChoice { act, .. } in &mut choices {
-                *act = Annotated { action: act.clone(), id: None, when: Some(when.clone()), expect: None }
-                    .into_action();
+        if let Some(condition) = self.when.as_ref().and_then(ConditionSpec::extended_condition) {
+            for plan::FaultChoice { act: action, .. } in &mut fault_choices {
+                *action = AnnotatedAction {
+                    action: action.clone(),
+                    id: None,
+                    trigger_condition: Some(condition.clone()),
+                    expectation: None,
+                }
+                .into_action();
             }
         }
-        plan::Chaos { pace: trigger, pick: choices }
+        plan::Chaos { pace: trigger, pick: fault_choices }
     }
 }
 
 /// Swarm testing: disables each fault kind in about half of the seeds, because mixing every fault
-/// into every run hides bugs. The choice depends only on the kind's name, so all `chaos` entries
-/// agree on it and kinds are independent of each other.
-fn apply_swarm(choices: &mut [plan::FaultChoice], sampler: &mut Sampler, path: &Path<'_>) {
-    let swarm_path = Path::Root.field("swarm");
-    let mut disabled: Vec<Family> = choices.iter().filter_map(|choice| choice.act.fault_kind()).collect();
-    disabled.sort_unstable();
-    disabled.dedup();
-    disabled.retain(|kind| sampler.is_disabled(&swarm_path.field(kind.name())));
-    for choice in choices
-        .iter_mut()
-        .filter(|choice| choice.act.fault_kind().is_some_and(|kind| disabled.contains(&kind)))
-    {
+/// into every run hides bugs. Whether a kind is disabled depends only on the seed and the kind's
+/// name. All `"chaos"` entries therefore disable the same kinds, and each kind is decided
+/// independently.
+fn apply_swarm_testing(fault_choices: &mut [plan::FaultChoice], sampler: &mut Sampler, path: &JsonPath<'_>) {
+    let swarm_path = JsonPath::Root.field("swarm");
+    let mut disabled_kinds: Vec<Family> =
+        fault_choices.iter().filter_map(|choice| choice.act.fault_kind()).collect();
+    disabled_kinds.sort_unstable();
+    disabled_kinds.dedup();
+    disabled_kinds
+        .retain(|fault_kind| sampler.is_disabled_by_coin_flip(&swarm_path.field(fault_kind.name())));
+    for choice in fault_choices.iter_mut().filter(|choice| {
+        choice.act.fault_kind().is_some_and(|fault_kind| disabled_kinds.contains(&fault_kind))
+    }) {
         choice.weight = 0;
     }
-    let names: Vec<&str> = disabled.iter().map(|kind| kind.name()).collect();
-    let summary = if names.is_empty() { "nothing".to_owned() } else { names.join(", ") };
-    sampler.record(path, format!("{summary} off"));
+    let disabled_names: Vec<&str> = disabled_kinds.iter().map(|fault_kind| fault_kind.name()).collect();
+    let summary = if disabled_names.is_empty() { "nothing".to_owned() } else { disabled_names.join(", ") };
+    sampler.record_choice(path, format!("{summary} off"));
 }
 
 impl FaultChoice {
-    fn resolve(&self, sampler: &mut Sampler, path: &Path<'_>) -> plan::FaultChoice {
+    fn resolve(&self, sampler: &mut Sampler, path: &JsonPath<'_>) -> plan::FaultChoice {
         plan::FaultChoice {
             weight: self.weight as u32,
             act: self.act.resolve(sampler, &path.field("do")),

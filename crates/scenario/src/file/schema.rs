@@ -4,18 +4,18 @@
 //! This module has the parts that cannot be derived. The schema is more permissive than the parser:
 //! it does not detect times after the end of the run, or nodes that do not exist.
 
-use crate::duration::Time;
-use crate::file::condition::{Condition, marker_names};
-use crate::file::distribution::{DistributionSpec, Exponential, Lognormal};
-use crate::file::expect::Limit;
-use crate::file::message::{Kind, MessageKind};
+use crate::duration::DurationSpec;
+use crate::file::condition::{ConditionSpec, coverage_marker_names};
+use crate::file::distribution::{DistributionSpec, ExponentialParams, LognormalParams};
+use crate::file::expect::MeasureLimit;
+use crate::file::message::{MessageKind, RaftMessageKind};
 use crate::file::names::{MeasureName, PropertyName};
 use crate::file::option_value::OptionValue;
 use crate::file::probability::Probability;
 use crate::file::random_value::MaybeRandom;
-use crate::file::rate::Rate;
-use crate::file::system::System;
-use crate::file::target::{Groups, HALVES, Nodes, ROLES, TargetSpec};
+use crate::file::rate::ClockRate;
+use crate::file::system::SystemSpec;
+use crate::file::target::{HALVES_KEYWORD, NodeSet, PartitionGroups, TARGET_ROLES, TargetSpec};
 use crate::file::{MAX_KEYS, ScenarioFile};
 use crate::measure::Measure;
 use schemars::transform::{Transform, transform_subschemas};
@@ -26,9 +26,9 @@ use whitewater_check::observe::MessageName;
 use whitewater_check::property::Property;
 use whitewater_check::types::NodeId;
 
-/// The titles that readers see for definitions. The keys under `$defs` are stable, because programs refer to
-/// them.
-const TITLES: &[(&str, &str)] = &[
+/// The human-readable title of each schema definition, by its key under `$defs`. The keys must not
+/// change, because external tools refer to them.
+const DEFINITION_TITLES: &[(&str, &str)] = &[
     ("Act", "Action"),
     ("Amount", "Limit"),
     ("At", "Node action"),
@@ -62,29 +62,30 @@ const TITLES: &[(&str, &str)] = &[
 pub fn schema() -> String {
     let settings = SchemaSettings::draft2020_12().with_transform(RemoveNull);
     let mut schema = settings.into_generator().into_root_schema_for::<ScenarioFile>().to_value();
-    for (key, title) in TITLES {
-        schema["$defs"].get_mut(key).expect("every title has a definition")["title"] = json!(title);
+    for (definition_key, title) in DEFINITION_TITLES {
+        schema["$defs"].get_mut(definition_key).expect("every title has a definition")["title"] =
+            json!(title);
     }
     format!("{schema:#}\n")
 }
 
-/// Removes `null` from the schema, because files omit fields that have no value.
+/// A schema transform that disallows `null`. Scenario files must omit a field that has no value.
 #[derive(Clone, Debug)]
 struct RemoveNull;
 
 impl Transform for RemoveNull {
     fn transform(&mut self, schema: &mut Schema) {
         let variants = schema.get("anyOf").and_then(Value::as_array).cloned().unwrap_or_default();
-        let non_null: Vec<Value> =
+        let non_null_variants: Vec<Value> =
             variants.iter().filter(|variant| **variant != json!({"type": "null"})).cloned().collect();
-        if let ([variant], true) = (&non_null[..], non_null.len() < variants.len()) {
+        if let ([variant], true) = (&non_null_variants[..], non_null_variants.len() < variants.len()) {
             schema.remove("anyOf");
             schema.ensure_object().extend(variant.as_object().cloned().unwrap_or_default());
         }
-        if let Some(types) = schema.get("type").and_then(Value::as_array)
-            && let Some(name) = types.iter().find(|name| *name != "null").cloned()
+        if let Some(type_names) = schema.get("type").and_then(Value::as_array)
+            && let Some(type_name) = type_names.iter().find(|type_name| *type_name != "null").cloned()
         {
-            schema.insert("type".to_owned(), name);
+            schema.insert("type".to_owned(), type_name);
         }
         if schema.get("default") == Some(&Value::Null) {
             schema.remove("default");
@@ -93,46 +94,48 @@ impl Transform for RemoveNull {
     }
 }
 
-/// The schema of the node count.
-pub(crate) fn nodes(_: &mut SchemaGenerator) -> Schema {
-    constant_or_random(&json!({"type": "integer", "minimum": 1, "maximum": NodeId::MAX}))
+pub(crate) fn node_count_schema(_: &mut SchemaGenerator) -> Schema {
+    constant_or_random_schema(&json!({"type": "integer", "minimum": 1, "maximum": NodeId::MAX}))
 }
 
-/// The schema of a client group's key count.
-pub(crate) fn keys(_: &mut SchemaGenerator) -> Schema {
-    constant_or_random(&json!({"type": "integer", "minimum": 1, "maximum": MAX_KEYS}))
+pub(crate) fn key_count_schema(_: &mut SchemaGenerator) -> Schema {
+    constant_or_random_schema(&json!({"type": "integer", "minimum": 1, "maximum": MAX_KEYS}))
 }
 
 /// The schema of a fraction from 0 to 0.9.
-pub(crate) fn part(_: &mut SchemaGenerator) -> Schema {
-    constant_or_random(&json!({"type": "number", "minimum": 0, "maximum": 0.9}))
+pub(crate) fn fraction_schema(_: &mut SchemaGenerator) -> Schema {
+    constant_or_random_schema(&json!({"type": "number", "minimum": 0, "maximum": 0.9}))
 }
 
-/// The schema of a value that is either a constant, a `between` or a `one_of`.
-fn constant_or_random(constant: &Value) -> Schema {
-    json_schema!({"anyOf": [constant, between(constant), one_of(constant)]})
+/// The schema of a value that is a constant, a `"between"` range or a `"one_of"` list.
+fn constant_or_random_schema(constant_schema: &Value) -> Schema {
+    json_schema!({"anyOf": [constant_schema, between_schema(constant_schema), one_of_schema(constant_schema)]})
 }
 
-fn between(constant: &Value) -> Value {
+fn between_schema(constant_schema: &Value) -> Value {
     let description = "A random value in this inclusive range, chosen once per run.";
-    single_field_object("between", description, &pair(constant))
+    single_field_object("between", description, &pair_schema(constant_schema))
 }
 
-fn one_of(constant: &Value) -> Value {
+fn one_of_schema(constant_schema: &Value) -> Value {
     let description = "One of these values, chosen uniformly once per run.";
-    single_field_object("one_of", description, &json!({"type": "array", "items": constant, "minItems": 1}))
+    single_field_object(
+        "one_of",
+        description,
+        &json!({"type": "array", "items": constant_schema, "minItems": 1}),
+    )
 }
 
-fn pair(item: &Value) -> Value {
-    json!({"type": "array", "prefixItems": [item, item], "items": false, "minItems": 2, "maxItems": 2})
+fn pair_schema(item_schema: &Value) -> Value {
+    json!({"type": "array", "prefixItems": [item_schema, item_schema], "items": false, "minItems": 2, "maxItems": 2})
 }
 
 /// The schema of an object with exactly one field.
-fn single_field_object(name: &str, description: &str, value: &Value) -> Value {
+fn single_field_object(name: &str, description: &str, value_schema: &Value) -> Value {
     json!({
         "type": "object",
         "description": description,
-        "properties": {name: value},
+        "properties": {name: value_schema},
         "required": [name],
         "additionalProperties": false,
     })
@@ -145,11 +148,11 @@ impl<T: JsonSchema> JsonSchema for MaybeRandom<T> {
     }
 
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-        constant_or_random(generator.subschema_for::<T>().as_value())
+        constant_or_random_schema(generator.subschema_for::<T>().as_value())
     }
 }
 
-impl JsonSchema for Time {
+impl JsonSchema for DurationSpec {
     fn schema_name() -> Cow<'static, str> {
         "Time".into()
     }
@@ -181,7 +184,7 @@ impl JsonSchema for Probability {
     }
 }
 
-impl JsonSchema for Rate {
+impl JsonSchema for ClockRate {
     fn schema_name() -> Cow<'static, str> {
         "Rate".into()
     }
@@ -203,14 +206,14 @@ impl JsonSchema for DistributionSpec {
     }
 
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-        let time = generator.subschema_for::<MaybeRandom<Time>>().to_value();
-        let exponential = generator.subschema_for::<Exponential>().to_value();
-        let lognormal = generator.subschema_for::<Lognormal>().to_value();
+        let duration_schema = generator.subschema_for::<MaybeRandom<DurationSpec>>().to_value();
+        let exponential = generator.subschema_for::<ExponentialParams>().to_value();
+        let lognormal = generator.subschema_for::<LognormalParams>().to_value();
         json_schema!({
             "description": "A constant duration, or a distribution that is sampled for each event.",
             "anyOf": [
-                time,
-                single_field_object("uniform", "Uniform between a min and a max.", &pair(&time)),
+                duration_schema,
+                single_field_object("uniform", "Uniform between a min and a max.", &pair_schema(&duration_schema)),
                 single_field_object("exponential", "Exponential: the intervals between independent events.", &exponential),
                 single_field_object("lognormal", "Lognormal: mostly near the median, with a long tail.", &lognormal),
             ],
@@ -224,23 +227,23 @@ impl JsonSchema for DistributionSpec {
     }
 }
 
-impl JsonSchema for Nodes {
+impl JsonSchema for NodeSet {
     fn schema_name() -> Cow<'static, str> {
         "Nodes".into()
     }
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        let node = json!({"type": "string", "pattern": NODE_PATTERN});
+        let node_schema = json!({"type": "string", "pattern": NODE_NAME_PATTERN});
         json_schema!({
             "description": "A node name (n1 to n63), or a list of names.",
-            "anyOf": [node, {"type": "array", "items": node, "minItems": 1, "uniqueItems": true}],
+            "anyOf": [node_schema, {"type": "array", "items": node_schema, "minItems": 1, "uniqueItems": true}],
             "examples": ["n1", ["n1", "n2"]],
         })
     }
 }
 
 /// Matches the node names n1 to n63.
-const NODE_PATTERN: &str = "^n([1-9]|[1-5][0-9]|6[0-3])$";
+const NODE_NAME_PATTERN: &str = "^n([1-9]|[1-5][0-9]|6[0-3])$";
 
 impl JsonSchema for TargetSpec {
     fn schema_name() -> Cow<'static, str> {
@@ -248,17 +251,17 @@ impl JsonSchema for TargetSpec {
     }
 
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-        let roles: Vec<&str> = ROLES.iter().map(|(name, _)| *name).collect();
+        let role_names: Vec<&str> = TARGET_ROLES.iter().map(|(name, _)| *name).collect();
         json_schema!({
             "description": "The nodes that an action applies to, by name or by role. A role is resolved \
                             when the action is due; the action waits until a node has that role.",
-            "anyOf": [{"enum": roles}, generator.subschema_for::<Nodes>()],
+            "anyOf": [{"enum": role_names}, generator.subschema_for::<NodeSet>()],
             "examples": ["leader", "n3", ["n1", "n2"]],
         })
     }
 }
 
-impl JsonSchema for Groups {
+impl JsonSchema for PartitionGroups {
     fn schema_name() -> Cow<'static, str> {
         "Groups".into()
     }
@@ -267,13 +270,13 @@ impl JsonSchema for Groups {
         json_schema!({
             "description": "A list of groups, or `halves` for a random split each time the action runs. \
                             With an odd number of nodes, the larger half is a majority.",
-            "anyOf": [{"enum": [HALVES]}, {"type": "array", "items": generator.subschema_for::<Nodes>()}],
-            "examples": [HALVES, [["n1", "n2"], ["n3"]]],
+            "anyOf": [{"enum": [HALVES_KEYWORD]}, {"type": "array", "items": generator.subschema_for::<NodeSet>()}],
+            "examples": [HALVES_KEYWORD, [["n1", "n2"], ["n3"]]],
         })
     }
 }
 
-impl JsonSchema for Condition {
+impl JsonSchema for ConditionSpec {
     fn schema_name() -> Cow<'static, str> {
         "Predicate".into()
     }
@@ -287,7 +290,7 @@ impl JsonSchema for Condition {
              `completed(ID)` and `answered(ID)` (a refusal counts), optionally followed by `within 100ms`. \
              Combine them with `and`, `or`, `not` and \
              parentheses. The name of a marker is true once that event has occurred: {}.",
-            marker_names().join(", ")
+            coverage_marker_names().join(", ")
         );
         json_schema!({
             "description": description,
@@ -316,23 +319,23 @@ impl JsonSchema for MeasureName {
     }
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        let variant =
+        let measure_schema =
             |measure: &Measure| json!({"const": measure.name(), "description": measure.description()});
-        let variants: Vec<Value> = Measure::ALL.iter().map(variant).collect();
+        let variants: Vec<Value> = Measure::ALL.iter().map(measure_schema).collect();
         json_schema!({"description": "A quantity recorded during a run.", "oneOf": variants})
     }
 }
 
-impl JsonSchema for Limit {
+impl JsonSchema for MeasureLimit {
     fn schema_name() -> Cow<'static, str> {
         "Amount".into()
     }
 
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-        let time = generator.subschema_for::<Time>();
+        let duration_schema = generator.subschema_for::<DurationSpec>();
         json_schema!({
             "description": "A duration, or a whole number for a rate per second.",
-            "anyOf": [time, {"type": "integer", "minimum": 0}],
+            "anyOf": [duration_schema, {"type": "integer", "minimum": 0}],
         })
     }
 }
@@ -347,7 +350,7 @@ impl JsonSchema for MessageKind {
             "description": "A message type from the Raft paper, or the capitalised name of a \
                             system-specific message.",
             "anyOf": [
-                generator.subschema_for::<Kind>(),
+                generator.subschema_for::<RaftMessageKind>(),
                 {"type": "string", "pattern": "^[A-Z][A-Za-z0-9]{0,31}$", "not": {"enum": MessageName::STANDARD_NAMES}},
             ],
             "examples": ["append_entries", "PreVote"],
@@ -361,29 +364,29 @@ impl JsonSchema for OptionValue {
     }
 
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-        constant_or_random(&json!({"anyOf": [generator.subschema_for::<u64>(), {"type": "boolean"}]}))
+        constant_or_random_schema(&json!({"anyOf": [generator.subschema_for::<u64>(), {"type": "boolean"}]}))
     }
 }
 
-impl JsonSchema for System {
+impl JsonSchema for SystemSpec {
     fn schema_name() -> Cow<'static, str> {
         "System".into()
     }
 
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-        let option = generator.subschema_for::<OptionValue>();
-        let bug = json!({"type": "string", "description": "A bug to plant. Join several with `+`."});
-        let per_node = json!({
+        let option_schema = generator.subschema_for::<OptionValue>();
+        let bug_schema = json!({"type": "string", "description": "A bug to plant. Join several with `+`."});
+        let per_node_schema = json!({
             "type": "object",
             "description": "Overrides for this node.",
-            "properties": {"bug": bug},
-            "additionalProperties": option,
+            "properties": {"bug": bug_schema},
+            "additionalProperties": option_schema,
         });
-        let settings = json!({
+        let settings_schema = json!({
             "type": "object",
-            "properties": {"bug": bug},
-            "patternProperties": {NODE_PATTERN: per_node},
-            "additionalProperties": option,
+            "properties": {"bug": bug_schema},
+            "patternProperties": {NODE_NAME_PATTERN: per_node_schema},
+            "additionalProperties": option_schema,
         });
         json_schema!({
             "description": "The Raft implementation under test: a name, or an object that maps the name to \
@@ -394,7 +397,7 @@ impl JsonSchema for System {
                 {"type": "string"},
                 {
                     "type": "object",
-                    "additionalProperties": settings,
+                    "additionalProperties": settings_schema,
                     "minProperties": 1,
                     "maxProperties": 1,
                 },
@@ -414,8 +417,8 @@ mod tests {
     use crate::syntax::lexer::parse_node_name;
 
     #[test]
-    fn node_name_pattern_matches_the_parser() {
-        let pattern = regex_lite::Regex::new(NODE_PATTERN).unwrap();
+    fn schema_pattern_and_parser_accept_the_same_node_names() {
+        let pattern = regex_lite::Regex::new(NODE_NAME_PATTERN).unwrap();
         let names =
             (0..200).map(|n| format!("n{n}")).chain(["n01", "N1", "n", "nn1", "n1 "].map(str::to_owned));
         for name in names {

@@ -1,8 +1,10 @@
-//! The system in a scenario file: `"noraft"`, or `{"whitewater": {"entries_per_append": 8, "bug": "..."}}`.
+//! The system under test in a scenario file: `"noraft"`, or
+//! `{"whitewater": {"entries_per_append": 8, "bug": "..."}}`.
 //!
 //! Per-node settings are nested under the node's name:
-//! `{"whitewater": {"n3": {"entries_per_append": 1}}}`. They are stored under the same name as in a
-//! plan, such as `n3.entries_per_append`, which is also the suffix of their path.
+//! `{"whitewater": {"n3": {"entries_per_append": 1}}}`. This module stores such a setting under a
+//! name with a node prefix, such as `n3.entries_per_append`, as a run's plan does. The setting's JSON
+//! path in the file ends with the same text.
 //!
 //! System, option and bug names are not validated here. Each system rejects the options and bugs
 //! that it does not support.
@@ -11,8 +13,8 @@ use crate::file::option_value::OptionValue;
 use crate::file::random_value::{MaybeRandom, Sampler};
 use crate::model::per_node::{join_bugs, split_bugs, split_node_prefix, with_node_prefix};
 use crate::model::plan::SystemConfig;
-use crate::syntax::lexer::{looks_like_node, parse_node_name};
-use crate::syntax::path::Path;
+use crate::syntax::lexer::{looks_like_node_name, parse_node_name};
+use crate::syntax::path::JsonPath;
 use serde::Deserialize;
 use serde::de::{self, Deserializer, MapAccess, Visitor};
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,81 +25,87 @@ const DEFAULT_SYSTEM: &str = "whitewater";
 
 /// The system under test, and its options.
 #[derive(Clone, Debug)]
-pub(crate) struct System {
+pub(crate) struct SystemSpec {
     name: String,
-    settings: Settings,
+    settings: SystemSettings,
 }
 
 #[derive(Clone, Debug, Default)]
-struct Settings {
+struct SystemSettings {
     options: BTreeMap<String, MaybeRandom<u64>>,
-    bug: Option<String>,
+    planted_bugs: Option<String>,
 }
 
-impl Settings {
-    /// Adds the overrides for one node, prefixed with its name.
-    fn add_overrides(&mut self, node: NodeId, overrides: Self) {
+impl SystemSettings {
+    /// Adds one node's options and bugs, prefixing each name with the node, as in `n3.pre_vote`.
+    fn add_node_overrides(&mut self, node: NodeId, overrides: Self) {
         self.options.extend(
             overrides.options.into_iter().map(|(name, value)| (with_node_prefix(node, &name), value)),
         );
         overrides
-            .bug
+            .planted_bugs
             .iter()
             .flat_map(|bugs| split_bugs(bugs))
             .for_each(|bug| self.add_bug(&with_node_prefix(node, bug)));
     }
 
     fn add_bug(&mut self, bug: &str) {
-        self.bug = join_bugs(self.bug.as_deref().into_iter().chain([bug]));
+        self.planted_bugs = join_bugs(self.planted_bugs.as_deref().into_iter().chain([bug]));
     }
 }
 
-/// Calls `callback` with the path to an option. `name` is its name in a plan.
-pub(crate) fn with_option_path<T>(system: &Path<'_>, name: &str, callback: impl FnOnce(&Path<'_>) -> T) -> T {
-    match split_node_prefix(name) {
-        Some((node, name)) => callback(&system.field(&node.to_string()).field(name)),
-        None => callback(&system.field(name)),
+/// Calls `callback` with the JSON path of a system option in the scenario file. `option_name` may have a
+/// node prefix, as in `n3.pre_vote`.
+pub(crate) fn with_option_path<T>(
+    system_path: &JsonPath<'_>,
+    option_name: &str,
+    callback: impl FnOnce(&JsonPath<'_>) -> T,
+) -> T {
+    match split_node_prefix(option_name) {
+        Some((node, name)) => callback(&system_path.field(&node.to_string()).field(name)),
+        None => callback(&system_path.field(option_name)),
     }
 }
 
-impl Default for System {
+impl Default for SystemSpec {
     fn default() -> Self {
-        Self { name: DEFAULT_SYSTEM.to_owned(), settings: Settings::default() }
+        Self { name: DEFAULT_SYSTEM.to_owned(), settings: SystemSettings::default() }
     }
 }
 
-impl System {
+impl SystemSpec {
     /// The name of the system.
     pub(crate) fn name(&self) -> &str {
         &self.name
     }
 
-    /// The bugs that are planted in the system.
+    /// The names of the bugs to plant (deliberately enable) in the system under test.
     pub(crate) fn bugs(&self) -> impl Iterator<Item = &str> {
-        self.settings.bug.iter().flat_map(|bugs| split_bugs(bugs))
+        self.settings.planted_bugs.iter().flat_map(|bugs| split_bugs(bugs))
     }
 
-    /// The system's options, named as in a plan. Their values may be random.
+    /// Iterates over the system's options and their possibly random values. The name of a per-node
+    /// option has a node prefix, as in `n3.pre_vote`.
     pub(crate) fn options(&self) -> impl Iterator<Item = (&str, &MaybeRandom<u64>)> {
         self.settings.options.iter().map(|(name, value)| (name.as_str(), value))
     }
 
     /// The nodes that have per-node options or bugs.
-    pub(crate) fn overridden_nodes(&self) -> BTreeSet<NodeId> {
+    pub(crate) fn nodes_with_overrides(&self) -> BTreeSet<NodeId> {
         let names = self.settings.options.keys().map(String::as_str).chain(self.bugs());
         names.filter_map(|name| Some(split_node_prefix(name)?.0)).collect()
     }
 
     /// Builds the system's configuration for one run, sampling its random options.
-    pub(crate) fn resolve(&self, sampler: &mut Sampler, path: &Path<'_>) -> SystemConfig {
+    pub(crate) fn resolve(&self, sampler: &mut Sampler, path: &JsonPath<'_>) -> SystemConfig {
         let path = path.field(&self.name);
-        let sample = |(name, value)| (str::to_owned(name), sampler.sample(&path.field(name), value));
-        let options = self.options().map(sample).collect();
-        SystemConfig { name: self.name.clone(), options, bug: self.settings.bug.clone() }
+        let sample_option = |(name, value)| (str::to_owned(name), sampler.sample(&path.field(name), value));
+        let options = self.options().map(sample_option).collect();
+        SystemConfig { name: self.name.clone(), options, bug: self.settings.planted_bugs.clone() }
     }
 }
 
-impl<'de> Deserialize<'de> for System {
+impl<'de> Deserialize<'de> for SystemSpec {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         deserializer.deserialize_any(SystemVisitor)
     }
@@ -106,54 +114,55 @@ impl<'de> Deserialize<'de> for System {
 struct SystemVisitor;
 
 impl<'de> Visitor<'de> for SystemVisitor {
-    type Value = System;
+    type Value = SystemSpec;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("the name of a system, or an object with that name and its options")
     }
 
-    fn visit_str<E: de::Error>(self, name: &str) -> Result<System, E> {
-        Ok(System { name: name.to_owned(), settings: Settings::default() })
+    fn visit_str<E: de::Error>(self, name: &str) -> Result<SystemSpec, E> {
+        Ok(SystemSpec { name: name.to_owned(), settings: SystemSettings::default() })
     }
 
-    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<System, A::Error> {
-        let first = map.next_entry::<String, Settings>()?;
-        let (name, settings) = first.ok_or_else(|| de::Error::custom("expected the name of one system"))?;
-        if let Some(second) = map.next_key::<String>()? {
+    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<SystemSpec, A::Error> {
+        let first_field = map.next_entry::<String, SystemSettings>()?;
+        let (name, settings) =
+            first_field.ok_or_else(|| de::Error::custom("expected the name of one system"))?;
+        if let Some(second_name) = map.next_key::<String>()? {
             return Err(de::Error::custom(format_args!(
-                "unexpected second system `{second}`; a scenario tests only one"
+                "unexpected second system `{second_name}`; a scenario tests only one"
             )));
         }
-        Ok(System { name, settings })
+        Ok(SystemSpec { name, settings })
     }
 }
 
-impl<'de> Deserialize<'de> for Settings {
+impl<'de> Deserialize<'de> for SystemSettings {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_map(SettingsVisitor)
+        deserializer.deserialize_map(SystemSettingsVisitor)
     }
 }
 
-struct SettingsVisitor;
+struct SystemSettingsVisitor;
 
-impl<'de> Visitor<'de> for SettingsVisitor {
-    type Value = Settings;
+impl<'de> Visitor<'de> for SystemSettingsVisitor {
+    type Value = SystemSettings;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("an object with the system's options")
     }
 
-    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Settings, A::Error> {
-        let mut settings = Settings::default();
+    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<SystemSettings, A::Error> {
+        let mut settings = SystemSettings::default();
         while let Some(key) = map.next_key::<String>()? {
             if key == "bug" {
                 settings.add_bug(&map.next_value::<String>()?);
-            } else if looks_like_node(&key) {
+            } else if looks_like_node_name(&key) {
                 let Some(node) = parse_node_name(&key) else {
                     let message = format!("unknown node `{key}`, expected a name from n1 to n63");
                     return Err(de::Error::custom(message));
                 };
-                settings.add_overrides(node, map.next_value()?);
+                settings.add_node_overrides(node, map.next_value()?);
             } else {
                 settings.options.insert(key, map.next_value::<OptionValue>()?.0);
             }

@@ -1,13 +1,13 @@
 //! Nodes and targets in a scenario file: `"leader"`, `"n3"`, `["n1", "n2"]`.
 
 use crate::model::plan::Target;
-use crate::syntax::lexer::{looks_like_node, parse_node_name};
+use crate::syntax::lexer::{looks_like_node_name, parse_node_name};
 use serde::Deserialize;
 use serde::de::{self, Deserializer, SeqAccess, Visitor};
 use std::fmt;
 
-/// Maps each role name to its target.
-pub(crate) const ROLES: [(&str, Target); 11] = [
+/// Maps each role name in a scenario file, such as `"leader"`, to the action target it selects.
+pub(crate) const TARGET_ROLES: [(&str, Target); 11] = [
     ("leader", Target::Leader),
     ("follower", Target::Follower),
     ("candidate", Target::Candidate),
@@ -21,8 +21,8 @@ pub(crate) const ROLES: [(&str, Target); 11] = [
     ("learner", Target::Learner),
 ];
 
-/// The candidates for a suggestion when a target is not recognised.
-const EXPECTED_TARGETS: [&str; 12] = [
+/// The names that a "did you mean" hint may suggest for an unknown action target.
+const TARGET_SUGGESTIONS: [&str; 12] = [
     "leader",
     "follower",
     "candidate",
@@ -43,23 +43,23 @@ pub(crate) struct TargetSpec(pub(crate) Target);
 
 /// A non-empty set of nodes, as a bitmask.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Nodes(pub(crate) u64);
+pub(crate) struct NodeSet(pub(crate) u64);
 
-/// The groups of a partition.
+/// The groups of nodes into which a network partition splits the cluster.
 #[derive(Clone, Debug)]
-pub(crate) enum Groups {
+pub(crate) enum PartitionGroups {
     /// A random split into two halves.
-    Halves,
+    RandomHalves,
     /// Explicit groups. Unlisted nodes form one more group.
-    Named(Vec<Nodes>),
+    Explicit(Vec<NodeSet>),
 }
 
-/// The keyword for [`Groups::Halves`].
-pub(crate) const HALVES: &str = "halves";
+/// The keyword for [`PartitionGroups::RandomHalves`].
+pub(crate) const HALVES_KEYWORD: &str = "halves";
 
 /// The 1-based number of the highest node in a bitmask.
-pub(crate) fn highest_node(nodes: u64) -> u64 {
-    u64::from(u64::BITS - nodes.leading_zeros())
+pub(crate) fn highest_node_number(node_mask: u64) -> u64 {
+    u64::from(u64::BITS - node_mask.leading_zeros())
 }
 
 impl<'de> Deserialize<'de> for TargetSpec {
@@ -68,37 +68,39 @@ impl<'de> Deserialize<'de> for TargetSpec {
     }
 }
 
-impl<'de> Deserialize<'de> for Nodes {
+impl<'de> Deserialize<'de> for NodeSet {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_any(NodesVisitor)
+        deserializer.deserialize_any(NodeSetVisitor)
     }
 }
 
-impl<'de> Deserialize<'de> for Groups {
+impl<'de> Deserialize<'de> for PartitionGroups {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_any(GroupsVisitor)
+        deserializer.deserialize_any(PartitionGroupsVisitor)
     }
 }
 
-struct GroupsVisitor;
+struct PartitionGroupsVisitor;
 
-impl<'de> Visitor<'de> for GroupsVisitor {
-    type Value = Groups;
+impl<'de> Visitor<'de> for PartitionGroupsVisitor {
+    type Value = PartitionGroups;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("a list of groups, or \"halves\" for a random split")
     }
 
-    fn visit_str<E: de::Error>(self, text: &str) -> Result<Groups, E> {
-        (text == HALVES).then_some(Groups::Halves).ok_or_else(|| E::unknown_variant(text, &[HALVES]))
+    fn visit_str<E: de::Error>(self, text: &str) -> Result<PartitionGroups, E> {
+        (text == HALVES_KEYWORD)
+            .then_some(PartitionGroups::RandomHalves)
+            .ok_or_else(|| E::unknown_variant(text, &[HALVES_KEYWORD]))
     }
 
-    fn visit_seq<A: SeqAccess<'de>>(self, mut seq: A) -> Result<Groups, A::Error> {
+    fn visit_seq<A: SeqAccess<'de>>(self, mut seq: A) -> Result<PartitionGroups, A::Error> {
         let mut groups = Vec::new();
         while let Some(group) = seq.next_element()? {
             groups.push(group);
         }
-        Ok(Groups::Named(groups))
+        Ok(PartitionGroups::Explicit(groups))
     }
 }
 
@@ -112,46 +114,50 @@ impl<'de> Visitor<'de> for TargetVisitor {
     }
 
     fn visit_str<E: de::Error>(self, text: &str) -> Result<TargetSpec, E> {
-        if looks_like_node(text) {
-            return NodesVisitor.visit_str(text).map(|nodes: Nodes| TargetSpec(Target::Nodes(nodes.0)));
+        if looks_like_node_name(text) {
+            return NodeSetVisitor.visit_str(text).map(|nodes: NodeSet| TargetSpec(Target::Nodes(nodes.0)));
         }
-        let role = ROLES.iter().find(|(name, _)| *name == text);
-        role.map(|(_, target)| TargetSpec(*target)).ok_or_else(|| E::unknown_variant(text, &EXPECTED_TARGETS))
+        let role = TARGET_ROLES.iter().find(|(name, _)| *name == text);
+        role.map(|(_, target)| TargetSpec(*target))
+            .ok_or_else(|| E::unknown_variant(text, &TARGET_SUGGESTIONS))
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, seq: A) -> Result<TargetSpec, A::Error> {
-        NodesVisitor.visit_seq(seq).map(|nodes| TargetSpec(Target::Nodes(nodes.0)))
+        NodeSetVisitor.visit_seq(seq).map(|nodes| TargetSpec(Target::Nodes(nodes.0)))
     }
 }
 
-struct NodesVisitor;
+struct NodeSetVisitor;
 
-impl<'de> Visitor<'de> for NodesVisitor {
-    type Value = Nodes;
+impl<'de> Visitor<'de> for NodeSetVisitor {
+    type Value = NodeSet;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("a node such as \"n3\", or a list of nodes")
     }
 
-    fn visit_str<E: de::Error>(self, text: &str) -> Result<Nodes, E> {
+    fn visit_str<E: de::Error>(self, text: &str) -> Result<NodeSet, E> {
         let node = parse_node_name(text);
-        node.map(|node| Nodes(node.bit())).ok_or_else(|| {
+        node.map(|node| NodeSet(node.bit())).ok_or_else(|| {
             E::custom(format_args!("expected the name of a node from \"n1\" to \"n63\", found \"{text}\""))
         })
     }
 
-    fn visit_seq<A: SeqAccess<'de>>(self, mut seq: A) -> Result<Nodes, A::Error> {
-        let mut nodes = 0;
-        while let Some(NodeBit(bit)) = seq.next_element()? {
-            if nodes & bit != 0 {
-                return Err(de::Error::custom(format_args!("n{} is listed twice", highest_node(bit))));
+    fn visit_seq<A: SeqAccess<'de>>(self, mut seq: A) -> Result<NodeSet, A::Error> {
+        let mut node_mask = 0;
+        while let Some(NodeBit(node_bit)) = seq.next_element()? {
+            if node_mask & node_bit != 0 {
+                return Err(de::Error::custom(format_args!(
+                    "n{} is listed twice",
+                    highest_node_number(node_bit)
+                )));
             }
-            nodes |= bit;
+            node_mask |= node_bit;
         }
-        if nodes == 0 {
+        if node_mask == 0 {
             return Err(de::Error::custom("expected at least one node"));
         }
-        Ok(Nodes(nodes))
+        Ok(NodeSet(node_mask))
     }
 }
 
@@ -160,6 +166,6 @@ struct NodeBit(u64);
 
 impl<'de> Deserialize<'de> for NodeBit {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_str(NodesVisitor).map(|nodes| Self(nodes.0))
+        deserializer.deserialize_str(NodeSetVisitor).map(|nodes| Self(nodes.0))
     }
 }

@@ -7,108 +7,119 @@ use crate::file::exemptions::write_exemptions;
 use crate::model::per_node::{join_bugs, split_node_prefix, with_node_prefix};
 use crate::model::plan::{Plan, SystemConfig};
 use crate::syntax::json::Json;
-use crate::syntax::path::Path;
-use crate::syntax::spans::{Contents, JsonNode};
+use crate::syntax::path::JsonPath;
+use crate::syntax::spans::{JsonContents, JsonNode};
 use std::collections::BTreeMap;
 use whitewater_check::exemptions::Exemptions;
 use whitewater_check::types::NodeId;
 
-/// Returns a scenario file that yields exactly `plan` on `system` and runs only with the plan's
-/// seed. `text` is the file that the plan was built from.
-pub(crate) fn resolved_text(
+/// Returns the text of a scenario file that describes exactly the run in `plan`: random values are
+/// replaced by their samples, the seed is fixed, and the system under test is `system`. `text` is the
+/// scenario file that the plan was built from.
+pub(crate) fn text_with_sampled_values(
     text: &str,
     plan: &Plan,
     system: &SystemConfig,
     failure: Option<&RecordedFailure>,
     exemptions: &Exemptions,
 ) -> String {
-    let tree = JsonNode::parse(text).expect("what was read as a scenario is not nested too deep");
-    let values = plan.drawn.iter().map(|(path, value)| (path.as_str(), value.as_str())).collect();
-    let mut json = Substitution { text, values }.to_json(&tree, &Path::Root);
-    expand_swarm(&mut json, plan);
-    json.set("seed", Json::Leaf(plan.seed.to_string()), "run_for");
-    json.set("seeds", Json::string("fixed"), "run_for");
+    let span_tree = JsonNode::parse(text).expect("what was read as a scenario is not nested too deep");
+    let sampled_values = plan.drawn.iter().map(|(path, value)| (path.as_str(), value.as_str())).collect();
+    let mut json = SampleSubstituter { text, sampled_values }.to_json(&span_tree, &JsonPath::Root);
+    write_swarm_weights(&mut json, plan);
+    json.set_field("seed", Json::Scalar(plan.seed.to_string()), "run_for");
+    json.set_field("seeds", Json::string("fixed"), "run_for");
     if *system != plan.system {
-        json.set("system", system_to_json(system), "run_for");
+        json.set_field("system", system_to_json(system), "run_for");
     }
     write_exemptions(&mut json, exemptions);
-    json.remove("found");
-    failure.iter().for_each(|failure| json.push("found", failure.to_json()));
+    json.remove_field("found");
+    failure.iter().for_each(|failure| json.push_field("found", failure.to_json()));
     json.to_file_text()
 }
 
 /// Parses `text` as JSON, keeping each scalar verbatim.
 pub(crate) fn parse_verbatim(text: &str) -> Json {
-    let tree = JsonNode::parse(text).expect("a value of a file is not nested too deep");
-    Substitution { text, values: BTreeMap::new() }.to_json(&tree, &Path::Root)
+    let span_tree = JsonNode::parse(text).expect("a value of a file is not nested too deep");
+    SampleSubstituter { text, sampled_values: BTreeMap::new() }.to_json(&span_tree, &JsonPath::Root)
 }
 
 /// Serializes the system under test in scenario file syntax.
 pub(crate) fn system_to_json(system: &SystemConfig) -> Json {
-    let option_json = |(name, value): (&String, &u64)| (name.clone(), Json::Leaf(value.to_string()));
+    let option_to_json = |(name, value): (&String, &u64)| (name.clone(), Json::Scalar(value.to_string()));
     let mut bugs: BTreeMap<String, Vec<&str>> = BTreeMap::new();
     for bug in system.bugs() {
-        let (key, bug) = match split_node_prefix(bug) {
+        let (field_name, bug) = match split_node_prefix(bug) {
             None => ("bug".to_owned(), bug),
             Some((node, bug)) => (with_node_prefix(node, "bug"), bug),
         };
-        bugs.entry(key).or_default().push(bug);
+        bugs.entry(field_name).or_default().push(bug);
     }
-    let bugs = bugs.into_iter().filter_map(|(key, bugs)| Some((key, Json::string(&join_bugs(bugs)?))));
-    let mut cluster = Vec::new();
-    let mut per_node: BTreeMap<NodeId, Vec<(String, Json)>> = BTreeMap::new();
-    for (name, value) in system.options.iter().map(option_json).chain(bugs) {
+    let bugs =
+        bugs.into_iter().filter_map(|(field_name, bugs)| Some((field_name, Json::string(&join_bugs(bugs)?))));
+    let mut cluster_fields = Vec::new();
+    let mut per_node_fields: BTreeMap<NodeId, Vec<(String, Json)>> = BTreeMap::new();
+    for (name, value) in system.options.iter().map(option_to_json).chain(bugs) {
         match split_node_prefix(&name) {
-            None => cluster.push((name, value)),
-            Some((node, name)) => per_node.entry(node).or_default().push((name.to_owned(), value)),
+            None => cluster_fields.push((name, value)),
+            Some((node, name)) => per_node_fields.entry(node).or_default().push((name.to_owned(), value)),
         }
     }
-    cluster.extend(per_node.into_iter().map(|(node, fields)| (node.to_string(), Json::Object(fields))));
-    Json::Object(vec![(system.name.clone(), Json::Object(cluster))])
+    cluster_fields
+        .extend(per_node_fields.into_iter().map(|(node, fields)| (node.to_string(), Json::Object(fields))));
+    Json::Object(vec![(system.name.clone(), Json::Object(cluster_fields))])
 }
 
 /// A file's text and the samples that replace its random values.
-struct Substitution<'a> {
+struct SampleSubstituter<'a> {
     text: &'a str,
-    /// The sampled values by path.
-    values: BTreeMap<&'a str, &'a str>,
+    /// The text of each sampled value, keyed by the value's JSON path in the scenario file.
+    sampled_values: BTreeMap<&'a str, &'a str>,
 }
 
-impl Substitution<'_> {
-    fn to_json(&self, node: &JsonNode, path: &Path<'_>) -> Json {
-        match &node.contents {
-            Contents::Leaf => Json::Leaf(self.text[node.range.clone()].to_owned()),
-            Contents::List(nodes) => Json::List(
-                nodes.iter().enumerate().map(|(index, item)| self.to_json(item, &path.item(index))).collect(),
+impl SampleSubstituter<'_> {
+    fn to_json(&self, json_node: &JsonNode, path: &JsonPath<'_>) -> Json {
+        match &json_node.contents {
+            JsonContents::Scalar => Json::Scalar(self.text[json_node.range.clone()].to_owned()),
+            JsonContents::List(elements) => Json::List(
+                elements
+                    .iter()
+                    .enumerate()
+                    .map(|(index, item)| self.to_json(item, &path.item(index)))
+                    .collect(),
             ),
-            Contents::Object(members) => match self.values.get(path.to_string().as_str()) {
-                Some(sampled) => sampled_to_json(sampled),
-                None => {
-                    let fields = members.iter().map(|member| {
-                        (member.name.clone(), self.to_json(&member.value, &path.field(&member.name)))
-                    });
-                    Json::Object(fields.collect())
+            JsonContents::Object(fields_in_file) => {
+                match self.sampled_values.get(path.to_string().as_str()) {
+                    Some(sampled_text) => sampled_value_to_json(sampled_text),
+                    None => {
+                        let fields = fields_in_file.iter().map(|field| {
+                            (field.name.clone(), self.to_json(&field.value, &path.field(&field.name)))
+                        });
+                        Json::Object(fields.collect())
+                    }
                 }
-            },
+            }
         }
     }
 }
 
-/// Serializes a sampled value: a number, or a string for a duration.
-fn sampled_to_json(sampled: &str) -> Json {
-    match serde_json::from_str::<serde_json::Number>(sampled) {
-        Ok(_) => Json::Leaf(sampled.to_owned()),
-        Err(_) => Json::string(sampled),
+/// Serializes the text of a sampled value: as a JSON number if it is numeric, and otherwise (for a
+/// duration) as a JSON string.
+fn sampled_value_to_json(sampled_text: &str) -> Json {
+    match serde_json::from_str::<serde_json::Number>(sampled_text) {
+        Ok(_) => Json::Scalar(sampled_text.to_owned()),
+        Err(_) => Json::string(sampled_text),
     }
 }
 
-/// Replaces `swarm` with its outcome in this run: disabled faults get weight 0.
-fn expand_swarm(json: &mut Json, plan: &Plan) {
-    for (stream, chaos) in json.elements_mut("chaos").iter_mut().zip(&plan.chaos) {
-        stream.remove("swarm");
-        for (choice, planned) in stream.elements_mut("pick").iter_mut().zip(&chaos.pick) {
-            if planned.weight == 0 {
-                choice.set("weight", Json::Leaf("0".to_owned()), "do");
+/// Removes the `swarm` flag from each `"chaos"` entry, and instead sets weight 0 on the faults that
+/// swarm testing disabled in this run.
+fn write_swarm_weights(json: &mut Json, plan: &Plan) {
+    for (chaos_json, chaos) in json.elements_mut("chaos").iter_mut().zip(&plan.chaos) {
+        chaos_json.remove_field("swarm");
+        for (choice_json, planned_choice) in chaos_json.elements_mut("pick").iter_mut().zip(&chaos.pick) {
+            if planned_choice.weight == 0 {
+                choice_json.set_field("weight", Json::Scalar("0".to_owned()), "do");
             }
         }
     }

@@ -1,32 +1,34 @@
-//! Reads and edits the annotations of a plan: triggers, IDs and expectations in their general form.
+//! Reads and edits a plan's annotations: the trigger conditions, IDs and expectations that are
+//! attached to actions because the plan's own fields cannot represent them.
 
 use crate::model::plan::{Action, Chaos, ChaosTrigger, Expect, FaultChoice, Plan, Quantifier, TimelineEntry};
-use crate::predicate::{Aspects, Condition};
+use crate::predicate::{Condition, StateDependencies};
 
-/// An entry of a plan's timeline, with its annotations decoded.
+/// A timeline entry of a plan, decoded into either an action or an expectation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DecodedEntry<'a> {
-    /// An action.
+    /// A scripted action, such as a fault or a client request.
     Action(DecodedAction<'a>),
     /// An expectation that [`Expect`] cannot represent.
     Expectation(Quantifier, &'a Condition),
 }
 
-/// An action of a plan's timeline, with its annotations decoded.
+/// A scripted action from a plan's timeline, separated from its annotations (ID and trigger
+/// condition).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DecodedAction<'a> {
-    /// The index in [`Plan::timeline`].
+    /// The position of the action's entry in [`Plan::timeline`].
     pub index: usize,
     /// The action, without annotations.
     pub action: &'a Action,
-    /// The name by which conditions refer to the action.
+    /// The ID by which conditions refer to the action, as in `completed(ID)`.
     pub id: Option<&'a str>,
-    /// The stored entry, for its time, duration and note.
+    /// The original timeline entry, which has the action's trigger, duration and trace comment.
     pub entry: &'a TimelineEntry,
 }
 
 impl DecodedAction<'_> {
-    /// The condition that the action waits for; `None` if it is due at a fixed time.
+    /// The condition that triggers the action, or `None` if the action runs at a fixed time.
     #[must_use]
     pub fn trigger(&self) -> Option<Condition> {
         self.entry.trigger()
@@ -35,42 +37,48 @@ impl DecodedAction<'_> {
 
 /// Decodes every entry of the timeline, in order.
 pub fn timeline_entries(plan: &Plan) -> impl Iterator<Item = DecodedEntry<'_>> {
-    plan.timeline.iter().enumerate().map(|(index, entry)| match entry.expectation() {
+    plan.timeline.iter().enumerate().map(|(index, timeline_entry)| match timeline_entry.expectation() {
         Some((quantifier, condition)) => DecodedEntry::Expectation(*quantifier, condition),
         None => DecodedEntry::Action(DecodedAction {
             index,
-            action: entry.act.unannotated(),
-            id: entry.id(),
-            entry,
+            action: timeline_entry.act.unannotated(),
+            id: timeline_entry.id(),
+            entry: timeline_entry,
         }),
     })
 }
 
 /// Decodes the actions of the timeline, in the order in which traces number them.
 pub fn timeline_actions(plan: &Plan) -> impl Iterator<Item = DecodedAction<'_>> {
-    timeline_entries(plan).filter_map(|entry| match entry {
+    timeline_entries(plan).filter_map(|timeline_entry| match timeline_entry {
         DecodedEntry::Action(action) => Some(action),
         DecodedEntry::Expectation(..) => None,
     })
 }
 
-/// Every choice of `chaos`, including those of weight 0, with its action without annotations.
+/// Iterates over the plan's random fault choices, including disabled ones (weight 0). Each choice is
+/// paired with its action, stripped of annotations.
 pub fn chaos_actions(plan: &Plan) -> impl Iterator<Item = (&FaultChoice, &Action)> {
-    plan.chaos.iter().flat_map(|chaos| &chaos.pick).map(|pick| (pick, pick.act.unannotated()))
+    plan.chaos
+        .iter()
+        .flat_map(|chaos| &chaos.pick)
+        .map(|fault_choice| (fault_choice, fault_choice.act.unannotated()))
 }
 
 impl Plan {
-    /// The entries of the timeline that are actions. Traces number them in this order.
+    /// Iterates over the timeline entries that run an action, skipping those that only store an
+    /// expectation. Traces number the actions in this order.
     pub fn actions(&self) -> impl Iterator<Item = &TimelineEntry> {
-        self.timeline.iter().filter(|entry| entry.expectation().is_none())
+        self.timeline.iter().filter(|timeline_entry| timeline_entry.expectation().is_none())
     }
 
-    /// The expectations that [`Expect`] cannot represent. They follow `expect` in a verdict.
+    /// Iterates over the expectations that [`Expect`] cannot represent. A run's verdict lists their
+    /// results after the results of [`Plan::expect`].
     pub fn expected_conditions(&self) -> impl Iterator<Item = &(Quantifier, Condition)> {
         self.timeline.iter().filter_map(TimelineEntry::expectation)
     }
 
-    /// Returns true if the plan has an expectation of any form.
+    /// Returns true if the plan has any expectation, either in [`Plan::expect`] or stored in the timeline.
     #[must_use]
     pub fn has_expectations(&self) -> bool {
         !self.expect.is_empty() || self.expected_conditions().next().is_some()
@@ -80,67 +88,78 @@ impl Plan {
     #[must_use]
     pub fn without_expectations(mut self) -> Self {
         self.expect.clear();
-        self.timeline.retain(|entry| entry.expectation().is_none());
+        self.timeline.retain(|timeline_entry| timeline_entry.expectation().is_none());
         self
     }
 
-    /// Removes the expectations that are evaluated over all seeds together.
+    /// Removes the `sometimes` and `measured` expectations of a multi-seed plan, which are evaluated over
+    /// all runs together. A plan with a fixed seed is unchanged.
     #[must_use]
-    pub fn without_pooled_expectations(mut self) -> Self {
+    pub fn without_cross_seed_expectations(mut self) -> Self {
         if self.free {
             self.expect
                 .retain(|expectation| !matches!(expectation, Expect::Sometimes(_) | Expect::Measured { .. }));
-            self.timeline.retain(|entry| !matches!(entry.expectation(), Some((Quantifier::Sometimes, _))));
+            self.timeline.retain(|timeline_entry| {
+                !matches!(timeline_entry.expectation(), Some((Quantifier::Sometimes, _)))
+            });
         }
         self
     }
 
-    /// Strips all annotations, for code that has already read them or does not run the plan.
+    /// Removes all annotations (IDs, extended trigger conditions and expectations in the timeline). This
+    /// changes how the plan runs, so use it only after reading the annotations, or if the plan is not run.
     #[must_use]
     pub fn without_annotations(mut self) -> Self {
-        self.timeline.retain(|entry| entry.expectation().is_none());
+        self.timeline.retain(|timeline_entry| timeline_entry.expectation().is_none());
         self.actions_mut()
-            .filter(|action| action.annotated().is_some())
+            .filter(|action| action.as_annotated().is_some())
             .for_each(|action| *action = action.unannotated().clone());
         self
     }
 
-    /// Returns true if any action waits for a marker.
+    /// Returns true if any action's trigger depends on a coverage marker (an event counted during a run).
     #[must_use]
-    pub fn waits_for_marker(&self) -> bool {
-        let timeline = self.timeline.iter().filter_map(TimelineEntry::trigger);
-        let mut triggers = timeline.chain(self.chaos.iter().filter_map(Chaos::trigger));
-        triggers.any(|when| when.dependencies().intersects(Aspects::MARKERS))
+    pub fn waits_for_coverage_marker(&self) -> bool {
+        let timeline_triggers = self.timeline.iter().filter_map(TimelineEntry::trigger);
+        let mut triggers = timeline_triggers.chain(self.chaos.iter().filter_map(Chaos::trigger));
+        triggers.any(|condition| condition.dependencies().intersects(StateDependencies::COVERAGE_MARKERS))
     }
 
-    /// Returns an equivalent plan without references to removed timeline entries, which are invalid in
-    /// a file.
+    /// Returns an equivalent plan in which every reference to the ID of a removed timeline entry is
+    /// replaced by a false predicate. A scenario file with such a reference would fail validation.
     pub(crate) fn without_unknown_ids(&self) -> Self {
-        let ids: Vec<&str> = self.timeline.iter().filter_map(TimelineEntry::id).collect();
+        let known_ids: Vec<&str> = self.timeline.iter().filter_map(TimelineEntry::id).collect();
         let mut plan = self.clone();
         for action in plan.actions_mut() {
-            if let Some(annotated) = action.annotated_mut() {
-                annotated.when.iter_mut().for_each(|when| when.restrict_to(&ids));
-                annotated.expect.iter_mut().for_each(|(_, expected)| expected.restrict_to(&ids));
+            if let Some(annotated_action) = action.as_annotated_mut() {
+                annotated_action
+                    .trigger_condition
+                    .iter_mut()
+                    .for_each(|condition| condition.replace_unknown_ids(&known_ids));
+                annotated_action
+                    .expectation
+                    .iter_mut()
+                    .for_each(|(_, condition)| condition.replace_unknown_ids(&known_ids));
             }
         }
         plan
     }
 
     fn actions_mut(&mut self) -> impl Iterator<Item = &mut Action> {
-        let choices = self.chaos.iter_mut().flat_map(|chaos| &mut chaos.pick).map(|choice| &mut choice.act);
-        self.timeline.iter_mut().map(|entry| &mut entry.act).chain(choices)
+        let random_actions =
+            self.chaos.iter_mut().flat_map(|chaos| &mut chaos.pick).map(|fault_choice| &mut fault_choice.act);
+        self.timeline.iter_mut().map(|timeline_entry| &mut timeline_entry.act).chain(random_actions)
     }
 }
 
 impl TimelineEntry {
-    /// The name by which conditions refer to this entry.
+    /// The ID by which conditions refer to this timeline entry, as in `completed(ID)`.
     #[must_use]
     pub fn id(&self) -> Option<&str> {
-        self.act.annotated()?.id.as_deref()
+        self.act.as_annotated()?.id.as_deref()
     }
 
-    /// The condition that the entry waits for; `None` if it is due at a fixed time.
+    /// The condition that triggers the timeline entry, or `None` if the entry runs at a fixed time.
     #[must_use]
     pub fn trigger(&self) -> Option<Condition> {
         let (predicate, _) = self.due.condition()?;
@@ -148,22 +167,23 @@ impl TimelineEntry {
     }
 
     fn expectation(&self) -> Option<&(Quantifier, Condition)> {
-        self.act.annotated()?.expect.as_ref()
+        self.act.as_annotated()?.expectation.as_ref()
     }
 }
 
 impl Chaos {
-    /// The condition that the faults wait for; `None` if they are injected at intervals.
+    /// The condition that triggers the random faults, or `None` if the faults are injected at intervals.
     #[must_use]
     pub fn trigger(&self) -> Option<Condition> {
         let ChaosTrigger::When(predicate, _) = &self.pace else { return None };
-        let annotated = self.pick.iter().find_map(|choice| annotated_trigger(&choice.act));
-        annotated.or_else(|| Some(predicate.clone().into()))
+        let annotated_condition =
+            self.pick.iter().find_map(|fault_choice| annotated_trigger(&fault_choice.act));
+        annotated_condition.or_else(|| Some(predicate.clone().into()))
     }
 }
 
 fn annotated_trigger(action: &Action) -> Option<Condition> {
-    action.annotated()?.when.clone()
+    action.as_annotated()?.trigger_condition.clone()
 }
 
 #[cfg(test)]
@@ -183,35 +203,41 @@ mod tests {
     }
 
     #[test]
-    fn timeline_actions_have_their_id_and_trigger() {
+    fn decoded_timeline_actions_keep_their_id_and_trigger_condition() {
         let plan = annotated_plan();
-        let fields = |one: DecodedAction<'_>| {
-            (one.index, one.action.clone(), one.id.map(str::to_owned), one.trigger().map(|it| it.to_string()))
+        let to_fields = |decoded_action: DecodedAction<'_>| {
+            (
+                decoded_action.index,
+                decoded_action.action.clone(),
+                decoded_action.id.map(str::to_owned),
+                decoded_action.trigger().map(|condition| condition.to_string()),
+            )
         };
-        let expected = [
+        let expected_fields = [
             (0, Action::Ring, None, None),
             (1, Action::Request(Target::Nodes(0b100), 1), Some("write".to_owned()), None),
             (2, Action::Heal, None, Some("n1.last > n2.last".to_owned())),
         ];
-        assert_eq!(Vec::from_iter(timeline_actions(&plan).map(fields)), expected);
+        assert_eq!(Vec::from_iter(timeline_actions(&plan).map(to_fields)), expected_fields);
     }
 
     #[test]
-    fn expectation_is_an_entry_but_not_an_action() {
+    fn expectation_stored_in_timeline_is_not_listed_as_an_action() {
         let mut plan = annotated_plan();
         plan.timeline.rotate_right(1);
-        let entries = Vec::from_iter(timeline_entries(&plan));
-        let [DecodedEntry::Expectation(Quantifier::BeforeRecovery, condition), ..] = entries[..] else {
-            panic!("the first entry is not the expectation: {entries:?}");
+        let decoded_entries = Vec::from_iter(timeline_entries(&plan));
+        let [DecodedEntry::Expectation(Quantifier::BeforeRecovery, condition), ..] = decoded_entries[..]
+        else {
+            panic!("the first entry is not the expectation: {decoded_entries:?}");
         };
         assert_eq!(condition.to_string(), "logs equal");
         assert_eq!(Vec::from_iter(timeline_actions(&plan).map(|action| action.index)), [1, 2, 3]);
     }
 
     #[test]
-    fn chaos_actions_have_no_annotations() {
+    fn random_fault_actions_are_listed_without_their_trigger_conditions() {
         let plan = annotated_plan();
-        assert!(chaos_actions(&plan).any(|(pick, action)| pick.act != *action));
+        assert!(chaos_actions(&plan).any(|(fault_choice, action)| fault_choice.act != *action));
         assert_eq!(
             Vec::from_iter(chaos_actions(&plan).map(|(_, action)| action)),
             [&Action::Heal, &Action::Ring]

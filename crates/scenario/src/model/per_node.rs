@@ -1,8 +1,9 @@
-//! Per-node options and bugs, as in a rolling upgrade in which old and new versions run together.
+//! Options and planted bugs that apply to one node only, for example to model a rolling upgrade in
+//! which old and new versions run together.
 //!
-//! In a plan, their names are prefixed with the node: `n3.entries_per_append`.
+//! In a plan, the name of such an option or bug has a node prefix: `n3.entries_per_append`.
 
-use crate::model::plan::{FEATURES, SystemConfig};
+use crate::model::plan::{FEATURE_OPTIONS, SystemConfig};
 use crate::syntax::lexer::parse_node_name;
 use std::borrow::Cow;
 use whitewater_check::types::NodeId;
@@ -10,14 +11,15 @@ use whitewater_check::types::NodeId;
 #[doc(hidden)]
 pub use crate::compat::per_node::*;
 
-/// Splits a per-node option or bug into its node and name. Returns `None` if it is cluster-wide.
+/// Splits a name such as `n3.pre_vote` into the node and the option or bug name. Returns `None` if
+/// the name has no node prefix, and so applies to the whole cluster.
 #[must_use]
 pub fn split_node_prefix(name: &str) -> Option<(NodeId, &str)> {
     let (node, name) = name.split_once('.')?;
     Some((parse_node_name(node)?, name))
 }
 
-/// The name under which a plan stores an option or a bug of one node.
+/// Prefixes an option or bug name with a node, as in `n3.pre_vote`.
 pub(crate) fn with_node_prefix(node: NodeId, name: &str) -> String {
     format!("{node}.{name}")
 }
@@ -30,9 +32,9 @@ pub fn split_bugs(bugs: &str) -> impl Iterator<Item = &str> {
 /// Joins bug names with `+`. Returns `None` if there are none.
 #[must_use]
 pub fn join_bugs<B: AsRef<str>>(bugs: impl IntoIterator<Item = B>) -> Option<String> {
-    let append = |list: String, bug: B| format!("{list}+{}", bug.as_ref());
+    let append_bug = |joined_bugs: String, bug: B| format!("{joined_bugs}+{}", bug.as_ref());
     let mut bugs = bugs.into_iter();
-    bugs.next().map(|first| bugs.fold(first.as_ref().to_owned(), append))
+    bugs.next().map(|first_bug| bugs.fold(first_bug.as_ref().to_owned(), append_bug))
 }
 
 impl SystemConfig {
@@ -56,36 +58,37 @@ impl SystemConfig {
         let mut config = Self { name: self.name.clone(), options: self.options.clone(), bug: None };
         config.options.retain(|name, _| split_node_prefix(name).is_none());
         for (name, value) in &self.options {
-            let node_option = split_node_prefix(name).filter(|(owner, _)| *owner == node);
+            let node_option = split_node_prefix(name).filter(|(setting_node, _)| *setting_node == node);
             node_option.into_iter().for_each(|(_, name)| _ = config.options.insert(name.to_owned(), *value));
         }
         config.bug = join_bugs(self.bugs().filter_map(|bug| match split_node_prefix(bug) {
             None => Some(bug),
-            Some((owner, bug)) => (owner == node).then_some(bug),
+            Some((setting_node, bug)) => (setting_node == node).then_some(bug),
         }));
         Cow::Owned(config)
     }
 
-    /// Returns the settings for running on the system `name` instead. Keeps the bugs and the enabled
-    /// [`FEATURES`], and drops all other options.
+    /// Returns this configuration adapted to another Raft implementation, called `system_name`. Keeps the
+    /// planted bugs and the enabled [`FEATURE_OPTIONS`], and drops all other options.
     #[must_use]
-    pub fn for_system(&self, name: &str) -> Self {
-        let is_feature = |option: &str| FEATURES.contains(&option.rsplit('.').next().unwrap_or(option));
+    pub fn for_system(&self, system_name: &str) -> Self {
+        let is_feature =
+            |option: &str| FEATURE_OPTIONS.contains(&option.rsplit('.').next().unwrap_or(option));
         let options = self.options.iter().filter(|(option, value)| **value > 0 && is_feature(option));
         let options = options.map(|(option, value)| (option.clone(), *value)).collect();
-        Self { name: name.to_owned(), options, bug: self.bug.clone() }
+        Self { name: system_name.to_owned(), options, bug: self.bug.clone() }
     }
 
-    /// Renumbers the per-node options and bugs. `remap` maps an old ID to a new one, or to `None` to drop that
-    /// node's settings.
+    /// Updates the node prefixes of per-node options and bugs after nodes were renumbered. `remap` maps an
+    /// old node ID to the new ID, or to `None` to drop that node's settings.
     #[must_use]
-    pub fn renumbered(&self, remap: impl Fn(NodeId) -> Option<NodeId>) -> Self {
-        let rename = |name: &str| match split_node_prefix(name) {
+    pub fn with_nodes_renumbered(&self, remap: impl Fn(NodeId) -> Option<NodeId>) -> Self {
+        let renumber_name = |name: &str| match split_node_prefix(name) {
             None => Some(name.to_owned()),
             Some((node, name)) => remap(node).map(|node| with_node_prefix(node, name)),
         };
-        let options = self.options.iter().filter_map(|(name, value)| Some((rename(name)?, *value)));
-        let bug = join_bugs(self.bugs().filter_map(rename));
+        let options = self.options.iter().filter_map(|(name, value)| Some((renumber_name(name)?, *value)));
+        let bug = join_bugs(self.bugs().filter_map(renumber_name));
         Self { name: self.name.clone(), options: options.collect(), bug }
     }
 }
@@ -94,47 +97,53 @@ impl SystemConfig {
 mod tests {
     use super::*;
 
-    fn config(options: &[(&str, u64)], bug: Option<&str>) -> SystemConfig {
+    fn system_config(options: &[(&str, u64)], bug: Option<&str>) -> SystemConfig {
         let options = options.iter().map(|(name, value)| ((*name).to_owned(), *value)).collect();
         SystemConfig { name: "x".to_owned(), options, bug: bug.map(str::to_owned) }
     }
 
     #[test]
     fn node_options_override_cluster_options() {
-        let cluster = config(&[("a", 1), ("b", 2), ("n2.a", 3), ("n2.c", 4), ("n11.a", 5)], Some("n2.k"));
-        let node_config = |node| cluster.for_node(NodeId(node)).into_owned();
-        assert_eq!(node_config(0), config(&[("a", 1), ("b", 2)], None));
-        assert_eq!(node_config(1), config(&[("a", 3), ("b", 2), ("c", 4)], Some("k")));
-        assert_eq!(node_config(10), config(&[("a", 5), ("b", 2)], None));
+        let cluster_config =
+            system_config(&[("a", 1), ("b", 2), ("n2.a", 3), ("n2.c", 4), ("n11.a", 5)], Some("n2.k"));
+        let node_config = |node| cluster_config.for_node(NodeId(node)).into_owned();
+        assert_eq!(node_config(0), system_config(&[("a", 1), ("b", 2)], None));
+        assert_eq!(node_config(1), system_config(&[("a", 3), ("b", 2), ("c", 4)], Some("k")));
+        assert_eq!(node_config(10), system_config(&[("a", 5), ("b", 2)], None));
     }
 
     #[test]
-    fn config_without_node_overrides_is_borrowed() {
-        let cluster = config(&[("a", 1), ("n64.a", 2), ("name.a", 3)], Some("k.2"));
-        assert!(matches!(cluster.for_node(NodeId(0)), Cow::Borrowed(borrowed) if *borrowed == cluster));
+    fn cluster_config_is_not_cloned_when_no_node_has_overrides() {
+        let cluster_config = system_config(&[("a", 1), ("n64.a", 2), ("name.a", 3)], Some("k.2"));
+        assert!(
+            matches!(cluster_config.for_node(NodeId(0)), Cow::Borrowed(borrowed_config) if *borrowed_config == cluster_config)
+        );
     }
 
     #[test]
-    fn node_gets_cluster_bugs_and_its_own_bugs() {
-        let cluster = config(&[], Some("k+n2.l + n3.m+n2.o"));
-        let node_bugs = |node| cluster.for_node(NodeId(node)).into_owned().bug;
+    fn node_config_combines_cluster_wide_and_per_node_planted_bugs() {
+        let cluster_config = system_config(&[], Some("k+n2.l + n3.m+n2.o"));
+        let node_bugs = |node| cluster_config.for_node(NodeId(node)).into_owned().bug;
         assert_eq!(
             [0, 1, 2].map(node_bugs),
             [Some("k"), Some("k+l+o"), Some("k+m")].map(|bug| bug.map(str::to_owned))
         );
         assert_eq!(
-            cluster.renumbered(|node| (node.0 == 1).then_some(NodeId(0))).bug.as_deref(),
+            cluster_config.with_nodes_renumbered(|node| (node.0 == 1).then_some(NodeId(0))).bug.as_deref(),
             Some("k+n1.l+n1.o")
         );
     }
 
     #[test]
-    fn renumbering_moves_options_with_their_node() {
-        let cluster = config(&[("a", 1), ("n2.a", 2), ("n3.a", 3)], Some("n3.k"));
-        let without_n2 = |node: NodeId| match node.0 {
+    fn per_node_options_follow_their_node_when_nodes_are_renumbered() {
+        let cluster_config = system_config(&[("a", 1), ("n2.a", 2), ("n3.a", 3)], Some("n3.k"));
+        let remap_without_n2 = |node: NodeId| match node.0 {
             1 => None,
-            other => Some(NodeId(other.min(1))),
+            node_index => Some(NodeId(node_index.min(1))),
         };
-        assert_eq!(cluster.renumbered(without_n2), config(&[("a", 1), ("n2.a", 3)], Some("n2.k")));
+        assert_eq!(
+            cluster_config.with_nodes_renumbered(remap_without_n2),
+            system_config(&[("a", 1), ("n2.a", 3)], Some("n2.k"))
+        );
     }
 }

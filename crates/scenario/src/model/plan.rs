@@ -4,8 +4,9 @@
 //! values, such as latencies, random faults and targets, are still sampled during the run.
 
 pub use crate::model::action::{
-    Action, AdminRequest, Annotated, Direction, Endpoint, Interference, MembershipChange, MessageFilter,
-    MessageSelector, Nth, Quantifier, ScriptedRequest, Straggle, Target, TrafficAction,
+    Action, AdminRequest, AnnotatedAction, Direction, Endpoint, Interference, LateMessagePlan,
+    MembershipChange, MessageFilter, MessageSelector, Nth, Quantifier, ScriptedRequest, Target,
+    TrafficAction,
 };
 
 use crate::measure::Measure;
@@ -34,7 +35,8 @@ pub struct Plan {
     /// The deadline for each stage of recovery. `None` means 20 times the max election timeout, plus
     /// time to clear the backlog.
     pub settle_within: Option<Nanos>,
-    /// Whether to check that the cluster recovers. A shrunk run skips recovery.
+    /// Whether to check that the cluster recovers after the faults end. A shrunk (minimized) failing run
+    /// skips this check.
     pub settles: bool,
     /// The system under test.
     pub system: SystemConfig,
@@ -46,48 +48,55 @@ pub struct Plan {
     pub disk: DiskPlan,
     /// Clock drift and offset.
     pub clock: ClockPlan,
-    /// The initial persisted state. The last entry for a node wins; unlisted nodes start empty.
+    /// The nodes' initial persisted state. If several elements list the same node, the last one applies.
+    /// Unlisted nodes start with an empty disk.
     pub stored: Vec<InitialState>,
     /// The client workload.
     pub clients: Vec<ClientPlan>,
     /// The scripted actions.
     pub timeline: Vec<TimelineEntry>,
-    /// The streams of random faults.
+    /// The sources of random faults, each with its own trigger and weighted choice of faults.
     pub chaos: Vec<Chaos>,
     /// The metrics to record.
     pub measures: Vec<Measure>,
-    /// What must hold in addition to safety.
+    /// The expectations: assertions about the run, checked in addition to Raft's safety properties.
     pub expect: Vec<Expect>,
-    /// Whether the scenario runs with many seeds, so that `sometimes` is evaluated over all of them.
+    /// Whether the scenario may run with any seed. If true, `sometimes` expectations are evaluated over
+    /// all runs together instead of in each run.
     pub free: bool,
-    /// The values sampled for this seed, as (path in the file, value as text).
+    /// The random values sampled for this seed, as (JSON path in the scenario file, value as text).
     pub drawn: Vec<(String, String)>,
 }
 
 impl Plan {
-    /// The initial configuration, if membership changes are enabled.
+    /// The initial cluster configuration, or `None` if membership changes are not enabled.
     #[must_use]
     pub fn initial_members(&self) -> Option<Membership> {
-        let count = self.system.options.get(MEMBERS_OPTION).filter(|count| **count > 0)?;
-        Some(Membership::of_first(u32::try_from(*count).unwrap_or(u32::MAX).min(u32::from(self.nodes))))
+        let member_count =
+            self.system.options.get(MEMBERS_OPTION).filter(|member_count| **member_count > 0)?;
+        Some(Membership::with_first_voters(
+            u32::try_from(*member_count).unwrap_or(u32::MAX).min(u32::from(self.nodes)),
+        ))
     }
 
-    /// Returns true if an action selects a message by its position. Such a plan depends on the exact
-    /// messages that its system sends, and is meaningless on another system.
+    /// Returns true if a timeline action selects a message by position, such as the third AppendEntries.
+    /// Such a plan depends on the exact messages that one Raft implementation sends, and is meaningless
+    /// for any other implementation.
     #[must_use]
     pub fn selects_nth_message(&self) -> bool {
-        let selects_nth =
-            |entry: &TimelineEntry| entry.act.messages().is_some_and(|messages| messages.nth != Nth::Every);
-        self.timeline.iter().any(selects_nth)
+        let selects_by_position = |timeline_entry: &TimelineEntry| {
+            timeline_entry.act.message_selector().is_some_and(|selector| selector.nth != Nth::Every)
+        };
+        self.timeline.iter().any(selects_by_position)
     }
 
-    /// Returns true if the plan expects snapshots. Such a plan depends on the log of its system, and another system may
-    /// take no snapshots.
+    /// Returns true if the plan expects a snapshot to be taken or installed. Such a plan depends on how
+    /// one Raft implementation compacts its log; another implementation may take no snapshots.
     #[must_use]
     pub fn expects_snapshots(&self) -> bool {
-        self.expect
-            .iter()
-            .any(|expect| expect.expects_marker(&[Marker::SnapshotTaken, Marker::SnapshotInstalled]))
+        self.expect.iter().any(|expectation| {
+            expectation.expects_coverage_marker(&[Marker::SnapshotTaken, Marker::SnapshotInstalled])
+        })
     }
 }
 
@@ -96,18 +105,19 @@ impl Plan {
 pub struct SystemConfig {
     /// The name of the system, as shown by `whitewater list systems`.
     pub name: String,
-    /// Option values by name; `true` and `false` in a scenario arrive as 1 and 0. A system should reject
-    /// unknown options. In a plan, a per-node option has a prefix, as in `n3.entries_per_append`, which is
-    /// removed before the system sees it.
+    /// The option values by name. `true` and `false` in a scenario file become 1 and 0. The system under
+    /// test should reject unknown options. In a plan, the name of a per-node option has a node prefix, as
+    /// in `n3.entries_per_append`. The prefix is removed before the option is passed to the system.
     pub options: BTreeMap<String, u64>,
     /// The planted bugs, if any, joined with `+`. In a plan, a prefix limits a bug to one node:
     /// `votes-twice+n3.forgets-vote`.
     pub bug: Option<String>,
 }
 
-/// The options that enable extensions of basic Raft and mean the same in every system. They are
-/// kept when a scenario runs on another system, which rejects those it does not support.
-pub const FEATURES: [&str; 7] = [
+/// The options that enable extensions of basic Raft and mean the same in every implementation. These
+/// options are kept when a scenario is run on another implementation, which must reject any that it
+/// does not support.
+pub const FEATURE_OPTIONS: [&str; 7] = [
     "pre_vote",
     "check_quorum",
     "read_index",
@@ -120,8 +130,9 @@ pub const FEATURES: [&str; 7] = [
 /// The name of the system that runs an external program written in another language.
 pub const EXTERNAL_SYSTEM: &str = "program";
 
-/// The option that sets the size of the initial configuration, starting at n1. The other nodes
-/// start with no configuration. Without this option, membership is fixed and includes all nodes.
+/// The system option that enables membership changes. Its value N makes nodes n1 to nN the initial
+/// configuration, and the other nodes start with no configuration. Without this option, membership
+/// is fixed and includes all nodes.
 pub const MEMBERS_OPTION: &str = "members";
 
 /// A deprecated alias of [`SystemConfig`].
@@ -149,12 +160,12 @@ pub struct LinkPlan {
     /// The probability that a message is duplicated.
     pub duplicate: Chance,
     /// The probability that a message is delayed so that later ones overtake it.
-    /// [`Chance::RULED_OUT`] makes the link one direction of an ordered connection, like TCP.
+    /// [`Chance::ORDERED_LINK`] makes the link one direction of an ordered connection, like TCP.
     pub reorder: Chance,
 }
 
 impl LinkPlan {
-    /// Creates a link without loss, duplication or extra reordering.
+    /// Creates a link that does not lose, duplicate or deliberately reorder messages.
     #[must_use]
     pub fn reliable(latency: Distribution) -> Self {
         Self { latency, loss: Chance::NEVER, duplicate: Chance::NEVER, reorder: Chance::NEVER }
@@ -163,22 +174,23 @@ impl LinkPlan {
     /// Makes the link one direction of an ordered connection, which never duplicates messages.
     #[must_use]
     pub fn in_order(self) -> Self {
-        Self { duplicate: Chance::NEVER, reorder: Chance::RULED_OUT, ..self }
+        Self { duplicate: Chance::NEVER, reorder: Chance::ORDERED_LINK, ..self }
     }
 
     /// Returns true if the link belongs to an ordered connection.
     #[must_use]
     pub fn is_ordered(&self) -> bool {
-        self.reorder == Chance::RULED_OUT
+        self.reorder == Chance::ORDERED_LINK
     }
 }
 
 /// The behaviour of all network links.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct NetworkPlan {
-    /// The default for links that `links` does not override.
+    /// The default link settings, used for every link that has no override in `links`.
     pub all: LinkPlan,
-    /// Overrides, as (sender bitmask, receiver bitmask, link). The last match wins.
+    /// Per-link overrides, as (sender bitmask, receiver bitmask, link settings). If several match a link,
+    /// the last one applies.
     pub links: Vec<(u64, u64, LinkPlan)>,
     /// How much latency varies between links. Each direction of each link is scaled by a factor between
     /// 1 - asymmetry and 1 + asymmetry, sampled once per run.
@@ -212,15 +224,15 @@ pub struct DiskPlan {
 /// Which unsynced writes survive a crash.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum CrashMode {
-    /// A random prefix, possibly followed by a torn write.
+    /// A random prefix of the unsynced writes survives, possibly followed by a torn write.
     #[default]
     Some,
-    /// None of them.
+    /// No unsynced write survives.
     Nothing,
-    /// All of them: the process crashes, but not the machine.
+    /// All unsynced writes survive, as when the process crashes but the machine does not.
     All,
-    /// A random subset: a later write may survive without an earlier one. This is outside the default
-    /// fault model, and is for systems that do not rely on write order.
+    /// A random subset of the unsynced writes survives, so a later write may survive without an earlier
+    /// one. This is outside the default fault model, and is for systems that do not rely on write order.
     Any,
 }
 
@@ -240,7 +252,8 @@ pub struct InitialState {
     pub nodes: u64,
     /// The current term.
     pub term: Term,
-    /// The term of each entry of the log, from index 1. Entries with equal index and term are equal.
+    /// The term of each log entry, starting at index 1. Entries with the same index and term are
+    /// identical on all nodes.
     pub log: Vec<Term>,
 }
 
@@ -250,12 +263,13 @@ pub struct ClientPlan {
     /// The number of clients.
     pub count: u32,
     /// When a client sends its next request.
-    pub pace: Pace,
+    pub pace: ClientPacing,
     /// The number of keys, at least 1.
     pub keys: u32,
     /// The probability that a request is a read.
     pub reads: Chance,
-    /// The probability that a request is for the first key. Otherwise all keys are equally likely.
+    /// The probability that a request goes to the first (hot) key. Other requests choose uniformly among
+    /// all keys.
     pub skew: Chance,
     /// How long a client waits for a response before it retries on another node, in nanoseconds.
     pub timeout: Nanos,
@@ -263,7 +277,7 @@ pub struct ClientPlan {
 
 /// When a client sends its next request.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub enum Pace {
+pub enum ClientPacing {
     /// Open loop: the interval between requests, regardless of responses.
     Every(Distribution),
     /// Closed loop: the delay between a response and the next request.
@@ -273,10 +287,10 @@ pub enum Pace {
 impl ClientPlan {
     /// Creates open-loop clients that write to one of four keys at a fixed interval.
     #[must_use]
-    pub fn writers(count: u32, interval: Nanos) -> Self {
+    pub fn writers(client_count: u32, interval: Nanos) -> Self {
         Self {
-            count,
-            pace: Pace::Every(Distribution::constant(interval)),
+            count: client_count,
+            pace: ClientPacing::Every(Distribution::constant(interval)),
             keys: 4,
             reads: Chance::NEVER,
             skew: Chance::NEVER,
@@ -303,16 +317,19 @@ pub struct TimelineEntry {
 /// When a timeline entry runs.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Trigger {
-    /// At this virtual time.
+    /// Runs at the given virtual time.
     At(Nanos),
-    /// This long after the predicate holds. It is evaluated only after the previous entry has run.
+    /// Runs the given delay after the predicate becomes true. The predicate is evaluated only after the
+    /// previous timeline entry has run.
     When(Predicate, Nanos),
-    /// This long after the predicate holds. It is evaluated from the start of the run.
+    /// Runs the given delay after the predicate becomes true. The predicate is evaluated from the start
+    /// of the run, without waiting for the previous timeline entry.
     Whenever(Predicate, Nanos),
 }
 
 impl Trigger {
-    /// The predicate and the delay after it becomes true, or `None` for a fixed time.
+    /// Returns the trigger's predicate and the delay between the predicate becoming true and the action.
+    /// Returns `None` if the trigger is a fixed time.
     #[must_use]
     pub fn condition(&self) -> Option<(&Predicate, Nanos)> {
         match self {
@@ -322,25 +339,25 @@ impl Trigger {
     }
 }
 
-/// Random faults: one entry of a scenario's `chaos`.
+/// A source of random faults: one element of a scenario file's `chaos` list.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Chaos {
     /// The trigger of the faults.
     pub pace: ChaosTrigger,
-    /// The faults to choose from. Kinds that swarm testing disabled in this run have weight 0.
+    /// The weighted faults to choose from. Faults that swarm testing disabled in this run have weight 0.
     pub pick: Vec<FaultChoice>,
 }
 
 /// When random faults are injected.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum ChaosTrigger {
-    /// Repeatedly, with this interval in nanoseconds.
+    /// Injects a fault repeatedly, at intervals sampled from the distribution.
     Every(Distribution),
-    /// Each time the predicate becomes true, after this delay in nanoseconds.
+    /// Injects a fault each time the predicate becomes true, after a delay sampled from the distribution.
     When(Predicate, Distribution),
 }
 
-/// One weighted choice in a stream of random faults.
+/// A fault that may be chosen at random, with its relative weight and its duration.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct FaultChoice {
     /// How often the fault is chosen, relative to the others; 0 means never.
@@ -351,10 +368,10 @@ pub struct FaultChoice {
     pub lasts: Option<Distribution>,
 }
 
-/// Something that must hold in addition to safety.
+/// An expectation: an assertion about a run, checked in addition to Raft's safety properties.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Expect {
-    /// This property is violated.
+    /// The run violates the given property.
     Violates(whitewater_check::property::Property),
     /// A leader is elected within this time from the start, in nanoseconds.
     LeaderWithin(Nanos),
@@ -362,7 +379,7 @@ pub enum Expect {
     CommittedAtLeast(u64),
     /// The predicate holds at the end of the run, after recovery.
     Finally(Predicate),
-    /// The predicate holds after some step; over many seeds, in at least one of them.
+    /// The predicate holds after at least one step. With many seeds, one such run is enough.
     Sometimes(Predicate),
     /// The predicate is false after every step.
     Never(Predicate),
@@ -372,16 +389,17 @@ pub enum Expect {
         measure: Measure,
         /// The percentile: 50 is the median and 100 the max.
         percent: u8,
-        /// The bound.
+        /// The upper or lower bound that the percentile must satisfy.
         bound: Bound,
     },
 }
 
 impl Expect {
-    /// Returns true if this expects one of these markers to occur.
-    pub(crate) fn expects_marker(&self, markers: &[Marker]) -> bool {
-        let Self::Sometimes(Predicate::Marker { name, .. }) = self else { return false };
-        markers.iter().any(|marker| marker.name() == *name)
+    /// Returns true if this is a `sometimes` expectation of one of the given coverage markers (events
+    /// counted during a run).
+    pub(crate) fn expects_coverage_marker(&self, coverage_markers: &[Marker]) -> bool {
+        let Self::Sometimes(Predicate::Marker { name: marker_name, .. }) = self else { return false };
+        coverage_markers.iter().any(|coverage_marker| coverage_marker.name() == *marker_name)
     }
 }
 
@@ -399,11 +417,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn link_keeps_order_only_if_it_was_made_ordered() {
-        let reliable = LinkPlan::reliable(Distribution::constant(1));
-        assert!(!reliable.is_ordered());
-        let ordered = LinkPlan { duplicate: Chance::ALWAYS, reorder: Chance::ALWAYS, ..reliable }.in_order();
-        assert!(ordered.is_ordered());
-        assert_eq!((ordered.duplicate, ordered.reorder.happens(0, 12)), (Chance::NEVER, false));
+    fn link_is_ordered_only_when_explicitly_configured() {
+        let reliable_link = LinkPlan::reliable(Distribution::constant(1));
+        assert!(!reliable_link.is_ordered());
+        let ordered_link =
+            LinkPlan { duplicate: Chance::ALWAYS, reorder: Chance::ALWAYS, ..reliable_link }.in_order();
+        assert!(ordered_link.is_ordered());
+        assert_eq!((ordered_link.duplicate, ordered_link.reorder.happens(0, 12)), (Chance::NEVER, false));
     }
 }

@@ -1,24 +1,28 @@
-//! [`Condition`]: the whole predicate language, of which [`Predicate`] represents a fixed subset.
+//! [`Condition`], which represents any expression of the predicate language. [`Predicate`] represents
+//! only a fixed subset of that language.
 
-use crate::predicate::{Aspects, ClusterView, CompareOp, Field, Group, Predicate, live_node, live_nodes};
+use crate::predicate::{
+    ClusterView, CompareOp, NodeField, NodeGroup, Predicate, StateDependencies, live_node, live_nodes,
+};
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Nanos, NodeId};
 
-/// Any predicate that a scenario can state. Unlike [`Predicate`] it is opaque, so the language can grow.
+/// Any condition on the cluster that a scenario file can express. Unlike [`Predicate`], this type
+/// hides its variants, so the language can grow without breaking the API.
 ///
-/// [`Condition::parse`] parses it, and `Display` prints it with normalized spacing.
+/// [`Condition::parse`] parses a condition, and `Display` prints one with normalized spacing.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Condition(pub(super) Expression);
 
-/// The syntax tree of a condition. Anything that a [`Predicate`] can represent is stored as
-/// `Basic`, so equal texts give equal values.
+/// The syntax tree of a condition. Any expression that a [`Predicate`] can represent is always stored
+/// as `SimplePredicate`. Each expression thus has only one representation, and trees can be compared with `==`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Expression {
-    Basic(Predicate),
+    SimplePredicate(Predicate),
     Comparison(Operand, CompareOp, Operand),
-    Member { node: NodeId, role: MemberRole, negated: bool },
-    Joint,
-    Completed { outcome: RequestOutcome, id: String, within: Option<Nanos> },
+    HasMemberRole { node: NodeId, role: MemberRole, is_negated: bool },
+    InJointConsensus,
+    RequestFinished { outcome: RequestOutcome, id: String, time_limit: Option<Nanos> },
     Not(Box<Self>),
     All(Vec<Self>),
     Any(Vec<Self>),
@@ -41,11 +45,11 @@ pub(super) struct Operand {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Quantity {
     Number(u64),
-    Count(Group),
-    Members(MemberRole),
-    Highest(Field),
-    OfNode(NodeId, Field),
-    OfLeader(Field),
+    GroupCount(NodeGroup),
+    MemberCount(MemberRole),
+    MaxOverLiveNodes(NodeField),
+    NodeValue(NodeId, NodeField),
+    LeaderValue(NodeField),
 }
 
 /// The role of a node in the committed configuration.
@@ -53,128 +57,137 @@ pub(super) enum Quantity {
 pub(super) enum MemberRole {
     Voter,
     Learner,
-    Outsider,
+    NonMember,
 }
 
 impl From<Predicate> for Condition {
     fn from(predicate: Predicate) -> Self {
-        Self(Expression::Basic(predicate))
+        Self(Expression::SimplePredicate(predicate))
     }
 }
 
 impl Condition {
-    /// The same condition as a [`Predicate`], if that type can represent it.
+    /// Returns the condition as a [`Predicate`], or `None` if `Predicate` cannot represent it.
     #[must_use]
     pub fn as_predicate(&self) -> Option<&Predicate> {
         self.0.as_predicate()
     }
 
-    /// Returns true if the condition holds in this cluster now. Does not allocate.
+    /// Returns true if the condition holds in the cluster's current state. Does not allocate.
     #[must_use]
     pub fn holds(&self, cluster: &impl ClusterView) -> bool {
         self.0.holds(cluster)
     }
 
-    /// The cluster state that the result depends on.
+    /// The kinds of cluster state that the condition depends on.
     #[must_use]
-    pub fn dependencies(&self) -> Aspects {
-        let mut aspects = Aspects::NOTHING;
-        self.0.visit(&mut |part| {
-            aspects |= part.as_predicate().map_or(Aspects::ROLES | Aspects::NUMBERS, Predicate::dependencies);
+    pub fn dependencies(&self) -> StateDependencies {
+        let mut dependencies = StateDependencies::NOTHING;
+        self.0.visit(&mut |subexpression| {
+            dependencies |= subexpression.as_predicate().map_or(
+                StateDependencies::ROLES | StateDependencies::TERMS_AND_LOGS,
+                Predicate::dependencies,
+            );
         });
-        aspects
+        dependencies
     }
 
-    /// The highest node that the condition names, if any.
+    /// The highest node ID that the condition mentions, or `None` if it mentions no node.
     #[must_use]
     pub fn highest_node(&self) -> Option<NodeId> {
-        let mut highest = None;
-        self.0.visit(&mut |part| highest = highest.max(part.direct_node()));
-        highest
+        let mut highest_node = None;
+        self.0
+            .visit(&mut |subexpression| highest_node = highest_node.max(subexpression.directly_named_node()));
+        highest_node
     }
 
     /// The IDs of the timeline entries that the condition refers to.
     #[must_use]
-    pub fn ids(&self) -> Vec<&str> {
-        let mut ids = Vec::new();
-        self.0.visit(&mut |part| {
-            if let Expression::Completed { id, .. } = part {
-                ids.push(id.as_str());
+    pub fn timeline_entry_ids(&self) -> Vec<&str> {
+        let mut entry_ids = Vec::new();
+        self.0.visit(&mut |subexpression| {
+            if let Expression::RequestFinished { id, .. } = subexpression {
+                entry_ids.push(id.as_str());
             }
         });
-        ids
+        entry_ids
     }
 
-    /// Returns true if the condition reads the committed configuration.
+    /// Returns true if the condition depends on the committed cluster membership.
     pub(crate) fn reads_configuration(&self) -> bool {
-        let counts_members = |side: &Operand| matches!(side.quantity, Quantity::Members(_));
-        let mut found = false;
-        self.0.visit(&mut |part| {
-            found |= matches!(part, Expression::Member { .. } | Expression::Joint)
-                || matches!(part, Expression::Comparison(left, _, right) if counts_members(left) || counts_members(right));
+        let counts_members = |operand: &Operand| matches!(operand.quantity, Quantity::MemberCount(_));
+        let mut reads_membership = false;
+        self.0.visit(&mut |subexpression| {
+            reads_membership |= matches!(subexpression, Expression::HasMemberRole { .. } | Expression::InJointConsensus)
+                || matches!(subexpression, Expression::Comparison(left, _, right) if counts_members(left) || counts_members(right));
         });
-        found
+        reads_membership
     }
 
-    /// Replaces references to any entries but `ids` by a predicate that is never true.
-    pub(crate) fn restrict_to(&mut self, ids: &[&str]) {
-        self.0.restrict_to(ids);
+    /// Replaces each `completed(ID)` or `answered(ID)` whose ID is not in `known_ids` with a predicate that is
+    /// always false.
+    pub(crate) fn replace_unknown_ids(&mut self, known_ids: &[&str]) {
+        self.0.replace_unknown_ids(known_ids);
     }
 }
 
 impl Expression {
-    pub(super) fn comparison(left: Operand, compare: CompareOp, right: Operand) -> Self {
-        let general = Self::Comparison(left, compare, right);
+    pub(super) fn comparison(left: Operand, operator: CompareOp, right: Operand) -> Self {
+        let general_comparison = Self::Comparison(left, operator, right);
         let (0, 0, Quantity::Number(number)) = (left.offset, right.offset, right.quantity) else {
-            return general;
+            return general_comparison;
         };
         match left.quantity {
-            Quantity::Count(group) => Self::Basic(Predicate::Count(group, compare, number)),
-            Quantity::Highest(field) => Self::Basic(Predicate::Highest(field, compare, number)),
-            Quantity::OfNode(node, field) => Self::Basic(Predicate::OfNode(node, field, compare, number)),
-            Quantity::Number(_) | Quantity::Members(_) | Quantity::OfLeader(_) => general,
+            Quantity::GroupCount(group) => Self::SimplePredicate(Predicate::Count(group, operator, number)),
+            Quantity::MaxOverLiveNodes(field) => {
+                Self::SimplePredicate(Predicate::Highest(field, operator, number))
+            }
+            Quantity::NodeValue(node, field) => {
+                Self::SimplePredicate(Predicate::OfNode(node, field, operator, number))
+            }
+            Quantity::Number(_) | Quantity::MemberCount(_) | Quantity::LeaderValue(_) => general_comparison,
         }
     }
 
-    pub(super) fn negated(self) -> Self {
-        let Self::Basic(predicate) = self else { return Self::Not(Box::new(self)) };
-        Self::Basic(Predicate::Not(Box::new(predicate)))
+    pub(super) fn negate(self) -> Self {
+        let Self::SimplePredicate(predicate) = self else { return Self::Not(Box::new(self)) };
+        Self::SimplePredicate(Predicate::Not(Box::new(predicate)))
     }
 
-    pub(super) fn all(parts: Vec<Self>) -> Self {
-        Self::as_predicates(&parts)
-            .map_or(Self::All(parts), |predicates| Self::Basic(Predicate::All(predicates)))
+    pub(super) fn all_of(operands: Vec<Self>) -> Self {
+        Self::as_predicates(&operands)
+            .map_or(Self::All(operands), |predicates| Self::SimplePredicate(Predicate::All(predicates)))
     }
 
-    pub(super) fn any(parts: Vec<Self>) -> Self {
-        Self::as_predicates(&parts)
-            .map_or(Self::Any(parts), |predicates| Self::Basic(Predicate::Any(predicates)))
+    pub(super) fn any_of(operands: Vec<Self>) -> Self {
+        Self::as_predicates(&operands)
+            .map_or(Self::Any(operands), |predicates| Self::SimplePredicate(Predicate::Any(predicates)))
     }
 
-    fn as_predicates(parts: &[Self]) -> Option<Vec<Predicate>> {
-        parts.iter().map(|part| part.as_predicate().cloned()).collect()
+    fn as_predicates(operands: &[Self]) -> Option<Vec<Predicate>> {
+        operands.iter().map(|subexpression| subexpression.as_predicate().cloned()).collect()
     }
 
     fn as_predicate(&self) -> Option<&Predicate> {
-        if let Self::Basic(predicate) = self { Some(predicate) } else { None }
+        if let Self::SimplePredicate(predicate) = self { Some(predicate) } else { None }
     }
 
     fn holds(&self, cluster: &impl ClusterView) -> bool {
         match self {
-            Self::Basic(predicate) => predicate.holds(cluster),
-            Self::Comparison(left, compare, right) => {
-                left.value(cluster).zip(right.value(cluster)).is_some_and(|(a, b)| compare.holds(a, b))
+            Self::SimplePredicate(predicate) => predicate.holds(cluster),
+            Self::Comparison(left, operator, right) => {
+                left.evaluate(cluster).zip(right.evaluate(cluster)).is_some_and(|(a, b)| operator.holds(a, b))
             }
-            Self::Member { node, role, negated } => {
-                (MemberRole::of_node(*node, cluster) == *role) != *negated
+            Self::HasMemberRole { node, role, is_negated } => {
+                (MemberRole::of_node(*node, cluster) == *role) != *is_negated
             }
-            Self::Joint => cluster.committed_configuration().is_joint(),
-            Self::Completed { outcome, id, within } => outcome
-                .latency(id, cluster)
-                .is_some_and(|elapsed| within.is_none_or(|limit| elapsed <= limit)),
+            Self::InJointConsensus => cluster.committed_configuration().is_joint(),
+            Self::RequestFinished { outcome, id, time_limit } => outcome
+                .request_latency(id, cluster)
+                .is_some_and(|elapsed| time_limit.is_none_or(|max_latency| elapsed <= max_latency)),
             Self::Not(inner) => !inner.holds(cluster),
-            Self::All(parts) => parts.iter().all(|part| part.holds(cluster)),
-            Self::Any(parts) => parts.iter().any(|part| part.holds(cluster)),
+            Self::All(operands) => operands.iter().all(|subexpression| subexpression.holds(cluster)),
+            Self::Any(operands) => operands.iter().any(|subexpression| subexpression.holds(cluster)),
         }
     }
 
@@ -183,38 +196,44 @@ impl Expression {
         visitor(self);
         if let Self::Not(inner) = self {
             inner.visit(visitor);
-        } else if let Self::All(parts) | Self::Any(parts) = self {
-            parts.iter().for_each(|part| part.visit(visitor));
+        } else if let Self::All(operands) | Self::Any(operands) = self {
+            operands.iter().for_each(|subexpression| subexpression.visit(visitor));
         }
     }
 
-    fn direct_node(&self) -> Option<NodeId> {
+    fn directly_named_node(&self) -> Option<NodeId> {
         match self {
-            Self::Basic(predicate) => predicate.highest_node(),
-            Self::Comparison(left, _, right) => left.quantity.node().max(right.quantity.node()),
-            Self::Member { node, .. } => Some(*node),
-            Self::Joint | Self::Completed { .. } | Self::Not(_) | Self::All(_) | Self::Any(_) => None,
+            Self::SimplePredicate(predicate) => predicate.highest_node(),
+            Self::Comparison(left, _, right) => left.quantity.named_node().max(right.quantity.named_node()),
+            Self::HasMemberRole { node, .. } => Some(*node),
+            Self::InJointConsensus
+            | Self::RequestFinished { .. }
+            | Self::Not(_)
+            | Self::All(_)
+            | Self::Any(_) => None,
         }
     }
 
-    fn restrict_to(&mut self, ids: &[&str]) {
+    fn replace_unknown_ids(&mut self, known_ids: &[&str]) {
         match self {
-            Self::Completed { id, .. } if !ids.contains(&id.as_str()) => {
-                *self = Self::Basic(Predicate::Count(Group::Up, CompareOp::Below, 0));
+            Self::RequestFinished { id, .. } if !known_ids.contains(&id.as_str()) => {
+                *self = Self::SimplePredicate(Predicate::Count(NodeGroup::Up, CompareOp::Below, 0));
             }
-            Self::Not(inner) => inner.restrict_to(ids),
-            Self::All(parts) | Self::Any(parts) => parts.iter_mut().for_each(|part| part.restrict_to(ids)),
-            Self::Basic(_)
+            Self::Not(inner) => inner.replace_unknown_ids(known_ids),
+            Self::All(operands) | Self::Any(operands) => {
+                operands.iter_mut().for_each(|subexpression| subexpression.replace_unknown_ids(known_ids))
+            }
+            Self::SimplePredicate(_)
             | Self::Comparison(..)
-            | Self::Member { .. }
-            | Self::Joint
-            | Self::Completed { .. } => {}
+            | Self::HasMemberRole { .. }
+            | Self::InJointConsensus
+            | Self::RequestFinished { .. } => {}
         }
     }
 }
 
 impl RequestOutcome {
-    pub(super) fn latency(self, id: &str, cluster: &impl ClusterView) -> Option<Nanos> {
+    pub(super) fn request_latency(self, id: &str, cluster: &impl ClusterView) -> Option<Nanos> {
         match self {
             Self::Completed => cluster.completion_time(id),
             Self::Answered => cluster.response_time(id),
@@ -223,43 +242,44 @@ impl RequestOutcome {
 }
 
 impl Operand {
-    fn value(self, cluster: &impl ClusterView) -> Option<i128> {
-        Some(i128::from(self.quantity.value(cluster)?) + self.offset)
+    fn evaluate(self, cluster: &impl ClusterView) -> Option<i128> {
+        Some(i128::from(self.quantity.evaluate(cluster)?) + self.offset)
     }
 }
 
 impl Quantity {
-    /// The current value; `None` if the node is down, or there is no leader.
-    pub(super) fn value(self, cluster: &impl ClusterView) -> Option<u64> {
+    /// Returns the quantity's current value. Returns `None` if the quantity refers to a node that is
+    /// down, or to the leader when there is none.
+    pub(super) fn evaluate(self, cluster: &impl ClusterView) -> Option<u64> {
         Some(match self {
             Self::Number(number) => number,
-            Self::Count(group) => group.count(cluster),
-            Self::Members(role) => {
+            Self::GroupCount(group) => group.count_nodes(cluster),
+            Self::MemberCount(role) => {
                 let nodes = (0..cluster.nodes() as u8).map(NodeId);
                 nodes.filter(|node| MemberRole::of_node(*node, cluster) == role).count() as u64
             }
-            Self::Highest(field) => field.max_over_live_nodes(cluster),
-            Self::OfNode(node, field) => field.value_of(live_node(cluster, node)?),
-            Self::OfLeader(field) => field.value_of(
+            Self::MaxOverLiveNodes(field) => field.max_over_live_nodes(cluster),
+            Self::NodeValue(node, field) => field.value_of(live_node(cluster, node)?),
+            Self::LeaderValue(field) => field.value_of(
                 live_nodes(cluster).filter(|node| node.role == Role::Leader).max_by_key(|node| node.term)?,
             ),
         })
     }
 
-    pub(super) fn node(self) -> Option<NodeId> {
-        if let Self::OfNode(node, _) = self { Some(node) } else { None }
+    pub(super) fn named_node(self) -> Option<NodeId> {
+        if let Self::NodeValue(node, _) = self { Some(node) } else { None }
     }
 }
 
 impl MemberRole {
     pub(super) fn of_node(node: NodeId, cluster: &impl ClusterView) -> Self {
-        let members = cluster.committed_configuration();
-        if (members.voters | members.outgoing) & node.bit() != 0 {
+        let configuration = cluster.committed_configuration();
+        if (configuration.voters | configuration.outgoing) & node.bit() != 0 {
             Self::Voter
-        } else if members.learners & node.bit() != 0 {
+        } else if configuration.learners & node.bit() != 0 {
             Self::Learner
         } else {
-            Self::Outsider
+            Self::NonMember
         }
     }
 }

@@ -4,23 +4,27 @@
 
 use crate::duration::DisplayDuration;
 use crate::predicate::condition::{Condition, Expression, MemberRole, Operand, Quantity, RequestOutcome};
-use crate::predicate::{ClusterView, CompareOp, Field, Group, Predicate};
+use crate::predicate::{ClusterView, CompareOp, NodeField, NodeGroup, Predicate};
 use crate::text::format_duration;
 use std::fmt;
 use whitewater_check::observe::Role;
 
 /// The keyword for each node group.
-pub(crate) const GROUPS: [(&str, Group); 5] = [
-    ("leaders", Group::Leaders),
-    ("candidates", Group::Candidates),
-    ("followers", Group::Followers),
-    ("up", Group::Up),
-    ("down", Group::Down),
+pub(crate) const GROUP_KEYWORDS: [(&str, NodeGroup); 5] = [
+    ("leaders", NodeGroup::Leaders),
+    ("candidates", NodeGroup::Candidates),
+    ("followers", NodeGroup::Followers),
+    ("up", NodeGroup::Up),
+    ("down", NodeGroup::Down),
 ];
 
-/// The keyword for each node field.
-pub(crate) const FIELDS: [(&str, Field); 4] =
-    [("term", Field::Term), ("commit", Field::Commit), ("applied", Field::Applied), ("last", Field::Last)];
+/// The keyword for each numeric field of a node's state, as in `n1.commit`.
+pub(crate) const FIELD_KEYWORDS: [(&str, NodeField); 4] = [
+    ("term", NodeField::Term),
+    ("commit", NodeField::Commit),
+    ("applied", NodeField::Applied),
+    ("last", NodeField::Last),
+];
 
 /// The symbol for each comparison operator.
 pub(crate) const OPERATORS: [(&str, CompareOp); 6] = [
@@ -33,19 +37,19 @@ pub(crate) const OPERATORS: [(&str, CompareOp); 6] = [
 ];
 
 /// The keyword for each Raft role.
-pub(crate) const ROLES: [(&str, Role); 3] =
+pub(crate) const ROLE_KEYWORDS: [(&str, Role); 3] =
     [("leader", Role::Leader), ("candidate", Role::Candidate), ("follower", Role::Follower)];
 
-/// The keyword for each role in a configuration.
-pub(super) const MEMBER_ROLES: [(&str, MemberRole); 3] =
-    [("voter", MemberRole::Voter), ("learner", MemberRole::Learner), ("outsider", MemberRole::Outsider)];
+/// The keyword for each role that a node can have in the cluster membership.
+pub(super) const MEMBER_ROLE_KEYWORDS: [(&str, MemberRole); 3] =
+    [("voter", MemberRole::Voter), ("learner", MemberRole::Learner), ("outsider", MemberRole::NonMember)];
 
 /// The plural keywords for configuration roles, as used in `count(...)`.
-pub(super) const MEMBER_GROUPS: [(&str, MemberRole); 3] =
-    [("voters", MemberRole::Voter), ("learners", MemberRole::Learner), ("outsiders", MemberRole::Outsider)];
+pub(super) const MEMBER_GROUP_KEYWORDS: [(&str, MemberRole); 3] =
+    [("voters", MemberRole::Voter), ("learners", MemberRole::Learner), ("outsiders", MemberRole::NonMember)];
 
-fn keyword<T: PartialEq>(table: &[(&'static str, T)], value: &T) -> &'static str {
-    table.iter().find(|(_, other)| other == value).map_or("?", |(name, _)| name)
+fn keyword_for<T: PartialEq>(keyword_table: &[(&'static str, T)], value: &T) -> &'static str {
+    keyword_table.iter().find(|(_, candidate)| candidate == value).map_or("?", |(name, _)| name)
 }
 
 impl fmt::Display for Predicate {
@@ -54,23 +58,38 @@ impl fmt::Display for Predicate {
             Self::LeaderElected => f.write_str("leader elected"),
             Self::LogsEqual => f.write_str("logs equal"),
             Self::Marker { name, .. } => f.write_str(name),
-            Self::Count(group, compare, bound) => {
-                write!(f, "count({}) {} {bound}", keyword(&GROUPS, group), keyword(&OPERATORS, compare))
+            Self::Count(group, operator, bound) => {
+                write!(
+                    f,
+                    "count({}) {} {bound}",
+                    keyword_for(&GROUP_KEYWORDS, group),
+                    keyword_for(&OPERATORS, operator)
+                )
             }
-            Self::Highest(field, compare, bound) => {
-                write!(f, "{} {} {bound}", keyword(&FIELDS, field), keyword(&OPERATORS, compare))
+            Self::Highest(field, operator, bound) => {
+                write!(
+                    f,
+                    "{} {} {bound}",
+                    keyword_for(&FIELD_KEYWORDS, field),
+                    keyword_for(&OPERATORS, operator)
+                )
             }
-            Self::OfNode(node, field, compare, bound) => {
-                write!(f, "{node}.{} {} {bound}", keyword(&FIELDS, field), keyword(&OPERATORS, compare))
+            Self::OfNode(node, field, operator, bound) => {
+                write!(
+                    f,
+                    "{node}.{} {} {bound}",
+                    keyword_for(&FIELD_KEYWORDS, field),
+                    keyword_for(&OPERATORS, operator)
+                )
             }
-            Self::Plays(node, role) => write!(f, "{node}.role == {}", keyword(&ROLES, role)),
-            Self::PlaysNot(node, role) => write!(f, "{node}.role != {}", keyword(&ROLES, role)),
+            Self::Plays(node, role) => write!(f, "{node}.role == {}", keyword_for(&ROLE_KEYWORDS, role)),
+            Self::PlaysNot(node, role) => write!(f, "{node}.role != {}", keyword_for(&ROLE_KEYWORDS, role)),
             Self::Not(inner) => {
                 f.write_str("not ")?;
-                inner.write_nested(f)
+                inner.write_as_operand(f)
             }
-            Self::All(parts) => write_joined(f, parts, " and "),
-            Self::Any(parts) => write_joined(f, parts, " or "),
+            Self::All(operands) => write_joined(f, operands, " and "),
+            Self::Any(operands) => write_joined(f, operands, " or "),
         }
     }
 }
@@ -84,29 +103,29 @@ impl fmt::Display for Condition {
 impl fmt::Display for Expression {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Basic(predicate) => write!(f, "{predicate}"),
-            Self::Comparison(left, compare, right) => {
-                write!(f, "{left} {} {right}", keyword(&OPERATORS, compare))
+            Self::SimplePredicate(predicate) => write!(f, "{predicate}"),
+            Self::Comparison(left, operator, right) => {
+                write!(f, "{left} {} {right}", keyword_for(&OPERATORS, operator))
             }
-            Self::Member { node, role, negated } => {
+            Self::HasMemberRole { node, role, is_negated } => {
                 write!(
                     f,
                     "{node}.role {} {}",
-                    if *negated { "!=" } else { "==" },
-                    keyword(&MEMBER_ROLES, role)
+                    if *is_negated { "!=" } else { "==" },
+                    keyword_for(&MEMBER_ROLE_KEYWORDS, role)
                 )
             }
-            Self::Joint => f.write_str("joint"),
-            Self::Completed { outcome, id, within: None } => write!(f, "{outcome}({id})"),
-            Self::Completed { outcome, id, within: Some(limit) } => {
-                write!(f, "{outcome}({id}) within {}", DisplayDuration(*limit))
+            Self::InJointConsensus => f.write_str("joint"),
+            Self::RequestFinished { outcome, id, time_limit: None } => write!(f, "{outcome}({id})"),
+            Self::RequestFinished { outcome, id, time_limit: Some(time_limit) } => {
+                write!(f, "{outcome}({id}) within {}", DisplayDuration(*time_limit))
             }
             Self::Not(inner) => {
                 f.write_str("not ")?;
-                inner.write_nested(f)
+                inner.write_as_operand(f)
             }
-            Self::All(parts) => write_joined(f, parts, " and "),
-            Self::Any(parts) => write_joined(f, parts, " or "),
+            Self::All(operands) => write_joined(f, operands, " and "),
+            Self::Any(operands) => write_joined(f, operands, " or "),
         }
     }
 }
@@ -134,11 +153,11 @@ impl fmt::Display for Quantity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Number(number) => write!(f, "{number}"),
-            Self::Count(group) => write!(f, "count({})", keyword(&GROUPS, group)),
-            Self::Members(role) => write!(f, "count({})", keyword(&MEMBER_GROUPS, role)),
-            Self::Highest(field) => f.write_str(keyword(&FIELDS, field)),
-            Self::OfNode(node, field) => write!(f, "{node}.{}", keyword(&FIELDS, field)),
-            Self::OfLeader(field) => write!(f, "leader.{}", keyword(&FIELDS, field)),
+            Self::GroupCount(group) => write!(f, "count({})", keyword_for(&GROUP_KEYWORDS, group)),
+            Self::MemberCount(role) => write!(f, "count({})", keyword_for(&MEMBER_GROUP_KEYWORDS, role)),
+            Self::MaxOverLiveNodes(field) => f.write_str(keyword_for(&FIELD_KEYWORDS, field)),
+            Self::NodeValue(node, field) => write!(f, "{node}.{}", keyword_for(&FIELD_KEYWORDS, field)),
+            Self::LeaderValue(field) => write!(f, "leader.{}", keyword_for(&FIELD_KEYWORDS, field)),
         }
     }
 }
@@ -147,40 +166,48 @@ impl Condition {
     /// Describes the current values that the condition reads, for a failure message: `n3.commit is 4`.
     #[must_use]
     pub fn describe_values(&self, cluster: &impl ClusterView) -> Vec<String> {
-        let mut values = Vec::new();
-        self.0.visit(&mut |part| {
-            for value in part.direct_values(cluster) {
-                if !values.contains(&value) {
-                    values.push(value);
+        let mut descriptions = Vec::new();
+        self.0.visit(&mut |subexpression| {
+            for description in subexpression.describe_direct_values(cluster) {
+                if !descriptions.contains(&description) {
+                    descriptions.push(description);
                 }
             }
         });
-        values
+        descriptions
     }
 }
 
 impl Expression {
-    fn direct_values(&self, cluster: &impl ClusterView) -> Vec<String> {
-        let describe = |quantity: Quantity| match (quantity.value(cluster), quantity.node()) {
+    fn describe_direct_values(&self, cluster: &impl ClusterView) -> Vec<String> {
+        let describe_quantity = |quantity: Quantity| match (quantity.evaluate(cluster), quantity.named_node())
+        {
             (Some(value), _) => format!("{quantity} is {value}"),
             (None, Some(node)) => format!("{node} is down"),
             (None, None) => "there is no leader".to_owned(),
         };
         match self {
-            Self::Basic(predicate) => vec![format!("`{predicate}` is {}", predicate.holds(cluster))],
-            Self::Comparison(left, _, right) => {
-                let sides = [left.quantity, right.quantity].into_iter();
-                sides.filter(|side| !matches!(side, Quantity::Number(_))).map(describe).collect()
+            Self::SimplePredicate(predicate) => {
+                vec![format!("`{predicate}` is {}", predicate.holds(cluster))]
             }
-            Self::Member { node, .. } => {
+            Self::Comparison(left, _, right) => {
+                let quantities = [left.quantity, right.quantity].into_iter();
+                quantities
+                    .filter(|quantity| !matches!(quantity, Quantity::Number(_)))
+                    .map(describe_quantity)
+                    .collect()
+            }
+            Self::HasMemberRole { node, .. } => {
                 vec![format!(
                     "{node}.role is {}",
-                    keyword(&MEMBER_ROLES, &MemberRole::of_node(*node, cluster))
+                    keyword_for(&MEMBER_ROLE_KEYWORDS, &MemberRole::of_node(*node, cluster))
                 )]
             }
-            Self::Joint => vec![format!("`joint` is {}", cluster.committed_configuration().is_joint())],
-            Self::Completed { outcome, id, .. } => {
-                vec![match (outcome.latency(id, cluster), cluster.obstacle(id)) {
+            Self::InJointConsensus => {
+                vec![format!("`joint` is {}", cluster.committed_configuration().is_joint())]
+            }
+            Self::RequestFinished { outcome, id, .. } => {
+                vec![match (outcome.request_latency(id, cluster), cluster.obstacle(id)) {
                     (Some(elapsed), _) => format!("`{id}` took {}", format_duration(elapsed)),
                     (None, Some(reason)) => format!("`{id}` did not complete: {reason}"),
                     (None, None) if *outcome == RequestOutcome::Answered => {
@@ -201,8 +228,8 @@ impl Expression {
 trait Subexpression: fmt::Display {
     fn is_compound(&self) -> bool;
 
-    /// Writes the operand, in parentheses if it is an `and` or an `or`.
-    fn write_nested(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    /// Writes the operand, adding parentheses if the operand is itself an `and` or `or` expression.
+    fn write_as_operand(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.is_compound() { write!(f, "({self})") } else { write!(f, "{self}") }
     }
 }
@@ -215,16 +242,19 @@ impl Subexpression for Predicate {
 
 impl Subexpression for Expression {
     fn is_compound(&self) -> bool {
-        matches!(self, Self::All(_) | Self::Any(_) | Self::Basic(Predicate::All(_) | Predicate::Any(_)))
+        matches!(
+            self,
+            Self::All(_) | Self::Any(_) | Self::SimplePredicate(Predicate::All(_) | Predicate::Any(_))
+        )
     }
 }
 
-fn write_joined(f: &mut fmt::Formatter<'_>, parts: &[impl Subexpression], separator: &str) -> fmt::Result {
-    for (index, part) in parts.iter().enumerate() {
+fn write_joined(f: &mut fmt::Formatter<'_>, operands: &[impl Subexpression], separator: &str) -> fmt::Result {
+    for (index, operand) in operands.iter().enumerate() {
         if index > 0 {
             f.write_str(separator)?;
         }
-        part.write_nested(f)?;
+        operand.write_as_operand(f)?;
     }
     Ok(())
 }

@@ -20,21 +20,22 @@
 //! node      = "n1" .. "n63"
 //! ```
 //!
-//! A crashed node has no memory, so no comparison about it holds, not even `!=`. A predicate may be evaluated after
-//! every step, so [`Predicate::holds`] allocates nothing. Predicates see a cluster only as a [`ClusterView`].
+//! A crashed node has no volatile state, so every comparison involving that node is false, even `!=`.
+//! A predicate may be evaluated after every step, so [`Predicate::holds`] does not allocate.
+//! Predicates read the cluster only through [`ClusterView`].
 //!
-//! [`Condition`] represents the whole grammar. [`Predicate`] lacks membership, requests, and comparisons with
-//! anything but a number.
+//! [`Condition`] represents the whole grammar. [`Predicate`] represents a subset: it cannot test
+//! membership or request outcomes, and the right side of its comparisons must be a constant.
 
-mod aspects;
 mod condition;
+mod dependencies;
 mod display;
 mod parse;
 
 pub use crate::syntax::lexer::SyntaxError;
-pub use crate::syntax::suggest::nearest;
-pub use aspects::Aspects;
+pub use crate::syntax::suggest::closest_match;
 pub use condition::Condition;
+pub use dependencies::StateDependencies;
 
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::Role;
@@ -46,17 +47,18 @@ pub use crate::compat::predicate::*;
 /// The state of a node that predicates can read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct NodeView {
-    /// Whether the process is up, which includes paused. If it is down, no other field is read.
+    /// Whether the node's process is up. A paused process counts as up. If false, the other fields are
+    /// ignored.
     pub up: bool,
     /// The role of the node.
     pub role: Role,
-    /// Its current term.
+    /// The node's current term.
     pub term: Term,
     /// The highest index that the node knows to be committed.
     pub commit_index: Index,
-    /// The highest index that it has applied.
+    /// The highest log index that the node has applied to its state machine.
     pub last_applied: Index,
-    /// The index of its last log entry.
+    /// The index of the node's last log entry.
     pub last_index: Index,
 }
 
@@ -66,39 +68,43 @@ pub trait ClusterView {
     fn nodes(&self) -> usize;
 
     /// The node at this 0-based index.
-    fn node(&self, slot: usize) -> NodeView;
+    fn node(&self, node_index: usize) -> NodeView;
 
     /// Returns true if at least one node is up and all live nodes have the same log.
     fn logs_equal(&self) -> bool;
 
-    /// The number of times a marker occurred in this run. `index` refers to the parser's marker list.
-    fn marker(&self, index: usize) -> u64;
+    /// The number of times a coverage marker (an event of interest) has occurred in this run. `marker_index` is
+    /// the marker's position in the list of marker names that was passed to the parser.
+    fn marker(&self, marker_index: usize) -> u64;
 
     /// The latest committed configuration. By default all nodes are voters.
     fn committed_configuration(&self) -> Membership {
-        Membership::of_first(self.nodes() as u32)
+        Membership::with_first_voters(self.nodes() as u32)
     }
 
-    /// Why the request of the timeline entry `id` has not completed, if that is known.
-    fn obstacle(&self, _id: &str) -> Option<String> {
+    /// Returns the reason why the request made by the timeline entry `id` has not completed, or `None`
+    /// if the reason is unknown.
+    fn obstacle(&self, _entry_id: &str) -> Option<String> {
         None
     }
 
-    /// Like [`ClusterView::completion_time`], but a refusal, redirect or abort counts too.
-    fn response_time(&self, id: &str) -> Option<Nanos> {
-        self.completion_time(id)
+    /// How long the request made by the timeline entry `entry_id` waited for any response. Unlike
+    /// [`ClusterView::completion_time`], a refusal, redirect or abort also counts.
+    fn response_time(&self, entry_id: &str) -> Option<Nanos> {
+        self.completion_time(entry_id)
     }
 
-    /// How long the request of the timeline entry `id` took; `None` until it has completed.
-    fn completion_time(&self, id: &str) -> Option<Nanos> {
-        let _ = id;
+    /// How long the request made by the timeline entry `entry_id` took to complete, or `None` if the request
+    /// has not completed yet.
+    fn completion_time(&self, entry_id: &str) -> Option<Nanos> {
+        let _ = entry_id;
         None
     }
 }
 
 /// A set of nodes that can be counted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Group {
+pub enum NodeGroup {
     /// Live leaders. Two nodes can lead at the same time, in different terms.
     Leaders,
     /// Live candidates.
@@ -113,102 +119,106 @@ pub enum Group {
 
 /// A numeric field of a node's state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Field {
-    /// Its current term.
+pub enum NodeField {
+    /// The node's current term.
     Term,
-    /// Its commit index.
+    /// The node's commit index.
     Commit,
-    /// Its last applied index.
+    /// The node's last applied index.
     Applied,
-    /// The index of its last log entry.
+    /// The index of the node's last log entry.
     Last,
 }
 
 /// A comparison operator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum CompareOp {
-    /// `==`
+    /// Equal to (`==`).
     Equal,
-    /// `!=`
+    /// Not equal to (`!=`).
     NotEqual,
-    /// `>=`
+    /// Greater than or equal to (`>=`).
     AtLeast,
-    /// `<=`
+    /// Less than or equal to (`<=`).
     AtMost,
-    /// `>`
+    /// Greater than (`>`).
     Above,
-    /// `<`
+    /// Less than (`<`).
     Below,
 }
 
 /// A condition on the current state of the cluster.
 ///
-/// [`Predicate::parse`] parses it, and `Display` prints it with normalized spacing.
+/// [`Predicate::parse`] parses a predicate, and `Display` prints one with normalized spacing.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Predicate {
     /// A live node is the leader.
     LeaderElected,
     /// At least one node is up and all live nodes have the same log.
     LogsEqual,
-    /// A marker occurred in this run.
+    /// A coverage marker (an event of interest, such as a log truncation) has occurred in this run.
     Marker {
-        /// Its index in the marker list given to the parser.
+        /// The marker's position in the list of marker names that was passed to the parser.
         index: usize,
-        /// Its name.
+        /// The name of the coverage marker.
         name: &'static str,
     },
-    /// Compares the number of nodes in a group.
-    Count(Group, CompareOp, u64),
-    /// Compares the highest value among the live nodes, or 0 if there are none.
-    Highest(Field, CompareOp, u64),
-    /// Compares a value of one node.
-    OfNode(NodeId, Field, CompareOp, u64),
+    /// Compares the number of nodes in a group with a constant, as in `count(leaders) > 1`.
+    Count(NodeGroup, CompareOp, u64),
+    /// Compares a field's highest value among the live nodes with a constant, as in `term > 5`. The
+    /// value is 0 if no node is up.
+    Highest(NodeField, CompareOp, u64),
+    /// Compares a field of one node with a constant, as in `n3.commit >= 10`.
+    OfNode(NodeId, NodeField, CompareOp, u64),
     /// The node is up and has this role.
     Plays(NodeId, Role),
     /// The node is up and does not have this role.
     PlaysNot(NodeId, Role),
     /// The negation of a predicate.
     Not(Box<Predicate>),
-    /// All of these hold. There are at least two.
+    /// A conjunction: true if all of the predicates hold. The list has at least two elements.
     All(Vec<Predicate>),
-    /// At least one of these holds. There are at least two.
+    /// A disjunction: true if any of the predicates holds. The list has at least two elements.
     Any(Vec<Predicate>),
 }
 
 impl Predicate {
-    /// Returns true if the predicate holds in this cluster now.
+    /// Returns true if the predicate holds in the cluster's current state.
     #[must_use]
     pub fn holds(&self, cluster: &impl ClusterView) -> bool {
         match self {
             Self::LeaderElected => live_nodes(cluster).any(|node| node.role == Role::Leader),
             Self::LogsEqual => cluster.logs_equal(),
-            Self::Marker { index, .. } => cluster.marker(*index) > 0,
-            Self::Count(group, compare, bound) => compare.holds(group.count(cluster), *bound),
-            Self::Highest(field, compare, bound) => compare.holds(field.max_over_live_nodes(cluster), *bound),
-            Self::OfNode(node, field, compare, bound) => {
-                live_node(cluster, *node).is_some_and(|node| compare.holds(field.value_of(node), *bound))
+            Self::Marker { index: marker_index, .. } => cluster.marker(*marker_index) > 0,
+            Self::Count(group, operator, bound) => operator.holds(group.count_nodes(cluster), *bound),
+            Self::Highest(field, operator, bound) => {
+                operator.holds(field.max_over_live_nodes(cluster), *bound)
+            }
+            Self::OfNode(node, field, operator, bound) => {
+                live_node(cluster, *node).is_some_and(|node| operator.holds(field.value_of(node), *bound))
             }
             Self::Plays(node, role) => live_node(cluster, *node).is_some_and(|node| node.role == *role),
             Self::PlaysNot(node, role) => live_node(cluster, *node).is_some_and(|node| node.role != *role),
             Self::Not(inner) => !inner.holds(cluster),
-            Self::All(parts) => parts.iter().all(|part| part.holds(cluster)),
-            Self::Any(parts) => parts.iter().any(|part| part.holds(cluster)),
+            Self::All(operands) => operands.iter().all(|operand| operand.holds(cluster)),
+            Self::Any(operands) => operands.iter().any(|operand| operand.holds(cluster)),
         }
     }
 
-    /// Returns true if the predicate depends on a marker. Markers are counted only by the checkers.
+    /// Returns true if the predicate depends on a coverage marker (an event counted during a run). The
+    /// property checkers do the counting, so such a predicate needs them to be running.
     #[must_use]
-    pub fn reads_markers(&self) -> bool {
-        self.dependencies().intersects(Aspects::MARKERS)
+    pub fn reads_coverage_markers(&self) -> bool {
+        self.dependencies().intersects(StateDependencies::COVERAGE_MARKERS)
     }
 
-    /// The highest node that the predicate names, if any.
+    /// The highest node ID that the predicate mentions, or `None` if it mentions no node.
     #[must_use]
     pub fn highest_node(&self) -> Option<NodeId> {
         match self {
             Self::OfNode(node, ..) | Self::Plays(node, _) | Self::PlaysNot(node, _) => Some(*node),
             Self::Not(inner) => inner.highest_node(),
-            Self::All(parts) | Self::Any(parts) => parts.iter().filter_map(Self::highest_node).max(),
+            Self::All(operands) | Self::Any(operands) => operands.iter().filter_map(Self::highest_node).max(),
             Self::LeaderElected
             | Self::LogsEqual
             | Self::Marker { .. }
@@ -218,21 +228,21 @@ impl Predicate {
     }
 }
 
-fn nodes(cluster: &impl ClusterView) -> impl Iterator<Item = NodeView> {
-    (0..cluster.nodes()).map(|slot| cluster.node(slot))
+fn all_nodes(cluster: &impl ClusterView) -> impl Iterator<Item = NodeView> {
+    (0..cluster.nodes()).map(|node_index| cluster.node(node_index))
 }
 
 fn live_nodes(cluster: &impl ClusterView) -> impl Iterator<Item = NodeView> {
-    nodes(cluster).filter(|node| node.up)
+    all_nodes(cluster).filter(|node| node.up)
 }
 
 fn live_node(cluster: &impl ClusterView, node: NodeId) -> Option<NodeView> {
     (node.slot() < cluster.nodes()).then(|| cluster.node(node.slot())).filter(|node| node.up)
 }
 
-impl Group {
-    fn count(self, cluster: &impl ClusterView) -> u64 {
-        nodes(cluster).filter(|&node| self.contains(node)).count() as u64
+impl NodeGroup {
+    fn count_nodes(self, cluster: &impl ClusterView) -> u64 {
+        all_nodes(cluster).filter(|&node| self.contains(node)).count() as u64
     }
 
     fn contains(self, node: NodeView) -> bool {
@@ -246,7 +256,7 @@ impl Group {
     }
 }
 
-impl Field {
+impl NodeField {
     fn max_over_live_nodes(self, cluster: &impl ClusterView) -> u64 {
         live_nodes(cluster).map(|node| self.value_of(node)).max().unwrap_or(0)
     }

@@ -6,25 +6,28 @@
 use crate::duration;
 use crate::predicate::Predicate;
 use crate::predicate::condition::{Condition, Expression, Operand, Quantity, RequestOutcome};
-use crate::predicate::display::{FIELDS, GROUPS, MEMBER_GROUPS, MEMBER_ROLES, OPERATORS, ROLES};
-use crate::syntax::lexer::{Lexer, SyntaxError, Token, TokenKind, looks_like_node, parse_node_name};
-use crate::syntax::suggest::nearest;
+use crate::predicate::display::{
+    FIELD_KEYWORDS, GROUP_KEYWORDS, MEMBER_GROUP_KEYWORDS, MEMBER_ROLE_KEYWORDS, OPERATORS, ROLE_KEYWORDS,
+};
+use crate::syntax::lexer::{Lexer, SyntaxError, Token, TokenKind, looks_like_node_name, parse_node_name};
+use crate::syntax::suggest::closest_match;
 use whitewater_check::types::{Nanos, NodeId};
 
 /// The maximum length of a predicate, in bytes.
-const MAX_LENGTH: usize = 1_000;
+const MAX_PREDICATE_BYTES: usize = 1_000;
 
 /// The maximum nesting depth of `not` and parentheses.
-const MAX_DEPTH: u32 = 32;
+const MAX_NESTING_DEPTH: u32 = 32;
 
 impl Predicate {
-    /// Like [`Condition::parse`], for the part of the grammar that this type represents.
+    /// Like [`Condition::parse`], but accepts only the subset of the grammar that [`Predicate`] can
+    /// represent.
     ///
     /// # Errors
     ///
-    /// As [`Condition::parse`], or if the text needs a [`Condition`].
-    pub fn parse(text: &str, markers: &[&'static str]) -> Result<Self, SyntaxError> {
-        Condition::parse(text, markers)?.as_predicate().cloned().ok_or_else(|| SyntaxError {
+    /// If [`Condition::parse`] fails, or if only a [`Condition`] can represent the text.
+    pub fn parse(text: &str, coverage_markers: &[&'static str]) -> Result<Self, SyntaxError> {
+        Condition::parse(text, coverage_markers)?.as_predicate().cloned().ok_or_else(|| SyntaxError {
             at: 0,
             width: text.len(),
             message: "a `Predicate` cannot represent this; use `Condition::parse`".to_owned(),
@@ -34,71 +37,72 @@ impl Predicate {
 }
 
 impl Condition {
-    /// Parses a predicate. It refers to each marker by its index in `markers`.
+    /// Parses a condition. `coverage_markers` lists the coverage marker names that the text may use. The result
+    /// refers to each marker by its position in that list.
     ///
     /// # Errors
     ///
     /// If the text is not in the grammar of this module, is longer than 1,000 bytes, or is nested deeper than 32.
-    pub fn parse(text: &str, markers: &[&'static str]) -> Result<Self, SyntaxError> {
-        let mut parser = Parser { lexer: Lexer::new(text), text, markers, depth: 0 };
-        if text.len() > MAX_LENGTH {
+    pub fn parse(text: &str, coverage_markers: &[&'static str]) -> Result<Self, SyntaxError> {
+        let mut parser = Parser { lexer: Lexer::new(text), text, coverage_markers, nesting_depth: 0 };
+        if text.len() > MAX_PREDICATE_BYTES {
             return Err(parser
                 .lexer
                 .peek()
-                .error(format!("the predicate is too long (max {MAX_LENGTH} bytes)")));
+                .error(format!("the predicate is too long (max {MAX_PREDICATE_BYTES} bytes)")));
         }
-        let predicate = parser.parse_or()?;
-        let trailing = parser.lexer.next();
-        if trailing.kind == TokenKind::End {
-            return Ok(Self(predicate));
+        let expression = parser.parse_or()?;
+        let trailing_token = parser.lexer.next();
+        if trailing_token.kind == TokenKind::End {
+            return Ok(Self(expression));
         }
-        Err(trailing.error(format!("expected `and`, `or` or the end, found {trailing}")))
+        Err(trailing_token.error(format!("expected `and`, `or` or the end, found {trailing_token}")))
     }
 }
 
 struct Parser<'a> {
     lexer: Lexer<'a>,
     text: &'a str,
-    markers: &'a [&'static str],
-    depth: u32,
+    coverage_markers: &'a [&'static str],
+    nesting_depth: u32,
 }
 
 impl Parser<'_> {
     fn parse_or(&mut self) -> Result<Expression, SyntaxError> {
-        self.parse_list("or", Self::parse_and, Expression::any)
+        self.parse_operator_chain("or", Self::parse_and, Expression::any_of)
     }
 
     fn parse_and(&mut self) -> Result<Expression, SyntaxError> {
-        self.parse_list("and", Self::parse_unary, Expression::all)
+        self.parse_operator_chain("and", Self::parse_unary, Expression::all_of)
     }
 
-    fn parse_list(
+    fn parse_operator_chain(
         &mut self,
         keyword: &str,
-        parse_part: impl Fn(&mut Self) -> Result<Expression, SyntaxError>,
-        join: impl Fn(Vec<Expression>) -> Expression,
+        parse_operand: impl Fn(&mut Self) -> Result<Expression, SyntaxError>,
+        combine: impl Fn(Vec<Expression>) -> Expression,
     ) -> Result<Expression, SyntaxError> {
-        let first = parse_part(self)?;
-        if !self.lexer.peek().is(keyword) {
-            return Ok(first);
+        let first_operand = parse_operand(self)?;
+        if !self.lexer.peek().is_text(keyword) {
+            return Ok(first_operand);
         }
-        let mut parts = vec![first];
-        while self.lexer.peek().is(keyword) {
+        let mut operands = vec![first_operand];
+        while self.lexer.peek().is_text(keyword) {
             self.lexer.next();
-            parts.push(parse_part(self)?);
+            operands.push(parse_operand(self)?);
         }
-        Ok(join(parts))
+        Ok(combine(operands))
     }
 
     fn parse_unary(&mut self) -> Result<Expression, SyntaxError> {
         let token = self.lexer.next();
-        if token.is("not") {
-            return self.parse_nested(token, |parser| Ok(parser.parse_unary()?.negated()));
+        if token.is_text("not") {
+            return self.parse_nested(token, |parser| Ok(parser.parse_unary()?.negate()));
         }
-        if token.is("(") {
+        if token.is_text("(") {
             return self.parse_nested(token, |parser| {
                 let inner = parser.parse_or()?;
-                parser.expect(")")?;
+                parser.expect_token(")")?;
                 Ok(inner)
             });
         }
@@ -110,24 +114,26 @@ impl Parser<'_> {
         token: Token<'_>,
         parse_inner: impl FnOnce(&mut Self) -> Result<Expression, SyntaxError>,
     ) -> Result<Expression, SyntaxError> {
-        self.depth += 1;
-        if self.depth > MAX_DEPTH {
-            return Err(token.error(format!("the predicate is nested too deeply (max {MAX_DEPTH} levels)")));
+        self.nesting_depth += 1;
+        if self.nesting_depth > MAX_NESTING_DEPTH {
+            return Err(
+                token.error(format!("the predicate is nested too deeply (max {MAX_NESTING_DEPTH} levels)"))
+            );
         }
-        let predicate = parse_inner(self)?;
-        self.depth -= 1;
-        Ok(predicate)
+        let expression = parse_inner(self)?;
+        self.nesting_depth -= 1;
+        Ok(expression)
     }
 
     fn parse_atom(&mut self, token: Token<'_>) -> Result<Expression, SyntaxError> {
         let mut lookahead = self.lexer;
-        let has_field = lookahead.next().is(".");
+        let has_field = lookahead.next().is_text(".");
         match token.text {
             "leader" if !has_field => {
-                self.expect("elected").map(|()| Expression::Basic(Predicate::LeaderElected))
+                self.expect_token("elected").map(|()| Expression::SimplePredicate(Predicate::LeaderElected))
             }
-            "logs" => self.expect("equal").map(|()| Expression::Basic(Predicate::LogsEqual)),
-            word if looks_like_node(word) && has_field && lookahead.next().is("role") => {
+            "logs" => self.expect_token("equal").map(|()| Expression::SimplePredicate(Predicate::LogsEqual)),
+            word if looks_like_node_name(word) && has_field && lookahead.next().is_text("role") => {
                 self.lexer = lookahead;
                 self.parse_role_test(parse_node(token)?)
             }
@@ -135,43 +141,44 @@ impl Parser<'_> {
                 if let Some(quantity) = self.parse_quantity(token)? {
                     return self.parse_comparison(quantity);
                 }
-                match (self.markers.iter().position(|name| *name == word), word) {
-                    (Some(index), _) => {
-                        Ok(Expression::Basic(Predicate::Marker { index, name: self.markers[index] }))
-                    }
-                    (None, "joint") => Ok(Expression::Joint),
+                match (self.coverage_markers.iter().position(|name| *name == word), word) {
+                    (Some(marker_index), _) => Ok(Expression::SimplePredicate(Predicate::Marker {
+                        index: marker_index,
+                        name: self.coverage_markers[marker_index],
+                    })),
+                    (None, "joint") => Ok(Expression::InJointConsensus),
                     (None, "completed") => self.parse_request_outcome(RequestOutcome::Completed),
                     (None, "answered") => self.parse_request_outcome(RequestOutcome::Answered),
-                    (None, _) => Err(self.unknown_predicate(token)),
+                    (None, _) => Err(self.unknown_predicate_error(token)),
                 }
             }
         }
     }
 
-    fn unknown_predicate(&self, token: Token<'_>) -> SyntaxError {
-        let fields = FIELDS.iter().map(|(name, _)| *name);
-        let known = ["leader", "logs", "count", "not", "joint", "completed", "answered"]
+    fn unknown_predicate_error(&self, token: Token<'_>) -> SyntaxError {
+        let field_names = FIELD_KEYWORDS.iter().map(|(name, _)| *name);
+        let known_words = ["leader", "logs", "count", "not", "joint", "completed", "answered"]
             .into_iter()
-            .chain(fields)
-            .chain(self.markers.iter().copied());
+            .chain(field_names)
+            .chain(self.coverage_markers.iter().copied());
         token
             .error(format!(
                 "expected a predicate, found {token}; use a form such as `leader elected`, `logs equal`, \
                  `count(leaders) > 1`, `term > 5`, `n3.commit >= n1.commit`, `completed(ID)` or \
                  the name of a marker"
             ))
-            .with_suggestion(nearest(token.text, known))
+            .with_suggestion(closest_match(token.text, known_words))
     }
 
     fn parse_request_outcome(&mut self, outcome: RequestOutcome) -> Result<Expression, SyntaxError> {
-        self.expect("(")?;
-        let id = self.lexer.next();
-        if id.kind != TokenKind::Word {
-            return Err(id.error(format!("expected the `id` of a timeline entry, found {id}")));
+        self.expect_token("(")?;
+        let id_token = self.lexer.next();
+        if id_token.kind != TokenKind::Word {
+            return Err(id_token.error(format!("expected the `id` of a timeline entry, found {id_token}")));
         }
-        self.expect(")")?;
-        let within = self.consume("within").then(|| self.parse_duration()).transpose()?;
-        Ok(Expression::Completed { outcome, id: id.text.to_owned(), within })
+        self.expect_token(")")?;
+        let time_limit = self.consume_if("within").then(|| self.parse_duration()).transpose()?;
+        Ok(Expression::RequestFinished { outcome, id: id_token.text.to_owned(), time_limit })
     }
 
     /// Parses a duration, which extends to the next `)`, `and`, `or` or the end.
@@ -189,98 +196,114 @@ impl Parser<'_> {
         match token.text {
             "count" => self.parse_count().map(Some),
             "leader" => {
-                self.expect(".")?;
-                Ok(Some(Quantity::OfLeader(self.parse_keyword(&FIELDS, "a field")?)))
+                self.expect_token(".")?;
+                Ok(Some(Quantity::LeaderValue(self.parse_keyword(&FIELD_KEYWORDS, "a field")?)))
             }
-            word if looks_like_node(word) => self.parse_node_field(parse_node(token)?).map(Some),
-            word => Ok(FIELDS.iter().find(|(name, _)| *name == word).map(|entry| Quantity::Highest(entry.1))),
+            word if looks_like_node_name(word) => self.parse_node_field(parse_node(token)?).map(Some),
+            word => Ok(FIELD_KEYWORDS
+                .iter()
+                .find(|(name, _)| *name == word)
+                .map(|field_keyword| Quantity::MaxOverLiveNodes(field_keyword.1))),
         }
     }
 
     fn parse_count(&mut self) -> Result<Quantity, SyntaxError> {
-        let groups = GROUPS.map(|(name, group)| (name, Quantity::Count(group)));
-        let members = MEMBER_GROUPS.map(|(name, role)| (name, Quantity::Members(role)));
-        self.expect("(")?;
-        let count = self.parse_keyword(&[&groups[..], &members[..]].concat(), "a group of nodes")?;
-        self.expect(")")?;
-        Ok(count)
+        let group_quantities = GROUP_KEYWORDS.map(|(name, group)| (name, Quantity::GroupCount(group)));
+        let member_quantities = MEMBER_GROUP_KEYWORDS.map(|(name, role)| (name, Quantity::MemberCount(role)));
+        self.expect_token("(")?;
+        let quantity = self
+            .parse_keyword(&[&group_quantities[..], &member_quantities[..]].concat(), "a group of nodes")?;
+        self.expect_token(")")?;
+        Ok(quantity)
     }
 
     fn parse_node_field(&mut self, node: NodeId) -> Result<Quantity, SyntaxError> {
-        self.expect(".")?;
+        self.expect_token(".")?;
         let token = self.lexer.next();
-        if token.is("role") {
+        if token.is_text("role") {
             return Err(token.error(format!("a role is not a number; write `{node}.role == leader`")));
         }
-        let known = FIELDS.iter().map(|(name, _)| *name);
-        FIELDS
+        let known_words = FIELD_KEYWORDS.iter().map(|(name, _)| *name);
+        FIELD_KEYWORDS
             .iter()
-            .find(|(name, _)| token.is(name))
-            .map(|entry| Quantity::OfNode(node, entry.1))
+            .find(|(name, _)| token.is_text(name))
+            .map(|field_keyword| Quantity::NodeValue(node, field_keyword.1))
             .ok_or_else(|| {
-                let message = format!("expected role, {}, found {token}", join_with_or(known.clone()));
-                token.error(message).with_suggestion(nearest(token.text, known.chain(["role"])))
+                let message = format!("expected role, {}, found {token}", join_with_or(known_words.clone()));
+                token.error(message).with_suggestion(closest_match(token.text, known_words.chain(["role"])))
             })
     }
 
     fn parse_role_test(&mut self, node: NodeId) -> Result<Expression, SyntaxError> {
-        let compare = self.lexer.next();
-        let negated = compare.is("!=");
-        if !compare.is("==") && !negated {
-            return Err(compare.error(format!("expected `==` or `!=` after `role`, found {compare}")));
+        let operator_token = self.lexer.next();
+        let is_negated = operator_token.is_text("!=");
+        if !operator_token.is_text("==") && !is_negated {
+            return Err(
+                operator_token.error(format!("expected `==` or `!=` after `role`, found {operator_token}"))
+            );
         }
-        let constructor = if negated { Predicate::PlaysNot } else { Predicate::Plays };
-        let roles = ROLES.map(|(name, role)| (name, Expression::Basic(constructor(node, role))));
-        let members = MEMBER_ROLES.map(|(name, role)| (name, Expression::Member { node, role, negated }));
-        self.parse_keyword(&[roles, members].concat(), "a role")
+        let make_predicate = if is_negated { Predicate::PlaysNot } else { Predicate::Plays };
+        let raft_role_tests =
+            ROLE_KEYWORDS.map(|(name, role)| (name, Expression::SimplePredicate(make_predicate(node, role))));
+        let member_role_tests = MEMBER_ROLE_KEYWORDS
+            .map(|(name, role)| (name, Expression::HasMemberRole { node, role, is_negated }));
+        self.parse_keyword(&[raft_role_tests, member_role_tests].concat(), "a role")
     }
 
     fn parse_comparison(&mut self, left: Quantity) -> Result<Expression, SyntaxError> {
         let left = self.parse_operand(left)?;
-        let compare = self.parse_keyword(&OPERATORS, "a comparison")?;
+        let operator = self.parse_keyword(&OPERATORS, "a comparison")?;
         let token = self.lexer.next();
         let right = self.parse_quantity(token)?.or_else(|| token.text.parse().ok().map(Quantity::Number));
         let right = right.ok_or_else(|| {
             token.error(format!("expected a whole number or a value such as `n1.commit`, found {token}"))
         })?;
-        Ok(Expression::comparison(left, compare, self.parse_operand(right)?))
+        Ok(Expression::comparison(left, operator, self.parse_operand(right)?))
     }
 
     fn parse_operand(&mut self, quantity: Quantity) -> Result<Operand, SyntaxError> {
-        let subtracts = self.consume("-");
-        if !subtracts && !self.consume("+") {
+        let is_subtraction = self.consume_if("-");
+        if !is_subtraction && !self.consume_if("+") {
             return Ok(Operand { quantity, offset: 0 });
         }
         let token = self.lexer.next();
         let Ok(number) = token.text.parse::<u64>().map(i128::from) else {
             return Err(token.error(format!("expected a whole number, found {token}")));
         };
-        Ok(Operand { quantity, offset: if subtracts { -number } else { number } })
+        Ok(Operand { quantity, offset: if is_subtraction { -number } else { number } })
     }
 
-    /// Consumes the next token and returns true if it is `text`.
-    fn consume(&mut self, text: &str) -> bool {
-        self.lexer.peek().is(text) && self.lexer.next().is(text)
+    /// If the next token is `text`, consumes the token and returns true. Otherwise consumes nothing.
+    fn consume_if(&mut self, text: &str) -> bool {
+        self.lexer.peek().is_text(text) && self.lexer.next().is_text(text)
     }
 
-    fn expect(&mut self, text: &str) -> Result<(), SyntaxError> {
+    fn expect_token(&mut self, text: &str) -> Result<(), SyntaxError> {
         let token = self.lexer.next();
-        if token.is(text) {
+        if token.is_text(text) {
             return Ok(());
         }
         let error = token.error(format!("expected `{text}`, found {token}"));
-        Err(error.with_suggestion(nearest(token.text, [text]).filter(|_| token.kind == TokenKind::Word)))
+        Err(error
+            .with_suggestion(closest_match(token.text, [text]).filter(|_| token.kind == TokenKind::Word)))
     }
 
-    fn parse_keyword<T: Clone>(&mut self, table: &[(&str, T)], expected: &str) -> Result<T, SyntaxError> {
+    fn parse_keyword<T: Clone>(
+        &mut self,
+        keyword_table: &[(&str, T)],
+        expected_description: &str,
+    ) -> Result<T, SyntaxError> {
         let token = self.lexer.next();
-        if let Some((_, value)) = table.iter().find(|(word, _)| token.is(word)) {
+        if let Some((_, value)) = keyword_table.iter().find(|(word, _)| token.is_text(word)) {
             return Ok(value.clone());
         }
-        let words = table.iter().map(|(word, _)| *word);
-        let error =
-            token.error(format!("expected {expected} ({}), found {token}", join_with_or(words.clone())));
-        Err(error.with_suggestion(nearest(token.text, words).filter(|_| token.kind == TokenKind::Word)))
+        let keywords = keyword_table.iter().map(|(word, _)| *word);
+        let error = token.error(format!(
+            "expected {expected_description} ({}), found {token}",
+            join_with_or(keywords.clone())
+        ));
+        Err(error
+            .with_suggestion(closest_match(token.text, keywords).filter(|_| token.kind == TokenKind::Word)))
     }
 }
 

@@ -1,8 +1,9 @@
 //! Distributions of durations, such as message latency, fsync latency and the time between faults.
 //!
 //! A sample depends only on 32 random bits and uses integer arithmetic, so a seed gives the same
-//! result on every platform. Long-tailed distributions are interpolated between 257 quantiles,
-//! eight for each octave of probability on either side of the median.
+//! result on every platform. Long-tailed distributions are interpolated between 257 tabulated
+//! quantiles (knots). On either side of the median there are eight knots per octave, that is, per
+//! halving of the tail probability.
 //!
 //! Accuracy: the tabulated quantiles are exact to a nanosecond. Between them, an exponential is
 //! within 0.3 % of the true quantile from the tenth percentile up, and its mean is within 0.5 %. A
@@ -10,13 +11,13 @@
 //! 30 times the median.
 //!
 //! Limits: the table ends at the quantiles 2^-17 and 1 - 2^-17. One sample in 131,072 falls beyond
-//! each end and is clamped to it. For an exponential, the upper end is 11.8 times the mean.
-//! Clamping lowers the mean of a lognormal whose p99 is 100 times its median by up to 2 %, and that
-//! of steeper ones by more. No value in a table exceeds one day.
+//! each end and is clamped to that end. For an exponential, the upper end is 11.8 times the mean.
+//! For a lognormal whose p99 is 100 times its median, clamping lowers the mean by up to 2 %; with a
+//! larger ratio the error is larger. No value in a table exceeds one day.
 
 use crate::duration::{DAY, DisplayDuration};
 use crate::random::quantiles::{
-    EXPONENTIAL, FRACTION_BITS, KNOT_COUNT, MEDIAN_KNOT, NORMAL_LOWER_HALF, NORMAL_P99,
+    EXPONENTIAL_QUANTILES, FRACTION_BITS, KNOT_COUNT, MEDIAN_KNOT, NORMAL_LOWER_QUANTILES, NORMAL_P99,
 };
 use std::fmt;
 use whitewater_check::types::Nanos;
@@ -40,21 +41,21 @@ pub enum Distribution {
 /// A distribution with a long tail, as a table of quantiles.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Quantiles {
-    parameters: Parameters,
-    knots: [Nanos; KNOT_COUNT],
+    parameters: DistributionParams,
+    knot_values: [Nanos; KNOT_COUNT],
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum Parameters {
+enum DistributionParams {
     Exponential { mean: Nanos },
     Lognormal { median: Nanos, p99: Nanos },
 }
 
 impl Distribution {
-    /// A distribution that always yields `time`.
+    /// A distribution that always yields `duration`.
     #[must_use]
-    pub fn constant(time: Nanos) -> Self {
-        Self::Constant(time)
+    pub fn constant(duration: Nanos) -> Self {
+        Self::Constant(duration)
     }
 
     /// The uniform distribution from `low` to `high`, inclusive. If the range is wider than 2^32 ns
@@ -72,15 +73,19 @@ impl Distribution {
     /// The exponential distribution: the time until the next of many independent events.
     #[must_use]
     pub fn exponential(mean: Nanos) -> Self {
-        let knots = std::array::from_fn(|i| {
-            let product = (u128::from(mean) * u128::from(EXPONENTIAL[i])) >> FRACTION_BITS;
+        let knot_values = std::array::from_fn(|i| {
+            let product = (u128::from(mean) * u128::from(EXPONENTIAL_QUANTILES[i])) >> FRACTION_BITS;
             product.min(u128::from(DAY)) as Nanos
         });
-        Self::Quantiles(Box::new(Quantiles { parameters: Parameters::Exponential { mean }, knots }))
+        Self::Quantiles(Box::new(Quantiles {
+            parameters: DistributionParams::Exponential { mean },
+            knot_values,
+        }))
     }
 
-    /// The lognormal distribution with this median and this 99th percentile: `median * (p99 / median)^(z / z99)` with z
-    /// normal.
+    /// The lognormal distribution with the given median and 99th percentile. A sample is
+    /// `median * (p99 / median)^(z / z99)`, where z is a standard normal variable and z99 is its 99th
+    /// percentile.
     ///
     /// # Panics
     ///
@@ -91,26 +96,30 @@ impl Distribution {
             0 < median && median <= p99 && p99 <= DAY,
             "no lognormal has median {median} and p99 {p99} ns"
         );
-        let log_ratio = i128::from(log2(p99) - log2(median));
-        let knots = std::array::from_fn(|i| {
+        let log_ratio = i128::from(fixed_point_log2(p99) - fixed_point_log2(median));
+        let knot_values = std::array::from_fn(|i| {
             let is_lower_half = i <= MEDIAN_KNOT;
-            let z = i128::from(NORMAL_LOWER_HALF[if is_lower_half { i } else { KNOT_COUNT - 1 - i }]);
-            let exponent = log_ratio * z / i128::from(NORMAL_P99);
+            let z_score =
+                i128::from(NORMAL_LOWER_QUANTILES[if is_lower_half { i } else { KNOT_COUNT - 1 - i }]);
+            let exponent = log_ratio * z_score / i128::from(NORMAL_P99);
             scale_by_exp2(median, if is_lower_half { -exponent } else { exponent } as i64)
         });
-        Self::Quantiles(Box::new(Quantiles { parameters: Parameters::Lognormal { median, p99 }, knots }))
+        Self::Quantiles(Box::new(Quantiles {
+            parameters: DistributionParams::Lognormal { median, p99 },
+            knot_values,
+        }))
     }
 
     /// Maps random bits to a duration. The mapping is monotonic.
     #[inline]
     #[must_use]
-    pub fn sample(&self, bits: u32) -> Nanos {
+    pub fn sample(&self, random_bits: u32) -> Nanos {
         match self {
-            Self::Constant(time) => *time,
+            Self::Constant(duration) => *duration,
             Self::Uniform { low, width } => {
-                low + ((u128::from(bits) * (u128::from(*width) + 1)) >> 32) as Nanos
+                low + ((u128::from(random_bits) * (u128::from(*width) + 1)) >> 32) as Nanos
             }
-            Self::Quantiles(table) => table.sample(bits),
+            Self::Quantiles(quantile_table) => quantile_table.sample(random_bits),
         }
     }
 
@@ -118,9 +127,9 @@ impl Distribution {
     #[must_use]
     pub fn max(&self) -> Nanos {
         match self {
-            Self::Constant(time) => *time,
+            Self::Constant(duration) => *duration,
             Self::Uniform { low, width } => low + width,
-            Self::Quantiles(table) => table.knots[KNOT_COUNT - 1],
+            Self::Quantiles(quantile_table) => quantile_table.knot_values[KNOT_COUNT - 1],
         }
     }
 
@@ -128,29 +137,34 @@ impl Distribution {
     #[must_use]
     pub fn min(&self) -> Nanos {
         match self {
-            Self::Constant(time) => *time,
+            Self::Constant(duration) => *duration,
             Self::Uniform { low, .. } => *low,
-            Self::Quantiles(table) => table.knots[0],
+            Self::Quantiles(quantile_table) => quantile_table.knot_values[0],
         }
     }
 }
 
 impl Quantiles {
-    /// Each half of the range of `bits` counts the distance from its own end of the distribution. The leading zeros of
-    /// that distance give the octave, the next three bits the knot, and the other 28 bits the position between two
-    /// knots.
+    /// Maps random bits to a duration by interpolating linearly between two tabulated quantiles (knots).
+    /// The top bit selects the lower or upper half of the distribution, and the other bits give the
+    /// distance from the outer end of that half. The leading zeros of the distance select the octave, the
+    /// three bits after its highest set bit select the knot, and the next 28 bits give the position
+    /// between that knot and the next.
     #[inline]
-    fn sample(&self, bits: u32) -> Nanos {
-        let is_upper_half = bits >> 31 == 1;
-        let distance = if is_upper_half { !bits } else { bits }.max(1 << 15);
-        let octave = 16 - distance.leading_zeros();
-        let normalized = distance << distance.leading_zeros();
-        let knot = (octave << 3 | (normalized >> 28 & 7)) as usize;
-        let fraction = i128::from(normalized & 0x0fff_ffff);
-        let (from, to) =
-            if is_upper_half { (KNOT_COUNT - 1 - knot, KNOT_COUNT - 2 - knot) } else { (knot, knot + 1) };
-        let (from, to) = (self.knots[from] as i64, self.knots[to] as i64);
-        (from + ((i128::from(to - from) * fraction) >> 28) as i64) as Nanos
+    fn sample(&self, random_bits: u32) -> Nanos {
+        let is_upper_half = random_bits >> 31 == 1;
+        let distance_from_end = if is_upper_half { !random_bits } else { random_bits }.max(1 << 15);
+        let octave = 16 - distance_from_end.leading_zeros();
+        let normalized_distance = distance_from_end << distance_from_end.leading_zeros();
+        let knot_index = (octave << 3 | (normalized_distance >> 28 & 7)) as usize;
+        let fraction = i128::from(normalized_distance & 0x0fff_ffff);
+        let (from_knot, to_knot) = if is_upper_half {
+            (KNOT_COUNT - 1 - knot_index, KNOT_COUNT - 2 - knot_index)
+        } else {
+            (knot_index, knot_index + 1)
+        };
+        let (from_value, to_value) = (self.knot_values[from_knot] as i64, self.knot_values[to_knot] as i64);
+        (from_value + ((i128::from(to_value - from_value) * fraction) >> 28) as i64) as Nanos
     }
 }
 
@@ -158,7 +172,7 @@ impl Quantiles {
 impl fmt::Display for Distribution {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Constant(time) => write!(f, "\"{}\"", DisplayDuration(*time)),
+            Self::Constant(duration) => write!(f, "\"{}\"", DisplayDuration(*duration)),
             Self::Uniform { low, width } => {
                 write!(
                     f,
@@ -167,11 +181,11 @@ impl fmt::Display for Distribution {
                     DisplayDuration(low + width)
                 )
             }
-            Self::Quantiles(table) => match table.parameters {
-                Parameters::Exponential { mean } => {
+            Self::Quantiles(quantile_table) => match quantile_table.parameters {
+                DistributionParams::Exponential { mean } => {
                     write!(f, r#"{{"exponential": {{"mean": "{}"}}}}"#, DisplayDuration(mean))
                 }
-                Parameters::Lognormal { median, p99 } => {
+                DistributionParams::Lognormal { median, p99 } => {
                     write!(
                         f,
                         r#"{{"lognormal": {{"median": "{}", "p99": "{}"}}}}"#,
@@ -184,23 +198,25 @@ impl fmt::Display for Distribution {
     }
 }
 
-/// The binary logarithm of `n` (at least 1) in units of 2^-32, rounded down. The integer part is
-/// the position of the highest set bit. Each fraction bit is 1 if squaring the mantissa reaches 2.
-fn log2(n: u64) -> i64 {
+/// Returns the binary logarithm of `n` in units of 2^-32, rounded down. `n` must be at least 1. The
+/// integer part is the position of the highest set bit. The fraction bits are found by repeatedly
+/// squaring the mantissa: a bit is 1 if the square is at least 2.
+fn fixed_point_log2(n: u64) -> i64 {
     let integer_part = n.ilog2();
     let mut mantissa = u128::from(n) << (63 - integer_part);
-    let mut bits = i64::from(integer_part);
+    let mut fixed_point_log = i64::from(integer_part);
     for _ in 0..FRACTION_BITS {
         mantissa = (mantissa * mantissa) >> 63;
         let carry = mantissa >> 64;
         mantissa >>= carry;
-        bits = bits << 1 | carry as i64;
+        fixed_point_log = fixed_point_log << 1 | carry as i64;
     }
-    bits
+    fixed_point_log
 }
 
-/// `time * 2^exponent`, with the exponent in units of 2^-32, rounded. At most one day.
-fn scale_by_exp2(time: Nanos, exponent: i64) -> Nanos {
+/// Returns `duration` multiplied by 2 to the power `exponent`, rounded and capped at one day. The
+/// exponent is in units of 2^-32.
+fn scale_by_exp2(duration: Nanos, exponent: i64) -> Nanos {
     let integer_part = exponent >> FRACTION_BITS;
     if integer_part >= 47 {
         return DAY;
@@ -209,15 +225,15 @@ fn scale_by_exp2(time: Nanos, exponent: i64) -> Nanos {
     if shift >= 127 {
         return 0;
     }
-    let product = u128::from(time) * exp2_fraction(exponent as u32) + (1 << (shift - 1));
+    let product = u128::from(duration) * exp2_fraction(exponent as u32) + (1 << (shift - 1));
     (product >> shift).min(u128::from(DAY)) as Nanos
 }
 
-/// `2^fraction`, with the fraction in units of 2^-32 and the result in units of 2^-62. This is the product of the roots
-/// of 2 for all bits that are set.
+/// Returns `2^fraction`, with the fraction in units of 2^-32 and the result in units of 2^-62. Each set
+/// bit of the fraction multiplies the result by the corresponding element of `ROOTS_OF_TWO`.
 fn exp2_fraction(fraction: u32) -> u128 {
     let mut product = 1 << 62;
-    for (i, root) in ROOTS.iter().enumerate() {
+    for (i, root) in ROOTS_OF_TWO.iter().enumerate() {
         if fraction >> (31 - i) & 1 == 1 {
             product = (product * root) >> 62;
         }
@@ -225,8 +241,8 @@ fn exp2_fraction(fraction: u32) -> u128 {
     product
 }
 
-/// The square root of 2, the square root of that, and so on, in units of 2^-62.
-const ROOTS: [u128; 32] = {
+/// The values 2^(1/2), 2^(1/4), 2^(1/8) and so on, in units of 2^-62.
+const ROOTS_OF_TWO: [u128; 32] = {
     let mut roots = [0; 32];
     let mut root: u128 = 2 << 62;
     let mut i = 0;
@@ -242,12 +258,12 @@ const ROOTS: [u128; 32] = {
 mod tests {
     use super::*;
 
-    const ONE: f64 = (1_u64 << FRACTION_BITS) as f64;
+    const FIXED_POINT_ONE: f64 = (1_u64 << FRACTION_BITS) as f64;
 
     #[test]
     fn fixed_point_log2_matches_floating_point() {
         for n in [1, 2, 3, 7, 10, 1_000, 12_345_678_901, DAY, u64::MAX >> 12] {
-            let error = log2(n) as f64 / ONE - (n as f64).log2();
+            let error = fixed_point_log2(n) as f64 / FIXED_POINT_ONE - (n as f64).log2();
             assert!(error.abs() < 1e-9, "log2({n}) is off by {error}");
         }
     }
@@ -257,7 +273,7 @@ mod tests {
         for n in -400..300 {
             let exponent = f64::from(n) * 0.0937;
             let expected = (1e9 * exponent.exp2()).min(DAY as f64);
-            let actual = scale_by_exp2(1_000_000_000, (exponent * ONE) as i64) as f64;
+            let actual = scale_by_exp2(1_000_000_000, (exponent * FIXED_POINT_ONE) as i64) as f64;
             assert!(
                 (actual - expected).abs() <= expected * 1e-8 + 1.0,
                 "2^{exponent}: {actual}, not {expected}"
@@ -268,36 +284,45 @@ mod tests {
     }
 
     #[test]
-    fn exponential_table_matches_inverse_cdf() {
-        for (i, knot) in EXPONENTIAL.iter().enumerate() {
-            let expected = -(-probability(i)).ln_1p();
-            let actual = *knot as f64 / ONE;
+    fn exponential_quantile_table_matches_inverse_cdf() {
+        for (i, knot_value) in EXPONENTIAL_QUANTILES.iter().enumerate() {
+            let expected = -(-knot_probability(i)).ln_1p();
+            let actual = *knot_value as f64 / FIXED_POINT_ONE;
             assert!((actual - expected).abs() < 1e-9, "knot {i}: {actual}, not {expected}");
         }
     }
 
-    /// Checks the inverse: integrating the density up to each table value must give its probability.
+    /// Integrating the normal density up to each tabulated quantile must give that quantile's
+    /// probability.
     #[test]
-    fn normal_table_matches_integrated_density() {
-        for (i, knot) in NORMAL_LOWER_HALF.iter().enumerate() {
-            let z = *knot as f64 / ONE;
-            let steps = 2_000;
-            let width = z / f64::from(steps);
-            let density = |step: i32| (-(f64::from(step) * width).powi(2) / 2.0).exp();
-            let simpson: f64 = (1..steps).map(|s| density(s) * if s % 2 == 1 { 4.0 } else { 2.0 }).sum();
-            let area =
-                (density(0) + simpson + density(steps)) * width / 3.0 / (2.0 * std::f64::consts::PI).sqrt();
+    fn normal_quantile_table_matches_integrated_density() {
+        for (i, knot_value) in NORMAL_LOWER_QUANTILES.iter().enumerate() {
+            let z_score = *knot_value as f64 / FIXED_POINT_ONE;
+            let interval_count = 2_000;
+            let interval_width = z_score / f64::from(interval_count);
+            let density = |point: i32| (-(f64::from(point) * interval_width).powi(2) / 2.0).exp();
+            let simpson_sum: f64 = (1..interval_count)
+                .map(|point| density(point) * if point % 2 == 1 { 4.0 } else { 2.0 })
+                .sum();
+            let area = (density(0) + simpson_sum + density(interval_count)) * interval_width
+                / 3.0
+                / (2.0 * std::f64::consts::PI).sqrt();
             let lower_tail = 0.5 - area;
             assert!(
-                (lower_tail - probability(i)).abs() < 1e-9,
+                (lower_tail - knot_probability(i)).abs() < 1e-9,
                 "knot {i}: {lower_tail}, not {}",
-                probability(i)
+                knot_probability(i)
             );
         }
     }
 
-    fn probability(knot: usize) -> f64 {
-        let lower_half = |n: usize| (2_f64).powi(n as i32 / 8 - 17) * (1.0 + (n % 8) as f64 / 8.0);
-        if knot <= MEDIAN_KNOT { lower_half(knot) } else { 1.0 - lower_half(KNOT_COUNT - 1 - knot) }
+    fn knot_probability(knot_index: usize) -> f64 {
+        let lower_half_probability =
+            |n: usize| (2_f64).powi(n as i32 / 8 - 17) * (1.0 + (n % 8) as f64 / 8.0);
+        if knot_index <= MEDIAN_KNOT {
+            lower_half_probability(knot_index)
+        } else {
+            1.0 - lower_half_probability(KNOT_COUNT - 1 - knot_index)
+        }
     }
 }

@@ -4,12 +4,15 @@ use crate::model::plan::Plan;
 use crate::scenario::Scenario;
 use crate::syntax::diagnostic::Diagnostic;
 
-/// The scenario that [`Scenario::format_plan`] describes. `about` says what it shows.
+/// Converts a plan to a scenario by serializing the plan with [`Scenario::format_plan`] and parsing
+/// the text. `description` becomes the scenario's description.
 ///
 /// # Errors
 ///
-/// Every error in the plan, and at least one. A plan that code has changed need not be valid.
-pub fn from_plan(plan: &Plan, about: &str) -> Result<Scenario, Vec<Diagnostic>> {
-    // A scenario keeps its text, from which capsules are made, and only the parser validates it.
-    Scenario::parse(&plan.name, &Scenario::format_plan(plan, None, about))
+/// Returns every validation error (at least one) if the plan is invalid, which can happen after code
+/// has edited the plan.
+pub fn from_plan(plan: &Plan, description: &str) -> Result<Scenario, Vec<Diagnostic>> {
+    // Go through text for two reasons: a scenario must keep its source text in order to save failing
+    // runs, and validation is only done during parsing.
+    Scenario::parse(&plan.name, &Scenario::format_plan(plan, None, description))
 }

@@ -16,15 +16,15 @@ pub use crate::syntax::setting;
 
 pub use crate::duration;
 pub use crate::file::action::EXAMPLES;
-pub use crate::file::condition::marker_names;
+pub use crate::file::condition::coverage_marker_names;
 pub use crate::file::schema::schema;
 pub use crate::syntax::diagnostic::{Diagnostic, Severity, is_terminal_control};
-pub use parse::{Field, fields};
+pub use parse::{TopLevelField, top_level_fields};
 
 use crate::file::capsule::RecordedFailure;
 use crate::file::expect::Expectation;
 use crate::file::names::PropertyName;
-use crate::file::{ScenarioFile, SeedsMode};
+use crate::file::{ScenarioFile, SeedMode};
 use crate::model::plan::Plan;
 use crate::scenario::parse::ParsedFile;
 use crate::scenario::system_config::ConfigPart;
@@ -36,7 +36,8 @@ use whitewater_check::exemptions::Exemptions;
 #[doc(hidden)]
 pub use crate::compat::scenario::*;
 
-/// The default `min_runs` of a scenario with random faults.
+/// For a scenario with random faults, the default number of runs needed before an unmet `sometimes`
+/// or `measured` expectation fails the scenario.
 const MIN_RUNS_WITH_CHAOS: u64 = 20;
 
 /// A validated scenario, which has a plan for every seed.
@@ -46,9 +47,10 @@ pub struct Scenario {
     /// The source text, with `--set` overrides applied and comments removed.
     text: String,
     warnings: Vec<Diagnostic>,
-    timeline_lines: Vec<Option<usize>>,
-    /// The positions of the system, its options and its bugs, as diagnostics without a message.
-    config_locations: BTreeMap<ConfigPart, Diagnostic>,
+    timeline_entry_lines: Vec<Option<usize>>,
+    /// The source positions of the system's name, options and bugs. Each is stored as a diagnostic with
+    /// an empty message, which `diagnostic_at` fills in.
+    system_config_locations: BTreeMap<ConfigPart, Diagnostic>,
     project_program: Option<String>,
     exemptions: Exemptions,
 }
@@ -67,51 +69,64 @@ impl Scenario {
     ///
     /// # Errors
     ///
-    /// Every error in the text, in order. A syntax error is reported alone.
+    /// Returns every error in the text, in source order. A JSON syntax error stops parsing, and is then
+    /// the only error returned.
     pub fn parse(file_name: &str, text: &str) -> Result<Self, Vec<Diagnostic>> {
         Self::parse_with(file_name, text, &[])
     }
 
     /// Like [`Scenario::parse`], but first applies the `--set` overrides in order. An error in an
-    /// override is reported at its position in that argument.
+    /// override is reported at its position in the command-line argument.
     ///
     /// # Errors
     ///
-    /// As [`Scenario::parse`].
-    pub fn parse_with(file_name: &str, text: &str, settings: &[Setting]) -> Result<Self, Vec<Diagnostic>> {
-        let source = Source { file: file_name, text };
-        let ParsedFile { file, text, warnings, timeline_lines, config_locations } =
-            parse::parse(source, settings)?;
+    /// The same errors as [`Scenario::parse`], and any errors in the overrides.
+    pub fn parse_with(file_name: &str, text: &str, overrides: &[Setting]) -> Result<Self, Vec<Diagnostic>> {
+        let source = Source { file_name, text };
+        let ParsedFile { file, text, warnings, timeline_entry_lines, system_config_locations } =
+            parse::parse(source, overrides)?;
         let exemptions = Exemptions::new(
             file.waivers.iter().filter_map(|waiver| waiver.resolve().ok()),
             file.known_failures.iter().filter_map(|failure| failure.resolve().ok()),
         );
-        Ok(Self { file, text, warnings, timeline_lines, config_locations, project_program: None, exemptions })
+        Ok(Self {
+            file,
+            text,
+            warnings,
+            timeline_entry_lines,
+            system_config_locations,
+            project_program: None,
+            exemptions,
+        })
     }
 
-    /// The waivers and known failures. They are not part of a plan: pass them to the runner.
+    /// The scenario's waivers (unchecked properties) and known failures. A plan does not include these
+    /// exemptions, so the caller must pass them to the runner separately.
     #[must_use]
     pub fn exemptions(&self) -> &Exemptions {
         &self.exemptions
     }
 
-    /// Adds waivers and known failures. They appear in [`Scenario::resolved_text`], but not in [`Scenario::text`].
+    /// Adds waivers (unchecked properties) and known failures. The added exemptions appear in
+    /// [`Scenario::resolved_text`], but not in [`Scenario::text`].
     #[must_use]
-    pub fn with_exemptions(self, extra: &Exemptions) -> Self {
-        Self { exemptions: self.exemptions.union(extra), ..self }
+    pub fn with_exemptions(self, extra_exemptions: &Exemptions) -> Self {
+        Self { exemptions: self.exemptions.union(extra_exemptions), ..self }
     }
 
-    /// The warnings, in source order. The scenario can run, but probably not as intended.
+    /// The validation warnings, in source order. A scenario with warnings can run, but probably does not
+    /// do what its author intended.
     #[must_use]
     pub fn warnings(&self) -> &[Diagnostic] {
         &self.warnings
     }
 
-    /// Records the command of the external program that a project file runs this scenario on. Reports show
-    /// it; it is not part of the text, and nothing starts it.
+    /// Records the command line of the external program that the project file selects as the system under
+    /// test. The command is only displayed in reports. It is not added to the scenario's text, and this
+    /// crate never runs it.
     #[must_use]
-    pub fn with_project_program(self, command: Option<String>) -> Self {
-        Self { project_program: command, ..self }
+    pub fn with_project_program(self, program_command: Option<String>) -> Self {
+        Self { project_program: program_command, ..self }
     }
 
     /// The command given to [`Scenario::with_project_program`].
@@ -132,13 +147,14 @@ impl Scenario {
         &self.file.about
     }
 
-    /// The source text with overrides applied and comments removed. It parses to the same scenario.
+    /// The source text with `--set` overrides applied and comments removed. Parsing this text gives the
+    /// same scenario again.
     #[must_use]
     pub fn text(&self) -> &str {
         &self.text
     }
 
-    /// The path of the schema that the file names, relative to the file.
+    /// The path in the file's `$schema` field, relative to the scenario file.
     #[must_use]
     pub fn schema(&self) -> Option<&str> {
         self.file.schema.as_deref()
@@ -148,18 +164,20 @@ impl Scenario {
     #[must_use]
     pub fn seeds(&self) -> Seeds {
         match (self.file.seeds, self.file.seed) {
-            (SeedsMode::Fixed, Some(seed)) => Seeds::Fixed(seed),
-            (SeedsMode::Fixed, None) | (SeedsMode::Free, _) => Seeds::Free(self.file.seed),
+            (SeedMode::Fixed, Some(seed)) => Seeds::Fixed(seed),
+            (SeedMode::Fixed, None) | (SeedMode::Free, _) => Seeds::Free(self.file.seed),
         }
     }
 
-    /// The number of runs needed before an expectation that spans all seeds can fail the scenario.
+    /// The number of runs needed before an unmet expectation that is evaluated over all seeds (`sometimes`
+    /// or `measured`) fails the scenario.
     #[must_use]
     pub fn min_runs(&self) -> u64 {
         self.file.min_runs.unwrap_or(if self.file.chaos.is_empty() { 1 } else { MIN_RUNS_WITH_CHAOS })
     }
 
-    /// Whether a single run can fail a `sometimes`. That takes an explicit `min_runs` of 1.
+    /// Returns true if one run is enough for an unmet `sometimes` expectation to fail the scenario. This
+    /// is the case only if the file explicitly sets `"min_runs": 1`.
     #[must_use]
     pub fn single_run_can_fail(&self) -> bool {
         self.file.min_runs == Some(1)
@@ -169,25 +187,25 @@ impl Scenario {
     /// entry that comes from a `--set` override.
     #[must_use]
     pub fn timeline_entry_line(&self, entry_number: usize) -> Option<usize> {
-        self.timeline_lines.get(entry_number.checked_sub(1)?).copied().flatten()
+        self.timeline_entry_lines.get(entry_number.checked_sub(1)?).copied().flatten()
     }
 
     /// The plan for this seed. Equal seeds give equal plans.
     #[must_use]
     pub fn plan(&self, seed: u64) -> Plan {
-        self.file.plan(seed)
+        self.file.build_plan(seed)
     }
 
-    /// The recorded failure, if the scenario is a capsule.
+    /// The recorded failure if the scenario is a capsule (a saved failing run), otherwise `None`.
     #[must_use]
     pub fn recorded_failure(&self) -> Option<&RecordedFailure> {
         self.file.found.as_ref()
     }
 
-    /// Turns a capsule into an ordinary scenario that expects the recorded property to be violated at
-    /// any step. Other expectations are dropped, because the violation ends the run before they can be
-    /// evaluated. A capsule of an unmet expectation keeps its expectations, and a scenario that is not
-    /// a capsule is unchanged.
+    /// Turns a capsule (a saved failing run) into an ordinary scenario that expects the recorded property
+    /// to be violated at any step. Other expectations are dropped, because the violation ends the run
+    /// before they can be evaluated. If the recorded failure is an unmet expectation, the expectations
+    /// are kept instead. A scenario that is not a capsule is unchanged.
     #[must_use]
     pub fn expect_recorded_failure(mut self) -> Self {
         if let Some(failure) = self.file.found.take().filter(|failure| !failure.is_unmet_expectation()) {
@@ -198,11 +216,12 @@ impl Scenario {
 
     /// Returns the scenario's text for one run: random values are replaced by their samples, faults
     /// disabled by swarm testing have weight 0, and the seed is fixed. `plan` must be this scenario's
-    /// plan for some seed, possibly with another system. The text includes the overrides and the given
-    /// failure, but no comments. It yields `plan` again, except for the fields `drawn` and `free`.
+    /// plan for some seed, although its system under test may differ. The text includes the `--set`
+    /// overrides and the given failure, but no comments. Parsing the text gives a plan equal to `plan`,
+    /// except for [`Plan::drawn`] and [`Plan::free`].
     #[must_use]
     pub fn resolved_text(&self, plan: &Plan, failure: Option<&RecordedFailure>) -> String {
-        crate::file::write_resolved::resolved_text(
+        crate::file::write_resolved::text_with_sampled_values(
             &self.text,
             &self.plan(plan.seed),
             &plan.system,
@@ -211,12 +230,12 @@ impl Scenario {
         )
     }
 
-    /// Serializes a plan as a scenario file with the plan's seed and the description `about`, omitting
-    /// defaults. For that seed the text yields `plan` again, except for the field `drawn`, because a
-    /// plan does not record which values were random.
+    /// Serializes a plan as a scenario file with the plan's seed and the description `description`, omitting
+    /// default values. Parsing the text and using that seed gives a plan equal to `plan`, except for
+    /// [`Plan::drawn`], because the text contains no random values.
     #[must_use]
-    pub fn format_plan(plan: &Plan, failure: Option<&RecordedFailure>, about: &str) -> String {
-        Self::format_plan_with(plan, failure, about, &Exemptions::default())
+    pub fn format_plan(plan: &Plan, failure: Option<&RecordedFailure>, description: &str) -> String {
+        Self::format_plan_with(plan, failure, description, &Exemptions::default())
     }
 
     /// Like [`Scenario::format_plan`], with waivers and known failures.
@@ -224,9 +243,9 @@ impl Scenario {
     pub fn format_plan_with(
         plan: &Plan,
         failure: Option<&RecordedFailure>,
-        about: &str,
+        description: &str,
         exemptions: &Exemptions,
     ) -> String {
-        crate::write::format_plan(plan, failure, about, exemptions)
+        crate::write::format_plan(plan, failure, description, exemptions)
     }
 }

@@ -1,20 +1,21 @@
 //! Parses a file's text into a scenario, or returns every error in it.
 //!
 //! JSON5 is converted to JSON, and comments and trailing commas are blanked out. A syntax error
-//! stops parsing. Otherwise `recover` reports and repairs malformed values, and `validate` checks
-//! the semantics of everything that needed no repair. One pass thus finds all errors of both kinds.
+//! stops parsing. Otherwise the `recover` module reports and repairs malformed values, and the
+//! `validate` module checks the semantics of every value that needed no repair. A single call thus
+//! finds both the malformed values and the semantic errors.
 
 use crate::file::ScenarioFile;
 use crate::scenario::recover::Repairer;
-use crate::scenario::system_config::{ConfigPart, part_ranges};
+use crate::scenario::system_config::{ConfigPart, config_part_ranges};
 use crate::syntax::diagnostic::{Diagnostic, Severity, Source};
-use crate::syntax::json5::replacements;
+use crate::syntax::json5::json5_replacements;
 use crate::syntax::patch::PatchedText;
-use crate::syntax::path::Path;
-use crate::syntax::problem::{MAX_PROBLEMS, Problem, error_offset, simplify_message};
+use crate::syntax::path::JsonPath;
+use crate::syntax::problem::{MAX_PROBLEMS, Problem, error_offset, simplify_serde_message};
 use crate::syntax::setting::Setting;
-use crate::syntax::spans::{Contents, JsonNode, Member};
-use crate::validate::{check, warnings};
+use crate::syntax::spans::{JsonContents, JsonField, JsonNode};
+use crate::validate::{find_errors, find_warnings};
 use serde::de::IgnoredAny;
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -30,82 +31,94 @@ pub(crate) struct ParsedFile {
     pub(crate) text: String,
     pub(crate) warnings: Vec<Diagnostic>,
     /// The 1-based line of each timeline entry, or `None` for an entry from a `--set` override.
-    pub(crate) timeline_lines: Vec<Option<usize>>,
-    /// The positions of the system, its options and its bugs.
-    pub(crate) config_locations: BTreeMap<ConfigPart, Diagnostic>,
+    pub(crate) timeline_entry_lines: Vec<Option<usize>>,
+    /// The source positions of the name, options and bugs of the system under test.
+    pub(crate) system_config_locations: BTreeMap<ConfigPart, Diagnostic>,
 }
 
-/// Applies the overrides to a file, then parses and validates it.
+/// Applies the `--set` overrides to a scenario file's text, then parses and validates the result.
 ///
 /// # Errors
 ///
 /// Every error, in source order. Errors in overrides come last.
-pub(crate) fn parse(source: Source<'_>, settings: &[Setting]) -> Result<ParsedFile, Vec<Diagnostic>> {
-    let mut patched = normalize_json(source.text).map_err(|problem| vec![to_diagnostic(source, problem)])?;
-    let apply = |(source_index, setting): (usize, &Setting)| {
-        patched.apply(source_index, setting).err().map(|problem| to_diagnostic(setting.source(), problem))
+pub(crate) fn parse(source: Source<'_>, overrides: &[Setting]) -> Result<ParsedFile, Vec<Diagnostic>> {
+    let mut patched_text =
+        normalize_json(source.text).map_err(|problem| vec![to_diagnostic(source, problem)])?;
+    let apply_override = |(source_index, setting): (usize, &Setting)| {
+        patched_text
+            .apply_override(source_index, setting)
+            .err()
+            .map(|problem| to_diagnostic(setting.source(), problem))
     };
-    let setting_errors: Vec<Diagnostic> = (1..).zip(settings).filter_map(apply).collect();
-    if !setting_errors.is_empty() {
-        return Err(setting_errors);
+    let override_errors: Vec<Diagnostic> = (1..).zip(overrides).filter_map(apply_override).collect();
+    if !override_errors.is_empty() {
+        return Err(override_errors);
     }
-    let (parsed, problems) = deserialize_and_validate(&mut patched);
+    let (parsed_file, problems) = deserialize_and_validate(&mut patched_text);
     let is_valid = problems.iter().all(|problem| problem.severity == Severity::Warning);
     let source_at = |source_index| match source_index {
         0 => source,
-        source_index => settings[source_index - 1].source(),
+        source_index => overrides[source_index - 1].source(),
     };
-    let diagnostics = to_diagnostics(problems, &patched, source_at);
-    match parsed.filter(|_| is_valid) {
-        Some((file, tree)) => {
-            let timeline_lines = timeline_entry_lines(source.text, &patched, &tree);
-            let config_locations = part_ranges(&file, &tree).into_iter().map(|(part, range)| {
-                let (source_index, range) = patched.origin(&range);
-                (part, source_at(source_index).diagnostic(range, "", None))
-            });
-            let config_locations = config_locations.collect();
+    let diagnostics = to_diagnostics(problems, &patched_text, source_at);
+    match parsed_file.filter(|_| is_valid) {
+        Some((file, span_tree)) => {
+            let timeline_entry_lines = find_timeline_entry_lines(source.text, &patched_text, &span_tree);
+            let system_config_locations =
+                config_part_ranges(&file, &span_tree).into_iter().map(|(config_part, range)| {
+                    let (source_index, range) = patched_text.source_range_of(&range);
+                    (config_part, source_at(source_index).diagnostic(range, "", None))
+                });
+            let system_config_locations = system_config_locations.collect();
             Ok(ParsedFile {
                 file,
-                text: patched.into_text(),
+                text: patched_text.into_text(),
                 warnings: diagnostics,
-                timeline_lines,
-                config_locations,
+                timeline_entry_lines,
+                system_config_locations,
             })
         }
         None => Err(diagnostics),
     }
 }
 
-/// The line on which each entry of the timeline begins, if it is in the file.
-fn timeline_entry_lines(text: &str, patched: &PatchedText, tree: &JsonNode) -> Vec<Option<usize>> {
-    let newlines: Vec<usize> = text.match_indices('\n').map(|(position, _)| position).collect();
-    let line = |entry: &JsonNode| {
-        let (source_index, range) = patched.origin(&entry.range);
-        (source_index == 0).then(|| 1 + newlines.partition_point(|&position| position < range.start))
+/// The 1-based line on which each timeline entry starts, or `None` for an entry that comes from a
+/// `--set` override.
+fn find_timeline_entry_lines(
+    text: &str,
+    patched_text: &PatchedText,
+    span_tree: &JsonNode,
+) -> Vec<Option<usize>> {
+    let newline_offsets: Vec<usize> = text.match_indices('\n').map(|(offset, _)| offset).collect();
+    let line_of = |entry_node: &JsonNode| {
+        let (source_index, range) = patched_text.source_range_of(&entry_node.range);
+        (source_index == 0).then(|| 1 + newline_offsets.partition_point(|&offset| offset < range.start))
     };
-    let path = Path::Root.field("timeline").steps();
-    match &tree.locate(&path).node.contents {
-        Contents::List(entries) => entries.iter().map(line).collect(),
-        Contents::Object(_) | Contents::Leaf => Vec::new(),
+    let path = JsonPath::Root.field("timeline").path_steps();
+    match &span_tree.locate(&path).node.contents {
+        JsonContents::List(entry_nodes) => entry_nodes.iter().map(line_of).collect(),
+        JsonContents::Object(_) | JsonContents::Scalar => Vec::new(),
     }
 }
 
-/// Maps problems to diagnostics in their original sources, sorted and limited to `MAX_PROBLEMS`.
+/// Converts problems in the patched text to diagnostics that point into the original file or `--set`
+/// argument. Returns the first `MAX_PROBLEMS` in source order.
 fn to_diagnostics<'a>(
     problems: Vec<Problem>,
     text: &PatchedText,
-    source: impl Fn(usize) -> Source<'a>,
+    source_at: impl Fn(usize) -> Source<'a>,
 ) -> Vec<Diagnostic> {
-    let located = problems.into_iter().map(|problem| {
-        let (source_index, range) = text.origin(&problem.range);
+    let located_problems = problems.into_iter().map(|problem| {
+        let (source_index, range) = text.source_range_of(&problem.range);
         (source_index, Problem { range, ..problem })
     });
-    let mut located: Vec<(usize, Problem)> = located.collect();
-    located.sort_by_key(|(source_index, problem)| (*source_index, problem.range.start, problem.range.end));
-    located
+    let mut located_problems: Vec<(usize, Problem)> = located_problems.collect();
+    located_problems
+        .sort_by_key(|(source_index, problem)| (*source_index, problem.range.start, problem.range.end));
+    located_problems
         .into_iter()
         .take(MAX_PROBLEMS)
-        .map(|(source_index, problem)| to_diagnostic(source(source_index), problem))
+        .map(|(source_index, problem)| to_diagnostic(source_at(source_index), problem))
         .collect()
 }
 
@@ -114,23 +127,24 @@ fn to_diagnostic(source: Source<'_>, problem: Problem) -> Diagnostic {
     Diagnostic { severity, ..source.diagnostic(problem.range, &problem.message, problem.help) }
 }
 
-/// Returns the file, its span tree and all errors. Warnings are returned only if there is no error.
+/// Returns the deserialized file with the byte ranges of its JSON values, and all errors. Warnings
+/// are returned only if there is no error.
 fn deserialize_and_validate(text: &mut PatchedText) -> (Option<(ScenarioFile, JsonNode)>, Vec<Problem>) {
     let mut repairer = Repairer::new(text);
-    let parsed = repairer.deserialize();
+    let parsed_file = repairer.deserialize();
     let (mut problems, repairs) = repairer.into_parts();
-    if let Some((file, tree)) = &parsed {
-        problems.extend(check(file, text.text(), tree, &repairs));
+    if let Some((file, span_tree)) = &parsed_file {
+        problems.extend(find_errors(file, text.text(), span_tree, &repairs));
         if problems.is_empty() {
-            problems = warnings(file, text.text(), tree, &repairs);
+            problems = find_warnings(file, text.text(), span_tree, &repairs);
         }
     }
-    (parsed, problems)
+    (parsed_file, problems)
 }
 
 /// A top-level field of a scenario file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Field {
+pub struct TopLevelField {
     /// The name of the field.
     pub name: String,
     /// The byte range of the name, including its quotes.
@@ -144,45 +158,46 @@ pub struct Field {
 /// # Errors
 ///
 /// The syntax error, if the text is neither JSON with comments nor JSON5.
-pub fn fields(text: &str) -> Result<Vec<Field>, String> {
-    let patched = normalize_json(text).map_err(|problem| problem.message)?;
-    let tree = JsonNode::parse(patched.text()).map_err(|_| "values are nested too deeply".to_owned())?;
-    let source_range = |range: &Range<usize>| patched.origin(range).1;
-    let field = |member: &Member| Field {
-        name: member.name.clone(),
-        key: source_range(&member.key),
-        value: source_range(&member.value.range),
+pub fn top_level_fields(text: &str) -> Result<Vec<TopLevelField>, String> {
+    let patched_text = normalize_json(text).map_err(|problem| problem.message)?;
+    let span_tree =
+        JsonNode::parse(patched_text.text()).map_err(|_| "values are nested too deeply".to_owned())?;
+    let source_range = |range: &Range<usize>| patched_text.source_range_of(range).1;
+    let to_field = |json_field: &JsonField| TopLevelField {
+        name: json_field.name.clone(),
+        key: source_range(&json_field.key_range),
+        value: source_range(&json_field.value.range),
     };
-    Ok(tree.members().iter().map(field).collect())
+    Ok(span_tree.object_fields().iter().map(to_field).collect())
 }
 
 /// Converts the text to plain JSON, without comments or trailing commas.
 fn normalize_json(text: &str) -> Result<PatchedText, Problem> {
-    let problem = |start: usize, message: &str| Problem::new(start..start + 1, message);
+    let problem_at = |start: usize, message: &str| Problem::new(start..start + 1, message);
     if text.len() > MAX_FILE_SIZE {
-        return Err(problem(
+        return Err(problem_at(
             0,
             &format!("the file is too large: {} bytes (max {MAX_FILE_SIZE})", text.len()),
         ));
     }
-    let mut patched = PatchedText::new(text.to_owned());
+    let mut patched_text = PatchedText::new(text.to_owned());
     if text.starts_with('\u{feff}') {
-        patched.blank(0..'\u{feff}'.len_utf8());
+        patched_text.blank_out(0..'\u{feff}'.len_utf8());
     }
-    for (range, json) in replacements(text).into_iter().rev() {
-        patched.replace(range, json);
+    for (range, json) in json5_replacements(text).into_iter().rev() {
+        patched_text.replace(range, json);
     }
-    patched
+    patched_text
         .strip_comments()
-        .map_err(|start| problem(start, "expected a comment (`//` or `/*`) after this `/`"))?;
-    let json_text = patched.text();
+        .map_err(|start| problem_at(start, "expected a comment (`//` or `/*`) after this `/`"))?;
+    let json_text = patched_text.text();
     if json_text.trim().is_empty() {
-        return Err(problem(0, "the file is empty; expected a JSON object"));
+        return Err(problem_at(0, "the file is empty; expected a JSON object"));
     }
-    let Err(error) = serde_json::from_str::<IgnoredAny>(json_text) else { return Ok(patched) };
-    let error_offset = match json_text.trim_end().len() {
-        end if error.is_eof() => patched.origin(&(end - 1..end)).1.end,
-        _ => patched.origin(&(error_offset(json_text, &error)..json_text.len())).1.start,
+    let Err(error) = serde_json::from_str::<IgnoredAny>(json_text) else { return Ok(patched_text) };
+    let source_offset = match json_text.trim_end().len() {
+        end if error.is_eof() => patched_text.source_range_of(&(end - 1..end)).1.end,
+        _ => patched_text.source_range_of(&(error_offset(json_text, &error)..json_text.len())).1.start,
     };
-    Err(problem(error_offset, &simplify_message(&error.to_string())))
+    Err(problem_at(source_offset, &simplify_serde_message(&error.to_string())))
 }

@@ -1,33 +1,35 @@
 //! Error recovery: repairs malformed values, so that the rest of the file can still be validated.
 //!
 //! The deserializer stops at the first malformed value. That value is reported and blanked out, or
-//! replaced by a placeholder if it is required, and the text is deserialized again. A misspelled
-//! field is renamed to the closest known one, so that a typo does not hide errors in its value.
-//! Placeholders are chosen to avoid further errors: the largest cluster, the longest run.
+//! replaced by a placeholder if its field is required, and the text is deserialized again. A
+//! misspelled field is renamed to the closest known field, so that the typo does not hide errors in
+//! the field's value. Placeholders are chosen to avoid further errors: for example, the node count
+//! and the run duration are the largest allowed.
 
 use crate::file::ScenarioFile;
 use crate::syntax::patch::PatchedText;
 use crate::syntax::path::PathStep;
-use crate::syntax::problem::{MAX_PROBLEMS, PAIR_MESSAGE, Problem, simplify_message};
+use crate::syntax::problem::{EXPECTED_PAIR_MESSAGE, MAX_PROBLEMS, Problem, simplify_serde_message};
 use crate::syntax::repairs::{Repairs, shift_range};
-use crate::syntax::spans::{Contents, JsonNode, Located, MAX_DEPTH, Member};
-use crate::syntax::suggest::nearest;
+use crate::syntax::spans::{JsonContents, JsonField, JsonNode, LocatedValue, MAX_JSON_DEPTH};
+use crate::syntax::suggest::closest_match;
 use serde_path_to_error::Segment;
 use std::ops::Range;
 
-/// The maximum number of deserialization passes. One error can take several, because the enclosing
-/// values may have to be removed too. Few files need this many.
-const MAX_PASSES: usize = 4 * MAX_PROBLEMS;
+/// The maximum number of deserialization passes. Repairing one error can take several passes, because
+/// the values that enclose the error may have to be removed too. Few files reach this limit.
+const MAX_REPAIR_PASSES: usize = 4 * MAX_PROBLEMS;
 
-/// A longer list of valid names is left out of an error that has a suggestion.
-const MAX_LISTED: usize = 12;
+/// The maximum number of valid names to list in an "unknown name" error that also has a "did you
+/// mean" hint. A longer list is omitted.
+const MAX_LISTED_NAMES: usize = 12;
 
 /// The error message for an object that must have exactly one field.
 const SINGLE_FIELD_MESSAGE: &str = "expected an object with a single field";
 
-/// The placeholder value for each required field, in any object. Placeholders cause as few further
-/// errors as possible, and errors located inside them are suppressed.
-const PLACEHOLDERS: [(&str, &str); 29] = [
+/// The value that error recovery inserts for each missing required field, by field name. The values
+/// are chosen to cause as few further errors as possible, and errors inside them are suppressed.
+const FIELD_PLACEHOLDERS: [(&str, &str); 29] = [
     ("version", "1"),
     ("name", "\"x\""),
     ("about", "\"x\""),
@@ -59,7 +61,8 @@ const PLACEHOLDERS: [(&str, &str); 29] = [
     ("digest", "\"0x0\""),
 ];
 
-/// Deserializes a text, repairing each malformed value that it reports.
+/// Deserializes a scenario file, reporting each malformed value and repairing the text so that
+/// deserialization can continue.
 pub(crate) struct Repairer<'t> {
     text: &'t mut PatchedText,
     repairs: Repairs,
@@ -76,215 +79,240 @@ impl<'t> Repairer<'t> {
         (self.problems, self.repairs)
     }
 
-    /// Deserializes the file and its span tree, reporting and repairing every malformed value. Returns
-    /// `None` if there are too many errors, or if the text is not a scenario at all.
+    /// Deserializes the file and the byte ranges of its JSON values, reporting and repairing every
+    /// malformed value. Returns `None` if there are too many errors, or if the text is not a scenario.
     pub(crate) fn deserialize(&mut self) -> Option<(ScenarioFile, JsonNode)> {
-        for duplicate in self.parse_tree()?.duplicate_fields().into_iter().take(MAX_PROBLEMS) {
-            self.report(duplicate.key.clone(), format!("duplicate field `{}`", duplicate.name));
-            self.remove(duplicate.key.start..duplicate.value.range.end, None);
+        for duplicate_field in self.parse_span_tree()?.duplicate_fields().into_iter().take(MAX_PROBLEMS) {
+            self.report_error(
+                duplicate_field.key_range.clone(),
+                format!("duplicate field `{}`", duplicate_field.name),
+            );
+            self.remove_element(duplicate_field.key_range.start..duplicate_field.value.range.end, None);
         }
-        for _ in 0..MAX_PASSES {
+        for _ in 0..MAX_REPAIR_PASSES {
             if self.problems.len() >= MAX_PROBLEMS {
                 break;
             }
-            let tree = self.parse_tree()?;
+            let span_tree = self.parse_span_tree()?;
             let mut deserializer = serde_json::Deserializer::from_str(self.text.text());
             let error = match serde_path_to_error::deserialize::<_, ScenarioFile>(&mut deserializer) {
                 Ok(file) => {
-                    let tree = if self.reject_nulls(&tree) { self.parse_tree()? } else { tree };
-                    return Some((file, tree));
+                    let span_tree =
+                        if self.reject_nulls(&span_tree) { self.parse_span_tree()? } else { span_tree };
+                    return Some((file, span_tree));
                 }
                 Err(error) => error,
             };
-            let message = simplify_message(&error.inner().to_string());
-            let location = ErrorLocation::new(self.text.text(), &tree, error.path(), &message);
-            self.report_and_repair(&location, location.reword(self.text.text(), message))?;
+            let message = simplify_serde_message(&error.inner().to_string());
+            let location = ErrorLocation::new(self.text.text(), &span_tree, error.path(), &message);
+            self.report_and_repair(&location, location.reword_message(self.text.text(), message))?;
         }
         None
     }
 
-    /// Reports and removes every `null` field, which serde would treat as omitted. Returns true if
-    /// there were any.
-    fn reject_nulls(&mut self, tree: &JsonNode) -> bool {
-        let is_null = |member: &Member| &self.text.text()[member.value.range.clone()] == "null";
-        let nulls: Vec<_> =
-            tree.all_fields().into_iter().filter(|(_, member)| is_null(member)).take(MAX_PROBLEMS).collect();
-        for (parent, Member { key, value, .. }) in &nulls {
-            self.report(value.range.clone(), "`null` is not allowed; omit the field instead".to_owned());
-            self.remove(key.start..value.range.end, Some(*parent));
+    /// Reports and removes every field whose value is `null`, which serde would silently treat as
+    /// omitted. Returns true if any such field was found.
+    fn reject_nulls(&mut self, span_tree: &JsonNode) -> bool {
+        let is_null = |field: &JsonField| &self.text.text()[field.value.range.clone()] == "null";
+        let null_fields: Vec<_> = span_tree
+            .all_fields()
+            .into_iter()
+            .filter(|(_, field)| is_null(field))
+            .take(MAX_PROBLEMS)
+            .collect();
+        for (parent_offset, JsonField { key_range, value, .. }) in &null_fields {
+            self.report_error(
+                value.range.clone(),
+                "`null` is not allowed; omit the field instead".to_owned(),
+            );
+            self.remove_element(key_range.start..value.range.end, Some(*parent_offset));
         }
-        !nulls.is_empty()
+        !null_fields.is_empty()
     }
 
-    fn parse_tree(&mut self) -> Option<JsonNode> {
+    fn parse_span_tree(&mut self) -> Option<JsonNode> {
         JsonNode::parse(self.text.text())
             .map_err(|offset| {
-                self.report(
+                self.report_error(
                     offset..offset + 1,
-                    format!("values are nested too deeply (max {MAX_DEPTH} levels)"),
+                    format!("values are nested too deeply (max {MAX_JSON_DEPTH} levels)"),
                 )
             })
             .ok()
     }
 
-    fn report(&mut self, range: Range<usize>, message: String) {
+    fn report_error(&mut self, range: Range<usize>, message: String) {
         let help = suggestion_for(&message).map(|suggestion| format!("did you mean `{suggestion}`?"));
         let message = match message.split_once(", expected one of ") {
-            Some((unknown, names)) if help.is_some() && names.split(", ").count() > MAX_LISTED => {
-                unknown.to_owned()
+            Some((message_start, valid_names))
+                if help.is_some() && valid_names.split(", ").count() > MAX_LISTED_NAMES =>
+            {
+                message_start.to_owned()
             }
             Some(_) | None => message,
         };
         self.problems.push(Problem { help, ..Problem::new(range, message) });
     }
 
-    /// Reports an error and repairs it. Returns `None` if it affects the whole file and cannot be
-    /// repaired.
+    /// Reports a deserialization error and repairs the text. Returns `None` if the error concerns the
+    /// whole file and so cannot be repaired.
     fn report_and_repair(&mut self, location: &ErrorLocation<'_>, message: String) -> Option<()> {
-        let placeholder = self.placeholder_for(location.located.node, &message);
-        let renamed = suggestion_for(&message).and_then(|name| Some((location.renamable_key(name)?, name)));
+        let placeholder = self.placeholder_for(location.located_value.node, &message);
+        let field_rename =
+            suggestion_for(&message).and_then(|name| Some((location.renamable_key_range(name)?, name)));
         if !self.is_cascading_error(location, &message) {
-            self.report(location.highlight.clone(), message.clone());
+            self.report_error(location.highlight_range.clone(), message.clone());
         }
-        match (placeholder, renamed) {
+        match (placeholder, field_rename) {
             (Some((offset, text)), _) => {
-                let inserted = self.insert(offset, &text);
-                self.repairs.record_placeholder(inserted);
+                let inserted_range = self.insert_text(offset, &text);
+                self.repairs.record_placeholder(inserted_range);
             }
-            (None, Some((key, name))) => self.rename(key, name),
-            (None, None) => self.remove(location.located.full_range.clone()?, location.parent),
+            (None, Some((key_range, name))) => self.rename_field(key_range, name),
+            (None, None) => {
+                self.remove_element(location.located_value.full_range.clone()?, location.parent_offset)
+            }
         }
         Some(())
     }
 
-    /// Returns true if the error is only a consequence of an earlier removal.
+    /// Returns true if the error occurs only because an earlier repair removed a malformed value.
     fn is_cascading_error(&self, location: &ErrorLocation<'_>, message: &str) -> bool {
-        let start = location.located.node.range.start;
-        match missing_field(message) {
+        let start = location.located_value.node.range.start;
+        match missing_field_name(message) {
             Some(name) => self.repairs.field_was_removed(start, name),
-            None => location.located.full_range.is_some() && self.repairs.has_removal_in(start),
+            None => location.located_value.full_range.is_some() && self.repairs.has_removal_in(start),
         }
     }
 
-    /// Returns the offset and text to insert for a missing field. If a pair has only one value, that
-    /// value is repeated.
-    fn placeholder_for(&self, node: &JsonNode, message: &str) -> Option<(usize, String)> {
-        match (missing_field(message), &node.contents) {
-            (Some(name), Contents::Object(members)) => {
-                let (_, value) = PLACEHOLDERS.iter().find(|(known, _)| *known == name)?;
-                let comma = if members.is_empty() { "" } else { ", " };
-                Some((node.range.start + 1, format!("\"{name}\": {value}{comma}")))
+    /// Returns the offset and text of the placeholder to insert for a missing field. For a `[min, max]`
+    /// pair that has only one value, the placeholder is a copy of that value.
+    fn placeholder_for(&self, json_node: &JsonNode, message: &str) -> Option<(usize, String)> {
+        match (missing_field_name(message), &json_node.contents) {
+            (Some(name), JsonContents::Object(fields)) => {
+                let (_, value) = FIELD_PLACEHOLDERS.iter().find(|(field_name, _)| *field_name == name)?;
+                let comma = if fields.is_empty() { "" } else { ", " };
+                Some((json_node.range.start + 1, format!("\"{name}\": {value}{comma}")))
             }
-            (None, Contents::List(nodes)) if message == PAIR_MESSAGE && nodes.len() == 1 => {
-                let text = &self.text.text()[nodes[0].range.clone()];
-                Some((node.range.end - 1, format!(", {text}")))
+            (None, JsonContents::List(elements))
+                if message == EXPECTED_PAIR_MESSAGE && elements.len() == 1 =>
+            {
+                let text = &self.text.text()[elements[0].range.clone()];
+                Some((json_node.range.end - 1, format!(", {text}")))
             }
-            (_, Contents::Object(_) | Contents::List(_) | Contents::Leaf) => None,
+            (_, JsonContents::Object(_) | JsonContents::List(_) | JsonContents::Scalar) => None,
         }
     }
 
     /// Inserts text, shifting the ranges of later errors. Returns the inserted range.
-    fn insert(&mut self, offset: usize, text: &str) -> Range<usize> {
+    fn insert_text(&mut self, offset: usize, text: &str) -> Range<usize> {
         let range = offset..offset + text.len();
         self.text.insert(offset, text.to_owned());
         self.problems.iter_mut().for_each(|problem| shift_range(&mut problem.range, &range));
         range
     }
 
-    /// Renames a field. `quoted` is the byte range of the old name, including its quotes.
-    fn rename(&mut self, quoted: Range<usize>, name: &str) {
-        let end = quoted.end;
-        self.text.blank(quoted);
-        let inserted = self.insert(end, &format!("\"{name}\""));
-        self.repairs.shift_after(&inserted);
+    /// Renames a field. `key_range` is the byte range of the old name, including its quotes.
+    fn rename_field(&mut self, key_range: Range<usize>, name: &str) {
+        let end = key_range.end;
+        self.text.blank_out(key_range);
+        let inserted_range = self.insert_text(end, &format!("\"{name}\""));
+        self.repairs.shift_for_insertion(&inserted_range);
     }
 
-    /// Blanks out an element or field, and one adjacent comma, in the container that starts at
-    /// `parent`.
-    fn remove(&mut self, range: Range<usize>, parent: Option<usize>) {
+    /// Replaces a list element or object field, and one adjacent comma, with spaces. `parent_offset` is the byte
+    /// offset of the enclosing list or object.
+    fn remove_element(&mut self, range: Range<usize>, parent_offset: Option<usize>) {
         let text = self.text.text();
-        let next = text[range.end..].trim_start();
-        let comma = if next.starts_with(',') {
-            Some(text.len() - next.len())
+        let text_after = text[range.end..].trim_start();
+        let comma_offset = if text_after.starts_with(',') {
+            Some(text.len() - text_after.len())
         } else {
-            let before = text[..range.start].trim_end();
-            before.ends_with(',').then(|| before.len() - 1)
+            let text_before = text[..range.start].trim_end();
+            text_before.ends_with(',').then(|| text_before.len() - 1)
         };
-        let original = &text[range.clone()];
-        let name = original.split('"').nth(1).filter(|_| original.starts_with('"')).map(str::to_owned);
-        if let Some(comma) = comma {
-            self.text.blank(comma..comma + 1);
+        let removed_text = &text[range.clone()];
+        let field_name =
+            removed_text.split('"').nth(1).filter(|_| removed_text.starts_with('"')).map(str::to_owned);
+        if let Some(comma_offset) = comma_offset {
+            self.text.blank_out(comma_offset..comma_offset + 1);
         }
-        self.text.blank(range.clone());
-        self.repairs.record_removal(range, parent, name);
+        self.text.blank_out(range.clone());
+        self.repairs.record_removal(range, parent_offset, field_name);
     }
 }
 
 /// The location of a deserialization error.
 struct ErrorLocation<'a> {
     /// The value that caused the error.
-    located: Located<'a>,
+    located_value: LocatedValue<'a>,
     /// The offset of the enclosing object or list, or `None` for the root.
-    parent: Option<usize>,
+    parent_offset: Option<usize>,
     /// The fields of the enclosing object.
-    siblings: &'a [Member],
+    sibling_fields: &'a [JsonField],
     /// The byte range to underline.
-    highlight: Range<usize>,
+    highlight_range: Range<usize>,
 }
 
 impl<'a> ErrorLocation<'a> {
     /// Locates an error about the value at `path`. Underlines the name of an unknown field, or the
     /// opening brace of an object with a missing field.
-    fn new(text: &str, tree: &'a JsonNode, path: &serde_path_to_error::Path, message: &str) -> Self {
+    fn new(text: &str, span_tree: &'a JsonNode, path: &serde_path_to_error::Path, message: &str) -> Self {
         let unknown_name = message.strip_prefix("unknown ").and_then(|rest| rest.split('`').nth(1));
-        let mut steps: Vec<PathStep<'_>> = path.iter().filter_map(to_step).collect();
-        steps.extend(unknown_name.map(PathStep::Field));
-        let mut located = Located { node: tree, full_range: None };
-        let (mut parent, mut last_step) = (None, None);
-        let mut siblings: &[Member] = &[];
-        for step in steps {
-            if let Some(child) = located.node.child(step) {
-                (parent, last_step) = (Some(located.node.range.start), Some(step));
-                siblings = located.node.members();
-                located = child;
+        let mut path_steps: Vec<PathStep<'_>> = path.iter().filter_map(to_path_step).collect();
+        path_steps.extend(unknown_name.map(PathStep::Field));
+        let mut located_value = LocatedValue { node: span_tree, full_range: None };
+        let (mut parent_offset, mut last_step) = (None, None);
+        let mut sibling_fields: &[JsonField] = &[];
+        for path_step in path_steps {
+            if let Some(child) = located_value.node.child(path_step) {
+                (parent_offset, last_step) = (Some(located_value.node.range.start), Some(path_step));
+                sibling_fields = located_value.node.object_fields();
+                located_value = child;
             }
         }
-        let mut highlight = located.node.range.clone();
-        if let (Some(unknown_name), Some(whole)) = (unknown_name, &located.full_range) {
-            let quoted = format!("\"{unknown_name}\"");
-            if last_step == Some(PathStep::Field(unknown_name)) && text[highlight.clone()] != quoted {
-                highlight = whole.start..whole.start + quoted.len();
+        let mut highlight_range = located_value.node.range.clone();
+        if let (Some(unknown_name), Some(field_range)) = (unknown_name, &located_value.full_range) {
+            let quoted_name = format!("\"{unknown_name}\"");
+            if last_step == Some(PathStep::Field(unknown_name))
+                && text[highlight_range.clone()] != quoted_name
+            {
+                highlight_range = field_range.start..field_range.start + quoted_name.len();
             }
         }
-        if missing_field(message).is_some() {
-            highlight.end = highlight.start + 1;
+        if missing_field_name(message).is_some() {
+            highlight_range.end = highlight_range.start + 1;
         }
-        Self { located, parent, siblings, highlight }
+        Self { located_value, parent_offset, sibling_fields, highlight_range }
     }
 
-    /// The byte range of the field's key, if the error is in the key and no sibling is called `name`.
-    fn renamable_key(&self, name: &str) -> Option<Range<usize>> {
-        let error_is_in_key = self.highlight.end <= self.located.node.range.start;
-        let name_is_unused = self.siblings.iter().all(|member| member.name != name);
-        let field = self.siblings.iter().find(|member| member.value.range == self.located.node.range);
-        field.filter(|_| error_is_in_key && name_is_unused).map(|member| member.key.clone())
+    /// Returns the byte range of a misspelled field name that can be corrected to `name`. Returns `None`
+    /// if the error is in the field's value, or if the object already has a field called `name`.
+    fn renamable_key_range(&self, name: &str) -> Option<Range<usize>> {
+        let error_is_in_key = self.highlight_range.end <= self.located_value.node.range.start;
+        let name_is_unused = self.sibling_fields.iter().all(|field| field.name != name);
+        let error_field =
+            self.sibling_fields.iter().find(|field| field.value.range == self.located_value.node.range);
+        error_field.filter(|_| error_is_in_key && name_is_unused).map(|field| field.key_range.clone())
     }
 
-    /// Rewords serde's less clear messages, about pairs and about enum variants with arguments.
-    fn reword(&self, text: &str, message: String) -> String {
-        let snippet = &text[self.highlight.clone()];
-        match (message.as_str(), &self.located.node.contents) {
-            ("expected value", Contents::Leaf) => {
+    /// Rewrites serde's confusing error messages about `[min, max]` pairs and enum variant arguments.
+    fn reword_message(&self, text: &str, message: String) -> String {
+        let snippet = &text[self.highlight_range.clone()];
+        match (message.as_str(), &self.located_value.node.contents) {
+            ("expected value", JsonContents::Scalar) => {
                 "expected a string, or an object with a single field".to_owned()
             }
-            ("expected value", Contents::Object(_) | Contents::List(_)) => SINGLE_FIELD_MESSAGE.to_owned(),
+            ("expected value", JsonContents::Object(_) | JsonContents::List(_)) => {
+                SINGLE_FIELD_MESSAGE.to_owned()
+            }
             ("invalid type: unit variant, expected newtype variant", _) => {
                 format!("{snippet} requires arguments: write {{{snippet}: ...}}")
             }
-            (message, Contents::Object(_)) if message.starts_with("trailing") => {
+            (message, JsonContents::Object(_)) if message.starts_with("trailing") => {
                 SINGLE_FIELD_MESSAGE.to_owned()
             }
-            (message, _) if message.starts_with("trailing") => PAIR_MESSAGE.to_owned(),
+            (message, _) if message.starts_with("trailing") => EXPECTED_PAIR_MESSAGE.to_owned(),
             (message, _) if message.ends_with(", expected unit") => {
                 "this name takes no arguments; write it as a plain string".to_owned()
             }
@@ -293,26 +321,26 @@ impl<'a> ErrorLocation<'a> {
     }
 }
 
-fn to_step(segment: &Segment) -> Option<PathStep<'_>> {
+fn to_path_step(segment: &Segment) -> Option<PathStep<'_>> {
     match segment {
         Segment::Seq { index } => Some(PathStep::Item(*index)),
-        Segment::Map { key } => Some(PathStep::Field(key)),
+        Segment::Map { key: key_range } => Some(PathStep::Field(key_range)),
         Segment::Enum { variant } => Some(PathStep::Field(variant)),
         Segment::Unknown => None,
     }
 }
 
-/// The name in a message such as "missing field `a`".
-fn missing_field(message: &str) -> Option<&str> {
+/// Extracts the field name from a serde error message such as "missing field `a`".
+fn missing_field_name(message: &str) -> Option<&str> {
     message.strip_prefix("missing field `")?.strip_suffix('`')
 }
 
 /// Suggests a correction, given a message such as "unknown ... `a`, expected one of `b`, `c`".
 fn suggestion_for(message: &str) -> Option<&str> {
-    let quoted = message.strip_prefix("unknown ")?.split('`').skip(1).step_by(2);
-    let words: Vec<&str> = quoted.collect();
-    let (word, known) = words.split_first()?;
-    nearest(word, known.iter().copied())
+    let quoted_words = message.strip_prefix("unknown ")?.split('`').skip(1).step_by(2);
+    let words: Vec<&str> = quoted_words.collect();
+    let (unknown_word, known_words) = words.split_first()?;
+    closest_match(unknown_word, known_words.iter().copied())
 }
 
 #[cfg(test)]
@@ -322,15 +350,15 @@ mod tests {
     use std::collections::BTreeSet;
 
     #[test]
-    fn every_required_field_has_a_placeholder() {
+    fn every_required_schema_field_has_an_error_recovery_placeholder() {
         let schema: serde_json::Value = serde_json::from_str(&schema()).unwrap();
-        let types = schema["$defs"].as_object().unwrap().values().chain([&schema]);
-        let required: BTreeSet<&str> = types
+        let definitions = schema["$defs"].as_object().unwrap().values().chain([&schema]);
+        let required_fields: BTreeSet<&str> = definitions
             .filter_map(|definition| definition["required"].as_array())
             .flatten()
             .filter_map(|name| name.as_str())
             .collect();
-        let placeholders: BTreeSet<&str> = PLACEHOLDERS.iter().map(|(name, _)| *name).collect();
-        assert_eq!(placeholders, required);
+        let placeholder_fields: BTreeSet<&str> = FIELD_PLACEHOLDERS.iter().map(|(name, _)| *name).collect();
+        assert_eq!(placeholder_fields, required_fields);
     }
 }

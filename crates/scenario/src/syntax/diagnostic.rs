@@ -54,7 +54,7 @@ pub struct Diagnostic {
 /// A file's name and contents, for creating diagnostics.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Source<'a> {
-    pub(crate) file: &'a str,
+    pub(crate) file_name: &'a str,
     /// The file's unmodified contents.
     pub(crate) text: &'a str,
 }
@@ -63,36 +63,37 @@ impl Source<'_> {
     /// Creates a diagnostic for a byte range. Only the first line of the range is underlined.
     pub(crate) fn diagnostic(self, range: Range<usize>, message: &str, help: Option<String>) -> Diagnostic {
         let start = floor_char_boundary(self.text, range.start);
-        let line_start = self.text[..start].rfind('\n').map_or(0, |newline| newline + 1);
+        let line_start = self.text[..start].rfind('\n').map_or(0, |newline_offset| newline_offset + 1);
         let line_end = self.text[start..].find(['\n', '\r']).map_or(self.text.len(), |length| start + length);
         let end = floor_char_boundary(self.text, range.end).clamp(start, line_end);
         let chars_before = self.text[line_start..start].chars().count();
         let width = self.text[start..end].chars().count().max(1);
-        let skipped = if chars_before + width > MAX_LINE_LENGTH {
+        let skipped_chars = if chars_before + width > MAX_LINE_LENGTH {
             chars_before.saturating_sub(MAX_LINE_LENGTH / 3)
         } else {
             0
         };
-        let excerpt = self.text[line_start..line_end].chars().skip(skipped).take(MAX_LINE_LENGTH);
+        let excerpt = self.text[line_start..line_end].chars().skip(skipped_chars).take(MAX_LINE_LENGTH);
         Diagnostic {
             severity: Severity::Error,
-            file: self.file.to_owned(),
+            file: self.file_name.to_owned(),
             line: self.text[..start].matches('\n').count() + 1,
             column: chars_before + 1,
             width,
             message: sanitize_message(message),
-            source_line: excerpt.map(printable).collect(),
-            indent: chars_before - skipped,
+            source_line: excerpt.map(to_printable).collect(),
+            indent: chars_before - skipped_chars,
             help: help.as_deref().map(sanitize_message),
         }
     }
 }
 
 impl Diagnostic {
-    /// An error about the bytes `range` of `text`, which is the content of `file`.
+    /// Creates an error diagnostic for the byte range `range` of `text`, the contents of the file named
+    /// `file_name`.
     #[must_use]
-    pub fn at(file: &str, text: &str, range: Range<usize>, message: &str, help: Option<String>) -> Self {
-        Source { file, text }.diagnostic(range, message, help)
+    pub fn at(file_name: &str, text: &str, range: Range<usize>, message: &str, help: Option<String>) -> Self {
+        Source { file_name, text }.diagnostic(range, message, help)
     }
 
     /// Returns a diagnostic at the same position with a different message.
@@ -107,7 +108,7 @@ impl Diagnostic {
 
 /// Truncates a message and replaces its control characters.
 fn sanitize_message(message: &str) -> String {
-    message.chars().take(MAX_MESSAGE_LENGTH).map(printable).collect()
+    message.chars().take(MAX_MESSAGE_LENGTH).map(to_printable).collect()
 }
 
 /// The last character boundary at or before `offset`.
@@ -124,7 +125,7 @@ pub fn is_terminal_control(c: char) -> bool {
 }
 
 /// Replaces control characters, so that a file's contents cannot control the terminal.
-fn printable(c: char) -> char {
+fn to_printable(c: char) -> char {
     match c {
         '\t' => ' ',
         c if is_terminal_control(c) => '\u{fffd}',
@@ -137,13 +138,13 @@ impl fmt::Display for Diagnostic {
         let line_number = self.line.to_string();
         let gutter = " ".repeat(line_number.len());
         let mut excerpt = self.source_line.chars().chain(std::iter::repeat(' '));
-        let mut display_width = |characters| excerpt.by_ref().take(characters).collect::<String>().width();
+        let mut display_width = |char_count| excerpt.by_ref().take(char_count).collect::<String>().width();
         let indent = " ".repeat(display_width(self.indent));
         let carets =
             "^".repeat(display_width(self.width.min(MAX_LINE_LENGTH.saturating_sub(self.indent))).max(1));
         writeln!(f, "{}: {}", self.severity, self.message)?;
-        let file: String = self.file.chars().map(printable).collect();
-        writeln!(f, "{gutter}--> {file}:{}:{}", self.line, self.column)?;
+        let file_name: String = self.file.chars().map(to_printable).collect();
+        writeln!(f, "{gutter}--> {file_name}:{}:{}", self.line, self.column)?;
         writeln!(f, "{gutter} |")?;
         writeln!(f, "{line_number} | {}", self.source_line)?;
         write!(f, "{gutter} | {indent}{carets}")?;
@@ -160,11 +161,15 @@ impl std::error::Error for Diagnostic {}
 mod tests {
     use super::*;
 
-    const TEXT: &str = "{\n  \"los\": 0.1,\n\t\"ä\": \"x\ny\"\n}";
+    const SOURCE_TEXT: &str = "{\n  \"los\": 0.1,\n\t\"ä\": \"x\ny\"\n}";
 
     fn diagnostic_at(needle: &str) -> Diagnostic {
-        let start = TEXT.find(needle).unwrap();
-        Source { file: "a.json", text: TEXT }.diagnostic(start..start + needle.len(), "wrong", None)
+        let start = SOURCE_TEXT.find(needle).unwrap();
+        Source { file_name: "a.json", text: SOURCE_TEXT }.diagnostic(
+            start..start + needle.len(),
+            "wrong",
+            None,
+        )
     }
 
     #[test]
@@ -182,7 +187,7 @@ error: wrong
     }
 
     #[test]
-    fn columns_count_characters_not_bytes() {
+    fn diagnostic_columns_count_characters_not_bytes() {
         let diagnostic = diagnostic_at("\"x");
         assert_eq!((diagnostic.line, diagnostic.column, diagnostic.width), (3, 7, 2));
         assert_eq!(diagnostic.source_line, " \"ä\": \"x");
@@ -195,17 +200,17 @@ error: wrong
     }
 
     #[test]
-    fn range_past_end_of_text_is_clamped() {
-        let diagnostic = Source { file: "a", text: "" }.diagnostic(0..9, "empty", None);
+    fn diagnostic_range_past_end_of_text_is_clamped() {
+        let diagnostic = Source { file_name: "a", text: "" }.diagnostic(0..9, "empty", None);
         assert_eq!((diagnostic.line, diagnostic.column, diagnostic.width), (1, 1, 1));
-        let diagnostic = Source { file: "a", text: "{\n" }.diagnostic(2..3, "cut", None);
+        let diagnostic = Source { file_name: "a", text: "{\n" }.diagnostic(2..3, "cut", None);
         assert_eq!((diagnostic.line, diagnostic.column), (2, 1));
     }
 
     #[test]
     fn long_line_is_truncated_around_the_error() {
         let text = format!("{}WRONG{}", "a".repeat(10_000), "b".repeat(10_000));
-        let diagnostic = Source { file: "a", text: &text }.diagnostic(10_000..10_005, "wrong", None);
+        let diagnostic = Source { file_name: "a", text: &text }.diagnostic(10_000..10_005, "wrong", None);
         assert_eq!((diagnostic.column, diagnostic.width), (10_001, 5));
         assert!(diagnostic.source_line.chars().count() <= MAX_LINE_LENGTH);
         let excerpt: String = diagnostic.source_line.chars().skip(diagnostic.indent).take(5).collect();
@@ -214,13 +219,13 @@ error: wrong
 
     #[test]
     fn diagnostic_output_has_no_terminal_escapes() {
-        let diagnostic = Source { file: "a", text: "\u{1b}[31m" }.diagnostic(0..1, "\u{1b}", None);
+        let diagnostic = Source { file_name: "a", text: "\u{1b}[31m" }.diagnostic(0..1, "\u{1b}", None);
         assert!(!diagnostic.to_string().contains('\u{1b}'));
     }
 
     #[test]
     fn carets_line_up_below_wide_characters() {
-        let diagnostic = Source { file: "a.json", text: "日本 語" }.diagnostic(7..10, "wrong", None);
+        let diagnostic = Source { file_name: "a.json", text: "日本 語" }.diagnostic(7..10, "wrong", None);
         assert!(diagnostic.to_string().ends_with("1 | 日本 語\n  |      ^^"), "{diagnostic}");
         assert_eq!((diagnostic.column, diagnostic.width), (4, 1));
     }

@@ -6,12 +6,12 @@ use std::fmt;
 #[doc(hidden)]
 pub use crate::compat::scenario_encoding::*;
 
-/// The reason why bytes cannot be decoded, and the position.
+/// An error in decoding a file's bytes as text, with the position of the first invalid character.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EncodingError {
     /// The position of the first invalid character: its line and column, both 1-based.
     pub place: (usize, usize),
-    /// The probable encoding and the remedy.
+    /// The error message, which names the file's probable encoding and says how to fix the file.
     pub message: &'static str,
 }
 
@@ -24,13 +24,13 @@ impl fmt::Display for EncodingError {
 
 impl std::error::Error for EncodingError {}
 
-const INVALID_UTF8: &str =
+const INVALID_UTF8_MESSAGE: &str =
     "invalid UTF-8, probably a legacy encoding such as Windows-1252 (\"ANSI\"); save the file as UTF-8";
-const INVALID_UTF16: &str = "invalid UTF-16; save the file as UTF-8";
-const UNSUPPORTED_UTF32: &str = "the file is UTF-32; save it as UTF-8";
+const INVALID_UTF16_MESSAGE: &str = "invalid UTF-16; save the file as UTF-8";
+const UTF32_MESSAGE: &str = "the file is UTF-32; save it as UTF-8";
 
-/// Decodes UTF-8 and UTF-16, with or without a byte order mark. JSON begins with an ASCII character, which shows
-/// whether a text without a mark is UTF-16.
+/// Decodes UTF-8 or UTF-16, with or without a byte order mark. Without a byte order mark, UTF-16 is
+/// recognised by the zero byte in the first character, because JSON always starts with ASCII.
 ///
 /// # Errors
 ///
@@ -38,7 +38,7 @@ const UNSUPPORTED_UTF32: &str = "the file is UTF-32; save it as UTF-8";
 pub fn decode(bytes: &[u8]) -> Result<String, EncodingError> {
     match bytes {
         [0xff, 0xfe, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..] => {
-            Err(EncodingError { place: (1, 1), message: UNSUPPORTED_UTF32 })
+            Err(EncodingError { place: (1, 1), message: UTF32_MESSAGE })
         }
         [0xef, 0xbb, 0xbf, rest @ ..] => decode_utf8(rest),
         [0xff, 0xfe, rest @ ..] => decode_utf16(rest, u16::from_le_bytes),
@@ -52,24 +52,26 @@ pub fn decode(bytes: &[u8]) -> Result<String, EncodingError> {
 fn decode_utf8(bytes: &[u8]) -> Result<String, EncodingError> {
     let to_error = |error: std::str::Utf8Error| {
         let valid_prefix = String::from_utf8_lossy(&bytes[..error.valid_up_to()]);
-        EncodingError { place: end_position(&valid_prefix), message: INVALID_UTF8 }
+        EncodingError { place: end_position(&valid_prefix), message: INVALID_UTF8_MESSAGE }
     };
     std::str::from_utf8(bytes).map(str::to_owned).map_err(to_error)
 }
 
 fn decode_utf16(bytes: &[u8], to_code_unit: fn([u8; 2]) -> u16) -> Result<String, EncodingError> {
-    let (pairs, rest) = bytes.as_chunks();
+    let (byte_pairs, trailing_bytes) = bytes.as_chunks();
     let mut text = String::with_capacity(bytes.len() / 2);
-    for character in char::decode_utf16(pairs.iter().map(|&pair| to_code_unit(pair))) {
+    for character in char::decode_utf16(byte_pairs.iter().map(|&pair| to_code_unit(pair))) {
         match character {
             Ok(character) => text.push(character),
-            Err(_) => return Err(EncodingError { place: end_position(&text), message: INVALID_UTF16 }),
+            Err(_) => {
+                return Err(EncodingError { place: end_position(&text), message: INVALID_UTF16_MESSAGE });
+            }
         }
     }
-    if rest.is_empty() {
+    if trailing_bytes.is_empty() {
         Ok(text)
     } else {
-        Err(EncodingError { place: end_position(&text), message: INVALID_UTF16 })
+        Err(EncodingError { place: end_position(&text), message: INVALID_UTF16_MESSAGE })
     }
 }
 
@@ -83,41 +85,46 @@ fn end_position(text: &str) -> (usize, usize) {
 mod tests {
     use super::*;
 
-    const TEXT: &str = "{\n  \"about\": \"Läuft 🚣\"\n}\n";
+    const SAMPLE_TEXT: &str = "{\n  \"about\": \"Läuft 🚣\"\n}\n";
 
     #[test]
     fn utf8_and_utf16_decode_with_or_without_bom() {
-        let units: Vec<u16> = TEXT.encode_utf16().collect();
-        let little_endian: Vec<u8> = units.iter().flat_map(|unit| unit.to_le_bytes()).collect();
-        let big_endian: Vec<u8> = units.iter().flat_map(|unit| unit.to_be_bytes()).collect();
-        let utf_8 = TEXT.as_bytes().to_vec();
+        let code_units: Vec<u16> = SAMPLE_TEXT.encode_utf16().collect();
+        let utf16_le_bytes: Vec<u8> =
+            code_units.iter().flat_map(|code_unit| code_unit.to_le_bytes()).collect();
+        let utf16_be_bytes: Vec<u8> =
+            code_units.iter().flat_map(|code_unit| code_unit.to_be_bytes()).collect();
+        let utf8_bytes = SAMPLE_TEXT.as_bytes().to_vec();
         let with_bom = |bom: &[u8], text: &[u8]| [bom, text].concat();
-        let files = [
-            with_bom(&[0xef, 0xbb, 0xbf], &utf_8),
-            with_bom(&[0xff, 0xfe], &little_endian),
-            with_bom(&[0xfe, 0xff], &big_endian),
-            utf_8,
-            little_endian,
-            big_endian,
+        let encoded_files = [
+            with_bom(&[0xef, 0xbb, 0xbf], &utf8_bytes),
+            with_bom(&[0xff, 0xfe], &utf16_le_bytes),
+            with_bom(&[0xfe, 0xff], &utf16_be_bytes),
+            utf8_bytes,
+            utf16_le_bytes,
+            utf16_be_bytes,
         ];
-        assert!(files.iter().all(|file| decode(file).is_ok_and(|text| text == TEXT)));
+        assert!(encoded_files.iter().all(|file| decode(file).is_ok_and(|text| text == SAMPLE_TEXT)));
     }
 
     #[test]
-    fn invalid_encoding_reports_position_and_remedy() {
+    fn invalid_encoding_error_gives_position_and_suggested_fix() {
         let error_for = |bytes: &[u8]| decode(bytes).unwrap_err();
-        assert_eq!(error_for(b"{\n  \"L\xe4uft\""), EncodingError { place: (2, 5), message: INVALID_UTF8 });
+        assert_eq!(
+            error_for(b"{\n  \"L\xe4uft\""),
+            EncodingError { place: (2, 5), message: INVALID_UTF8_MESSAGE }
+        );
         assert_eq!(
             error_for(&[0xff, 0xfe, b'{', 0, b'}']),
-            EncodingError { place: (1, 2), message: INVALID_UTF16 }
+            EncodingError { place: (1, 2), message: INVALID_UTF16_MESSAGE }
         );
         assert_eq!(
             error_for(&[0xff, 0xfe, b'{', 0, 0, 0xd8, b'}', 0]),
-            EncodingError { place: (1, 2), message: INVALID_UTF16 }
+            EncodingError { place: (1, 2), message: INVALID_UTF16_MESSAGE }
         );
         assert_eq!(
             error_for(&[0xff, 0xfe, 0, 0, b'{', 0, 0, 0]),
-            EncodingError { place: (1, 1), message: UNSUPPORTED_UTF32 }
+            EncodingError { place: (1, 1), message: UTF32_MESSAGE }
         );
         assert_eq!(decode(b""), Ok(String::new()));
     }

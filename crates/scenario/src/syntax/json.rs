@@ -12,49 +12,50 @@ pub(crate) enum Json {
     Object(Vec<(String, Json)>),
     /// The elements of a list.
     List(Vec<Json>),
-    /// Any other value, as verbatim JSON text.
-    Leaf(String),
+    /// A string, number, boolean or null, as verbatim JSON text.
+    Scalar(String),
 }
 
 impl Json {
     /// Creates a JSON string.
-    pub(crate) fn string(string: &str) -> Self {
-        Self::Leaf(quote(string))
+    pub(crate) fn string(text: &str) -> Self {
+        Self::Scalar(quote_json_string(text))
     }
 
     /// Appends a field to an object. Does nothing for other values.
-    pub(crate) fn push(&mut self, name: &str, value: Self) {
+    pub(crate) fn push_field(&mut self, name: &str, value: Self) {
         if let Self::Object(fields) = self {
             fields.push((name.to_owned(), value));
         }
     }
 
-    /// Sets a field of an object. If the field is new, it is put before the field `before`, or first if that does not
-    /// exist.
-    pub(crate) fn set(&mut self, name: &str, value: Self, before: &str) {
+    /// Sets a field of an object. A new field is inserted before the field named `anchor_field`, or at the
+    /// start of the object if there is no field with that name.
+    pub(crate) fn set_field(&mut self, name: &str, value: Self, anchor_field: &str) {
         let Self::Object(fields) = self else { return };
-        match fields.iter_mut().find(|(field, _)| field == name) {
-            Some((_, old)) => *old = value,
+        match fields.iter_mut().find(|(field_name, _)| field_name == name) {
+            Some((_, old_value)) => *old_value = value,
             None => {
-                let index = fields.iter().position(|(field, _)| field == before).unwrap_or(0);
+                let index = fields.iter().position(|(field_name, _)| field_name == anchor_field).unwrap_or(0);
                 fields.insert(index, (name.to_owned(), value));
             }
         }
     }
 
     /// Removes a field of an object.
-    pub(crate) fn remove(&mut self, name: &str) {
+    pub(crate) fn remove_field(&mut self, name: &str) {
         if let Self::Object(fields) = self {
-            fields.retain(|(field, _)| field != name);
+            fields.retain(|(field_name, _)| field_name != name);
         }
     }
 
-    /// The elements of the list in a field; none if there is no such list.
+    /// The elements of the list in the object field `name`. Returns an empty slice if that field is
+    /// missing or is not a list.
     pub(crate) fn elements_mut(&mut self, name: &str) -> &mut [Self] {
         let Self::Object(fields) = self else { return &mut [] };
-        match fields.iter_mut().find(|(field, _)| field == name) {
+        match fields.iter_mut().find(|(field_name, _)| field_name == name) {
             Some((_, Self::List(elements))) => elements,
-            Some((_, Self::Object(_) | Self::Leaf(_))) | None => &mut [],
+            Some((_, Self::Object(_) | Self::Scalar(_))) | None => &mut [],
         }
     }
 
@@ -66,64 +67,69 @@ impl Json {
         output
     }
 
-    fn write(&self, output: &mut String, indent: usize, column: usize) {
-        let line = self.to_inline();
-        match column + line.len() <= MAX_LINE_WIDTH || self.is_always_inline() {
-            true => output.push_str(&line),
+    fn write_wrapped(&self, output: &mut String, indent: usize, column: usize) {
+        let inline_text = self.to_single_line();
+        match column + inline_text.len() <= MAX_LINE_WIDTH || self.is_always_inline() {
+            true => output.push_str(&inline_text),
             false => self.write_multiline(output, indent),
         }
     }
 
-    /// Returns true if the value stays on one line regardless of its length. Wrapping a list of numbers
-    /// would not make it clearer.
+    /// Returns true if the value is written on one line regardless of its length. This includes lists of
+    /// numbers, which would be no easier to read with one number per line.
     fn is_always_inline(&self) -> bool {
-        let is_number = |element: &Self| matches!(element, Self::Leaf(leaf) if !leaf.starts_with('"'));
+        let is_number =
+            |element: &Self| matches!(element, Self::Scalar(scalar_text) if !scalar_text.starts_with('"'));
         match self {
-            Self::Leaf(_) => true,
+            Self::Scalar(_) => true,
             Self::List(elements) => elements.iter().all(is_number),
             Self::Object(fields) => fields.is_empty(),
         }
     }
 
     fn write_multiline(&self, output: &mut String, indent: usize) {
-        let (brackets, parts): (_, Vec<(String, &Self)>) = match self {
-            Self::Leaf(leaf) => return output.push_str(leaf),
+        let (brackets, children): (_, Vec<(String, &Self)>) = match self {
+            Self::Scalar(scalar_text) => return output.push_str(scalar_text),
             Self::List(elements) => {
                 (['[', ']'], elements.iter().map(|element| (String::new(), element)).collect())
             }
             Self::Object(fields) => (
                 ['{', '}'],
-                fields.iter().map(|(name, value)| (format!("{}: ", quote(name)), value)).collect(),
+                fields
+                    .iter()
+                    .map(|(name, value)| (format!("{}: ", quote_json_string(name)), value))
+                    .collect(),
             ),
         };
         let inner_indent = indent + 2;
         output.push(brackets[0]);
-        for (index, (name, value)) in parts.iter().enumerate() {
+        for (index, (key_prefix, value)) in children.iter().enumerate() {
             let comma = if index == 0 { "" } else { "," };
-            write!(output, "{comma}\n{:inner_indent$}{name}", "").expect("a string takes everything");
-            value.write(output, inner_indent, inner_indent + name.len() + 1);
+            write!(output, "{comma}\n{:inner_indent$}{key_prefix}", "").expect("a string takes everything");
+            value.write_wrapped(output, inner_indent, inner_indent + key_prefix.len() + 1);
         }
         write!(output, "\n{:indent$}{}", "", brackets[1]).expect("a string takes everything");
     }
 
-    fn to_inline(&self) -> String {
+    fn to_single_line(&self) -> String {
         match self {
-            Self::Leaf(leaf) => leaf.clone(),
+            Self::Scalar(scalar_text) => scalar_text.clone(),
             Self::List(elements) => {
-                let parts: Vec<String> = elements.iter().map(Self::to_inline).collect();
-                format!("[{}]", parts.join(", "))
+                let element_texts: Vec<String> = elements.iter().map(Self::to_single_line).collect();
+                format!("[{}]", element_texts.join(", "))
             }
             Self::Object(fields) if fields.is_empty() => "{}".to_owned(),
             Self::Object(fields) => {
-                let field =
-                    |(name, value): &(String, Self)| format!("{}: {}", quote(name), value.to_inline());
-                format!("{{ {} }}", fields.iter().map(field).collect::<Vec<_>>().join(", "))
+                let format_field = |(name, value): &(String, Self)| {
+                    format!("{}: {}", quote_json_string(name), value.to_single_line())
+                };
+                format!("{{ {} }}", fields.iter().map(format_field).collect::<Vec<_>>().join(", "))
             }
         }
     }
 }
 
-fn quote(text: &str) -> String {
+fn quote_json_string(text: &str) -> String {
     serde_json::Value::from(text).to_string()
 }
 
@@ -132,18 +138,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_that_fit_are_written_on_one_line() {
+    fn json_values_within_line_width_are_written_on_one_line() {
         let mut json = Json::Object(Vec::new());
-        json.push("a\"b", Json::string("é\n"));
-        json.push("none", Json::Object(Vec::new()));
-        json.push(
+        json.push_field("a\"b", Json::string("é\n"));
+        json.push_field("none", Json::Object(Vec::new()));
+        json.push_field(
             "few",
             Json::List(vec![Json::string("x"), Json::Object(vec![("y".into(), Json::string("z"))])]),
         );
-        json.push("numbers", Json::List(vec![Json::Leaf("1".into()); 50]));
-        json.push("many", Json::List(vec![Json::string(&"w".repeat(60)); 2]));
+        json.push_field("numbers", Json::List(vec![Json::Scalar("1".into()); 50]));
+        json.push_field("many", Json::List(vec![Json::string(&"w".repeat(60)); 2]));
         let numbers = ["1"; 50].join(", ");
-        let long = "w".repeat(60);
+        let long_string = "w".repeat(60);
         let expected = format!(
             r#"{{
   "a\"b": "é\n",
@@ -151,8 +157,8 @@ mod tests {
   "few": ["x", {{ "y": "z" }}],
   "numbers": [{numbers}],
   "many": [
-    "{long}",
-    "{long}"
+    "{long_string}",
+    "{long_string}"
   ]
 }}
 "#
@@ -161,15 +167,15 @@ mod tests {
     }
 
     #[test]
-    fn set_replaces_in_place_or_inserts_before_anchor() {
+    fn setting_a_json_field_preserves_the_order_of_other_fields() {
         let mut json = Json::Object(Vec::new());
         for name in ["a", "b", "c"] {
-            json.push(name, Json::string(name));
+            json.push_field(name, Json::string(name));
         }
-        json.set("b", Json::string("new"), "a");
-        json.set("x", Json::string("x"), "c");
-        json.set("y", Json::string("y"), "nobody");
-        json.remove("a");
-        assert_eq!(json.to_inline(), r#"{ "y": "y", "b": "new", "x": "x", "c": "c" }"#);
+        json.set_field("b", Json::string("new"), "a");
+        json.set_field("x", Json::string("x"), "c");
+        json.set_field("y", Json::string("y"), "nobody");
+        json.remove_field("a");
+        assert_eq!(json.to_single_line(), r#"{ "y": "y", "b": "new", "x": "x", "c": "c" }"#);
     }
 }

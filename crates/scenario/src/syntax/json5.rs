@@ -6,27 +6,32 @@
 
 use std::ops::Range;
 
-/// Returns each byte range that is not valid JSON with its replacement, in source order.
-pub(crate) fn replacements(text: &str) -> Vec<(Range<usize>, String)> {
+/// Finds the JSON5 syntax that is not valid JSON. Returns each such byte range with its JSON
+/// replacement, in source order.
+pub(crate) fn json5_replacements(text: &str) -> Vec<(Range<usize>, String)> {
     let mut edits = Vec::new();
     let mut offset = 0;
     while let Some(ch) = text[offset..].chars().next() {
         let rest = &text[offset..];
-        let (length, json) = match ch {
+        let (length, replacement) = match ch {
             '/' => (comment_length(rest), None),
             '"' | '\'' => scan_string(rest, ch),
-            'a'..='z' | 'A'..='Z' | '_' | '$' => scan_name(rest),
+            'a'..='z' | 'A'..='Z' | '_' | '$' => scan_identifier(rest),
             '0'..='9' | '+' | '-' | '.' => scan_number(rest),
             _ => (ch.len_utf8(), None),
         };
         let end = offset + length;
-        edits.extend(json.filter(|json| json != &text[offset..end]).map(|json| (offset..end, json)));
+        edits.extend(
+            replacement
+                .filter(|replacement| replacement != &text[offset..end])
+                .map(|replacement| (offset..end, replacement)),
+        );
         offset = end;
     }
     edits
 }
 
-/// The length of the comment that begins here, or 1 if the slash does not begin a comment.
+/// The byte length of the comment at the start of `text`, or 1 if the leading `/` starts no comment.
 fn comment_length(text: &str) -> usize {
     match text.as_bytes().get(1) {
         Some(b'/') => text.find('\n').unwrap_or(text.len()),
@@ -38,16 +43,16 @@ fn comment_length(text: &str) -> usize {
 /// Returns a string literal's length and its JSON form. An unterminated string is left unchanged.
 fn scan_string(text: &str, quote: char) -> (usize, Option<String>) {
     let mut json = "\"".to_owned();
-    let mut rest = text.char_indices().skip(1);
-    while let Some((offset, ch)) = rest.next() {
+    let mut remaining_chars = text.char_indices().skip(1);
+    while let Some((offset, ch)) = remaining_chars.next() {
         match ch {
             _ if ch == quote => return (offset + 1, Some(json + "\"")),
             '\n' => return (offset, None),
             '"' => json.push_str("\\\""),
-            '\\' => match rest.next() {
+            '\\' => match remaining_chars.next() {
                 Some((_, '\n')) | None => {}
                 Some((_, '\'')) => json.push('\''),
-                Some((_, escaped)) => json.extend(['\\', escaped]),
+                Some((_, escaped_char)) => json.extend(['\\', escaped_char]),
             },
             _ => json.push(ch),
         }
@@ -55,19 +60,20 @@ fn scan_string(text: &str, quote: char) -> (usize, Option<String>) {
     (text.len(), None)
 }
 
-/// Returns an identifier's length, and its quoted form if it is an object key.
-fn scan_name(text: &str) -> (usize, Option<String>) {
+/// Returns the length of the identifier at the start of `text`. If the identifier is an object key,
+/// also returns the identifier in double quotes.
+fn scan_identifier(text: &str) -> (usize, Option<String>) {
     let is_delimiter = |c: char| !(c.is_alphanumeric() || c == '_' || c == '$');
     let length = text.find(is_delimiter).unwrap_or(text.len());
-    let (word, mut after) = text.split_at(length);
+    let (word, mut text_after) = text.split_at(length);
     loop {
-        after = after.trim_start();
-        match after.starts_with('/') {
-            true => after = &after[comment_length(after)..],
+        text_after = text_after.trim_start();
+        match text_after.starts_with('/') {
+            true => text_after = &text_after[comment_length(text_after)..],
             false => break,
         }
     }
-    (length, after.starts_with(':').then(|| format!("\"{word}\"")))
+    (length, text_after.starts_with(':').then(|| format!("\"{word}\"")))
 }
 
 /// Returns a number literal's length and its JSON form.
@@ -76,8 +82,8 @@ fn scan_number(text: &str) -> (usize, Option<String>) {
     let length = text.find(is_delimiter).unwrap_or(text.len());
     let literal = text[..length].strip_prefix('+').unwrap_or(&text[..length]);
     let (sign, magnitude) = literal.strip_prefix('-').map_or(("", literal), |magnitude| ("-", magnitude));
-    let hexadecimal = magnitude.strip_prefix("0x").or(magnitude.strip_prefix("0X"));
-    let json = match hexadecimal.and_then(|digits| u64::from_str_radix(digits, 16).ok()) {
+    let hex_digits = magnitude.strip_prefix("0x").or(magnitude.strip_prefix("0X"));
+    let json = match hex_digits.and_then(|digits| u64::from_str_radix(digits, 16).ok()) {
         Some(number) => number.to_string(),
         None if magnitude.starts_with('.') => format!("0{magnitude}"),
         None if magnitude.ends_with('.') => format!("{magnitude}0"),
@@ -94,24 +100,24 @@ mod tests {
 
     fn to_json(text: &str) -> String {
         let mut json = text.to_owned();
-        replacements(text).into_iter().rev().for_each(|(range, text)| json.replace_range(range, &text));
+        json5_replacements(text).into_iter().rev().for_each(|(range, text)| json.replace_range(range, &text));
         json
     }
 
     #[test]
     fn json5_syntax_is_converted_to_json() {
-        let table = [
+        let cases = [
             ("{ nodes: 3, $schema /* : */ : 'a' }", r#"{ "nodes": 3, "$schema" /* : */ : "a" }"#),
             (r#"['it\'s "so"', 'https://x.org', "it's"]"#, r#"["it's \"so\"", "https://x.org", "it's"]"#),
             ("[+1, .5, -.5, 5., 0xFF, -1.5e+3]", "[1, 0.5, -0.5, 5.0, 255, -1.5e+3]"),
             ("'one \\\n line'", "\"one  line\""),
             ("{ a: true } // b: 'c'\n/* d: .5 */", "{ \"a\": true } // b: 'c'\n/* d: .5 */"),
         ];
-        table.iter().for_each(|(text, expected)| assert_eq!(to_json(text), *expected));
+        cases.iter().for_each(|(text, expected)| assert_eq!(to_json(text), *expected));
     }
 
     #[test]
-    fn plain_json_is_unchanged() {
+    fn json5_conversion_leaves_plain_json_unchanged() {
         let text = r#"{"a\"b": [1, -0.5, 1e9, "x: 'y' \\", true, null], "c": "é"}"#;
         assert_eq!(to_json(text), text);
     }
@@ -120,7 +126,7 @@ mod tests {
         #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
         #[test]
-        fn conversion_never_panics_on_arbitrary_text(text in r#"[\[\]{}"',:\\/*+.0xa1é\n ]{0,40}"#) {
+        fn json5_conversion_never_panics_on_arbitrary_text(text in r#"[\[\]{}"',:\\/*+.0xa1é\n ]{0,40}"#) {
             to_json(&text);
         }
     }

@@ -1,7 +1,7 @@
-//! The lexer for predicates, durations and node names. It splits text into words, numbers and
-//! symbols, each with its offset.
+//! The lexer for predicates, durations and node names. The lexer splits text into words, numbers and
+//! symbols, and records the byte offset of each token.
 //!
-//! It cannot fail: an unknown character becomes a token of its own, which the parser rejects.
+//! Lexing cannot fail: an unknown character becomes a separate token, which the parser then rejects.
 
 use std::fmt;
 use whitewater_check::types::NodeId;
@@ -27,13 +27,13 @@ pub(crate) struct Token<'a> {
     pub(crate) kind: TokenKind,
     /// The byte offset of the token.
     pub(crate) offset: usize,
-    /// The text of the token; empty at the end.
+    /// The text of the token. Empty for [`TokenKind::End`].
     pub(crate) text: &'a str,
 }
 
 impl Token<'_> {
     /// Returns true if the token is exactly this word or symbol.
-    pub(crate) fn is(self, text: &str) -> bool {
+    pub(crate) fn is_text(self, text: &str) -> bool {
         self.kind != TokenKind::Number && self.text == text && !text.is_empty()
     }
 
@@ -59,7 +59,8 @@ impl fmt::Display for Token<'_> {
 pub struct SyntaxError {
     /// The byte offset of the error.
     pub at: usize,
-    /// The length of the error in bytes, at least 1. For truncated input it extends past the end.
+    /// The length of the offending text in bytes, at least 1. If the input ended too early, the range
+    /// extends past the end of the input.
     pub width: usize,
     /// What is wrong, and what was expected.
     pub message: String,
@@ -69,8 +70,8 @@ pub struct SyntaxError {
 
 impl SyntaxError {
     /// Adds a "did you mean" hint if there is a suggestion.
-    pub(crate) fn with_suggestion(mut self, word: Option<&str>) -> Self {
-        self.help = word.map(|word| format!("did you mean `{word}`?"));
+    pub(crate) fn with_suggestion(mut self, suggestion: Option<&str>) -> Self {
+        self.help = suggestion.map(|suggestion| format!("did you mean `{suggestion}`?"));
         self
     }
 }
@@ -94,12 +95,12 @@ const TWO_CHAR_SYMBOLS: [&str; 4] = ["==", "!=", ">=", "<="];
 const ONE_CHAR_SYMBOLS: &str = "()[]<>=.,";
 
 impl<'a> Lexer<'a> {
-    /// Starts at the beginning of `text`.
+    /// Creates a lexer positioned at the start of `text`.
     pub(crate) fn new(text: &'a str) -> Self {
         Self { text, offset: 0 }
     }
 
-    /// The next token; white space before it is skipped.
+    /// Skips whitespace, then consumes and returns the next token.
     pub(crate) fn next(&mut self) -> Token<'a> {
         let rest = self.text[self.offset..].trim_start();
         let offset = self.text.len() - rest.len();
@@ -108,8 +109,9 @@ impl<'a> Lexer<'a> {
         Token { kind, offset, text: &rest[..length] }
     }
 
-    /// Like [`Lexer::next`], but a word ends at its first digit, so `h30m` gives `h`.
-    pub(crate) fn next_unit(&mut self) -> Token<'a> {
+    /// Like [`Lexer::next`], but a word ends before its first digit. This reads the unit `h` from the
+    /// remaining text `h30m` of the duration `1h30m`.
+    pub(crate) fn next_duration_unit(&mut self) -> Token<'a> {
         let mut token = self.next();
         if token.kind == TokenKind::Word {
             token.text = &token.text[..prefix_length(token.text, |c| !c.is_ascii_digit())];
@@ -151,19 +153,20 @@ fn number_length(rest: &str) -> usize {
     if fraction_length == 0 { integer_length } else { integer_length + 1 + fraction_length }
 }
 
-fn prefix_length(text: &str, accepts: impl Fn(char) -> bool) -> usize {
-    text.find(|c| !accepts(c)).unwrap_or(text.len())
+fn prefix_length(text: &str, predicate: impl Fn(char) -> bool) -> usize {
+    text.find(|c| !predicate(c)).unwrap_or(text.len())
 }
 
 /// Returns true if a word has the form of a node's name: `n` and digits.
-pub(crate) fn looks_like_node(word: &str) -> bool {
+pub(crate) fn looks_like_node_name(word: &str) -> bool {
     word.strip_prefix('n')
-        .is_some_and(|digits| !digits.is_empty() && digits.bytes().all(|b| b.is_ascii_digit()))
+        .is_some_and(|digits| !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit()))
 }
 
 /// Parses a node name from `n1` to `n63`.
 pub(crate) fn parse_node_name(word: &str) -> Option<NodeId> {
-    let digits = word.strip_prefix('n').filter(|digits| looks_like_node(word) && !digits.starts_with('0'))?;
+    let digits =
+        word.strip_prefix('n').filter(|digits| looks_like_node_name(word) && !digits.starts_with('0'))?;
     let number = digits.parse::<u8>().ok().filter(|&number| usize::from(number) <= NodeId::MAX)?;
     Some(NodeId(number - 1))
 }
@@ -185,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn tokens_have_kind_offset_and_text() {
+    fn lexer_reports_kind_offset_and_text_of_each_token() {
         use TokenKind::{End, Number, Symbol, Unknown, Word};
         assert_eq!(
             tokenize(" n3.commit>= 10"),
@@ -211,14 +214,14 @@ mod tests {
     fn only_n1_to_n63_are_valid_node_names() {
         assert_eq!(parse_node_name("n1"), Some(NodeId(0)));
         assert_eq!(parse_node_name("n63"), Some(NodeId(62)));
-        for invalid in ["n0", "n64", "n01", "n", "N1", "n1x", "m1", "", "n999999999999"] {
-            assert_eq!(parse_node_name(invalid), None, "{invalid}");
+        for invalid_name in ["n0", "n64", "n01", "n", "N1", "n1x", "m1", "", "n999999999999"] {
+            assert_eq!(parse_node_name(invalid_name), None, "{invalid_name}");
         }
         assert!(
-            looks_like_node("n64")
-                && looks_like_node("n0")
-                && !looks_like_node("node")
-                && !looks_like_node("n")
+            looks_like_node_name("n64")
+                && looks_like_node_name("n0")
+                && !looks_like_node_name("node")
+                && !looks_like_node_name("n")
         );
     }
 }

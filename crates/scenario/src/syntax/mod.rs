@@ -1,4 +1,5 @@
-//! From bytes to JSON with positions, and diagnostics that point into the text.
+//! The syntax layer: decodes a file's bytes, parses JSON with source positions, and formats
+//! diagnostics that point into the text.
 
 pub(crate) mod diagnostic;
 pub mod encoding;

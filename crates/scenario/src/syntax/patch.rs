@@ -1,57 +1,60 @@
-//! A file's text with `--set` overrides applied, which tracks the origin of every byte.
+//! A scenario file's text with `--set` overrides applied. Every byte can be traced back to the file or
+//! to an override, so that errors point at what the user wrote.
 
 use crate::syntax::problem::Problem;
-use crate::syntax::setting::{Segment, SegmentKind, Setting};
-use crate::syntax::spans::{Contents, JsonNode};
+use crate::syntax::setting::{PathSegment, SegmentKind, Setting};
+use crate::syntax::spans::{JsonContents, JsonNode};
 use std::ops::Range;
 
 /// Text assembled from fragments of the file and of overrides.
 #[derive(Debug)]
 pub(crate) struct PatchedText {
     text: String,
-    fragments: Vec<Fragment>,
+    fragments: Vec<TextFragment>,
 }
 
-/// The origin of a contiguous part of the text.
+/// A contiguous part of the patched text, and the file or `--set` argument that the part came from.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Fragment {
+struct TextFragment {
     /// The length in the patched text, in bytes.
     length: usize,
-    /// The source: 0 is the file, n is the nth override.
-    source: usize,
-    /// The byte range in the source. If its length differs from `length`, each byte of the fragment
-    /// maps to the whole range.
+    /// Where the fragment came from: 0 is the scenario file, and n is the nth `--set` override.
+    source_index: usize,
+    /// The byte range in the file or `--set` argument that the fragment came from. If the range's length
+    /// differs from `length`, every byte of the fragment maps to the whole range.
     source_range: Range<usize>,
 }
 
-impl Fragment {
+impl TextFragment {
     fn is_verbatim(&self) -> bool {
         self.length == self.source_range.len()
     }
 
     /// Returns a subrange of the fragment.
-    fn slice(&self, slice: Range<usize>) -> Self {
+    fn slice(&self, subrange: Range<usize>) -> Self {
         let source_range = match self.is_verbatim() {
-            true => self.source_range.start + slice.start..self.source_range.start + slice.end,
+            true => self.source_range.start + subrange.start..self.source_range.start + subrange.end,
             false => self.source_range.clone(),
         };
-        Self { length: slice.len(), source: self.source, source_range }
+        Self { length: subrange.len(), source_index: self.source_index, source_range }
     }
 }
 
-/// Text to insert, and the source range that it maps to.
-type Insert = (String, Range<usize>);
+/// Text to insert, and the byte range in the file or `--set` argument where errors in that text are
+/// reported.
+type Insertion = (String, Range<usize>);
 
 impl PatchedText {
     /// Wraps a file's unmodified text.
     pub(crate) fn new(text: String) -> Self {
-        let fragment = Fragment { length: text.len(), source: 0, source_range: 0..text.len() };
+        let fragment = TextFragment { length: text.len(), source_index: 0, source_range: 0..text.len() };
         Self { text, fragments: vec![fragment] }
     }
 
-    /// Replaces a byte range of the file with JSON that maps back to that range.
+    /// Replaces a byte range of the file with JSON text. Errors in the new text are reported at the
+    /// replaced range.
     pub(crate) fn replace(&mut self, range: Range<usize>, json: String) {
-        self.splice(range.clone(), 0, vec![(json, range)]);
+        self.replace_with_insertions(range.clone(), 0, vec![(json, range)]);
     }
 
     /// Blanks out comments and trailing commas, preserving all offsets.
@@ -60,10 +63,10 @@ impl PatchedText {
     ///
     /// The offset of a `/` that does not start a comment.
     pub(crate) fn strip_comments(&mut self) -> Result<(), usize> {
-        let original = self.text.clone();
+        let original_text = self.text.clone();
         json_strip_comments::strip(&mut self.text).map_err(|_| {
-            let last_change = original.bytes().zip(self.text.bytes()).rposition(|(a, b)| a != b);
-            self.origin(&(last_change.unwrap_or(0)..original.len())).1.start
+            let last_changed_offset = original_text.bytes().zip(self.text.bytes()).rposition(|(a, b)| a != b);
+            self.source_range_of(&(last_changed_offset.unwrap_or(0)..original_text.len())).1.start
         })
     }
 
@@ -71,146 +74,169 @@ impl PatchedText {
         &self.text
     }
 
-    /// Returns the text, discarding the origins.
+    /// Returns the patched text, discarding the mapping back to the file and the overrides.
     pub(crate) fn into_text(self) -> String {
         self.text
     }
 
-    /// Maps a byte range to its source and the range there. If it spans several sources, the first
-    /// wins.
-    pub(crate) fn origin(&self, range: &Range<usize>) -> (usize, Range<usize>) {
-        let mut start = 0;
-        let mut origin: Option<(usize, Range<usize>)> = None;
+    /// Maps a byte range of the patched text back to its source. Returns the source's index (0 for the
+    /// file, n for the nth `--set` override) and the byte range in that source. If the range spans several
+    /// sources, only the part from the first source is returned.
+    pub(crate) fn source_range_of(&self, range: &Range<usize>) -> (usize, Range<usize>) {
+        let mut fragment_start = 0;
+        let mut source_location: Option<(usize, Range<usize>)> = None;
         for fragment in &self.fragments {
-            let (low, high) = (range.start.max(start), range.end.min(start + fragment.length));
-            let is_last = start + fragment.length == self.text.len();
-            if low < high || (origin.is_none() && is_last) {
-                let overlap = fragment.slice(low.min(start + fragment.length) - start..high.max(low) - start);
-                match &mut origin {
-                    None => origin = Some((overlap.source, overlap.source_range)),
-                    Some((source, merged)) if *source == overlap.source => {
-                        merged.end = merged.end.max(overlap.source_range.end)
+            let (overlap_start, overlap_end) =
+                (range.start.max(fragment_start), range.end.min(fragment_start + fragment.length));
+            let is_last_fragment = fragment_start + fragment.length == self.text.len();
+            if overlap_start < overlap_end || (source_location.is_none() && is_last_fragment) {
+                let overlap = fragment.slice(
+                    overlap_start.min(fragment_start + fragment.length) - fragment_start
+                        ..overlap_end.max(overlap_start) - fragment_start,
+                );
+                match &mut source_location {
+                    None => source_location = Some((overlap.source_index, overlap.source_range)),
+                    Some((source_index, merged_range)) if *source_index == overlap.source_index => {
+                        merged_range.end = merged_range.end.max(overlap.source_range.end)
                     }
                     Some(_) => break,
                 }
             }
-            start += fragment.length;
+            fragment_start += fragment.length;
         }
-        origin.unwrap_or((0, range.clone()))
+        source_location.unwrap_or((0, range.clone()))
     }
 
-    /// Applies the override with this 1-based number, creating any missing parts of its path.
+    /// Applies a `--set` override, creating any objects and lists that are missing along its path.
+    /// `override_number` is the override's 1-based position on the command line.
     ///
     /// # Errors
     ///
-    /// If the path does not fit the file. The problem's range refers to the `--set` argument.
-    pub(crate) fn apply(&mut self, setting_number: usize, setting: &Setting) -> Result<(), Problem> {
+    /// If the override's path does not match the file's structure, for example by indexing an object.
+    /// The error's byte range refers to the `--set` argument.
+    pub(crate) fn apply_override(
+        &mut self,
+        override_number: usize,
+        setting: &Setting,
+    ) -> Result<(), Problem> {
         // Excessive nesting is reported later, when the file is deserialized.
-        let Ok(tree) = JsonNode::parse(&self.text) else { return Ok(()) };
-        let mut node = &tree;
+        let Ok(span_tree) = JsonNode::parse(&self.text) else { return Ok(()) };
+        let mut json_node = &span_tree;
         for (depth, segment) in setting.path().iter().enumerate() {
-            let Some(child) = node.child(segment.step()) else {
-                let (range, inserts) = insertion_for(node, setting, depth)?;
-                self.splice(range, setting_number, inserts);
+            let Some(child) = json_node.child(segment.to_path_step()) else {
+                let (range, insertions) = insertion_for(json_node, setting, depth)?;
+                self.replace_with_insertions(range, override_number, insertions);
                 return Ok(());
             };
-            node = child.node;
+            json_node = child.node;
         }
-        self.splice(node.range.clone(), setting_number, value_inserts(setting));
+        self.replace_with_insertions(json_node.range.clone(), override_number, value_insertions(setting));
         Ok(())
     }
 
     /// Replaces a byte range with spaces, preserving all offsets.
-    pub(crate) fn blank(&mut self, range: Range<usize>) {
-        let blank = |byte| if byte == b'\n' { '\n' } else { ' ' };
-        let blanks: String = self.text[range.clone()].bytes().map(blank).collect();
+    pub(crate) fn blank_out(&mut self, range: Range<usize>) {
+        let to_blank = |byte| if byte == b'\n' { '\n' } else { ' ' };
+        let blanks: String = self.text[range.clone()].bytes().map(to_blank).collect();
         self.text.replace_range(range, &blanks);
     }
 
-    /// Inserts text at `offset`, which must not be 0. The text has the origin of the byte before it.
+    /// Inserts text at `offset`, which must not be 0. Errors in the inserted text are reported at the
+    /// source position of the preceding byte.
     pub(crate) fn insert(&mut self, offset: usize, text: String) {
-        let (source, origin) = self.origin(&(offset - 1..offset));
-        self.splice(offset..offset, source, vec![(text, origin)]);
+        let (source_index, source_range) = self.source_range_of(&(offset - 1..offset));
+        self.replace_with_insertions(offset..offset, source_index, vec![(text, source_range)]);
     }
 
-    fn splice(&mut self, range: Range<usize>, source: usize, inserts: Vec<Insert>) {
+    fn replace_with_insertions(
+        &mut self,
+        range: Range<usize>,
+        source_index: usize,
+        insertions: Vec<Insertion>,
+    ) {
         let mut fragments = self.fragments_in(0..range.start);
-        let mut inserted = String::new();
-        for (text, origin) in inserts {
-            fragments.push(Fragment { length: text.len(), source, source_range: origin });
-            inserted.push_str(&text);
+        let mut inserted_text = String::new();
+        for (text, source_range) in insertions {
+            fragments.push(TextFragment { length: text.len(), source_index, source_range });
+            inserted_text.push_str(&text);
         }
         fragments.extend(self.fragments_in(range.end..self.text.len()));
-        self.text.replace_range(range, &inserted);
+        self.text.replace_range(range, &inserted_text);
         self.fragments = fragments;
     }
 
-    /// The fragments that cover a byte range, trimmed to it.
-    fn fragments_in(&self, range: Range<usize>) -> Vec<Fragment> {
-        let mut start = 0;
-        let mut slices = Vec::new();
+    /// Returns the fragments that overlap `range`, each trimmed to the overlap.
+    fn fragments_in(&self, range: Range<usize>) -> Vec<TextFragment> {
+        let mut fragment_start = 0;
+        let mut trimmed_fragments = Vec::new();
         for fragment in &self.fragments {
-            let (low, high) = (range.start.max(start), range.end.min(start + fragment.length));
-            if low < high {
-                slices.push(fragment.slice(low - start..high - start));
+            let (overlap_start, overlap_end) =
+                (range.start.max(fragment_start), range.end.min(fragment_start + fragment.length));
+            if overlap_start < overlap_end {
+                trimmed_fragments
+                    .push(fragment.slice(overlap_start - fragment_start..overlap_end - fragment_start));
             }
-            start += fragment.length;
+            fragment_start += fragment.length;
         }
-        slices
+        trimmed_fragments
     }
 }
 
-/// Returns where and what to insert to create an override's path from segment `depth` on. `node` is the
-/// value that lacks this child.
+/// Returns the position and the text to insert in order to create the missing part of an override's
+/// path. `depth` is the index of the first missing path segment, and `json_node` is the existing JSON value
+/// that must receive the new child.
 fn insertion_for(
-    node: &JsonNode,
+    json_node: &JsonNode,
     setting: &Setting,
     depth: usize,
-) -> Result<(Range<usize>, Vec<Insert>), Problem> {
+) -> Result<(Range<usize>, Vec<Insertion>), Problem> {
     let segment = &setting.path()[depth];
-    let comma = |empty: bool| if empty { "" } else { ", " };
-    match (&node.contents, &segment.kind) {
-        (Contents::Object(members), SegmentKind::Field(name)) => {
-            let mut inserts = vec![key_insert(segment, name)];
-            inserts.extend(nested_value(setting, depth + 1)?);
-            inserts.push((comma(members.is_empty()).to_owned(), segment.range.clone()));
-            Ok((node.range.start + 1..node.range.start + 1, inserts))
+    let separator = |is_empty: bool| if is_empty { "" } else { ", " };
+    match (&json_node.contents, &segment.kind) {
+        (JsonContents::Object(fields), SegmentKind::Field(name)) => {
+            let mut insertions = vec![key_insertion(segment, name)];
+            insertions.extend(nested_value_insertions(setting, depth + 1)?);
+            insertions.push((separator(fields.is_empty()).to_owned(), segment.range.clone()));
+            Ok((json_node.range.start + 1..json_node.range.start + 1, insertions))
         }
-        (Contents::List(nodes), SegmentKind::Item(index)) if *index == nodes.len() => {
-            let mut inserts = vec![(comma(nodes.is_empty()).to_owned(), segment.range.clone())];
-            inserts.extend(nested_value(setting, depth + 1)?);
-            Ok((node.range.end - 1..node.range.end - 1, inserts))
+        (JsonContents::List(elements), SegmentKind::Item(index)) if *index == elements.len() => {
+            let mut insertions = vec![(separator(elements.is_empty()).to_owned(), segment.range.clone())];
+            insertions.extend(nested_value_insertions(setting, depth + 1)?);
+            Ok((json_node.range.end - 1..json_node.range.end - 1, insertions))
         }
-        (Contents::List(nodes), SegmentKind::Item(_)) => {
-            let message =
-                format!("index out of range: the list has length {0}; use index {0} to append", nodes.len());
+        (JsonContents::List(elements), SegmentKind::Item(_)) => {
+            let message = format!(
+                "index out of range: the list has length {0}; use index {0} to append",
+                elements.len()
+            );
             Err(Problem::new(segment.range.clone(), message))
         }
-        (Contents::List(_), SegmentKind::Field(_)) => {
+        (JsonContents::List(_), SegmentKind::Field(_)) => {
             Err(Problem::new(segment.range.clone(), "a list has no fields: expected an index such as `[0]`"))
         }
-        (Contents::Object(_), SegmentKind::Item(_)) => {
+        (JsonContents::Object(_), SegmentKind::Item(_)) => {
             Err(Problem::new(segment.range.clone(), "cannot index an object: expected the name of a field"))
         }
-        (Contents::Leaf, _) => {
+        (JsonContents::Scalar, _) => {
             Err(Problem::new(segment.range.clone(), "the parent value is not an object or a list"))
         }
     }
 }
 
-/// An override's value, wrapped in the objects and lists that the rest of its path requires.
-fn nested_value(setting: &Setting, depth: usize) -> Result<Vec<Insert>, Problem> {
-    let (mut opening, mut closing) = (Vec::new(), Vec::new());
+/// Returns the JSON text of an override's value, wrapped in one object or list for each path segment
+/// from index `depth` on.
+fn nested_value_insertions(setting: &Setting, depth: usize) -> Result<Vec<Insertion>, Problem> {
+    let (mut insertions, mut closing_brackets) = (Vec::new(), Vec::new());
     for segment in &setting.path()[depth..] {
         let segment_range = || segment.range.clone();
         match &segment.kind {
             SegmentKind::Field(name) => {
-                opening.extend([("{".to_owned(), segment_range()), key_insert(segment, name)]);
-                closing.push(("}".to_owned(), segment_range()));
+                insertions.extend([("{".to_owned(), segment_range()), key_insertion(segment, name)]);
+                closing_brackets.push(("}".to_owned(), segment_range()));
             }
             SegmentKind::Item(0) => {
-                opening.push(("[".to_owned(), segment_range()));
-                closing.push(("]".to_owned(), segment_range()));
+                insertions.push(("[".to_owned(), segment_range()));
+                closing_brackets.push(("]".to_owned(), segment_range()));
             }
             SegmentKind::Item(_) => {
                 return Err(Problem::new(
@@ -220,26 +246,27 @@ fn nested_value(setting: &Setting, depth: usize) -> Result<Vec<Insert>, Problem>
             }
         }
     }
-    opening.extend(value_inserts(setting));
-    opening.extend(closing.into_iter().rev());
-    Ok(opening)
+    insertions.extend(value_insertions(setting));
+    insertions.extend(closing_brackets.into_iter().rev());
+    Ok(insertions)
 }
 
-fn key_insert(segment: &Segment, name: &str) -> Insert {
+fn key_insertion(segment: &PathSegment, name: &str) -> Insertion {
     (format!("\"{name}\": "), segment.range.clone())
 }
 
-/// An override's value as JSON. In a string without escapes, each byte keeps its exact origin.
-fn value_inserts(setting: &Setting) -> Vec<Insert> {
+/// Returns an override's value as JSON text, adding quotes if the value is not JSON. If quoting needs
+/// no escapes, each byte still maps to its exact position in the `--set` argument.
+fn value_insertions(setting: &Setting) -> Vec<Insertion> {
     let range = setting.value_range();
     if let Some(json) = setting.as_json() {
         return vec![(json.to_owned(), range)];
     }
     let text = setting.as_text();
-    let quoted = serde_json::Value::from(text).to_string();
-    if quoted.len() != text.len() + 2 {
-        return vec![(quoted, range)];
+    let quoted_text = serde_json::Value::from(text).to_string();
+    if quoted_text.len() != text.len() + 2 {
+        return vec![(quoted_text, range)];
     }
-    let quote = |offset: usize| ("\"".to_owned(), offset..offset);
-    vec![quote(range.start), (text.to_owned(), range.clone()), quote(range.end)]
+    let quote_at = |offset: usize| ("\"".to_owned(), offset..offset);
+    vec![quote_at(range.start), (text.to_owned(), range.clone()), quote_at(range.end)]
 }

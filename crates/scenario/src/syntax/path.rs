@@ -1,31 +1,31 @@
 //! The path to a value in a scenario file, such as `network.loss` or `chaos[0].pick[2].for`.
 //!
-//! Paths key the sampling of random values and locate errors. A path borrows its parent from the
-//! stack, so it needs no allocation.
+//! A path locates errors, and also determines the random number used to sample the value at that
+//! path. Each path borrows its parent from the stack, so building one does not allocate.
 
 use std::fmt;
 
-/// A JSON path, as a parent path and one more step.
+/// The path to a value in a JSON document, stored as the parent's path plus a field name or list index.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Path<'a> {
+pub(crate) enum JsonPath<'a> {
     /// The whole file.
     Root,
     /// A field of an object.
-    Field(&'a Path<'a>, &'a str),
+    Field(&'a JsonPath<'a>, &'a str),
     /// An element of a list, counted from 0.
-    Item(&'a Path<'a>, usize),
+    Item(&'a JsonPath<'a>, usize),
 }
 
-/// One step of a path.
+/// One component of a JSON path: a field name or a list index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum PathStep<'a> {
-    /// Into a field of an object.
+    /// Selects the object field with this name.
     Field(&'a str),
-    /// Into an element of a list, counted from 0.
+    /// Selects the list element at this 0-based index.
     Item(usize),
 }
 
-impl<'a> Path<'a> {
+impl<'a> JsonPath<'a> {
     /// The path to a field of this object.
     pub(crate) fn field(&'a self, name: &'a str) -> Self {
         Self::Field(self, name)
@@ -36,24 +36,24 @@ impl<'a> Path<'a> {
         Self::Item(self, index)
     }
 
-    /// The steps from the root.
-    pub(crate) fn steps(&self) -> Vec<PathStep<'a>> {
-        let (parent, step) = match self {
+    /// The field names and list indexes that lead from the root of the file to this value.
+    pub(crate) fn path_steps(&self) -> Vec<PathStep<'a>> {
+        let (parent, last_step) = match self {
             Self::Root => return Vec::new(),
             Self::Field(parent, name) => (parent, PathStep::Field(name)),
             Self::Item(parent, index) => (parent, PathStep::Item(*index)),
         };
-        let mut steps = parent.steps();
-        steps.push(step);
+        let mut steps = parent.path_steps();
+        steps.push(last_step);
         steps
     }
 }
 
-impl fmt::Display for Path<'_> {
+impl fmt::Display for JsonPath<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Root => Ok(()),
-            Self::Field(Path::Root, name) => f.write_str(name),
+            Self::Field(JsonPath::Root, name) => f.write_str(name),
             Self::Field(parent, name) => write!(f, "{parent}.{name}"),
             Self::Item(parent, index) => write!(f, "{parent}[{index}]"),
         }
@@ -65,11 +65,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn path_displays_with_dots_and_brackets() {
-        let root = Path::Root;
-        let chaos = root.field("chaos");
-        let (first, network) = (chaos.item(0), root.field("network"));
-        assert_eq!(first.field("every").to_string(), "chaos[0].every");
-        assert_eq!(network.field("loss").to_string(), "network.loss");
+    fn json_path_is_displayed_with_dots_and_brackets() {
+        let root = JsonPath::Root;
+        let chaos_path = root.field("chaos");
+        let (first_chaos_path, network_path) = (chaos_path.item(0), root.field("network"));
+        assert_eq!(first_chaos_path.field("every").to_string(), "chaos[0].every");
+        assert_eq!(network_path.field("loss").to_string(), "network.loss");
     }
 }

@@ -1,4 +1,4 @@
-//! Errors and warnings with byte ranges, and the conversion of serde's errors.
+//! Errors and warnings that point at byte ranges, and the rewording of serde's error messages.
 
 use crate::syntax::diagnostic::Severity;
 use std::ops::Range;
@@ -32,18 +32,18 @@ pub(crate) fn error_offset(text: &str, error: &serde_json::Error) -> usize {
 }
 
 /// Strips the position from a serde message and replaces Rust terms with JSON terms.
-pub(crate) fn simplify_message(message: &str) -> String {
-    let end = message.rfind(" at line ").unwrap_or(message.len());
-    let message = &message[..end];
-    if let Some((_, expected)) =
+pub(crate) fn simplify_serde_message(message: &str) -> String {
+    let position_start = message.rfind(" at line ").unwrap_or(message.len());
+    let message = &message[..position_start];
+    if let Some((_, expected_text)) =
         message.split_once(", expected").filter(|_| message.starts_with("invalid length"))
     {
-        return match expected.contains("tuple") {
-            true => PAIR_MESSAGE.to_owned(),
-            false => format!("invalid type: list, expected{expected}"),
+        return match expected_text.contains("tuple") {
+            true => EXPECTED_PAIR_MESSAGE.to_owned(),
+            false => format!("invalid type: list, expected{expected_text}"),
         };
     }
-    if is_too_large(message) {
+    if is_integer_overflow_error(message) {
         return format!("expected a whole number up to {}", u64::MAX);
     }
     let rewrites = [
@@ -61,12 +61,14 @@ pub(crate) fn simplify_message(message: &str) -> String {
     })
 }
 
-/// The error message for a malformed pair.
-pub(crate) const PAIR_MESSAGE: &str = "expected two values: [min, max]";
+/// The error message for a `[min, max]` pair that does not have exactly two values.
+pub(crate) const EXPECTED_PAIR_MESSAGE: &str = "expected two values: [min, max]";
 
 /// Returns true if the message is about an integer overflow, which serde reports as a float.
-fn is_too_large(message: &str) -> bool {
-    let number = message.strip_prefix("invalid type: floating point `").and_then(|rest| rest.split_once('`'));
-    let too_large = |number: &str| number.parse().is_ok_and(|number: f64| number >= u64::MAX as f64);
-    number.is_some_and(|(number, expected)| too_large(number) && expected.ends_with("u64"))
+fn is_integer_overflow_error(message: &str) -> bool {
+    let number_and_rest =
+        message.strip_prefix("invalid type: floating point `").and_then(|rest| rest.split_once('`'));
+    let exceeds_u64 = |number: &str| number.parse().is_ok_and(|number: f64| number >= u64::MAX as f64);
+    number_and_rest
+        .is_some_and(|(number, expected_text)| exceeds_u64(number) && expected_text.ends_with("u64"))
 }

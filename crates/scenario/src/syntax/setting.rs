@@ -2,32 +2,32 @@
 //!
 //! A path consists of field names and indexes, such as `chaos[0].every` or `chaos.0.every`. The
 //! value is JSON. Anything else is treated as a string, so `run_for=5s` needs no quotes, but a
-//! value that starts with a bracket or quote must be valid JSON. Overrides are spliced into the
-//! text before it is deserialized, so they are validated as if they were written in the file.
+//! value that starts with a bracket or quote must be valid JSON. Overrides are inserted into the
+//! file's text before deserialization, so they are validated as if they were written in the file.
 
 use crate::syntax::diagnostic::{Diagnostic, Source};
 use crate::syntax::lexer::{Lexer, SyntaxError, Token, TokenKind};
 use crate::syntax::path::PathStep;
-use crate::syntax::problem::{error_offset, simplify_message};
+use crate::syntax::problem::{error_offset, simplify_serde_message};
 use serde::de::IgnoredAny;
 use std::ops::Range;
 
 /// The file name that diagnostics show for an override.
-const SOURCE_NAME: &str = "--set";
+const OVERRIDE_SOURCE_NAME: &str = "--set";
 
 /// A `--set` override: a path in a scenario file and its new value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Setting {
     argument: String,
-    path: Vec<Segment>,
-    value: Range<usize>,
+    path: Vec<PathSegment>,
+    value_range: Range<usize>,
     is_json: bool,
 }
 
-/// One step of a setting's path.
+/// One field name or list index in the path of a `--set` override.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Segment {
-    /// The byte range of the segment in the argument.
+pub(crate) struct PathSegment {
+    /// The byte range of the segment in the `--set` argument.
     pub(crate) range: Range<usize>,
     pub(crate) kind: SegmentKind,
 }
@@ -35,15 +35,15 @@ pub(crate) struct Segment {
 /// Whether a path segment is a field name or an index.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum SegmentKind {
-    /// Into a field of an object.
+    /// Selects the object field with this name.
     Field(String),
-    /// Into an element of a list, counted from 0.
+    /// Selects the list element at this 0-based index.
     Item(usize),
 }
 
-impl Segment {
+impl PathSegment {
     /// Converts to a path step, dropping the byte range.
-    pub(crate) fn step(&self) -> PathStep<'_> {
+    pub(crate) fn to_path_step(&self) -> PathStep<'_> {
         match &self.kind {
             SegmentKind::Field(name) => PathStep::Field(name),
             SegmentKind::Item(index) => PathStep::Item(*index),
@@ -56,44 +56,51 @@ impl Setting {
     ///
     /// # Errors
     ///
-    /// If there is no `=`, if the part before it is not a path, or if the value begins like JSON and is not JSON.
+    /// If the argument has no `=`, if the text before the `=` is not a valid path, or if the value starts
+    /// with a bracket or quote but is not valid JSON.
     pub fn parse(argument: &str) -> Result<Self, Box<Diagnostic>> {
-        let source = Source { file: SOURCE_NAME, text: argument };
+        let source = Source { file_name: OVERRIDE_SOURCE_NAME, text: argument };
         let to_diagnostic = |error: SyntaxError| {
             let range = error.at..error.at + error.width;
             Box::new(source.diagnostic(range, &error.message, error.help))
         };
-        let (path, value) =
+        let (path_text, value_text) =
             argument.split_once('=').ok_or_else(|| to_diagnostic(missing_value_error(argument)))?;
-        let segments =
-            PathParser { lexer: Lexer::new(path), segments: Vec::new() }.parse().map_err(to_diagnostic)?;
-        let start = path.len() + 1;
-        let is_json = check_json(value)
-            .map_err(|error| to_diagnostic(SyntaxError { at: start + error.at, ..error }))?;
-        Ok(Self { argument: argument.to_owned(), path: segments, value: start..argument.len(), is_json })
+        let segments = PathParser { lexer: Lexer::new(path_text), segments: Vec::new() }
+            .parse()
+            .map_err(to_diagnostic)?;
+        let value_start = path_text.len() + 1;
+        let is_json = is_json_value(value_text)
+            .map_err(|error| to_diagnostic(SyntaxError { at: value_start + error.at, ..error }))?;
+        Ok(Self {
+            argument: argument.to_owned(),
+            path: segments,
+            value_range: value_start..argument.len(),
+            is_json,
+        })
     }
 
-    /// The argument, as a source of diagnostics.
+    /// The text of the `--set` argument, as a source that diagnostics can point into.
     pub(crate) fn source(&self) -> Source<'_> {
-        Source { file: SOURCE_NAME, text: &self.argument }
+        Source { file_name: OVERRIDE_SOURCE_NAME, text: &self.argument }
     }
 
-    /// The path to the value; never empty.
-    pub(crate) fn path(&self) -> &[Segment] {
+    /// The path of the value to override. The path has at least one segment.
+    pub(crate) fn path(&self) -> &[PathSegment] {
         &self.path
     }
 
-    /// The byte range of the value in the argument.
+    /// The byte range of the new value in the `--set` argument.
     pub(crate) fn value_range(&self) -> Range<usize> {
-        self.value.clone()
+        self.value_range.clone()
     }
 
-    /// The value as it is written in the argument, if it is JSON.
+    /// The text after the `=` in the `--set` argument, or `None` if that text is not valid JSON.
     pub(crate) fn as_json(&self) -> Option<&str> {
         self.is_json.then(|| &self.argument[self.value_range()])
     }
 
-    /// The value as it is written in the argument.
+    /// The text after the `=` in the `--set` argument.
     pub(crate) fn as_text(&self) -> &str {
         &self.argument[self.value_range()]
     }
@@ -112,24 +119,24 @@ fn syntax_error(offset: usize, message: &str) -> SyntaxError {
 /// # Errors
 ///
 /// The first syntax error, if the value starts like JSON but is invalid.
-fn check_json(value: &str) -> Result<bool, SyntaxError> {
+fn is_json_value(value: &str) -> Result<bool, SyntaxError> {
     let Err(error) = serde_json::from_str::<IgnoredAny>(value) else { return Ok(true) };
     if !value.trim_start().starts_with(['{', '[', '"']) {
         return Ok(false);
     }
-    let message = simplify_message(&error.to_string());
+    let message = simplify_serde_message(&error.to_string());
     Err(syntax_error(if error.is_eof() { value.len() } else { error_offset(value, &error) }, &message))
 }
 
 struct PathParser<'a> {
     lexer: Lexer<'a>,
-    segments: Vec<Segment>,
+    segments: Vec<PathSegment>,
 }
 
 impl<'a> PathParser<'a> {
-    fn parse(mut self) -> Result<Vec<Segment>, SyntaxError> {
-        let first = self.lexer.next();
-        self.parse_field(first)?;
+    fn parse(mut self) -> Result<Vec<PathSegment>, SyntaxError> {
+        let first_token = self.lexer.next();
+        self.parse_field(first_token)?;
         loop {
             let token = self.lexer.next();
             match token.text {
@@ -137,9 +144,9 @@ impl<'a> PathParser<'a> {
                 "." => self.parse_field_or_index()?,
                 "[" => {
                     self.parse_index()?;
-                    let close = self.lexer.next();
-                    if !close.is("]") {
-                        return Err(close.error(format!("expected `]`, found {close}")));
+                    let closing_token = self.lexer.next();
+                    if !closing_token.is_text("]") {
+                        return Err(closing_token.error(format!("expected `]`, found {closing_token}")));
                     }
                 }
                 _ => return Err(token.error(format!("expected `.`, `[` or `=`, found {token}"))),
@@ -156,26 +163,30 @@ impl<'a> PathParser<'a> {
     }
 
     /// Parses a field name: adjacent words, digits, `-` and `$`.
-    fn parse_field(&mut self, first: Token<'a>) -> Result<(), SyntaxError> {
-        if first.kind != TokenKind::Word && first.text != "$" {
-            return Err(first.error(format!("expected the name of a field, found {first}")));
+    fn parse_field(&mut self, first_token: Token<'a>) -> Result<(), SyntaxError> {
+        if first_token.kind != TokenKind::Word && first_token.text != "$" {
+            return Err(first_token.error(format!("expected the name of a field, found {first_token}")));
         }
-        let mut name = first.text.to_owned();
+        let mut name = first_token.text.to_owned();
         loop {
-            let next = self.lexer.peek();
-            let adjacent = next.offset == first.offset + name.len();
-            let is_name_part = matches!(next.kind, TokenKind::Word | TokenKind::Number) || next.text == "-";
-            if !adjacent || !is_name_part {
+            let next_token = self.lexer.peek();
+            let is_adjacent = next_token.offset == first_token.offset + name.len();
+            let is_name_part =
+                matches!(next_token.kind, TokenKind::Word | TokenKind::Number) || next_token.text == "-";
+            if !is_adjacent || !is_name_part {
                 break;
             }
             name.push_str(self.lexer.next().text);
         }
-        self.segments
-            .push(Segment { range: first.offset..first.offset + name.len(), kind: SegmentKind::Field(name) });
+        self.segments.push(PathSegment {
+            range: first_token.offset..first_token.offset + name.len(),
+            kind: SegmentKind::Field(name),
+        });
         Ok(())
     }
 
-    /// Parses an index. `0.1` yields two indexes, because the lexer reads it as one number.
+    /// Parses a list index. The lexer reads the `0.1` in a path such as `a.0.1` as one decimal number, so
+    /// such a token is split into two indexes.
     fn parse_index(&mut self) -> Result<(), SyntaxError> {
         let token = self.lexer.next();
         if token.kind != TokenKind::Number {
@@ -185,7 +196,7 @@ impl<'a> PathParser<'a> {
         for digits in token.text.split('.') {
             let index = digits.parse().map_err(|_| token.error("the index is too large"))?;
             self.segments
-                .push(Segment { range: offset..offset + digits.len(), kind: SegmentKind::Item(index) });
+                .push(PathSegment { range: offset..offset + digits.len(), kind: SegmentKind::Item(index) });
             offset += digits.len() + 1;
         }
         Ok(())

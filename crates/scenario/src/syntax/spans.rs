@@ -1,44 +1,44 @@
 //! The byte ranges of all values in a JSON text.
 //!
-//! Serde discards positions, so this second parser records only positions. It expects valid JSON.
-//! On other input it does not panic, but returns what it has parsed so far.
+//! Serde discards source positions, so this module parses the text a second time to record them. The
+//! parser expects valid JSON. On invalid input it returns what it has parsed so far and never panics.
 
 use crate::syntax::path::PathStep;
 use std::ops::Range;
 
 /// The maximum nesting depth of lists and objects.
-pub(crate) const MAX_DEPTH: usize = 32;
+pub(crate) const MAX_JSON_DEPTH: usize = 32;
 
 /// A JSON value and its byte range.
 #[derive(Debug)]
 pub(crate) struct JsonNode {
     pub(crate) range: Range<usize>,
-    pub(crate) contents: Contents,
+    pub(crate) contents: JsonContents,
 }
 
 /// The children of a JSON value.
 #[derive(Debug)]
-pub(crate) enum Contents {
+pub(crate) enum JsonContents {
     /// The fields of an object.
-    Object(Vec<Member>),
+    Object(Vec<JsonField>),
     /// The elements of a list.
     List(Vec<JsonNode>),
     /// A scalar: a string, number, boolean or null.
-    Leaf,
+    Scalar,
 }
 
 /// A field of an object.
 #[derive(Debug)]
-pub(crate) struct Member {
+pub(crate) struct JsonField {
     /// The byte range of the name, including its quotes.
-    pub(crate) key: Range<usize>,
+    pub(crate) key_range: Range<usize>,
     pub(crate) name: String,
     pub(crate) value: JsonNode,
 }
 
-/// The result of looking up a path.
+/// The JSON value found at a path, with its byte range.
 #[derive(Debug)]
-pub(crate) struct Located<'a> {
+pub(crate) struct LocatedValue<'a> {
     pub(crate) node: &'a JsonNode,
     /// The byte range of the element, or of the field including its key. `None` for the root.
     pub(crate) full_range: Option<Range<usize>>,
@@ -49,76 +49,77 @@ impl JsonNode {
     ///
     /// # Errors
     ///
-    /// The offset of the first value that is nested deeper than [`MAX_DEPTH`].
+    /// The offset of the first value that is nested deeper than [`MAX_JSON_DEPTH`].
     pub(crate) fn parse(text: &str) -> Result<Self, usize> {
         SpanParser { text, offset: 0 }.parse_value(0)
     }
 
-    /// Returns the value at a path, or its nearest existing ancestor.
-    pub(crate) fn locate(&self, steps: &[PathStep<'_>]) -> Located<'_> {
-        let mut located = Located { node: self, full_range: None };
-        for step in steps {
-            match located.node.child(*step) {
-                Some(child) => located = child,
+    /// Returns the JSON value at a path. If the path does not exist, returns the deepest value along the
+    /// path that does exist.
+    pub(crate) fn locate(&self, path_steps: &[PathStep<'_>]) -> LocatedValue<'_> {
+        let mut located_value = LocatedValue { node: self, full_range: None };
+        for path_step in path_steps {
+            match located_value.node.child(*path_step) {
+                Some(child) => located_value = child,
                 None => break,
             }
         }
-        located
+        located_value
     }
 
     /// Looks up a direct child.
-    pub(crate) fn child(&self, step: PathStep<'_>) -> Option<Located<'_>> {
-        match (&self.contents, step) {
-            (Contents::Object(members), PathStep::Field(name)) => {
-                let member = members.iter().find(|member| member.name == name)?;
-                Some(Located {
-                    node: &member.value,
-                    full_range: Some(member.key.start..member.value.range.end),
+    pub(crate) fn child(&self, path_step: PathStep<'_>) -> Option<LocatedValue<'_>> {
+        match (&self.contents, path_step) {
+            (JsonContents::Object(fields), PathStep::Field(name)) => {
+                let field = fields.iter().find(|field| field.name == name)?;
+                Some(LocatedValue {
+                    node: &field.value,
+                    full_range: Some(field.key_range.start..field.value.range.end),
                 })
             }
-            (Contents::List(elements), PathStep::Item(index)) => {
+            (JsonContents::List(elements), PathStep::Item(index)) => {
                 let node = elements.get(index)?;
-                Some(Located { node, full_range: Some(node.range.clone()) })
+                Some(LocatedValue { node, full_range: Some(node.range.clone()) })
             }
             (
-                Contents::Object(_) | Contents::List(_) | Contents::Leaf,
+                JsonContents::Object(_) | JsonContents::List(_) | JsonContents::Scalar,
                 PathStep::Field(_) | PathStep::Item(_),
             ) => None,
         }
     }
 
-    /// The fields of the value, if it is an object.
-    pub(crate) fn members(&self) -> &[Member] {
+    /// The fields of a JSON object. Returns an empty slice for a list or a scalar.
+    pub(crate) fn object_fields(&self) -> &[JsonField] {
         match &self.contents {
-            Contents::Object(members) => members,
-            Contents::List(_) | Contents::Leaf => &[],
+            JsonContents::Object(fields) => fields,
+            JsonContents::List(_) | JsonContents::Scalar => &[],
         }
     }
 
     /// All fields with the same name as an earlier field of the same object.
-    pub(crate) fn duplicate_fields(&self) -> Vec<&Member> {
+    pub(crate) fn duplicate_fields(&self) -> Vec<&JsonField> {
         match &self.contents {
-            Contents::Leaf => Vec::new(),
-            Contents::List(elements) => elements.iter().flat_map(Self::duplicate_fields).collect(),
-            Contents::Object(members) => {
-                let mut names = std::collections::BTreeSet::new();
-                let mut duplicates: Vec<&Member> =
-                    members.iter().filter(|member| !names.insert(member.name.as_str())).collect();
-                duplicates.extend(members.iter().flat_map(|member| member.value.duplicate_fields()));
+            JsonContents::Scalar => Vec::new(),
+            JsonContents::List(elements) => elements.iter().flat_map(Self::duplicate_fields).collect(),
+            JsonContents::Object(fields) => {
+                let mut seen_names = std::collections::BTreeSet::new();
+                let mut duplicates: Vec<&JsonField> =
+                    fields.iter().filter(|field| !seen_names.insert(field.name.as_str())).collect();
+                duplicates.extend(fields.iter().flat_map(|field| field.value.duplicate_fields()));
                 duplicates
             }
         }
     }
 
     /// All fields at any depth, each with the offset of its enclosing object.
-    pub(crate) fn all_fields(&self) -> Vec<(usize, &Member)> {
-        let direct = self.members().iter().map(|member| (self.range.start, member));
+    pub(crate) fn all_fields(&self) -> Vec<(usize, &JsonField)> {
+        let direct_fields = self.object_fields().iter().map(|field| (self.range.start, field));
         let children: Vec<&Self> = match &self.contents {
-            Contents::Object(members) => members.iter().map(|member| &member.value).collect(),
-            Contents::List(elements) => elements.iter().collect(),
-            Contents::Leaf => Vec::new(),
+            JsonContents::Object(fields) => fields.iter().map(|field| &field.value).collect(),
+            JsonContents::List(elements) => elements.iter().collect(),
+            JsonContents::Scalar => Vec::new(),
         };
-        direct.chain(children.into_iter().flat_map(Self::all_fields)).collect()
+        direct_fields.chain(children.into_iter().flat_map(Self::all_fields)).collect()
     }
 }
 
@@ -129,62 +130,62 @@ struct SpanParser<'a> {
 
 impl SpanParser<'_> {
     fn parse_value(&mut self, depth: usize) -> Result<JsonNode, usize> {
-        let next = self.peek();
+        let next_byte = self.peek();
         let start = self.offset;
-        let contents = match next {
-            Some(b'{' | b'[') if depth == MAX_DEPTH => return Err(start),
-            Some(b'{') => Contents::Object(self.parse_members(depth)?),
-            Some(b'[') => Contents::List(self.parse_elements(depth)?),
+        let contents = match next_byte {
+            Some(b'{' | b'[') if depth == MAX_JSON_DEPTH => return Err(start),
+            Some(b'{') => JsonContents::Object(self.parse_fields(depth)?),
+            Some(b'[') => JsonContents::List(self.parse_elements(depth)?),
             Some(b'"') => {
                 self.scan_string();
-                Contents::Leaf
+                JsonContents::Scalar
             }
             Some(_) | None => {
                 self.skip_scalar();
-                Contents::Leaf
+                JsonContents::Scalar
             }
         };
         Ok(JsonNode { range: start..self.offset, contents })
     }
 
-    fn parse_members(&mut self, depth: usize) -> Result<Vec<Member>, usize> {
-        let mut members = Vec::new();
+    fn parse_fields(&mut self, depth: usize) -> Result<Vec<JsonField>, usize> {
+        let mut fields = Vec::new();
         self.offset += 1;
         while self.peek() == Some(b'"') {
-            let key = self.scan_string();
-            self.skip(b':');
-            let raw = &self.text[key.clone()];
-            let name = serde_json::from_str(raw).unwrap_or_else(|_| raw.to_owned());
-            members.push(Member { key, name, value: self.parse_value(depth + 1)? });
-            self.skip(b',');
+            let key_range = self.scan_string();
+            self.skip_byte(b':');
+            let quoted_name = &self.text[key_range.clone()];
+            let name = serde_json::from_str(quoted_name).unwrap_or_else(|_| quoted_name.to_owned());
+            fields.push(JsonField { key_range, name, value: self.parse_value(depth + 1)? });
+            self.skip_byte(b',');
         }
-        self.skip(b'}');
-        Ok(members)
+        self.skip_byte(b'}');
+        Ok(fields)
     }
 
     fn parse_elements(&mut self, depth: usize) -> Result<Vec<JsonNode>, usize> {
         let mut elements = Vec::new();
         self.offset += 1;
-        while self.peek().is_some_and(|next| next != b']') {
-            let before = self.offset;
+        while self.peek().is_some_and(|next_byte| next_byte != b']') {
+            let offset_before = self.offset;
             elements.push(self.parse_value(depth + 1)?);
-            self.skip(b',');
-            if self.offset == before {
+            self.skip_byte(b',');
+            if self.offset == offset_before {
                 break;
             }
         }
-        self.skip(b']');
+        self.skip_byte(b']');
         Ok(elements)
     }
 
-    /// The next byte that is not white space.
+    /// Skips whitespace and returns the next byte without consuming that byte.
     fn peek(&mut self) -> Option<u8> {
         let rest = &self.text.as_bytes()[self.offset..];
         self.offset += rest.iter().take_while(|byte| byte.is_ascii_whitespace()).count();
         self.text.as_bytes().get(self.offset).copied()
     }
 
-    fn skip(&mut self, byte: u8) {
+    fn skip_byte(&mut self, byte: u8) {
         if self.peek() == Some(byte) {
             self.offset += 1;
         }
@@ -193,12 +194,12 @@ impl SpanParser<'_> {
     /// Consumes a string and returns its range, including the quotes.
     fn scan_string(&mut self) -> Range<usize> {
         let start = self.offset;
-        let mut escaped = false;
+        let mut is_escaped = false;
         for byte in &self.text.as_bytes()[start + 1..] {
             self.offset += 1;
             match byte {
-                _ if escaped => escaped = false,
-                b'\\' => escaped = true,
+                _ if is_escaped => is_escaped = false,
+                b'\\' => is_escaped = true,
                 b'"' => break,
                 _ => {}
             }
@@ -221,13 +222,14 @@ mod tests {
     use proptest::prelude::*;
     use proptest::test_runner::RngSeed;
 
-    const TEXT: &str = r#" {"a": [1, {"b": "x\"}"}, []], "a": true, "c\n": {} } "#;
+    const SAMPLE_JSON: &str = r#" {"a": [1, {"b": "x\"}"}, []], "a": true, "c\n": {} } "#;
 
     #[test]
-    fn locate_returns_byte_range_of_each_value() {
-        let tree = JsonNode::parse(TEXT).unwrap();
-        let text_at = |steps: &[PathStep<'_>]| &TEXT[tree.locate(steps).node.range.clone()];
-        assert_eq!(text_at(&[]), TEXT.trim());
+    fn json_path_lookup_returns_byte_range_of_the_value() {
+        let span_tree = JsonNode::parse(SAMPLE_JSON).unwrap();
+        let text_at =
+            |path_steps: &[PathStep<'_>]| &SAMPLE_JSON[span_tree.locate(path_steps).node.range.clone()];
+        assert_eq!(text_at(&[]), SAMPLE_JSON.trim());
         assert_eq!(text_at(&[PathStep::Field("a"), PathStep::Item(0)]), "1");
         assert_eq!(text_at(&[PathStep::Field("a"), PathStep::Item(1), PathStep::Field("b")]), r#""x\"}""#);
         assert_eq!(text_at(&[PathStep::Field("a"), PathStep::Item(2)]), "[]");
@@ -237,23 +239,24 @@ mod tests {
             r#"[1, {"b": "x\"}"}, []]"#,
             "the nearest above"
         );
-        let full_range = tree.locate(&[PathStep::Field("c\n")]).full_range.unwrap();
-        assert_eq!(&TEXT[full_range], r#""c\n": {}"#);
+        let full_range = span_tree.locate(&[PathStep::Field("c\n")]).full_range.unwrap();
+        assert_eq!(&SAMPLE_JSON[full_range], r#""c\n": {}"#);
     }
 
     #[test]
-    fn duplicate_fields_are_detected() {
-        let tree = JsonNode::parse(TEXT).unwrap();
-        let duplicates: Vec<usize> = tree.duplicate_fields().iter().map(|member| member.key.start).collect();
-        assert_eq!(duplicates, [TEXT.rfind("\"a\"").unwrap()]);
+    fn duplicate_json_object_fields_are_detected() {
+        let span_tree = JsonNode::parse(SAMPLE_JSON).unwrap();
+        let duplicate_offsets: Vec<usize> =
+            span_tree.duplicate_fields().iter().map(|field| field.key_range.start).collect();
+        assert_eq!(duplicate_offsets, [SAMPLE_JSON.rfind("\"a\"").unwrap()]);
     }
 
     #[test]
-    fn nesting_beyond_max_depth_is_rejected() {
-        let too_deep = "[".repeat(100_000);
-        assert_eq!(JsonNode::parse(&too_deep).unwrap_err(), MAX_DEPTH);
-        let at_limit = format!("{}{}", "[".repeat(MAX_DEPTH), "]".repeat(MAX_DEPTH));
-        assert!(JsonNode::parse(&at_limit).is_ok());
+    fn json_nested_beyond_max_depth_is_rejected() {
+        let too_deep_json = "[".repeat(100_000);
+        assert_eq!(JsonNode::parse(&too_deep_json).unwrap_err(), MAX_JSON_DEPTH);
+        let max_depth_json = format!("{}{}", "[".repeat(MAX_JSON_DEPTH), "]".repeat(MAX_JSON_DEPTH));
+        assert!(JsonNode::parse(&max_depth_json).is_ok());
     }
 
     proptest! {
@@ -261,8 +264,8 @@ mod tests {
 
         #[test]
         fn span_parser_never_panics_on_arbitrary_text(text in r#"[\[\]{}",:\\ a1é]{0,40}"#) {
-            if let Ok(tree) = JsonNode::parse(&text) {
-                tree.duplicate_fields();
+            if let Ok(span_tree) = JsonNode::parse(&text) {
+                span_tree.duplicate_fields();
             }
         }
     }

@@ -1,50 +1,55 @@
-//! Validates the arguments of an action.
+//! Validates the arguments of a scenario's actions (faults, repairs and requests).
 
 use crate::duration::DAY;
 use crate::file::action::Action;
-use crate::syntax::path::Path;
-use crate::validate::{Checker, MILLISECOND};
+use crate::syntax::path::JsonPath;
+use crate::validate::{MILLISECOND, Validator};
 
 impl Action {
-    /// Validates the action's arguments at `path`. The caller checks that its target nodes exist.
-    pub(crate) fn check(&self, checker: &mut Checker<'_>, path: &Path<'_>) {
+    /// Validates the action's arguments, which are at `path` in the scenario file. The caller checks that
+    /// the action's target nodes exist.
+    pub(crate) fn check_arguments(&self, validator: &mut Validator<'_>, path: &JsonPath<'_>) {
         match self {
-            Self::Crash(crash) => checker.check_optional_count(
+            Self::Crash(crash_args) => validator.check_optional_integer(
                 &path.field("after_effects"),
-                crash.after_effects.as_ref(),
+                crash_args.after_effects.as_ref(),
                 0,
                 1_000,
             ),
-            Self::Partition(partition) => checker.groups(&path.field("groups"), &partition.groups),
+            Self::Partition(partition) => {
+                validator.check_partition_groups(&path.field("groups"), &partition.groups)
+            }
             Self::Drop(filter) | Self::Hold(filter) | Self::Deliver(filter) | Self::DeliverCopy(filter) => {
-                checker.check_filter(filter, path)
+                validator.check_message_filter(filter, path)
             }
-            Self::Timeout(args) => checker.require_election_timer(args.node, &path.field("node")),
+            Self::Timeout(args) => validator.require_election_timer(args.node, &path.field("node")),
             Self::Delay(filter) | Self::Duplicate(filter) => {
-                checker.check_filter(&filter.filter(), path);
-                checker.time(&path.field("takes"), &filter.takes, 0..=DAY);
+                validator.check_message_filter(&filter.message_filter(), path);
+                validator.check_duration(&path.field("takes"), &filter.takes, 0..=DAY);
             }
-            Self::Straggle(straggle) => {
-                checker.check_filter(&straggle.filter(), path);
-                if let Some(latency) = &straggle.takes {
-                    checker.time(&path.field("takes"), latency, 0..=DAY);
+            Self::Straggle(late_message_args) => {
+                validator.check_message_filter(&late_message_args.message_filter(), path);
+                if let Some(latency) = &late_message_args.takes {
+                    validator.check_duration(&path.field("takes"), latency, 0..=DAY);
                 }
             }
             Self::Request(request) => {
-                checker.require_live_target(request.node, &path.field("node"));
-                checker.check_request(request, path);
-                checker.check_optional_count(&path.field("count"), request.count.as_ref(), 1, 1_000);
+                validator.require_live_target(request.node, &path.field("node"));
+                validator.check_client_request(request, path);
+                validator.check_optional_integer(&path.field("count"), request.count.as_ref(), 1, 1_000);
             }
-            Self::Flap(flap) => checker.time(&path.field("every"), &flap.every, MILLISECOND..=DAY),
-            Self::Drift(drift) => checker.check_optional(&path.field("rate"), Some(&drift.rate)),
-            Self::Jump(jump) => checker.time(&path.field("by"), &jump.by, MILLISECOND..=DAY),
-            Self::Wipe(_) => checker.require_beyond_raft(path),
-            Self::Transfer(transfer) => checker.transfer(transfer, path),
-            Self::Snapshot(args) => checker.require_live_target(args.node, &path.field("node")),
-            Self::Add(add) => checker.request(add.change_request(), path),
-            Self::Remove(remove) => checker.request(remove.change_request(), path),
-            Self::Replace(replace) => checker.request(replace.change_request(), path),
-            Self::Members(members) => checker.request(members.change_request(), path),
+            Self::Flap(args) => {
+                validator.check_duration(&path.field("every"), &args.every, MILLISECOND..=DAY)
+            }
+            Self::Drift(args) => validator.check_has_possible_value(&path.field("rate"), Some(&args.rate)),
+            Self::Jump(args) => validator.check_duration(&path.field("by"), &args.by, MILLISECOND..=DAY),
+            Self::Wipe(_) => validator.require_beyond_raft_flag(path),
+            Self::Transfer(transfer) => validator.check_leader_transfer(transfer, path),
+            Self::Snapshot(args) => validator.require_live_target(args.node, &path.field("node")),
+            Self::Add(args) => validator.check_membership_request(args.membership_request(), path),
+            Self::Remove(args) => validator.check_membership_request(args.membership_request(), path),
+            Self::Replace(args) => validator.check_membership_request(args.membership_request(), path),
+            Self::Members(args) => validator.check_membership_request(args.membership_request(), path),
             Self::Restart(_)
             | Self::Heartbeat(_)
             | Self::Pause(_)

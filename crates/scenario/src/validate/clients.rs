@@ -1,60 +1,65 @@
 //! Validates the size and request rate of client groups.
 
 use crate::duration::DAY;
-use crate::file::clients::Clients;
+use crate::file::clients::ClientGroup;
 use crate::file::distribution::DistributionSpec;
-use crate::syntax::path::Path;
-use crate::validate::{Checker, MAX_KEYS, MILLISECOND};
+use crate::syntax::path::JsonPath;
+use crate::validate::{MAX_KEYS, MILLISECOND, Validator};
 use whitewater_check::types::Nanos;
 
 /// The minimum interval between a client's requests, in nanoseconds.
-const MIN_INTERVAL: Nanos = 10_000;
+const MIN_REQUEST_INTERVAL: Nanos = 10_000;
 
 /// The maximum number of clients across all groups.
 const MAX_CLIENTS: u64 = 10_000;
 
-impl Checker<'_> {
-    pub(super) fn clients(&mut self, clients: &Clients, path: &Path<'_>) {
-        self.check_count(&path.field("count"), &clients.count, 1..=1_000);
-        self.check_pace(clients, path);
-        self.check_count(&path.field("keys"), &clients.keys, 1..=MAX_KEYS);
-        self.check_optional(&path.field("reads"), Some(&clients.reads));
-        self.check_optional(&path.field("skew"), clients.skew.as_ref());
-        self.time(&path.field("timeout"), &clients.timeout, MILLISECOND..=DAY);
+impl Validator<'_> {
+    pub(super) fn check_client_group(&mut self, client_group: &ClientGroup, path: &JsonPath<'_>) {
+        self.check_integer(&path.field("count"), &client_group.count, 1..=1_000);
+        self.check_request_pacing(client_group, path);
+        self.check_integer(&path.field("keys"), &client_group.keys, 1..=MAX_KEYS);
+        self.check_has_possible_value(&path.field("reads"), Some(&client_group.reads));
+        self.check_has_possible_value(&path.field("skew"), client_group.skew.as_ref());
+        self.check_duration(&path.field("timeout"), &client_group.timeout, MILLISECOND..=DAY);
     }
 
-    /// Requires exactly one of `every` and `think`. A field removed as malformed counts as present.
-    fn check_pace(&mut self, clients: &Clients, path: &Path<'_>) {
-        let has_every = clients.every.is_some() || self.field_was_removed(path, "every");
-        let has_think = clients.think.is_some() || self.field_was_removed(path, "think");
-        if has_every && clients.think.is_some() {
+    /// Requires exactly one of the fields `every` (open loop) and `think` (closed loop). A malformed field
+    /// that error recovery removed still counts as present.
+    fn check_request_pacing(&mut self, client_group: &ClientGroup, path: &JsonPath<'_>) {
+        let has_interval = client_group.every.is_some() || self.field_was_removed(path, "every");
+        let has_think_time = client_group.think.is_some() || self.field_was_removed(path, "think");
+        if has_interval && client_group.think.is_some() {
             let message = "use `every` (open loop) or `think` (closed loop), not both";
-            self.report(&path.field("think"), message.to_owned());
-        } else if !has_every && !has_think {
-            self.report(path, "expected `every` or `think` to set the request rate".to_owned());
+            self.report_problem(&path.field("think"), message.to_owned());
+        } else if !has_interval && !has_think_time {
+            self.report_problem(path, "expected `every` or `think` to set the request rate".to_owned());
         }
-        for (name, interval) in [("every", &clients.every), ("think", &clients.think)] {
+        for (field_name, interval) in [("every", &client_group.every), ("think", &client_group.think)] {
             if let Some(interval) = interval {
-                self.interval(&path.field(name), interval);
+                self.check_request_interval(&path.field(field_name), interval);
             }
         }
     }
 
-    fn interval(&mut self, path: &Path<'_>, interval: &DistributionSpec) {
-        if let DistributionSpec::Constant(time) = interval {
-            return self.time(path, time, MIN_INTERVAL..=DAY);
+    fn check_request_interval(&mut self, path: &JsonPath<'_>, interval: &DistributionSpec) {
+        if let DistributionSpec::Constant(duration) = interval {
+            return self.check_duration(path, duration, MIN_REQUEST_INTERVAL..=DAY);
         }
-        self.distribution(path, Some(interval));
-        if interval.typical().is_some_and(|time| time < MIN_INTERVAL) {
-            self.report(path, "the interval between requests must be at least 10us".to_owned());
+        self.check_distribution(path, Some(interval));
+        if interval.typical_duration().is_some_and(|duration| duration < MIN_REQUEST_INTERVAL) {
+            self.report_problem(path, "the interval between requests must be at least 10us".to_owned());
         }
     }
 
-    pub(super) fn check_client_total(&mut self, clients: &[Clients], path: &Path<'_>) {
-        let max_count = |clients: &Clients| clients.count.range().map_or(0, |(_, high)| high);
-        let total = clients.iter().map(max_count).fold(0, u64::saturating_add);
-        if total > MAX_CLIENTS && clients.len() > 1 {
-            self.report(path, format!("expected at most {MAX_CLIENTS} clients in total, found {total}"));
+    pub(super) fn check_total_client_count(&mut self, client_groups: &[ClientGroup], path: &JsonPath<'_>) {
+        let max_count =
+            |client_group: &ClientGroup| client_group.count.possible_range().map_or(0, |(_, high)| high);
+        let total_clients = client_groups.iter().map(max_count).fold(0, u64::saturating_add);
+        if total_clients > MAX_CLIENTS && client_groups.len() > 1 {
+            self.report_problem(
+                path,
+                format!("expected at most {MAX_CLIENTS} clients in total, found {total_clients}"),
+            );
         }
     }
 }

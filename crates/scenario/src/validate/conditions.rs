@@ -1,24 +1,28 @@
-//! Checks predicates, and the IDs of the timeline entries that they refer to.
+//! Validates predicates, and the timeline entry IDs that predicates refer to in `completed(ID)` and
+//! `answered(ID)`.
 
 use crate::file::action::Action;
-use crate::file::condition::Condition;
-use crate::file::{Entry, ScenarioFile};
+use crate::file::condition::ConditionSpec;
+use crate::file::{ScenarioFile, TimelineEntrySpec};
 use crate::model::plan::MEMBERS_OPTION;
-use crate::predicate::{self, SyntaxError, nearest};
+use crate::predicate::{self, SyntaxError, closest_match};
 use crate::syntax::lexer::{Lexer, TokenKind};
-use crate::syntax::path::Path;
+use crate::syntax::path::JsonPath;
 use crate::syntax::problem::Problem;
-use crate::validate::Checker;
+use crate::validate::Validator;
 use whitewater_check::types::NodeId;
 
-const MAX_ID_LENGTH: usize = 64;
+const MAX_ENTRY_ID_LENGTH: usize = 64;
 
-impl Checker<'_> {
-    pub(super) fn condition(&mut self, path: &Path<'_>, condition: &Condition) {
+impl Validator<'_> {
+    pub(super) fn check_condition(&mut self, path: &JsonPath<'_>, condition: &ConditionSpec) {
         match &condition.0 {
-            Ok(parsed) => {
-                self.check_nodes_exist(path, parsed.highest_node().map_or(0, NodeId::bit));
-                parsed.ids().into_iter().for_each(|id| self.check_id_exists(path, id));
+            Ok(parsed_condition) => {
+                self.check_nodes_exist(path, parsed_condition.highest_node().map_or(0, NodeId::bit));
+                parsed_condition
+                    .timeline_entry_ids()
+                    .into_iter()
+                    .for_each(|id| self.check_id_exists(path, id));
             }
             Err(SyntaxError { at: offset, width, message, help }) => {
                 let problem = Problem::new(self.range_in_string(path, *offset, *width), message.clone());
@@ -27,12 +31,15 @@ impl Checker<'_> {
         }
     }
 
-    fn check_id_exists(&mut self, path: &Path<'_>, id: &str) {
-        let known = self.scenario.timeline.iter().filter_map(|entry| entry.id.as_deref());
-        if known.clone().any(|known_id| known_id == id) || !self.is_intact(&Path::Root.field("timeline")) {
+    fn check_id_exists(&mut self, path: &JsonPath<'_>, id: &str) {
+        let known_ids =
+            self.scenario.timeline.iter().filter_map(|timeline_entry| timeline_entry.id.as_deref());
+        if known_ids.clone().any(|known_id| known_id == id)
+            || !self.is_unrepaired(&JsonPath::Root.field("timeline"))
+        {
             return;
         }
-        let help = match nearest(id, known) {
+        let help = match closest_match(id, known_ids) {
             Some(suggestion) => format!("did you mean `{suggestion}`?"),
             None => format!("add `\"id\": \"{id}\"` to the entry that makes the request"),
         };
@@ -40,41 +47,48 @@ impl Checker<'_> {
         self.problems.push(Problem { help: Some(help), ..problem });
     }
 
-    pub(super) fn check_ids(&mut self, timeline: &[Entry], path: &Path<'_>) {
-        for (index, entry) in timeline.iter().enumerate() {
-            let Some(id) = &entry.id else { continue };
+    pub(super) fn check_timeline_ids(&mut self, timeline: &[TimelineEntrySpec], path: &JsonPath<'_>) {
+        for (index, timeline_entry) in timeline.iter().enumerate() {
+            let Some(id) = &timeline_entry.id else { continue };
             let (path, token) = (path.item(index), Lexer::new(id).next());
-            let message = if token.kind != TokenKind::Word || token.text != id || id.len() > MAX_ID_LENGTH {
-                format!("an ID has up to {MAX_ID_LENGTH} letters, digits and `_`, and no digit at the start")
-            } else if timeline[..index].iter().any(|earlier| earlier.id == entry.id) {
+            let message = if token.kind != TokenKind::Word
+                || token.text != id
+                || id.len() > MAX_ENTRY_ID_LENGTH
+            {
+                format!(
+                    "an ID has up to {MAX_ENTRY_ID_LENGTH} letters, digits and `_`, and no digit at the start"
+                )
+            } else if timeline[..index].iter().any(|earlier_entry| earlier_entry.id == timeline_entry.id) {
                 format!("an earlier entry has the ID `{id}`; choose another")
-            } else if !entry.act.as_ref().is_some_and(can_complete) && self.is_intact(&path) {
+            } else if !timeline_entry.act.as_ref().is_some_and(is_completable_request)
+                && self.is_unrepaired(&path)
+            {
                 "only `request`, `transfer`, `replace_disk` and membership changes can complete; remove `id`"
                     .to_owned()
             } else {
                 continue;
             };
-            self.report(&path.field("id"), message);
+            self.report_problem(&path.field("id"), message);
         }
     }
 
-    /// Warns about expectations on a configuration that cannot change.
-    pub(super) fn warn_fixed_membership(&mut self, file: &ScenarioFile, path: &Path<'_>) {
+    /// Warns about expectations that test cluster membership when membership changes are not enabled.
+    pub(super) fn warn_fixed_membership(&mut self, file: &ScenarioFile, path: &JsonPath<'_>) {
         if file.system.options().any(|(name, _)| name == MEMBERS_OPTION) {
             return;
         }
-        for (index, expect) in file.expect.iter().enumerate() {
-            if let Some((quantifier, condition)) = expect.condition()
+        for (index, expectation) in file.expect.iter().enumerate() {
+            if let Some((quantifier, condition)) = expectation.quantified_condition()
                 && condition.0.as_ref().is_ok_and(predicate::Condition::reads_configuration)
             {
                 let message = "all nodes are always voters; set the system option `members` to allow changes";
-                self.report(&path.item(index).field(quantifier.name()), message.to_owned());
+                self.report_problem(&path.item(index).field(quantifier.name()), message.to_owned());
             }
         }
     }
 }
 
-fn can_complete(action: &Action) -> bool {
+fn is_completable_request(action: &Action) -> bool {
     matches!(
         action,
         Action::Request(_)

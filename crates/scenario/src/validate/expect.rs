@@ -1,71 +1,81 @@
-//! Validates a file's measures and expectations.
+//! Validates a scenario file's measures (recorded metrics) and expectations.
 
-use crate::file::expect::{Expectation, Limit, MeasureBound};
+use crate::file::expect::{Expectation, MeasureBound, MeasureLimit};
 use crate::file::names::MeasureName;
 use crate::file::random_value::MaybeRandom;
 use crate::measure::Unit;
-use crate::syntax::path::Path;
-use crate::validate::Checker;
+use crate::syntax::path::JsonPath;
+use crate::validate::Validator;
 
-impl Checker<'_> {
-    pub(super) fn measures(&mut self, measures: &[MeasureName], path: &Path<'_>) {
+impl Validator<'_> {
+    pub(super) fn check_measures(&mut self, measures: &[MeasureName], path: &JsonPath<'_>) {
         for (index, measure) in measures.iter().enumerate() {
             if measures[..index].contains(measure) {
-                self.report(&path.item(index), format!("`{}` is listed twice", measure.0.name()));
+                self.report_problem(&path.item(index), format!("`{}` is listed twice", measure.0.name()));
             }
         }
     }
 
-    pub(super) fn check_expectation(&mut self, expect: &Expectation, path: &Path<'_>) {
-        match expect {
+    pub(super) fn check_expectation(&mut self, expectation: &Expectation, path: &JsonPath<'_>) {
+        match expectation {
             Expectation::Violates(_) | Expectation::CommittedAtLeast(_) => {}
-            Expectation::LeaderWithin(time) => {
-                self.time(&path.field("leader_within"), &MaybeRandom::Plain(*time), 1..=self.min_run_for);
+            Expectation::LeaderWithin(deadline) => {
+                self.check_duration(
+                    &path.field("leader_within"),
+                    &MaybeRandom::Constant(*deadline),
+                    1..=self.min_run_duration,
+                );
             }
             Expectation::BeforeRecovery(condition) => {
-                self.condition(&path.field("before_recovery"), condition)
+                self.check_condition(&path.field("before_recovery"), condition)
             }
-            Expectation::Finally(condition) => self.condition(&path.field("finally"), condition),
-            Expectation::Sometimes(condition) => self.condition(&path.field("sometimes"), condition),
-            Expectation::Never(condition) => self.condition(&path.field("never"), condition),
-            Expectation::Measured(bound) => self.bound(bound, &path.field("measured")),
+            Expectation::Finally(condition) => self.check_condition(&path.field("finally"), condition),
+            Expectation::Sometimes(condition) => self.check_condition(&path.field("sometimes"), condition),
+            Expectation::Never(condition) => self.check_condition(&path.field("never"), condition),
+            Expectation::Measured(bound) => self.check_measure_bound(bound, &path.field("measured")),
         }
     }
 
-    fn bound(&mut self, bound: &MeasureBound, path: &Path<'_>) {
-        self.check_object(path);
-        let MeasureBound { what: measure, percent, at_most, at_least } = bound;
-        if !self.scenario.measure.contains(measure) && self.field_is_intact(&Path::Root, "measure") {
+    fn check_measure_bound(&mut self, bound: &MeasureBound, path: &JsonPath<'_>) {
+        self.require_object(path);
+        let MeasureBound { what: measure, percent, at_most: max_limit, at_least: min_limit } = bound;
+        if !self.scenario.measure.contains(measure) && self.field_is_unrepaired(&JsonPath::Root, "measure") {
             let message = format!("`{}` is not measured: add it to `measure`", measure.0.name());
-            self.report(&path.field("what"), message);
+            self.report_problem(&path.field("what"), message);
         }
-        self.check_count(&path.field("percent"), &MaybeRandom::Plain(*percent), 0..=100);
-        let has_max = at_most.is_some() || self.field_was_removed(path, "at_most");
-        let has_min = at_least.is_some() || self.field_was_removed(path, "at_least");
-        if has_max && at_least.is_some() {
-            self.report(&path.field("at_least"), "use `at_most` or `at_least`, not both".to_owned());
+        self.check_integer(&path.field("percent"), &MaybeRandom::Constant(*percent), 0..=100);
+        let has_max = max_limit.is_some() || self.field_was_removed(path, "at_most");
+        let has_min = min_limit.is_some() || self.field_was_removed(path, "at_least");
+        if has_max && min_limit.is_some() {
+            self.report_problem(&path.field("at_least"), "use `at_most` or `at_least`, not both".to_owned());
         } else if !has_max && !has_min {
-            self.report(path, "missing bound: expected `at_most` or `at_least`".to_owned());
+            self.report_problem(path, "missing bound: expected `at_most` or `at_least`".to_owned());
         }
-        for (name, limit) in [("at_most", at_most), ("at_least", at_least)] {
+        for (field_name, limit) in [("at_most", max_limit), ("at_least", min_limit)] {
             if let Some(limit) = limit {
-                self.limit(&path.field(name), *measure, *limit, path);
+                self.check_limit_unit(&path.field(field_name), *measure, *limit, path);
             }
         }
     }
 
-    fn limit(&mut self, path: &Path<'_>, measure: MeasureName, limit: Limit, bound_path: &Path<'_>) {
-        if limit.matches_unit(measure.0) || !self.is_intact(&bound_path.field("what")) {
+    fn check_limit_unit(
+        &mut self,
+        path: &JsonPath<'_>,
+        measure: MeasureName,
+        limit: MeasureLimit,
+        bound_path: &JsonPath<'_>,
+    ) {
+        if limit.matches_unit(measure.0) || !self.is_unrepaired(&bound_path.field("what")) {
             return;
         }
-        let name = measure.0.name();
-        self.report(
+        let measure_name = measure.0.name();
+        self.report_problem(
             path,
             match measure.0.unit() {
                 Unit::Nanoseconds => {
-                    format!("`{name}` is a duration: expected a value such as \"150ms\"")
+                    format!("`{measure_name}` is a duration: expected a value such as \"150ms\"")
                 }
-                Unit::PerSecond => format!("`{name}` is a rate per second: expected a whole number"),
+                Unit::PerSecond => format!("`{measure_name}` is a rate per second: expected a whole number"),
             },
         );
     }

@@ -2,143 +2,164 @@
 
 use crate::file::InitialStateSpec;
 use crate::file::random_value::MaybeRandom;
-use crate::file::target::highest_node;
-use crate::syntax::path::Path;
-use crate::validate::{Checker, MAX_TERM};
+use crate::file::target::highest_node_number;
+use crate::syntax::path::JsonPath;
+use crate::validate::{MAX_TERM, Validator};
 use whitewater_check::types::Term;
 
-/// The maximum number of entries listed in `check_log`.
-const MAX_LISTED_ENTRIES: usize = 10_000;
+/// The maximum number of log entries that the `"log"` field of an initial state may list.
+const MAX_LISTED_LOG_ENTRIES: usize = 10_000;
 
-/// The maximum number of current-term entries appended by `entries`.
+/// The maximum number of current-term log entries that the `"entries"` field of an initial state may
+/// append.
 const MAX_APPENDED_ENTRIES: u64 = 100_000;
 
-impl Checker<'_> {
-    pub(super) fn starts(&mut self, starts: &[InitialStateSpec], path: &Path<'_>) {
-        let problems_before = self.problems.len();
-        let mut listed_nodes = 0;
-        for (index, start) in starts.iter().enumerate() {
+impl Validator<'_> {
+    pub(super) fn check_initial_states(&mut self, initial_states: &[InitialStateSpec], path: &JsonPath<'_>) {
+        let problem_count_before = self.problems.len();
+        let mut listed_node_mask = 0;
+        for (index, initial_state) in initial_states.iter().enumerate() {
             let list_path = path;
             let path = path.item(index);
-            self.check_object(&path);
-            self.check_nodes_exist(&path.field("node"), start.node.0);
-            let node = if self.has_node(&path) { start.node.0 } else { 0 };
-            if listed_nodes & node != 0 {
-                let message = format!("n{} is listed twice in `start`", highest_node(listed_nodes & node));
-                self.report(&path.field("node"), message);
+            self.require_object(&path);
+            self.check_nodes_exist(&path.field("node"), initial_state.node.0);
+            let node_mask = if self.has_node_field(&path) { initial_state.node.0 } else { 0 };
+            if listed_node_mask & node_mask != 0 {
+                let message = format!(
+                    "n{} is listed twice in `start`",
+                    highest_node_number(listed_node_mask & node_mask)
+                );
+                self.report_problem(&path.field("node"), message);
             }
-            listed_nodes |= node;
-            self.check_count(&path.field("term"), &MaybeRandom::Plain(start.term), 1..=MAX_TERM);
-            self.check_log(start, &path.field("log"));
-            self.check_optional_count(
+            listed_node_mask |= node_mask;
+            self.check_integer(&path.field("term"), &MaybeRandom::Constant(initial_state.term), 1..=MAX_TERM);
+            self.check_log(initial_state, &path.field("log"));
+            self.check_optional_integer(
                 &path.field("entries"),
-                start.entries.as_ref(),
+                initial_state.entries.as_ref(),
                 0,
                 MAX_APPENDED_ENTRIES,
             );
-            self.check_log_matching(&starts[..=index], list_path);
+            self.check_log_matching(&initial_states[..=index], list_path);
         }
-        // Which leaders could have been elected depends on all nodes, so check this only if every
-        // node's state is valid.
-        let all_valid = self.problems.len() == problems_before
-            && self.is_intact(path)
-            && self.is_intact(&Path::Root.field("nodes"));
-        for (index, start) in starts.iter().enumerate().filter(|_| all_valid) {
-            self.check_term_has_quorum(starts, start, &path.item(index).field("log"));
+        // Whether a leader could have been elected in a term depends on the state of all nodes, so check
+        // for a quorum only if every node's initial state is valid.
+        let all_valid = self.problems.len() == problem_count_before
+            && self.is_unrepaired(path)
+            && self.is_unrepaired(&JsonPath::Root.field("nodes"));
+        for (index, initial_state) in initial_states.iter().enumerate().filter(|_| all_valid) {
+            self.check_term_has_quorum(initial_states, initial_state, &path.item(index).field("log"));
         }
     }
 
-    /// §5.2: the leader that wrote an entry was elected in its term, so a majority has seen that term.
+    /// Checks that a majority of nodes has reached the term of the last log entry. The leader that wrote
+    /// that entry must have been elected by a majority in that term (§5.2).
     fn check_term_has_quorum(
         &mut self,
-        starts: &[InitialStateSpec],
-        start: &InitialStateSpec,
-        path: &Path<'_>,
+        initial_states: &[InitialStateSpec],
+        initial_state: &InitialStateSpec,
+        path: &JsonPath<'_>,
     ) {
-        let Some(&term) = longest_log(start).last() else { return };
-        let reached: u64 =
-            starts.iter().filter(|other| other.term >= term).fold(0, |mask, other| mask | other.node.0);
-        let (reached, nodes) = (u64::from(reached.count_ones()), self.min_nodes);
-        if reached <= nodes / 2 {
+        let Some(&term) = longest_possible_log(initial_state).last() else { return };
+        let nodes_at_term_mask: u64 = initial_states
+            .iter()
+            .filter(|other_state| other_state.term >= term)
+            .fold(0, |mask, other_state| mask | other_state.node.0);
+        let (nodes_at_term, cluster_size) = (u64::from(nodes_at_term_mask.count_ones()), self.min_node_count);
+        if nodes_at_term <= cluster_size / 2 {
             let message = format!(
-                "an entry of term {term} requires a leader elected by a majority, but only {reached} of \
-                 {nodes} nodes have reached that term; raise `term` on more nodes"
+                "an entry of term {term} requires a leader elected by a majority, but only {nodes_at_term} of \
+                 {cluster_size} nodes have reached that term; raise `term` on more nodes"
             );
-            self.report(path, message);
+            self.report_problem(path, message);
         }
     }
 
-    fn check_log(&mut self, start: &InitialStateSpec, path: &Path<'_>) {
-        if start.log.len() > MAX_LISTED_ENTRIES {
-            let message =
-                format!("`log` can list at most {MAX_LISTED_ENTRIES} entries, found {}", start.log.len());
-            return self.report(path, message);
+    fn check_log(&mut self, initial_state: &InitialStateSpec, path: &JsonPath<'_>) {
+        if initial_state.log.len() > MAX_LISTED_LOG_ENTRIES {
+            let message = format!(
+                "`log` can list at most {MAX_LISTED_LOG_ENTRIES} entries, found {}",
+                initial_state.log.len()
+            );
+            return self.report_problem(path, message);
         }
         let mut previous_term = 1;
-        for (index, &term) in start.log.iter().enumerate() {
+        for (index, &term) in initial_state.log.iter().enumerate() {
             if term < previous_term {
                 let message = match index {
                     0 => "terms start at 1".to_owned(),
                     _ => format!("terms in a log must not decrease: {term} comes after {previous_term}"),
                 };
-                return self.report(&path.item(index), message);
+                return self.report_problem(&path.item(index), message);
             }
-            if term > start.term {
-                let message =
-                    format!("this entry has term {term}, but the node's current term is {}", start.term);
-                return self.report(&path.item(index), message);
+            if term > initial_state.term {
+                let message = format!(
+                    "this entry has term {term}, but the node's current term is {}",
+                    initial_state.term
+                );
+                return self.report_problem(&path.item(index), message);
             }
             previous_term = term;
         }
     }
 
-    /// Log Matching (§5.3): logs that share an entry share all earlier entries. Compares the last of
-    /// `starts` with the others.
-    fn check_log_matching(&mut self, starts: &[InitialStateSpec], list_path: &Path<'_>) {
-        let Some((start, earlier)) = starts.split_last() else { return };
-        let last_path = list_path.item(earlier.len());
+    /// Checks Log Matching (§5.3) between the last element of `initial_states` and each earlier element: two logs
+    /// that share an entry must also share all earlier entries.
+    fn check_log_matching(&mut self, initial_states: &[InitialStateSpec], list_path: &JsonPath<'_>) {
+        let Some((initial_state, earlier_states)) = initial_states.split_last() else { return };
+        let last_path = list_path.item(earlier_states.len());
         let path = last_path.field("log");
-        let log = longest_log(start);
-        if log.is_empty() || !self.is_intact(&path) {
+        let log = longest_possible_log(initial_state);
+        if log.is_empty() || !self.is_unrepaired(&path) {
             return;
         }
-        for (index, other) in earlier.iter().enumerate() {
+        for (index, other_state) in earlier_states.iter().enumerate() {
             let other_path = list_path.item(index);
-            if let Some((diverged, rejoined)) = find_log_mismatch(&longest_log(other), &log)
-                && self.is_intact(&other_path.field("log"))
-                && self.has_node(&other_path)
+            if let Some((first_mismatch, later_match)) =
+                find_log_matching_violation(&longest_possible_log(other_state), &log)
+                && self.is_unrepaired(&other_path.field("log"))
+                && self.has_node_field(&other_path)
             {
-                let (node, term) = (highest_node(other.node.0), log[rejoined]);
+                let (node_number, term) = (highest_node_number(other_state.node.0), log[later_match]);
                 let message = format!(
-                    "this log and n{node}'s violate Log Matching: both contain entry {} (term {term}) but \
+                    "this log and n{node_number}'s violate Log Matching: both contain entry {} (term {term}) but \
                      differ at index {}",
-                    rejoined + 1,
-                    diverged + 1,
+                    later_match + 1,
+                    first_mismatch + 1,
                 );
-                let error_path =
-                    if rejoined < start.log.len() { path.item(rejoined) } else { last_path.field("entries") };
-                return self.report(&error_path, message);
+                let error_path = if later_match < initial_state.log.len() {
+                    path.item(later_match)
+                } else {
+                    last_path.field("entries")
+                };
+                return self.report_problem(&error_path, message);
             }
         }
     }
 
-    /// Returns true if the `node` field comes from the file and is not a placeholder.
-    fn has_node(&self, start: &Path<'_>) -> bool {
-        !self.repairs.is_placeholder(&self.range_of(&start.field("node")))
+    /// Returns true if the initial state's `"node"` field was written in the file, and is not a
+    /// placeholder inserted by error recovery.
+    fn has_node_field(&self, state_path: &JsonPath<'_>) -> bool {
+        !self.repairs.is_placeholder(&self.range_of(&state_path.field("node")))
     }
 }
 
-/// The longest possible initial log. Any error in a shorter one also appears in this one.
-fn longest_log(start: &InitialStateSpec) -> Vec<Term> {
-    let max_entries =
-        start.entries.as_ref().and_then(MaybeRandom::range).map_or(0, |(_, max_entries)| max_entries);
-    start.extended_log(max_entries.min(MAX_APPENDED_ENTRIES))
+/// The longest initial log that any seed can produce. Every other possible log is a prefix of this
+/// one, so validating this log covers all seeds.
+fn longest_possible_log(initial_state: &InitialStateSpec) -> Vec<Term> {
+    let max_entries = initial_state
+        .entries
+        .as_ref()
+        .and_then(MaybeRandom::possible_range)
+        .map_or(0, |(_, max_entries)| max_entries);
+    initial_state.extended_log(max_entries.min(MAX_APPENDED_ENTRIES))
 }
 
-/// The position at which two logs first differ, and the next one at which they agree again.
-fn find_log_mismatch(a: &[Term], b: &[Term]) -> Option<(usize, usize)> {
-    let mut pairs = a.iter().zip(b);
-    let diverged = pairs.position(|(a, b)| a != b)?;
-    let rejoined = pairs.position(|(a, b)| a == b)?;
-    Some((diverged, diverged + 1 + rejoined))
+/// Finds a Log Matching violation: returns the first 0-based position at which the logs' terms differ,
+/// and the first later position at which the terms are equal again.
+fn find_log_matching_violation(a: &[Term], b: &[Term]) -> Option<(usize, usize)> {
+    let mut term_pairs = a.iter().zip(b);
+    let first_mismatch = term_pairs.position(|(a, b)| a != b)?;
+    let later_match = term_pairs.position(|(a, b)| a == b)?;
+    Some((first_mismatch, first_mismatch + 1 + later_match))
 }

@@ -1,39 +1,42 @@
-//! Warns about action targets that select no nodes, too many nodes, or more than Raft tolerates.
+//! Warns about actions whose target selects no nodes, more nodes than the action uses, or more faulty
+//! nodes than Raft tolerates.
 
 use crate::file::ScenarioFile;
 use crate::file::action::Action;
 use crate::file::message::MessageKind;
 use crate::model::plan::Target;
-use crate::syntax::path::Path;
-use crate::validate::Checker;
+use crate::syntax::path::JsonPath;
+use crate::validate::Validator;
 
-impl Checker<'_> {
-    /// Warns about each action's target, and about a `beyond_raft` that no action needs.
-    pub(super) fn warn_targets(&mut self, file: &ScenarioFile, root: &Path<'_>) {
-        let timeline_path = root.field("timeline");
-        for (index, entry) in file.timeline.iter().enumerate() {
+impl Validator<'_> {
+    /// Checks the target of every action for likely mistakes. Also warns if the `beyond_raft` flag is set
+    /// although no action is outside Raft's fault model.
+    pub(super) fn warn_targets(&mut self, file: &ScenarioFile, root_path: &JsonPath<'_>) {
+        let timeline_path = root_path.field("timeline");
+        for (index, timeline_entry) in file.timeline.iter().enumerate() {
             let entry_path = timeline_path.item(index);
-            entry.act.iter().for_each(|action| self.warn_target(action, &entry_path.field("do")));
+            timeline_entry.act.iter().for_each(|action| self.warn_target(action, &entry_path.field("do")));
         }
-        let chaos_path = root.field("chaos");
-        for (index, chaos) in file.chaos.iter().enumerate() {
-            let stream_path = chaos_path.item(index);
-            let choices_path = stream_path.field("pick");
-            for (index, choice) in chaos.pick.iter().enumerate() {
-                self.warn_target(&choice.act, &choices_path.item(index).field("do"));
+        let chaos_path = root_path.field("chaos");
+        for (index, chaos_spec) in file.chaos.iter().enumerate() {
+            let chaos_spec_path = chaos_path.item(index);
+            let choices_path = chaos_spec_path.field("pick");
+            for (index, fault_choice) in chaos_spec.pick.iter().enumerate() {
+                self.warn_target(&fault_choice.act, &choices_path.item(index).field("do"));
             }
         }
         let exceeds_fault_model =
-            |action: &Action| matches!(action, Action::Wipe(_)) || self.damages_a_majority(action);
+            |action: &Action| matches!(action, Action::Wipe(_)) || self.corrupts_majority_of_disks(action);
         if file.beyond_raft && !file.actions().any(exceeds_fault_model) {
             let message = "`beyond_raft` is not needed: there is no `wipe`, and no `damage` to a majority";
-            self.report(&root.field("beyond_raft"), message.to_owned());
+            self.report_problem(&root_path.field("beyond_raft"), message.to_owned());
         }
     }
 
-    /// Systems name their own messages, so an unknown name is not an error.
-    fn warn_misspelled_kind(&mut self, action: &Action, path: &Path<'_>) {
-        let kind = if let Action::Drop(filter)
+    /// Warns if a message filter's type looks like a misspelling of a common message type. This is not an
+    /// error, because each system under test may define its own message types.
+    fn warn_misspelled_message_kind(&mut self, action: &Action, path: &JsonPath<'_>) {
+        let message_kind = if let Action::Drop(filter)
         | Action::Hold(filter)
         | Action::Deliver(filter)
         | Action::DeliverCopy(filter) = action
@@ -41,63 +44,64 @@ impl Checker<'_> {
             filter.kind
         } else if let Action::Delay(filter) | Action::Duplicate(filter) = action {
             filter.kind
-        } else if let Action::Straggle(straggle) = action {
-            straggle.filter().kind
+        } else if let Action::Straggle(late_message_args) = action {
+            late_message_args.message_filter().kind
         } else {
             None
         };
-        // The names in a capsule were recorded from the system.
-        if let Some((name, suggestion)) = kind.and_then(MessageKind::likely_typo)
+        // Skip capsules (saved failing runs): their message types were recorded from the system under test,
+        // so they are not typos.
+        if let Some((name, suggestion)) = message_kind.and_then(MessageKind::likely_typo)
             && self.scenario.found.is_none()
         {
             let message = format!(
                 "`{name}` matches only messages with exactly that name; did you mean `{suggestion}`?"
             );
-            self.report(&path.field(action.name()).field("kind"), message);
+            self.report_problem(&path.field(action.name()).field("kind"), message);
         }
     }
 
-    fn warn_target(&mut self, action: &Action, path: &Path<'_>) {
-        self.warn_misspelled_kind(action, path);
+    fn warn_target(&mut self, action: &Action, path: &JsonPath<'_>) {
+        self.warn_misspelled_message_kind(action, path);
         let Some(target) = action.target() else { return };
         let path = path.field(action.name());
         if let Action::Transfer(transfer) = action
-            && matches!(target, Target::Nodes(node) if node.count_ones() == 1)
+            && matches!(target, Target::Nodes(node_mask) if node_mask.count_ones() == 1)
             && transfer.transfer_target() == target
         {
             let message = "transferring leadership from a node to itself has no effect";
-            self.report(&path.field("to"), message.to_owned());
+            self.report_problem(&path.field("to"), message.to_owned());
         }
         let path = path.field("node");
-        if target == Target::Minority && self.max_nodes() <= 2 {
-            self.report(&path, "`minority` selects no nodes in a cluster of one or two".to_owned());
+        if target == Target::Minority && self.max_node_count() <= 2 {
+            self.report_problem(&path, "`minority` selects no nodes in a cluster of one or two".to_owned());
         } else if matches!(action, Action::Bridge(_)) && self.min_target_size(target) > 1 {
-            self.report(&path, "`bridge` takes one node; only the first is used".to_owned());
-        } else if !self.scenario.beyond_raft && self.damages_a_majority(action) {
+            self.report_problem(&path, "`bridge` takes one node; only the first is used".to_owned());
+        } else if !self.scenario.beyond_raft && self.corrupts_majority_of_disks(action) {
             let message = "corrupting a majority of the disks is outside Raft's fault model; set \
                            `\"beyond_raft\": true` if this is intended";
-            self.report(&path, message.to_owned());
+            self.report_problem(&path, message.to_owned());
         }
     }
 
-    fn damages_a_majority(&self, action: &Action) -> bool {
+    fn corrupts_majority_of_disks(&self, action: &Action) -> bool {
         let Action::Damage(args) = action else { return false };
         let target = args.node.0;
-        let always_majority = matches!(target, Target::All | Target::Majority);
-        always_majority || 2 * self.min_target_size(target) > self.max_nodes()
+        let is_always_majority = matches!(target, Target::All | Target::Majority);
+        is_always_majority || 2 * self.min_target_size(target) > self.max_node_count()
     }
 
-    fn max_nodes(&self) -> u64 {
-        self.scenario.nodes.range().map_or(u64::MAX, |(_, high)| high)
+    fn max_node_count(&self) -> u64 {
+        self.scenario.nodes.possible_range().map_or(u64::MAX, |(_, high)| high)
     }
 
     /// The minimum number of nodes that a target selects.
     fn min_target_size(&self, target: Target) -> u64 {
         match target {
-            Target::Nodes(nodes) => u64::from(nodes.count_ones()),
-            Target::All => self.min_nodes,
-            Target::Majority => self.min_nodes / 2 + 1,
-            Target::Minority => self.min_nodes.saturating_sub(1) / 2,
+            Target::Nodes(node_mask) => u64::from(node_mask.count_ones()),
+            Target::All => self.min_node_count,
+            Target::Majority => self.min_node_count / 2 + 1,
+            Target::Minority => self.min_node_count.saturating_sub(1) / 2,
             Target::Leader
             | Target::Follower
             | Target::Candidate

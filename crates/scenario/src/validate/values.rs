@@ -1,140 +1,153 @@
 //! Validates individual values: durations and numbers in bounds, non-empty ranges, and
 //! distributions.
 
-use crate::duration::{DAY, DisplayDuration, Time};
+use crate::duration::{DAY, DisplayDuration, DurationSpec};
 use crate::file::distribution::DistributionSpec;
 use crate::file::probability::Probability;
 use crate::file::random_value::{MaybeRandom, Sampleable};
-use crate::syntax::path::Path;
-use crate::validate::Checker;
+use crate::syntax::path::JsonPath;
+use crate::validate::Validator;
 use std::ops::RangeInclusive;
 use whitewater_check::types::Nanos;
 
-impl Checker<'_> {
-    pub(super) fn distribution(&mut self, path: &Path<'_>, distribution: Option<&DistributionSpec>) {
+impl Validator<'_> {
+    pub(super) fn check_distribution(
+        &mut self,
+        path: &JsonPath<'_>,
+        distribution: Option<&DistributionSpec>,
+    ) {
         match distribution {
             None => {}
-            Some(DistributionSpec::Constant(time)) => self.time(path, time, 0..=DAY),
+            Some(DistributionSpec::Constant(duration)) => self.check_duration(path, duration, 0..=DAY),
             Some(DistributionSpec::Uniform(low, high)) => {
                 let path = path.field("uniform");
-                self.time(&path.item(0), low, 0..=DAY);
-                self.time(&path.item(1), high, 0..=DAY);
-                self.check_ordered(&path, low, high);
+                self.check_duration(&path.item(0), low, 0..=DAY);
+                self.check_duration(&path.item(1), high, 0..=DAY);
+                self.check_bounds_ordered(&path, low, high);
             }
-            Some(DistributionSpec::Exponential(params)) => {
+            Some(DistributionSpec::ExponentialParams(params)) => {
                 let path = path.field("exponential");
-                self.check_object(&path);
-                self.time(&path.field("mean"), &params.mean, 0..=DAY);
+                self.require_object(&path);
+                self.check_duration(&path.field("mean"), &params.mean, 0..=DAY);
             }
-            Some(DistributionSpec::Lognormal(params)) => {
+            Some(DistributionSpec::LognormalParams(params)) => {
                 let path = path.field("lognormal");
-                self.check_object(&path);
-                self.time(&path.field("median"), &params.median, 1..=DAY);
-                self.time(&path.field("p99"), &params.p99, 1..=DAY);
-                if self.is_intact(&path.field("median")) && self.is_intact(&path.field("p99")) {
-                    self.check_ordered(&path.field("p99"), &params.median, &params.p99);
+                self.require_object(&path);
+                self.check_duration(&path.field("median"), &params.median, 1..=DAY);
+                self.check_duration(&path.field("p99"), &params.p99, 1..=DAY);
+                if self.is_unrepaired(&path.field("median")) && self.is_unrepaired(&path.field("p99")) {
+                    self.check_bounds_ordered(&path.field("p99"), &params.median, &params.p99);
                 }
             }
         }
     }
 
-    /// Requires `low` to be at most `high` for every possible sample.
-    pub(super) fn check_ordered(
+    /// Reports an error if any seed can sample a `low` that is greater than `high`.
+    pub(super) fn check_bounds_ordered(
         &mut self,
-        path: &Path<'_>,
-        low: &MaybeRandom<Time>,
-        high: &MaybeRandom<Time>,
+        path: &JsonPath<'_>,
+        low: &MaybeRandom<DurationSpec>,
+        high: &MaybeRandom<DurationSpec>,
     ) {
-        if let (Some((_, low)), Some((high, _))) = (low.range(), high.range())
+        if let (Some((_, low)), Some((high, _))) = (low.possible_range(), high.possible_range())
             && low > high
-            && self.is_intact(path)
+            && self.is_unrepaired(path)
         {
             let message = format!(
                 "the lower bound can be {}, which exceeds the upper bound {}",
                 DisplayDuration(low),
                 DisplayDuration(high)
             );
-            self.report(path, message);
+            self.report_problem(path, message);
         }
     }
 
-    pub(crate) fn time(
+    pub(crate) fn check_duration(
         &mut self,
-        path: &Path<'_>,
-        value: &MaybeRandom<Time>,
-        allowed: RangeInclusive<Nanos>,
+        path: &JsonPath<'_>,
+        value: &MaybeRandom<DurationSpec>,
+        allowed_range: RangeInclusive<Nanos>,
     ) {
-        let Some((low, high)) = self.range(path, value) else {
+        let Some((low, high)) = self.checked_range(path, value) else {
             return;
         };
-        let (min, max) = (*allowed.start(), *allowed.end());
+        let (min, max) = (*allowed_range.start(), *allowed_range.end());
         if low < min {
-            self.report(
+            self.report_problem(
                 path,
                 format!("expected at least {}, found {}", DisplayDuration(min), DisplayDuration(low)),
             );
-        } else if high > max && max == self.min_run_for {
+        } else if high > max && max == self.min_run_duration {
             let message = format!(
                 "{} is after the end of the run (`run_for` is {})",
                 DisplayDuration(high),
                 DisplayDuration(max)
             );
-            self.report(path, message);
+            self.report_problem(path, message);
         } else if high > max {
-            self.report(
+            self.report_problem(
                 path,
                 format!("expected at most {}, found {}", DisplayDuration(max), DisplayDuration(high)),
             );
         }
     }
 
-    pub(super) fn check_count(
+    pub(super) fn check_integer(
         &mut self,
-        path: &Path<'_>,
+        path: &JsonPath<'_>,
         value: &MaybeRandom<u64>,
-        allowed: RangeInclusive<u64>,
+        allowed_range: RangeInclusive<u64>,
     ) {
-        let Some((low, high)) = self.range(path, value) else {
+        let Some((low, high)) = self.checked_range(path, value) else {
             return;
         };
-        let actual = if allowed.contains(&low) { high } else { low };
-        if !allowed.contains(&actual) {
-            let message = format!("expected {} to {}, found {actual}", allowed.start(), allowed.end());
-            self.report(path, message);
+        let found_value = if allowed_range.contains(&low) { high } else { low };
+        if !allowed_range.contains(&found_value) {
+            let message =
+                format!("expected {} to {}, found {found_value}", allowed_range.start(), allowed_range.end());
+            self.report_problem(path, message);
         }
     }
 
     /// Requires a fraction to be at most 0.9.
-    pub(super) fn check_fraction(&mut self, path: &Path<'_>, value: Option<&MaybeRandom<Probability>>) {
-        const MAX_FRACTION: Probability = Probability::per_billion(900_000_000);
-        let high = value.and_then(|value| self.range(path, value)).map_or(0, |(_, high)| high);
-        if high > MAX_FRACTION.to_per_billion() {
-            let actual = Probability::per_billion(high);
-            self.report(path, format!("expected at most {MAX_FRACTION}, found {actual}"));
+    pub(super) fn check_fraction(&mut self, path: &JsonPath<'_>, value: Option<&MaybeRandom<Probability>>) {
+        const MAX_FRACTION: Probability = Probability::from_per_billion(900_000_000);
+        let max_value = value.and_then(|value| self.checked_range(path, value)).map_or(0, |(_, high)| high);
+        if max_value > MAX_FRACTION.to_per_billion() {
+            let found_value = Probability::from_per_billion(max_value);
+            self.report_problem(path, format!("expected at most {MAX_FRACTION}, found {found_value}"));
         }
     }
 
-    pub(crate) fn check_optional<T: Sampleable>(&mut self, path: &Path<'_>, value: Option<&MaybeRandom<T>>) {
+    pub(crate) fn check_has_possible_value<T: Sampleable>(
+        &mut self,
+        path: &JsonPath<'_>,
+        value: Option<&MaybeRandom<T>>,
+    ) {
         if let Some(value) = value {
-            self.range(path, value);
+            self.checked_range(path, value);
         }
     }
 
     /// Returns the min and max possible value. Reports an error if no value is possible.
-    pub(super) fn range<T: Sampleable>(
+    pub(super) fn checked_range<T: Sampleable>(
         &mut self,
-        path: &Path<'_>,
+        path: &JsonPath<'_>,
         value: &MaybeRandom<T>,
     ) -> Option<(u64, u64)> {
-        let range = value.range();
-        if range.is_none() && self.is_intact(path) {
+        let range = value.possible_range();
+        if range.is_none() && self.is_unrepaired(path) {
             let message = match value {
                 MaybeRandom::Between(low, high) => {
-                    format!("empty range: {} is greater than {}", low.render(), high.render())
+                    format!(
+                        "empty range: {} is greater than {}",
+                        low.to_scenario_text(),
+                        high.to_scenario_text()
+                    )
                 }
-                MaybeRandom::Plain(_) | MaybeRandom::OneOf(_) => "expected at least one value".to_owned(),
+                MaybeRandom::Constant(_) | MaybeRandom::OneOf(_) => "expected at least one value".to_owned(),
             };
-            self.report(path, message);
+            self.report_problem(path, message);
         }
         range
     }

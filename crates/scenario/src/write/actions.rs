@@ -1,71 +1,82 @@
-//! Serializes a plan's timeline and `chaos` entries.
+//! Serializes a plan's scripted timeline and its random faults (`"chaos"`).
 
 use crate::file::action::action_to_json;
-use crate::file::to_json::{distribution, list, number, object, time};
+use crate::file::to_json::{distribution_to_json, duration_to_json, json_list, json_object, number_to_json};
 use crate::model::annotations::{DecodedAction, chaos_actions, timeline_actions};
 use crate::model::plan::{Action, Chaos, ChaosTrigger, FaultChoice, Plan, Trigger};
 use crate::syntax::json::Json;
 
-/// The note for a no-op entry that has none, because a file cannot contain an empty entry.
+/// The `"note"` text written for a timeline entry that has neither an action nor a note, because
+/// validation rejects empty timeline entries.
 const PLACEHOLDER_NOTE: &str = "...";
 
-/// Returns true if anything in a plan wipes disks.
-pub(super) fn has_wipe(plan: &Plan) -> bool {
-    let choices = chaos_actions(plan).map(|(_, action)| action);
+/// Returns true if any scripted action or random fault in the plan wipes a disk.
+pub(super) fn has_disk_wipe(plan: &Plan) -> bool {
+    let random_actions = chaos_actions(plan).map(|(_, action)| action);
     timeline_actions(plan)
-        .map(|one| one.action)
-        .chain(choices)
+        .map(|decoded_action| decoded_action.action)
+        .chain(random_actions)
         .any(|action| matches!(action, Action::Wipe(_)))
 }
 
 /// Serializes a timeline entry.
-pub(super) fn entry_to_json(decoded: DecodedAction<'_>) -> Json {
-    let DecodedAction { action, id, entry, .. } = decoded;
-    let mut json = object([]);
-    id.iter().for_each(|id| json.push("id", Json::string(id)));
-    match &entry.due {
-        Trigger::At(at) => json.push("at", time(*at)),
+pub(super) fn timeline_entry_to_json(decoded_action: DecodedAction<'_>) -> Json {
+    let DecodedAction { action, id, entry: timeline_entry, .. } = decoded_action;
+    let mut json = json_object([]);
+    id.iter().for_each(|id| json.push_field("id", Json::string(id)));
+    match &timeline_entry.due {
+        Trigger::At(start_time) => json.push_field("at", duration_to_json(*start_time)),
         Trigger::When(_, delay) | Trigger::Whenever(_, delay) => {
-            entry.trigger().iter().for_each(|when| json.push("when", Json::string(&when.to_string())));
+            timeline_entry
+                .trigger()
+                .iter()
+                .for_each(|condition| json.push_field("when", Json::string(&condition.to_string())));
             if *delay != 0 {
-                json.push("after", time(*delay));
+                json.push_field("after", duration_to_json(*delay));
             }
         }
     }
-    if matches!(entry.due, Trigger::Whenever(..)) {
-        json.push("waits", Json::Leaf("false".to_owned()));
+    if matches!(timeline_entry.due, Trigger::Whenever(..)) {
+        json.push_field("waits", Json::Scalar("false".to_owned()));
     }
-    let is_empty = *action == Action::Nothing && entry.note.is_none();
-    let note = entry.note.as_deref().or(is_empty.then_some(PLACEHOLDER_NOTE));
-    note.iter().for_each(|note| json.push("note", Json::string(note)));
+    let is_empty = *action == Action::Nothing && timeline_entry.note.is_none();
+    let note = timeline_entry.note.as_deref().or(is_empty.then_some(PLACEHOLDER_NOTE));
+    note.iter().for_each(|note| json.push_field("note", Json::string(note)));
     if *action != Action::Nothing {
-        json.push("do", action_to_json(action));
+        json.push_field("do", action_to_json(action));
     }
-    entry.lasts.iter().for_each(|duration| json.push("for", time(*duration)));
-    if entry.standing {
-        json.push("standing", Json::Leaf("true".to_owned()));
+    timeline_entry.lasts.iter().for_each(|duration| json.push_field("for", duration_to_json(*duration)));
+    if timeline_entry.standing {
+        json.push_field("standing", Json::Scalar("true".to_owned()));
     }
     json
 }
 
-/// Serializes a `chaos` entry. Faults disabled by swarm testing have weight 0.
-pub(super) fn chaos(chaos: &Chaos) -> Json {
-    let choices = ("pick", list(chaos.pick.iter().map(pick)));
+/// Serializes one source of random faults as an element of the `"chaos"` list. Faults disabled by swarm
+/// testing have weight 0.
+pub(super) fn chaos_to_json(chaos: &Chaos) -> Json {
+    let choices_field = ("pick", json_list(chaos.pick.iter().map(fault_choice_to_json)));
     match &chaos.pace {
-        ChaosTrigger::Every(interval) => object([("every", distribution(interval)), choices]),
-        ChaosTrigger::When(when, delay) => {
-            let when = chaos.trigger().unwrap_or_else(|| when.clone().into());
-            object([("when", Json::string(&when.to_string())), ("after", distribution(delay)), choices])
+        ChaosTrigger::Every(interval) => {
+            json_object([("every", distribution_to_json(interval)), choices_field])
+        }
+        ChaosTrigger::When(predicate, delay) => {
+            let condition = chaos.trigger().unwrap_or_else(|| predicate.clone().into());
+            json_object([
+                ("when", Json::string(&condition.to_string())),
+                ("after", distribution_to_json(delay)),
+                choices_field,
+            ])
         }
     }
 }
 
-fn pick(pick: &FaultChoice) -> Json {
-    let mut json = object([]);
-    if pick.weight != 1 {
-        json.push("weight", number(pick.weight.into()));
+fn fault_choice_to_json(fault_choice: &FaultChoice) -> Json {
+    let mut json = json_object([]);
+    if fault_choice.weight != 1 {
+        json.push_field("weight", number_to_json(fault_choice.weight.into()));
     }
-    json.push("do", action_to_json(&pick.act));
-    pick.lasts.iter().for_each(|duration| json.push("for", distribution(duration)));
+    json.push_field("do", action_to_json(&fault_choice.act));
+    fault_choice.lasts.iter().for_each(|duration| json.push_field("for", distribution_to_json(duration)));
     json
 }

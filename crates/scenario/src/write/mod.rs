@@ -8,150 +8,171 @@ mod environment;
 
 use crate::file::capsule::RecordedFailure;
 use crate::file::exemptions::write_exemptions;
-use crate::file::to_json::{list, nodes, number, object, time};
+use crate::file::to_json::{duration_to_json, json_list, json_object, nodes_to_json, number_to_json};
 use crate::file::write_resolved::system_to_json;
 use crate::measure::Measure;
 use crate::model::annotations::timeline_actions;
 use crate::model::plan::{Bound, Expect, InitialState, Plan, SystemConfig, Timing};
 use crate::syntax::json::Json;
-use crate::write::actions::{chaos, entry_to_json, has_wipe};
-use crate::write::environment::{clients, clock, disk, network};
+use crate::write::actions::{chaos_to_json, has_disk_wipe, timeline_entry_to_json};
+use crate::write::environment::{client_group_to_json, clock_to_json, disk_to_json, network_to_json};
 use whitewater_check::exemptions::Exemptions;
 use whitewater_check::types::Nanos;
 
-/// The version of the format that is written.
-const VERSION: u64 = 1;
+/// The scenario file format version that this module writes.
+const FORMAT_VERSION: u64 = 1;
 
 const DEFAULT_TIMING: Timing =
     Timing { election_timeout_min: 150_000_000, election_timeout_max: 300_000_000, heartbeat: 50_000_000 };
 
-/// A longer run of current-term entries is written as a count instead of a list.
-const MAX_LISTED_ENTRIES: usize = 20;
+/// The maximum number of trailing current-term log entries to list one by one in an initial state. If
+/// there are more, the file gives only their count.
+const MAX_LISTED_LOG_ENTRIES: usize = 20;
 
 const DEFAULT_SYSTEM: &str = "whitewater";
 
-/// Returns the text of a scenario file that yields `plan`.
+/// Serializes `plan` as the text of a scenario file from which the same plan can be built again.
 pub(crate) fn format_plan(
     plan: &Plan,
     failure: Option<&RecordedFailure>,
-    about: &str,
+    description: &str,
     exemptions: &Exemptions,
 ) -> String {
     let plan = &plan.without_unknown_ids();
-    let mut file = object([
-        ("version", number(VERSION)),
+    let mut file_json = json_object([
+        ("version", number_to_json(FORMAT_VERSION)),
         ("name", Json::string(&plan.name)),
-        ("about", Json::string(about)),
-        ("nodes", number(plan.nodes.into())),
-        ("seed", number(plan.seed)),
+        ("about", Json::string(description)),
+        ("nodes", number_to_json(plan.nodes.into())),
+        ("seed", number_to_json(plan.seed)),
     ]);
     if !plan.free {
-        file.push("seeds", Json::string("fixed"));
+        file_json.push_field("seeds", Json::string("fixed"));
     }
-    file.push("run_for", time(plan.run_for));
-    plan.settle_within.iter().for_each(|deadline| file.push("settle_within", time(*deadline)));
+    file_json.push_field("run_for", duration_to_json(plan.run_for));
+    plan.settle_within
+        .iter()
+        .for_each(|deadline| file_json.push_field("settle_within", duration_to_json(*deadline)));
     if !plan.settles {
-        file.push("settle", Json::Leaf("false".to_owned()));
+        file_json.push_field("settle", Json::Scalar("false".to_owned()));
     }
-    system(&mut file, &plan.system);
-    timing(&mut file, &plan.timing);
+    push_system(&mut file_json, &plan.system);
+    push_timing(&mut file_json, &plan.timing);
     let sections = [
-        ("network", network(&plan.network, all_nodes(plan))),
-        ("disk", disk(&plan.disk)),
-        ("clock", clock(&plan.clock)),
-        ("start", list(plan.stored.iter().map(state))),
-        ("clients", list(plan.clients.iter().map(clients))),
-        ("timeline", list(timeline_actions(plan).map(entry_to_json))),
-        ("chaos", list(plan.chaos.iter().map(chaos))),
+        ("network", network_to_json(&plan.network, all_nodes_mask(plan))),
+        ("disk", disk_to_json(&plan.disk)),
+        ("clock", clock_to_json(&plan.clock)),
+        ("start", json_list(plan.stored.iter().map(initial_state_to_json))),
+        ("clients", json_list(plan.clients.iter().map(client_group_to_json))),
+        ("timeline", json_list(timeline_actions(plan).map(timeline_entry_to_json))),
+        ("chaos", json_list(plan.chaos.iter().map(chaos_to_json))),
     ];
     for (name, value) in sections {
-        push_non_empty(&mut file, name, value);
+        push_non_empty(&mut file_json, name, value);
     }
-    if has_wipe(plan) {
-        file.push("beyond_raft", Json::Leaf("true".to_owned()));
+    if has_disk_wipe(plan) {
+        file_json.push_field("beyond_raft", Json::Scalar("true".to_owned()));
     }
     let measures = plan.measures.iter().map(|measure| Json::string(measure.name()));
-    push_non_empty(&mut file, "measure", list(measures));
-    let conditions = plan
-        .expected_conditions()
-        .map(|(quantifier, condition)| object([(quantifier.name(), Json::string(&condition.to_string()))]));
-    push_non_empty(&mut file, "expect", list(plan.expect.iter().map(expectation_to_json).chain(conditions)));
-    write_exemptions(&mut file, exemptions);
-    failure.iter().for_each(|failure| file.push("found", failure.to_json()));
-    file.to_file_text()
+    push_non_empty(&mut file_json, "measure", json_list(measures));
+    let expected_conditions = plan.expected_conditions().map(|(quantifier, condition)| {
+        json_object([(quantifier.name(), Json::string(&condition.to_string()))])
+    });
+    push_non_empty(
+        &mut file_json,
+        "expect",
+        json_list(plan.expect.iter().map(expectation_to_json).chain(expected_conditions)),
+    );
+    write_exemptions(&mut file_json, exemptions);
+    failure.iter().for_each(|failure| file_json.push_field("found", failure.to_json()));
+    file_json.to_file_text()
 }
 
 /// The bitmask of all nodes in a plan.
-fn all_nodes(plan: &Plan) -> u64 {
+fn all_nodes_mask(plan: &Plan) -> u64 {
     (1 << plan.nodes) - 1
 }
 
-/// Adds a field, unless its value is empty.
-fn push_non_empty(file: &mut Json, name: &str, value: Json) {
-    let empty = match &value {
+/// Adds a field to a JSON object, unless the value is an empty object or an empty list.
+fn push_non_empty(file_json: &mut Json, name: &str, value: Json) {
+    let is_empty = match &value {
         Json::Object(fields) => fields.is_empty(),
         Json::List(elements) => elements.is_empty(),
-        Json::Leaf(_) => false,
+        Json::Scalar(_) => false,
     };
-    if !empty {
-        file.push(name, value);
+    if !is_empty {
+        file_json.push_field(name, value);
     }
 }
 
-fn system(file: &mut Json, system: &SystemConfig) {
+fn push_system(file_json: &mut Json, system: &SystemConfig) {
     let has_no_settings = system.options.is_empty() && system.bug.is_none();
     match has_no_settings {
         true if system.name == DEFAULT_SYSTEM => {}
-        true => file.push("system", Json::string(&system.name)),
-        false => file.push("system", system_to_json(system)),
+        true => file_json.push_field("system", Json::string(&system.name)),
+        false => file_json.push_field("system", system_to_json(system)),
     }
 }
 
-fn timing(file: &mut Json, timing: &Timing) {
-    let range = |timing: &Timing| (timing.election_timeout_min, timing.election_timeout_max);
-    if range(timing) != range(&DEFAULT_TIMING) {
-        let (min, max) = range(timing);
-        file.push("election_timeout", list([time(min), time(max)]));
+fn push_timing(file_json: &mut Json, timing: &Timing) {
+    let election_timeout_range = |timing: &Timing| (timing.election_timeout_min, timing.election_timeout_max);
+    if election_timeout_range(timing) != election_timeout_range(&DEFAULT_TIMING) {
+        let (min, max) = election_timeout_range(timing);
+        file_json.push_field("election_timeout", json_list([duration_to_json(min), duration_to_json(max)]));
     }
     if timing.heartbeat != DEFAULT_TIMING.heartbeat {
-        file.push("heartbeat", time(timing.heartbeat));
+        file_json.push_field("heartbeat", duration_to_json(timing.heartbeat));
     }
 }
 
-fn state(state: &InitialState) -> Json {
-    let mut json = object([("node", nodes(state.nodes)), ("term", number(state.term))]);
-    let prefix_len = state.log.iter().rposition(|term| *term != state.term).map_or(0, |last| last + 1);
-    let entries = Some(state.log.len() - prefix_len).filter(|entries| *entries > MAX_LISTED_ENTRIES);
-    let log = &state.log[..entries.map_or(state.log.len(), |_| prefix_len)];
-    push_non_empty(&mut json, "log", list(log.iter().copied().map(number)));
-    entries.iter().for_each(|entries| json.push("entries", number(*entries as u64)));
+fn initial_state_to_json(initial_state: &InitialState) -> Json {
+    let mut json = json_object([
+        ("node", nodes_to_json(initial_state.nodes)),
+        ("term", number_to_json(initial_state.term)),
+    ]);
+    let prefix_len = initial_state
+        .log
+        .iter()
+        .rposition(|term| *term != initial_state.term)
+        .map_or(0, |last_index| last_index + 1);
+    let trailing_entry_count = Some(initial_state.log.len() - prefix_len)
+        .filter(|trailing_entry_count| *trailing_entry_count > MAX_LISTED_LOG_ENTRIES);
+    let listed_terms =
+        &initial_state.log[..trailing_entry_count.map_or(initial_state.log.len(), |_| prefix_len)];
+    push_non_empty(&mut json, "log", json_list(listed_terms.iter().copied().map(number_to_json)));
+    trailing_entry_count.iter().for_each(|trailing_entry_count| {
+        json.push_field("entries", number_to_json(*trailing_entry_count as u64))
+    });
     json
 }
 
-fn expectation_to_json(expect: &Expect) -> Json {
-    match expect {
-        Expect::Violates(property) => object([("violates", Json::string(property.name()))]),
-        Expect::LeaderWithin(deadline) => object([("leader_within", time(*deadline))]),
-        Expect::CommittedAtLeast(commands) => object([("committed_at_least", number(*commands))]),
-        Expect::Finally(predicate) => object([("finally", Json::string(&predicate.to_string()))]),
-        Expect::Sometimes(predicate) => object([("sometimes", Json::string(&predicate.to_string()))]),
-        Expect::Never(predicate) => object([("never", Json::string(&predicate.to_string()))]),
+fn expectation_to_json(expectation: &Expect) -> Json {
+    match expectation {
+        Expect::Violates(property) => json_object([("violates", Json::string(property.name()))]),
+        Expect::LeaderWithin(deadline) => json_object([("leader_within", duration_to_json(*deadline))]),
+        Expect::CommittedAtLeast(command_count) => {
+            json_object([("committed_at_least", number_to_json(*command_count))])
+        }
+        Expect::Finally(predicate) => json_object([("finally", Json::string(&predicate.to_string()))]),
+        Expect::Sometimes(predicate) => json_object([("sometimes", Json::string(&predicate.to_string()))]),
+        Expect::Never(predicate) => json_object([("never", Json::string(&predicate.to_string()))]),
         Expect::Measured { measure, percent, bound } => {
-            object([("measured", measure_bound_to_json(*measure, *percent, *bound))])
+            json_object([("measured", measure_bound_to_json(*measure, *percent, *bound))])
         }
     }
 }
 
 fn measure_bound_to_json(measure: Measure, percent: u8, bound: Bound) -> Json {
     use crate::measure::Unit;
-    let limit = |limit: Nanos| match measure.unit() {
-        Unit::Nanoseconds => time(limit),
-        Unit::PerSecond => number(limit),
+    let limit_to_json = |limit: Nanos| match measure.unit() {
+        Unit::Nanoseconds => duration_to_json(limit),
+        Unit::PerSecond => number_to_json(limit),
     };
-    let mut json = object([("what", Json::string(measure.name())), ("percent", number(percent.into()))]);
+    let mut json =
+        json_object([("what", Json::string(measure.name())), ("percent", number_to_json(percent.into()))]);
     match bound {
-        Bound::AtMost(max) => json.push("at_most", limit(max)),
-        Bound::AtLeast(min) => json.push("at_least", limit(min)),
+        Bound::AtMost(max) => json.push_field("at_most", limit_to_json(max)),
+        Bound::AtLeast(min) => json.push_field("at_least", limit_to_json(min)),
     }
     json
 }

@@ -1,43 +1,44 @@
-//! Parsing of actions and their triggers.
+//! Tests of parsing scenario actions (faults and requests) and the triggers that schedule them.
 
 use whitewater_check::observe::{Kind, MessageName};
 use whitewater_scenario::plan::{
-    Action, AdminRequest, Direction, Endpoint, Interference, MessageFilter, MessageSelector, Nth, Plan,
-    ScriptedRequest, Straggle, Target, TrafficAction, Trigger,
+    Action, AdminRequest, Direction, Endpoint, Interference, LateMessagePlan, MessageFilter, MessageSelector,
+    Nth, Plan, ScriptedRequest, Target, TrafficAction, Trigger,
 };
 use whitewater_scenario::scenario::Scenario;
 
 const MS: u64 = 1_000_000;
 
-fn scenario(fields: &str) -> Scenario {
+fn scenario_with_fields(json_fields: &str) -> Scenario {
     let text =
-        format!("{{\"version\": 1, \"name\": \"a\", \"about\": \"b\", \"run_for\": \"5s\", {fields}}}");
+        format!("{{\"version\": 1, \"name\": \"a\", \"about\": \"b\", \"run_for\": \"5s\", {json_fields}}}");
     Scenario::parse("a.json", &text).unwrap_or_else(|errors| panic!("{}", errors[0]))
 }
 
-fn plan(fields: &str) -> Plan {
-    scenario(fields).plan(1)
+fn plan_with_fields(json_fields: &str) -> Plan {
+    scenario_with_fields(json_fields).plan(1)
 }
 
 #[test]
-fn standing_flag_is_parsed_and_defaults_to_false() {
-    let plan = plan(
+fn timeline_fault_is_permanent_only_if_flagged() {
+    let plan = plan_with_fields(
         r#""nodes": 3, "timeline": [{"at": "1s", "do": {"crash": {"node": "n1"}}, "standing": true},
             {"at": "2s", "do": "ring", "standing": false, "for": "1s"}, {"at": "3s", "do": "heal"}]"#,
     );
-    let standing: Vec<bool> = plan.timeline.iter().map(|entry| entry.standing).collect();
-    assert_eq!(standing, [true, false, false]);
+    let permanent_flags: Vec<bool> =
+        plan.timeline.iter().map(|timeline_entry| timeline_entry.standing).collect();
+    assert_eq!(permanent_flags, [true, false, false]);
 }
 
-const MATCH_ALL: MessageFilter =
+const MATCH_ALL_MESSAGES: MessageFilter =
     MessageFilter { kind: None, from: u64::MAX, to: u64::MAX, term: None, nth: None };
 
-fn drop_action(kind: Kind) -> Action {
-    Action::Intercept(MessageFilter { kind: Some(kind), ..MATCH_ALL }, Interference::Drop)
+fn drop_action(message_kind: Kind) -> Action {
+    Action::Intercept(MessageFilter { kind: Some(message_kind), ..MATCH_ALL_MESSAGES }, Interference::Drop)
 }
 
 #[test]
-fn actions_parse_in_timeline_and_chaos() {
+fn actions_parse_both_as_scheduled_and_as_random_faults() {
     let cases = [
         (r#"{"crash": {"node": "leader"}}"#, Action::Crash(Target::Leader)),
         (
@@ -74,7 +75,7 @@ fn actions_parse_in_timeline_and_chaos() {
         (r#"{"drift": {"node": "leader", "rate": 0.5}}"#, Action::Drift(Target::Leader, 500_000)),
         (r#"{"drift": {"node": "n2", "rate": 10}}"#, Action::Drift(Target::Nodes(0b010), 10_000_000)),
         (r#"{"timeout": {"node": ["n1", "n2"]}}"#, Action::Timeout(Target::Nodes(0b011))),
-        (r#"{"drop": {}}"#, Action::Intercept(MATCH_ALL, Interference::Drop)),
+        (r#"{"drop": {}}"#, Action::Intercept(MATCH_ALL_MESSAGES, Interference::Drop)),
         (
             r#"{"hold": {"kind": "append_entries", "from": "n1", "to": ["n2", "n3"], "term": 4, "nth": 2}}"#,
             Action::Intercept(
@@ -106,26 +107,26 @@ fn actions_parse_in_timeline_and_chaos() {
 }
 
 #[test]
-fn message_filters_accept_roles_and_from_nth() {
-    let mut from_leader = MessageSelector::default();
-    (from_leader.kind, from_leader.from, from_leader.nth) =
+fn message_filters_parse_node_roles_and_message_ordinals() {
+    let mut second_append_from_leader = MessageSelector::default();
+    (second_append_from_leader.kind, second_append_from_leader.from, second_append_from_leader.nth) =
         (Some(Kind::AppendEntries), Target::Leader, Nth::Only(2));
-    let mut from_fifth = MessageSelector::default();
-    (from_fifth.to, from_fifth.nth) = (Target::Nodes(0b010), Nth::From(5));
+    let mut fifth_message_onward = MessageSelector::default();
+    (fifth_message_onward.to, fifth_message_onward.nth) = (Target::Nodes(0b010), Nth::From(5));
     assert_actions_parse(&[
         (
             r#"{"drop": {"kind": "append_entries", "from": "leader", "nth": 2}}"#,
-            Action::Traffic(TrafficAction::Intercept(from_leader, Interference::Drop)),
+            Action::Traffic(TrafficAction::Intercept(second_append_from_leader, Interference::Drop)),
         ),
         (
             r#"{"delay": {"to": "n2", "from_nth": 5, "takes": "1ms"}}"#,
-            Action::Traffic(TrafficAction::Intercept(from_fifth, Interference::Delay(MS))),
+            Action::Traffic(TrafficAction::Intercept(fifth_message_onward, Interference::Delay(MS))),
         ),
-        (r#"{"hold": {"from": "all"}}"#, Action::Intercept(MATCH_ALL, Interference::Hold)),
+        (r#"{"hold": {"from": "all"}}"#, Action::Intercept(MATCH_ALL_MESSAGES, Interference::Hold)),
         (r#"{"partition": {"groups": "halves"}}"#, Action::Traffic(TrafficAction::Halve)),
         (
             r#"{"deliver": {"kind": "append_entries", "from": "leader", "nth": 2}}"#,
-            Action::Traffic(TrafficAction::Deliver(from_leader)),
+            Action::Traffic(TrafficAction::Deliver(second_append_from_leader)),
         ),
         (r#"{"deliver": {}}"#, Action::Traffic(TrafficAction::Deliver(MessageSelector::default()))),
         (r#"{"deliver_copy": {}}"#, Action::Traffic(TrafficAction::DeliverCopy(MessageSelector::default()))),
@@ -133,20 +134,24 @@ fn message_filters_accept_roles_and_from_nth() {
     ]);
 }
 
-/// The actions that a fully scripted, deterministic scenario needs.
+/// A scenario without any randomness needs these actions: delaying a message, duplicating a message,
+/// and sending a specific client request.
 #[test]
-fn delay_duplicate_and_scripted_requests_parse() {
+fn actions_for_fully_scripted_scenarios_parse() {
     assert_actions_parse(&[
         (
             r#"{"delay": {"kind": "request_vote", "from": "n2", "takes": "30ms"}}"#,
             Action::Intercept(
-                MessageFilter { kind: Some(Kind::RequestVote), from: 0b010, ..MATCH_ALL },
+                MessageFilter { kind: Some(Kind::RequestVote), from: 0b010, ..MATCH_ALL_MESSAGES },
                 Interference::Delay(30 * MS),
             ),
         ),
         (
             r#"{"duplicate": {"nth": 3, "takes": "0s"}}"#,
-            Action::Intercept(MessageFilter { nth: Some(3), ..MATCH_ALL }, Interference::Duplicate(0)),
+            Action::Intercept(
+                MessageFilter { nth: Some(3), ..MATCH_ALL_MESSAGES },
+                Interference::Duplicate(0),
+            ),
         ),
         (
             r#"{"request": {"node": "n1", "client": 7, "what": {"compare_and_set": 2}}}"#,
@@ -163,18 +168,21 @@ fn assert_actions_parse(cases: &[(&str, Action)]) {
     for (text, expected) in cases {
         let duration_field =
             if matches!(expected, Action::Swizzle(_) | Action::Flap(..)) { r#", "for": "1s""# } else { "" };
-        let header = format!(r#""nodes": 3, "beyond_raft": {}"#, matches!(expected, Action::Wipe(_)));
-        let plan = plan(&format!(r#"{header}, "timeline": [{{"at": "1s", "do": {text}{duration_field}}}]"#));
+        let common_fields = format!(r#""nodes": 3, "beyond_raft": {}"#, matches!(expected, Action::Wipe(_)));
+        let plan = plan_with_fields(&format!(
+            r#"{common_fields}, "timeline": [{{"at": "1s", "do": {text}{duration_field}}}]"#
+        ));
         assert_eq!(plan.timeline[0].act, *expected, "{text}");
-        let chaos =
-            format!(r#"{header}, "chaos": [{{"every": "1s", "pick": [{{"do": {text}{duration_field}}}]}}]"#);
-        assert_eq!(scenario(&chaos).plan(1).chaos[0].pick[0].act, *expected, "{text}");
+        let chaos_fields = format!(
+            r#"{common_fields}, "chaos": [{{"every": "1s", "pick": [{{"do": {text}{duration_field}}}]}}]"#
+        );
+        assert_eq!(scenario_with_fields(&chaos_fields).plan(1).chaos[0].pick[0].act, *expected, "{text}");
     }
 }
 
 #[test]
 fn timeline_entries_parse_time_and_predicate_triggers() {
-    let plan = plan(
+    let plan = plan_with_fields(
         r#""nodes": 3, "timeline": [
             {"at": "1s", "do": "ring", "for": "2s"},
             {"when": "count(leaders)>1", "do": "heal"},
@@ -182,7 +190,7 @@ fn timeline_entries_parse_time_and_predicate_triggers() {
             {"when": "term > 2", "waits": false, "after": "5ms", "do": "heal"},
             {"when": "term > 2", "waits": true, "do": "heal"}]"#,
     );
-    let describe_trigger = |index: usize| match &plan.timeline[index].due {
+    let describe_trigger = |timeline_position: usize| match &plan.timeline[timeline_position].due {
         Trigger::At(time) => format!("at {time}"),
         Trigger::When(predicate, delay) => format!("when {predicate} after {delay}"),
         Trigger::Whenever(predicate, delay) => format!("whenever {predicate} after {delay}"),
@@ -196,34 +204,37 @@ fn timeline_entries_parse_time_and_predicate_triggers() {
 }
 
 #[test]
-fn entry_with_only_a_note_becomes_a_no_op() {
-    let plan = plan(
+fn timeline_entry_with_only_a_comment_parses_as_no_op() {
+    let plan = plan_with_fields(
         r#""nodes": 3, "timeline": [
             {"at": "1s", "do": {"drop": {"nth": 1}}, "for": "2s", "note": "The first message is lost."},
             {"when": "leader elected", "note": "Somebody leads."}, {"at": "3s", "do": "heal"}]"#,
     );
-    let notes: Vec<Option<&str>> = plan.timeline.iter().map(|entry| entry.note.as_deref()).collect();
+    let notes: Vec<Option<&str>> =
+        plan.timeline.iter().map(|timeline_entry| timeline_entry.note.as_deref()).collect();
     assert_eq!(notes, [Some("The first message is lost."), Some("Somebody leads."), None]);
     assert_eq!((&plan.timeline[1].act, plan.timeline[0].lasts), (&Action::Nothing, Some(2_000 * MS)));
 }
 
 #[test]
-fn straggle_cut_quorum_and_quiet_round_trip() {
-    let mut straggle = Straggle::default();
-    (straggle.kind, straggle.to) = (Some(Kind::Other), Target::Leader);
-    (straggle.takes, straggle.isolate) = (Some(9 * MS), Some(Endpoint::Receiver));
-    for (text, traffic) in [
-        (r#"{"straggle": {}}"#, TrafficAction::Straggle(Straggle::default())),
+fn network_traffic_actions_survive_serialization_round_trip() {
+    let mut late_message_fault = LateMessagePlan::default();
+    (late_message_fault.kind, late_message_fault.to) = (Some(Kind::Other), Target::Leader);
+    (late_message_fault.takes, late_message_fault.isolate) = (Some(9 * MS), Some(Endpoint::Receiver));
+    for (text, traffic_action) in [
+        (r#"{"straggle": {}}"#, TrafficAction::Straggle(LateMessagePlan::default())),
         (
             r#"{"straggle": {"kind": "other", "to": "leader", "takes": "9ms", "isolate": "receiver"}}"#,
-            TrafficAction::Straggle(straggle),
+            TrafficAction::Straggle(late_message_fault),
         ),
         (r#"{"cut_quorum": {"node": "leader"}}"#, TrafficAction::CutQuorum(Target::Leader)),
         (r#""quiet""#, TrafficAction::Quiet),
     ] {
-        let plan = plan(&format!(r#""nodes": 3, "timeline": [{{"at": "1s", "do": {text}, "for": "1s"}}]"#));
-        assert_eq!(plan.timeline[0].act, Action::Traffic(traffic));
-        let serialized = Scenario::format_plan(&plan, None, "b");
-        assert_eq!(Scenario::parse("a.json", &serialized).unwrap().plan(1).timeline, plan.timeline);
+        let plan = plan_with_fields(&format!(
+            r#""nodes": 3, "timeline": [{{"at": "1s", "do": {text}, "for": "1s"}}]"#
+        ));
+        assert_eq!(plan.timeline[0].act, Action::Traffic(traffic_action));
+        let serialized_plan = Scenario::format_plan(&plan, None, "b");
+        assert_eq!(Scenario::parse("a.json", &serialized_plan).unwrap().plan(1).timeline, plan.timeline);
     }
 }

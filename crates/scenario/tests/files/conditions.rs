@@ -1,22 +1,24 @@
-//! Conditions that a `Predicate` cannot represent: evaluation, errors and serialization.
+//! Tests of evaluating, rejecting and serializing the conditions that the simpler `Predicate` type
+//! cannot represent, such as membership roles and comparisons between nodes.
 
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::Role;
 use whitewater_scenario::predicate::{ClusterView, Condition, NodeView, Predicate};
 use whitewater_scenario::scenario::Scenario;
 
-/// n1 is a stale leader and n2 the current one, n3 is down and leaving, n4 is a learner, n5 an outsider.
-struct Cluster;
+/// A fixed cluster state. n1 is a stale leader, n2 the current leader, n3 a crashed voter that is being
+/// removed, n4 a learner, and n5 a non-member.
+struct FakeCluster;
 
-impl ClusterView for Cluster {
+impl ClusterView for FakeCluster {
     fn nodes(&self) -> usize {
         5
     }
 
-    fn node(&self, slot: usize) -> NodeView {
-        let role = if slot < 2 { Role::Leader } else { Role::Follower };
-        let (term, commit_index) = [(1, 3), (2, 9), (0, 0), (2, 7), (0, 0)][slot];
-        NodeView { up: slot != 2, role, term, commit_index, ..NodeView::default() }
+    fn node(&self, node_index: usize) -> NodeView {
+        let role = if node_index < 2 { Role::Leader } else { Role::Follower };
+        let (term, commit_index) = [(1, 3), (2, 9), (0, 0), (2, 7), (0, 0)][node_index];
+        NodeView { up: node_index != 2, role, term, commit_index, ..NodeView::default() }
     }
 
     fn logs_equal(&self) -> bool {
@@ -37,8 +39,8 @@ impl ClusterView for Cluster {
 }
 
 #[test]
-fn conditions_evaluate_and_display_as_their_source_text() {
-    for (text, holds) in [
+fn extended_conditions_evaluate_against_cluster_state() {
+    for (text, expected_value) in [
         ("n4.role == learner and n4.role == follower", true),
         ("n3.role == voter and n5.role == outsider and joint", true),
         ("n4.role != learner", false),
@@ -52,41 +54,45 @@ fn conditions_evaluate_and_display_as_their_source_text() {
         ("not (completed(read) within 4ms or completed(write))", true),
     ] {
         let condition = Condition::parse(text, &[]).unwrap();
-        assert_eq!((condition.to_string().as_str(), condition.holds(&Cluster)), (text, holds));
+        assert_eq!((condition.to_string().as_str(), condition.holds(&FakeCluster)), (text, expected_value));
         assert!(Predicate::parse(text, &[]).is_err(), "{text}");
     }
 }
 
-fn scenario_text(fields: &str) -> String {
-    format!(r#"{{ version: 1, name: "a", about: "A.", nodes: 3, run_for: "2s", {fields} }}"#)
+fn scenario_text(json_fields: &str) -> String {
+    format!(r#"{{ version: 1, name: "a", about: "A.", nodes: 3, run_for: "2s", {json_fields} }}"#)
 }
 
 #[test]
-fn invalid_condition_or_id_reports_its_cause() {
-    let request = r#"{ id: "read", at: "1s", do: { request: { node: "n1" } } }"#;
-    let with_expectation = |text: &str| format!(r#"timeline: [{request}], expect: [{{ never: "{text}" }}]"#);
-    for (fields, cause) in [
-        (with_expectation("answered(raed)"), "no timeline entry has the ID `raed`"),
-        (with_expectation("completed(1)"), "the `id` of a timeline entry"),
-        (with_expectation("completed(read) within 5"), "unit"),
-        (with_expectation("n1.role == lerner"), "did you mean `learner`?"),
-        (with_expectation("n1.commit > n7.commit"), "n7"),
-        (with_expectation("n1.commit > n2.role"), "not a number"),
-        (with_expectation("n1.commit + n2.commit > 1"), "whole number"),
-        (format!("timeline: [{request}, {request}]"), "an earlier entry"),
-        (format!("timeline: [{}]", request.replace("read", "a-b")), "letters, digits"),
-        (format!("timeline: [{}]", request.replace("request", "crash")), "remove `id`"),
+fn invalid_condition_or_timeline_id_is_rejected_with_its_cause() {
+    let request_json = r#"{ id: "read", at: "1s", do: { request: { node: "n1" } } }"#;
+    let fields_with_condition =
+        |text: &str| format!(r#"timeline: [{request_json}], expect: [{{ never: "{text}" }}]"#);
+    for (json_fields, message_fragment) in [
+        (fields_with_condition("answered(raed)"), "no timeline entry has the ID `raed`"),
+        (fields_with_condition("completed(1)"), "the `id` of a timeline entry"),
+        (fields_with_condition("completed(read) within 5"), "unit"),
+        (fields_with_condition("n1.role == lerner"), "did you mean `learner`?"),
+        (fields_with_condition("n1.commit > n7.commit"), "n7"),
+        (fields_with_condition("n1.commit > n2.role"), "not a number"),
+        (fields_with_condition("n1.commit + n2.commit > 1"), "whole number"),
+        (format!("timeline: [{request_json}, {request_json}]"), "an earlier entry"),
+        (format!("timeline: [{}]", request_json.replace("read", "a-b")), "letters, digits"),
+        (format!("timeline: [{}]", request_json.replace("request", "crash")), "remove `id`"),
     ] {
-        let errors = Scenario::parse("a.json", &scenario_text(&fields)).unwrap_err();
-        assert!(errors.len() == 1 && format!("{errors:?}").contains(cause), "{fields}: {errors:?}");
+        let errors = Scenario::parse("a.json", &scenario_text(&json_fields)).unwrap_err();
+        assert!(
+            errors.len() == 1 && format!("{errors:?}").contains(message_fragment),
+            "{json_fields}: {errors:?}"
+        );
     }
-    let fixed_membership =
-        Scenario::parse("a.json", &scenario_text(&with_expectation("count(voters) < 3"))).unwrap();
-    assert!(format!("{:?}", fixed_membership.warnings()).contains("always voters"));
+    let fixed_membership_scenario =
+        Scenario::parse("a.json", &scenario_text(&fields_with_condition("count(voters) < 3"))).unwrap();
+    assert!(format!("{:?}", fixed_membership_scenario.warnings()).contains("always voters"));
 }
 
 #[test]
-fn serialized_plan_keeps_ids_and_conditions() {
+fn serialized_plan_keeps_timeline_ids_and_trigger_conditions() {
     let text = scenario_text(
         r#"beyond_raft: true,
         timeline: [{ id: "out", at: "1s", do: { remove: { node: "n3" } } },
@@ -97,7 +103,7 @@ fn serialized_plan_keeps_ids_and_conditions() {
     );
     let mut plan = Scenario::parse("a.json", &text).unwrap().plan(1);
     assert_eq!((plan.actions().count(), plan.expected_conditions().count()), (3, 2));
-    assert!(plan.waits_for_marker());
+    assert!(plan.waits_for_coverage_marker());
     assert_eq!(Scenario::parse("b.json", &Scenario::format_plan(&plan, None, "B.")).unwrap().plan(1), plan);
     plan.timeline.remove(0);
     Scenario::parse("c.json", &Scenario::format_plan(&plan, None, "C.")).expect("no unknown ID is written");

@@ -5,10 +5,10 @@ use proptest::test_runner::RngSeed;
 use whitewater_scenario::distribution::Distribution;
 
 const MS: u64 = 1_000_000;
-const DAY: u64 = 86_400_000_000_000;
+const DAY_NANOS: u64 = 86_400_000_000_000;
 
-/// The mean of 2^20 evenly spaced samples.
-fn mean(distribution: &Distribution) -> f64 {
+/// Estimates the distribution's mean by sampling it at 2^20 evenly spaced quantiles.
+fn sample_mean(distribution: &Distribution) -> f64 {
     let sum: u128 = (0..1_u32 << 20).map(|n| u128::from(distribution.sample(n << 12 | 0x800))).sum();
     sum as f64 / f64::from(1 << 20)
 }
@@ -25,7 +25,7 @@ fn assert_close(actual: f64, expected: f64, tolerance: f64, label: &str) {
 fn exponential_matches_expected_mean_and_quantiles() {
     for mean_nanos in [MS, 30 * MS, 3_600_000 * MS] {
         let distribution = Distribution::exponential(mean_nanos);
-        assert_close(mean(&distribution), mean_nanos as f64, 0.005, "mean");
+        assert_close(sample_mean(&distribution), mean_nanos as f64, 0.005, "mean");
         for probability in [0.1, 0.25, 0.5, 0.9, 0.99, 0.999, 0.9999] {
             let expected = -f64::ln(1.0 - probability) * mean_nanos as f64;
             assert_close(quantile(&distribution, probability), expected, 0.003, "quantile");
@@ -41,18 +41,18 @@ fn exponential_matches_expected_mean_and_quantiles() {
 
 #[test]
 fn lognormal_matches_expected_mean_median_and_p99() {
-    for factor in [1, 2, 5, 10, 30] {
-        let (median, p99) = (4 * MS, 4 * MS * factor);
+    for p99_to_median_ratio in [1, 2, 5, 10, 30] {
+        let (median, p99) = (4 * MS, 4 * MS * p99_to_median_ratio);
         let distribution = Distribution::lognormal(median, p99);
-        let sigma = (factor as f64).ln() / 2.326_347_874;
+        let sigma = (p99_to_median_ratio as f64).ln() / 2.326_347_874;
         assert_close(quantile(&distribution, 0.5), median as f64, 0.001, "median");
         assert_close(quantile(&distribution, 0.99), p99 as f64, 0.005, "p99");
-        assert_close(quantile(&distribution, 0.01), median as f64 / factor as f64, 0.005, "p01");
-        assert_close(mean(&distribution), median as f64 * (sigma * sigma / 2.0).exp(), 0.005, "mean");
+        assert_close(quantile(&distribution, 0.01), median as f64 / p99_to_median_ratio as f64, 0.005, "p01");
+        assert_close(sample_mean(&distribution), median as f64 * (sigma * sigma / 2.0).exp(), 0.005, "mean");
     }
-    let steep = Distribution::lognormal(4 * MS, 400 * MS);
+    let heavy_tailed = Distribution::lognormal(4 * MS, 400 * MS);
     let sigma = 100_f64.ln() / 2.326_347_874;
-    assert_close(mean(&steep), 4e6 * (sigma * sigma / 2.0).exp(), 0.02, "mean of a steep one");
+    assert_close(sample_mean(&heavy_tailed), 4e6 * (sigma * sigma / 2.0).exp(), 0.02, "mean of a steep one");
 }
 
 #[test]
@@ -60,7 +60,7 @@ fn uniform_includes_both_bounds_and_is_evenly_spread() {
     let distribution = Distribution::uniform(MS, 10 * MS);
     assert_eq!(distribution.sample(0), MS);
     assert_eq!(distribution.sample(u32::MAX), 10 * MS);
-    assert_close(mean(&distribution), 5.5e6, 0.001, "mean");
+    assert_close(sample_mean(&distribution), 5.5e6, 0.001, "mean");
     assert_close(quantile(&distribution, 0.25), 3.25e6, 0.001, "quartile");
     assert_eq!(Distribution::uniform(0, u64::MAX).sample(0), 0);
     assert_eq!(Distribution::uniform(7, 7).sample(u32::MAX), 7);
@@ -86,7 +86,7 @@ fn exponential_tails_are_clamped_to_min_and_max() {
     assert_eq!(distribution.sample(clamp_threshold), distribution.max(), "one draw in 131,072 is at the end");
     assert!(distribution.sample(clamp_threshold - (1 << 14)) < distribution.max());
     assert_eq!(distribution.sample(0), distribution.min());
-    assert_eq!(Distribution::exponential(DAY).max(), DAY, "no time is longer than a day");
+    assert_eq!(Distribution::exponential(DAY_NANOS).max(), DAY_NANOS, "no time is longer than a day");
     assert_eq!(Distribution::exponential(0).max(), 0);
 }
 
@@ -103,25 +103,26 @@ fn distribution_displays_in_scenario_syntax() {
     }
 }
 
-/// Saved seeds depend on these exact values, so they must never change.
+/// A saved seed reproduces its run only if sampling stays the same, so the expected samples must never
+/// change.
 #[test]
-fn samples_match_golden_values() {
-    let bits = [0, 1 << 20, 0x1234_5678, 1 << 31, 0xdead_beef, u32::MAX];
+fn distribution_samples_match_golden_values() {
+    let random_inputs = [0, 1 << 20, 0x1234_5678, 1 << 31, 0xdead_beef, u32::MAX];
     let exponential = Distribution::exponential(10 * MS);
     let lognormal = Distribution::lognormal(4 * MS, 40 * MS);
-    assert_eq!(bits.map(|bits| exponential.sample(bits)), GOLDEN_EXPONENTIAL);
-    assert_eq!(bits.map(|bits| lognormal.sample(bits)), GOLDEN_LOGNORMAL);
+    assert_eq!(random_inputs.map(|random_bits| exponential.sample(random_bits)), GOLDEN_EXPONENTIAL_SAMPLES);
+    assert_eq!(random_inputs.map(|random_bits| lognormal.sample(random_bits)), GOLDEN_LOGNORMAL_SAMPLES);
 }
 
-const GOLDEN_EXPONENTIAL: [u64; 6] = [76, 2_441, 737_693, 6_931_471, 20_405_346, 117_835_020];
-const GOLDEN_LOGNORMAL: [u64; 6] = [55_330, 126_794, 935_804, 4_000_000, 12_202_614, 289_176_132];
+const GOLDEN_EXPONENTIAL_SAMPLES: [u64; 6] = [76, 2_441, 737_693, 6_931_471, 20_405_346, 117_835_020];
+const GOLDEN_LOGNORMAL_SAMPLES: [u64; 6] = [55_330, 126_794, 935_804, 4_000_000, 12_202_614, 289_176_132];
 
 fn any_distribution() -> impl Strategy<Value = Distribution> {
     prop_oneof![
-        (0..=DAY).prop_map(Distribution::constant),
-        (0..=DAY, 0..=DAY).prop_map(|(a, b)| Distribution::uniform(a.min(b), a.max(b))),
-        (0..=DAY).prop_map(Distribution::exponential),
-        (1..=DAY, 1..=DAY).prop_map(|(a, b)| Distribution::lognormal(a.min(b), a.max(b))),
+        (0..=DAY_NANOS).prop_map(Distribution::constant),
+        (0..=DAY_NANOS, 0..=DAY_NANOS).prop_map(|(a, b)| Distribution::uniform(a.min(b), a.max(b))),
+        (0..=DAY_NANOS).prop_map(Distribution::exponential),
+        (1..=DAY_NANOS, 1..=DAY_NANOS).prop_map(|(a, b)| Distribution::lognormal(a.min(b), a.max(b))),
     ]
 }
 
@@ -130,8 +131,8 @@ proptest! {
 
     #[test]
     fn sample_is_monotonic_and_within_bounds(distribution in any_distribution(), a: u32, b: u32) {
-        let (low, high) = (distribution.sample(a.min(b)), distribution.sample(a.max(b)));
-        prop_assert!(low <= high);
-        prop_assert!(distribution.min() <= low && high <= distribution.max());
+        let (lower_sample, higher_sample) = (distribution.sample(a.min(b)), distribution.sample(a.max(b)));
+        prop_assert!(lower_sample <= higher_sample);
+        prop_assert!(distribution.min() <= lower_sample && higher_sample <= distribution.max());
     }
 }

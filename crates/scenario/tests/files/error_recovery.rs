@@ -3,7 +3,7 @@
 use whitewater_scenario::scenario::Scenario;
 
 /// Each expected error is marked on its line by `//?` and a fragment of its message.
-const MANY_ERRORS: &str = r#"{
+const SCENARIO_WITH_MANY_ERRORS: &str = r#"{
   "version": 1,
   "name": "Many", //? a name must have 1 to 64 characters
   "about": 7, //? expected a string
@@ -50,43 +50,46 @@ fn parse_errors(text: &str) -> Vec<(usize, String)> {
     errors.into_iter().map(|error| (error.line, error.message)).collect()
 }
 
-/// The line and message fragment of every `//?` marker in `text`.
+/// Returns the line number and message fragment of every `//?` annotation in `text`.
 fn expected_errors(text: &str) -> Vec<(usize, &str)> {
     let lines = (1..).zip(text.lines());
     lines
         .flat_map(|(line_number, line)| {
-            line.split("//? ").skip(1).map(move |fragment| (line_number, fragment.trim()))
+            line.split("//? ").skip(1).map(move |message_fragment| (line_number, message_fragment.trim()))
         })
         .collect()
 }
 
-/// Asserts that exactly the marked errors are reported, on their lines and in source order.
+/// Asserts that parsing reports exactly the errors annotated with `//?`, on their lines and in source
+/// order.
 fn assert_expected_errors(text: &str) {
     let (errors, expected) = (parse_errors(text), expected_errors(text));
     assert_eq!(errors.len(), expected.len(), "{errors:#?}");
     assert!(errors.is_sorted_by_key(|(line, _)| *line), "{errors:#?}");
-    for (line, fragment) in expected {
+    for (line, message_fragment) in expected {
         assert!(
-            errors.iter().any(|(line_number, message)| *line_number == line && message.contains(fragment)),
-            "{line} {fragment}: {errors:#?}"
+            errors
+                .iter()
+                .any(|(line_number, message)| *line_number == line && message.contains(message_fragment)),
+            "{line} {message_fragment}: {errors:#?}"
         );
     }
 }
 
 #[test]
 fn errors_of_all_kinds_are_reported_in_one_pass() {
-    assert_expected_errors(MANY_ERRORS);
-    assert!(expected_errors(MANY_ERRORS).len() >= 12);
+    assert_expected_errors(SCENARIO_WITH_MANY_ERRORS);
+    assert!(expected_errors(SCENARIO_WITH_MANY_ERRORS).len() >= 12);
 }
 
-/// A valid scenario with these fields added or replaced.
+/// Returns the text of a minimal valid scenario, with the given JSON fields added or replaced.
 fn scenario_text(fields: &[(&str, &str)]) -> String {
     let defaults =
         [("version", "1"), ("name", "\"x\""), ("about", "\"x\""), ("nodes", "5"), ("run_for", "\"8s\"")];
     let is_overridden = |name: &str| fields.iter().any(|(field, _)| *field == name);
-    let kept = defaults.iter().filter(|(name, _)| !is_overridden(name));
+    let kept_defaults = defaults.iter().filter(|(name, _)| !is_overridden(name));
     let lines: Vec<String> =
-        kept.chain(fields).map(|(name, value)| format!("  \"{name}\": {value}")).collect();
+        kept_defaults.chain(fields).map(|(name, value)| format!("  \"{name}\": {value}")).collect();
     format!("{{\n{}\n}}\n", lines.join(",\n"))
 }
 
@@ -123,12 +126,13 @@ fn missing_field_does_not_hide_other_errors() {
         (r#""disk": { "sync": { "lognormal": { "median": "0s" } } }"#, "missing field `p99`", "at least 1ns"),
         (r#""disk": { "sync": { "exponential": {} } }, "nodes": 0"#, "missing field `mean`", "found 0"),
     ];
-    for (field, missing_error, semantic_error) in table {
+    for (field, missing_field_error, semantic_error) in table {
         let text = scenario_text(&[]).replace("\"nodes\": 5", &format!("\"nodes\": 5, {field}"));
         let text = if field.contains("\"nodes\"") { text.replace("\"nodes\": 5, ", "") } else { text };
         let errors = parse_errors(&text);
-        let has_error = |fragment: &str| errors.iter().any(|(_, message)| message.contains(fragment));
-        assert!(has_error(missing_error) && has_error(semantic_error), "{field}: {errors:?}");
+        let has_error =
+            |message_fragment: &str| errors.iter().any(|(_, message)| message.contains(message_fragment));
+        assert!(has_error(missing_field_error) && has_error(semantic_error), "{field}: {errors:?}");
         assert_eq!(errors.len(), 2, "{field}: {errors:?}");
     }
 }
@@ -137,9 +141,9 @@ fn missing_field_does_not_hide_other_errors() {
 fn file_without_required_fields_is_still_validated() {
     let errors = parse_errors("{ \"timeline\": [{ \"do\": { \"crash\": { \"nide\": \"n1\" } } }] }");
     let messages: Vec<&str> = errors.iter().map(|(_, message)| message.as_str()).collect();
-    let missing =
+    let missing_field_messages =
         ["version", "name", "about", "nodes", "run_for"].map(|name| format!("missing field `{name}`"));
-    assert_eq!(messages[..5], missing);
+    assert_eq!(messages[..5], missing_field_messages);
     assert!(
         messages[5].contains("missing trigger") && messages[6].contains("unknown field `nide`"),
         "{messages:?}"
@@ -163,7 +167,7 @@ fn misspelled_key_does_not_hide_errors_in_its_value() {
 }
 
 #[test]
-fn misspelled_key_with_escape_is_still_corrected() {
+fn misspelled_key_with_unicode_escape_still_has_its_value_validated() {
     let errors = parse_errors(&scenario_text(&[("see\\u0065d", "\"x\"")]));
     assert!(errors.len() == 2 && errors[0].1.contains("unknown field `seeed`"), "{errors:?}");
     assert!(errors[1].1.contains("expected a whole number"), "{errors:?}");
@@ -177,11 +181,16 @@ fn misspelled_key_does_not_replace_existing_field() {
 
 #[test]
 fn malformed_value_causes_no_cascading_errors() {
-    let late_crash = ("timeline", r#"[{ "at": "20s", "do": { "crash": { "node": "n9" } } }]"#);
+    let crash_at_20s_field = ("timeline", r#"[{ "at": "20s", "do": { "crash": { "node": "n9" } } }]"#);
     let table = [
         vec![("run_for", "\"8\""), ("timeline", r#"[{ "at": "20s", "do": "heal" }]"#)],
         vec![("nodes", "\"5\""), ("timeline", r#"[{ "at": "2s", "do": { "crash": { "node": "n9" } } }]"#)],
-        vec![("nodes", "{ \"around\": [1, 2] }"), ("run_fro", "8"), ("run_for", "\"30s\""), late_crash],
+        vec![
+            ("nodes", "{ \"around\": [1, 2] }"),
+            ("run_fro", "8"),
+            ("run_for", "\"30s\""),
+            crash_at_20s_field,
+        ],
         vec![("seed", "-7"), ("seeds", "\"fixed\"")],
         vec![("start", r#"[{ "node": "n1", "term": 1 }, { "node": "x", "term": 1 }]"#)],
         vec![("start", r#"[{ "node": "x", "term": 1 }, { "node": "n1", "term": 1 }]"#)],
@@ -210,25 +219,25 @@ fn malformed_value_causes_no_cascading_errors() {
 }
 
 #[test]
-fn pair_with_one_malformed_bound_validates_the_other() {
+fn range_with_one_malformed_bound_still_validates_the_other_bound() {
     let table = [
         (("election_timeout", r#"["x", "0s"]"#), "at least 1ms"),
         (("election_timeout", r#"["0s", "x"]"#), "at least 1ms"),
         (("nodes", r#"{ "between": ["x", 99] }"#), "found 99"),
     ];
-    for (field, fragment) in table {
+    for (field, message_fragment) in table {
         let errors = parse_errors(&scenario_text(&[field]));
         assert!(
-            errors.len() == 2 && errors.iter().any(|(_, message)| message.contains(fragment)),
+            errors.len() == 2 && errors.iter().any(|(_, message)| message.contains(message_fragment)),
             "{field:?} {errors:?}"
         );
     }
 }
 
 #[test]
-fn repeated_error_does_not_hide_a_later_one() {
-    let entries = r#"{ "at": "1s", "do": { "crash": { "node": "leeder" } } }, "#.repeat(45);
-    let text = scenario_text(&[("timeline", &format!("[{entries}{{ \"do\": \"heal\" }}]"))]);
+fn many_identical_errors_do_not_hide_a_later_different_error() {
+    let timeline_json = r#"{ "at": "1s", "do": { "crash": { "node": "leeder" } } }, "#.repeat(45);
+    let text = scenario_text(&[("timeline", &format!("[{timeline_json}{{ \"do\": \"heal\" }}]"))]);
     let errors = parse_errors(&text);
     assert_eq!(errors.len(), 46);
     assert!(errors[45].1.contains("missing trigger"), "{:?}", errors[45]);
@@ -236,11 +245,13 @@ fn repeated_error_does_not_hide_a_later_one() {
 
 #[test]
 fn timeline_entries_map_to_their_source_lines() {
-    let entries =
+    let timeline_json =
         "[\n    { \"at\": \"1s\", \"do\": \"heal\" },\n\n    { \"at\": \"2s\", \"do\": \"heal\" }\n  ]";
-    let text = format!("/* a\n comment */{}", scenario_text(&[("timeline", entries)]));
+    let text = format!("/* a\n comment */{}", scenario_text(&[("timeline", timeline_json)]));
     let scenario = Scenario::parse("acts.json", &text).unwrap();
-    let lines: Vec<Option<usize>> = (0..4).map(|number| scenario.timeline_entry_line(number)).collect();
-    let line_of = |fragment: &str| 1 + text[..text.find(fragment).unwrap()].matches('\n').count();
-    assert_eq!(lines, [None, Some(line_of("\"1s\"")), Some(line_of("\"2s\"")), None]);
+    let source_lines: Vec<Option<usize>> =
+        (0..4).map(|entry_number| scenario.timeline_entry_line(entry_number)).collect();
+    let line_of =
+        |message_fragment: &str| 1 + text[..text.find(message_fragment).unwrap()].matches('\n').count();
+    assert_eq!(source_lines, [None, Some(line_of("\"1s\"")), Some(line_of("\"2s\"")), None]);
 }

@@ -1,9 +1,9 @@
-//! Invalid files: each is rejected with the right position and message.
+//! Tests that each invalid scenario file is rejected with the right position and message.
 
 use whitewater_scenario::scenario::{Diagnostic, Scenario};
 
-/// A valid scenario. Each case replaces one substring of it.
-pub(crate) const VALID: &str = r#"{
+/// A valid scenario file. Each test case makes it invalid by replacing one substring.
+pub(crate) const VALID_SCENARIO: &str = r#"{
   "version": 1,
   "name": "right",
   "about": "All is well.",
@@ -24,11 +24,11 @@ pub(crate) const VALID: &str = r#"{
 }
 "#;
 
-/// The substring of `VALID` to replace, its replacement, the error's line and column, a fragment of
+/// The substring of `VALID_SCENARIO` to replace, its replacement, the error's line and column, a fragment of
 /// its message, and a fragment of its help (or "").
-type Case = (&'static str, &'static str, usize, usize, &'static str, &'static str);
+type ErrorCase = (&'static str, &'static str, usize, usize, &'static str, &'static str);
 
-const TYPE_ERRORS: &[Case] = &[
+const TYPE_ERROR_CASES: &[ErrorCase] = &[
     ("\"seed\"", "\"sede\"", 6, 3, "unknown field `sede`", "`seed`"),
     ("\"loss\"", "\"los\"", 10, 59, "unknown field `los`", "`loss`"),
     ("\"loss\"", "\"bandwidth\"", 10, 59, "unknown field `bandwidth`", ""),
@@ -126,7 +126,7 @@ const TYPE_ERRORS: &[Case] = &[
     ("\"2s\"", "\"2s\", \"standing\": 1", 14, 87, "expected a boolean", ""),
 ];
 
-const SEMANTIC_ERRORS: &[Case] = &[
+const SEMANTIC_ERROR_CASES: &[ErrorCase] = &[
     ("\"version\": 1", "\"version\": 2", 2, 14, "version 2", ""),
     ("\"version\": 1", "\"version\": 0", 2, 14, "version 0", ""),
     ("\"version\": 1", "\"version\": 18446744073709551615", 2, 14, "551615, expected 1", ""),
@@ -322,7 +322,7 @@ const SEMANTIC_ERRORS: &[Case] = &[
     ),
 ];
 
-const SYNTAX_ERRORS: &[Case] = &[
+const SYNTAX_ERROR_CASES: &[ErrorCase] = &[
     ("5,", "5", 6, 3, "expected `,` or `}`", ""),
     ("5,", ",", 5, 12, "expected value", ""),
     ("\"nodes\": 5", "\"nodes\" 5", 5, 11, "expected `:`", ""),
@@ -341,48 +341,55 @@ pub(crate) fn parse_errors(text: &str) -> Vec<Diagnostic> {
     Scenario::parse("wrong.json", text).expect_err("the file is wrong")
 }
 
-fn assert_cases(cases: &[Case]) {
-    let failures: Vec<String> = cases.iter().filter_map(check_case).collect();
+fn assert_error_cases(cases: &[ErrorCase]) {
+    let failures: Vec<String> = cases.iter().filter_map(describe_mismatch).collect();
     assert!(failures.is_empty(), "{} of {} cases:\n{}", failures.len(), cases.len(), failures.join("\n"));
 }
 
-/// Describes the mismatch unless the case yields exactly one error with the expected position and
-/// text.
-fn check_case((original, replacement, line, column, fragment, help): &Case) -> Option<String> {
-    assert!(VALID.contains(original), "{original} is not in the right file");
-    let errors = parse_errors(&VALID.replacen(original, replacement, 1));
-    let first = &errors[0];
-    let actual_help = first.help.as_deref().unwrap_or("");
-    let help_matches = if help.is_empty() { actual_help.is_empty() } else { actual_help.contains(help) };
-    let position_matches = (first.line, first.column) == (*line, *column);
-    let passed = position_matches && help_matches && first.message.contains(fragment) && errors.len() == 1;
-    let rendered = || errors.iter().map(|error| format!("{error}\n")).collect::<String>();
-    (!passed).then(|| format!("expected {line}:{column} {fragment} {help}\n{}", rendered()))
+/// Parses the case's invalid file. Returns `None` if that gives exactly one error with the expected
+/// position and text, and otherwise a description of the mismatch.
+fn describe_mismatch(
+    (original_text, replacement, line, column, message_fragment, help_fragment): &ErrorCase,
+) -> Option<String> {
+    assert!(VALID_SCENARIO.contains(original_text), "{original_text} is not in the right file");
+    let errors = parse_errors(&VALID_SCENARIO.replacen(original_text, replacement, 1));
+    let first_error = &errors[0];
+    let actual_help = first_error.help.as_deref().unwrap_or("");
+    let help_matches =
+        if help_fragment.is_empty() { actual_help.is_empty() } else { actual_help.contains(help_fragment) };
+    let position_matches = (first_error.line, first_error.column) == (*line, *column);
+    let passed = position_matches
+        && help_matches
+        && first_error.message.contains(message_fragment)
+        && errors.len() == 1;
+    let render_errors = || errors.iter().map(|error| format!("{error}\n")).collect::<String>();
+    (!passed)
+        .then(|| format!("expected {line}:{column} {message_fragment} {help_fragment}\n{}", render_errors()))
 }
 
 #[test]
 fn base_scenario_is_valid() {
-    Scenario::parse("right.json", VALID).unwrap();
+    Scenario::parse("right.json", VALID_SCENARIO).unwrap();
 }
 
 #[test]
 fn type_errors_are_reported_with_position() {
-    assert_cases(TYPE_ERRORS);
+    assert_error_cases(TYPE_ERROR_CASES);
 }
 
 #[test]
 fn semantic_errors_are_reported_with_position() {
-    assert_cases(SEMANTIC_ERRORS);
+    assert_error_cases(SEMANTIC_ERROR_CASES);
 }
 
 #[test]
 fn syntax_errors_are_reported_with_position() {
-    assert_cases(SYNTAX_ERRORS);
+    assert_error_cases(SYNTAX_ERROR_CASES);
 }
 
 #[test]
 fn comments_do_not_shift_error_positions() {
-    let text = VALID.replacen("\"nodes\": 5,", "/* five,\n or more */ \"nodes\": 64, # many", 1);
+    let text = VALID_SCENARIO.replacen("\"nodes\": 5,", "/* five,\n or more */ \"nodes\": 64, # many", 1);
     let errors = parse_errors(&text);
     assert_eq!((errors[0].line, errors[0].column), (6, 22));
     assert_eq!(errors[0].source_line, " or more */ \"nodes\": 64, # many");
@@ -399,7 +406,7 @@ fn positions_are_exact_after_multiline_and_unicode_comments() {
         ("\"disk\": { \"sync\": [\"//\", \"/*\",], }, // twice\n\"nodes\": 64,", 6, 10),
     ];
     for (replacement, line, column) in cases {
-        let text = VALID.replacen("\"nodes\": 5,", replacement, 1);
+        let text = VALID_SCENARIO.replacen("\"nodes\": 5,", replacement, 1);
         let errors = parse_errors(&text);
         let error = errors.iter().find(|error| error.message.contains("found 64"));
         let error = error.unwrap_or_else(|| panic!("{replacement}\n{}", errors[0]));
@@ -409,7 +416,7 @@ fn positions_are_exact_after_multiline_and_unicode_comments() {
 
 #[test]
 fn error_positions_are_exact_with_crlf_line_endings() {
-    let errors = parse_errors(&VALID.replace("\"loss\"", "\"los\"").replace('\n', "\r\n"));
+    let errors = parse_errors(&VALID_SCENARIO.replace("\"loss\"", "\"los\"").replace('\n', "\r\n"));
     assert_eq!((errors[0].line, errors[0].column, errors.len()), (10, 59, 1));
     assert!(errors[0].source_line.ends_with("},"), "{:?}", errors[0].source_line);
 }
@@ -417,15 +424,15 @@ fn error_positions_are_exact_with_crlf_line_endings() {
 #[test]
 fn cascading_errors_are_suppressed() {
     let cases = [("\"at\": \"1s\"", "\"at\": 1", 13), ("\"isolate\"", "\"isolat\"", 27)];
-    for (original, replacement, column) in cases {
-        let errors = parse_errors(&VALID.replacen(original, replacement, 1));
+    for (original_text, replacement, column) in cases {
+        let errors = parse_errors(&VALID_SCENARIO.replacen(original_text, replacement, 1));
         assert_eq!((errors.len(), errors[0].line, errors[0].column), (1, 14, column), "{errors:?}");
     }
 }
 
 #[test]
 fn all_errors_are_reported_in_source_order() {
-    let text = VALID
+    let text = VALID_SCENARIO
         .replace("\"right\"", "7")
         .replace("\"loss\"", "\"los\"")
         .replace("\"25ms\"", "25")
@@ -436,18 +443,19 @@ fn all_errors_are_reported_in_source_order() {
     assert_eq!(lines, [3, 10, 12, 14, 17, 18], "form and meaning together");
 }
 
-/// Two errors in independent values are each reported as if they occurred alone.
+/// For each pair of a type error and a semantic error in unrelated fields, a file with both must give
+/// the same two messages as the files with only one.
 #[test]
 fn type_error_never_hides_an_independent_semantic_error() {
-    let sole_error = |(original, replacement, ..): &Case| {
-        parse_errors(&VALID.replacen(original, replacement, 1)).remove(0)
+    let sole_error = |(original_text, replacement, ..): &ErrorCase| {
+        parse_errors(&VALID_SCENARIO.replacen(original_text, replacement, 1)).remove(0)
     };
-    let mut pairs = 0;
-    for type_case in TYPE_ERRORS {
+    let mut checked_pairs = 0;
+    for type_case in TYPE_ERROR_CASES {
         for semantic_case in
-            SEMANTIC_ERRORS.iter().filter(|semantic_case| !cases_interact(type_case, semantic_case))
+            SEMANTIC_ERROR_CASES.iter().filter(|semantic_case| !cases_interact(type_case, semantic_case))
         {
-            let text = with_both_errors(type_case, semantic_case);
+            let text = scenario_with_both_errors(type_case, semantic_case);
             let errors = parse_errors(&text);
             let mut messages: Vec<&str> = errors.iter().map(|error| error.message.as_str()).collect();
             let (type_error, semantic_error) = (sole_error(type_case), sole_error(semantic_case));
@@ -459,33 +467,36 @@ fn type_error_never_hides_an_independent_semantic_error() {
                 errors.is_sorted_by_key(|error| (error.line, error.column)),
                 "{type_case:?} {semantic_case:?}"
             );
-            pairs += 1;
+            checked_pairs += 1;
         }
     }
-    assert!(pairs > 2_000, "{pairs}");
+    assert!(checked_pairs > 2_000, "{checked_pairs}");
 }
 
 /// The valid scenario with the replacements of both cases applied.
-fn with_both_errors(a: &Case, b: &Case) -> String {
-    let mut cases = [a, b].map(|(original, replacement, ..)| {
-        (VALID.find(original).expect("it is there"), *original, *replacement)
+fn scenario_with_both_errors(first_case: &ErrorCase, second_case: &ErrorCase) -> String {
+    let mut replacements = [first_case, second_case].map(|(original_text, replacement, ..)| {
+        (VALID_SCENARIO.find(original_text).expect("it is there"), *original_text, *replacement)
     });
-    cases.sort_unstable_by_key(|(offset, ..)| std::cmp::Reverse(*offset));
-    let mut text = VALID.to_owned();
-    for (offset, original, replacement) in cases {
-        text.replace_range(offset..offset + original.len(), replacement);
+    replacements.sort_unstable_by_key(|(offset, ..)| std::cmp::Reverse(*offset));
+    let mut text = VALID_SCENARIO.to_owned();
+    for (offset, original_text, replacement) in replacements {
+        text.replace_range(offset..offset + original_text.len(), replacement);
     }
     text
 }
 
-/// Returns true if the cases overlap, or if the semantic error depends on the value that the other
-/// case breaks.
-fn cases_interact(type_case: &Case, semantic_case: &Case) -> bool {
-    let range_of = |(original, ..): &Case| {
-        VALID.find(original).map(|offset| offset..offset + original.len()).expect("it is there")
+/// Returns true if the two cases cannot be combined: they edit the same text or field, or the semantic
+/// error depends on the value that the type error makes unreadable.
+fn cases_interact(type_case: &ErrorCase, semantic_case: &ErrorCase) -> bool {
+    let range_of = |(original_text, ..): &ErrorCase| {
+        VALID_SCENARIO
+            .find(original_text)
+            .map(|offset| offset..offset + original_text.len())
+            .expect("it is there")
     };
-    let (a, b) = (range_of(type_case), range_of(semantic_case));
-    let depends = match type_case.0 {
+    let (type_range, semantic_range) = (range_of(type_case), range_of(semantic_case));
+    let is_dependent = match type_case.0 {
         "\"nodes\": 5" => semantic_case.4.contains("there is no n"),
         "\"8s\"" => semantic_case.4.contains("after the end of the run"),
         "\"loss\"" if type_case.1 == "\"bandwidth\"" => semantic_case.0 == "0.01",
@@ -496,15 +507,17 @@ fn cases_interact(type_case: &Case, semantic_case: &Case) -> bool {
         "\"seed\": 7" | "\"seed\"" => semantic_case.4.contains("requires a `seed`"),
         _ => false,
     };
-    let duplicate_field = ["\"clock\"", "\"measure\""]
+    let sets_same_field = ["\"clock\"", "\"measure\""]
         .iter()
         .any(|name| type_case.1.contains(name) && semantic_case.1.contains(name));
-    depends || duplicate_field || (a.start < b.end && b.start < a.end)
+    is_dependent
+        || sets_same_field
+        || (type_range.start < semantic_range.end && semantic_range.start < type_range.end)
 }
 
 #[test]
 fn unknown_field_is_rendered_like_a_compiler_error() {
-    let errors = parse_errors(&VALID.replace("\"loss\"", "\"los\""));
+    let errors = parse_errors(&VALID_SCENARIO.replace("\"loss\"", "\"los\""));
     let expected = "\
 error: unknown field `los`, expected one of `latency`, `loss`, `duplicate`, `reorder`, `in_order`, `asymmetry`, `links`
   --> wrong.json:10:59

@@ -1,13 +1,13 @@
-//! Invalid timeline, chaos, start and expect entries: each is rejected with its position and
-//! message.
+//! Tests that invalid elements of a scenario's lists (timeline, random faults, initial node states and
+//! expectations) are rejected with the right position and message.
 
 use whitewater_scenario::scenario::Scenario;
 
-/// The list's contents, the error's column, a fragment of its message, and a fragment of its help
-/// (or "").
-type Case = (&'static str, usize, &'static str, &'static str);
+/// A test case: the JSON contents of the list, the expected error's column, a fragment of the error
+/// message, and a fragment of the help text ("" for none).
+type ErrorCase = (&'static str, usize, &'static str, &'static str);
 
-const TIMELINE_CASES: &[Case] = &[
+const TIMELINE_CASES: &[ErrorCase] = &[
     (
         r#"{ "at": "1s", "do": { "timeout": { "node": "leader" } } }"#,
         45,
@@ -171,7 +171,7 @@ const TIMELINE_CASES: &[Case] = &[
     (r#"{ "at": "1s", "do": "ring", "standnig": true }"#, 30, "unknown field `standnig`", "`standing`"),
 ];
 
-const EXPECTATION_CASES: &[Case] = &[
+const EXPECTATION_CASES: &[ErrorCase] = &[
     (r#"{ "measured": { "what": "failover_time", "at_most": "1s" } }"#, 26, "add it to `measure`", ""),
     (r#"{ "measured": { "what": "troughput", "at_most": 9 } }"#, 26, "unknown measure", "`throughput`"),
     (r#"{ "measured": { "at_most": "1s" } }"#, 16, "missing field `what`", ""),
@@ -203,7 +203,7 @@ const EXPECTATION_CASES: &[Case] = &[
     (r#"{ "measured": "throughput" }"#, 16, "an object with `what`", ""),
 ];
 
-const START_CASES: &[Case] = &[
+const INITIAL_STATE_CASES: &[ErrorCase] = &[
     (
         r#"{ "node": "n1", "term": 3, "log": [1, 3, 2] }"#,
         43,
@@ -238,7 +238,7 @@ const START_CASES: &[Case] = &[
     (r#"["n1", 1, [1]]"#, 2, "expected an object, found a list", ""),
 ];
 
-const CHAOS_CASES: &[Case] = &[
+const RANDOM_FAULT_CASES: &[ErrorCase] = &[
     (r#"{ "pick": [{ "do": "ring" }] }"#, 2, "expected `every` or `when`", ""),
     (r#"{ "every": "1s", "when": "leader elected", "pick": [{ "do": "ring" }] }"#, 27, "not both", ""),
     (r#"{ "every": "1s", "after": "1s", "pick": [{ "do": "ring" }] }"#, 28, "`after` requires `when`", ""),
@@ -254,19 +254,19 @@ const CHAOS_CASES: &[Case] = &[
     (r#"{ "when": "leader elected", "pick": [] }"#, 38, "at least one kind of fault", ""),
 ];
 
-fn assert_rejected(field: &str, (entries, column, fragment, help): &Case) {
+fn assert_rejected(list_field: &str, (list_json, column, message_fragment, help_fragment): &ErrorCase) {
     let text = format!(
         "{{\"version\": 1, \"name\": \"a\", \"about\": \"b\", \"nodes\": 5, \"run_for\": \"8s\",
-         \"measure\": [\"throughput\", \"election_time\"], \"{field}\": [\n {entries}\n]}}"
+         \"measure\": [\"throughput\", \"election_time\"], \"{list_field}\": [\n {list_json}\n]}}"
     );
-    let errors = Scenario::parse("wrong.json", &text).err().unwrap_or_else(|| panic!("{entries} is taken"));
+    let errors = Scenario::parse("wrong.json", &text).err().unwrap_or_else(|| panic!("{list_json} is taken"));
     let error = &errors[0];
     assert_eq!((error.line, error.column), (3, *column), "{error}");
-    assert!(error.message.contains(fragment), "expected {fragment}\n{error}");
+    assert!(error.message.contains(message_fragment), "expected {message_fragment}\n{error}");
     let actual_help = error.help.as_deref().unwrap_or("");
     assert!(
-        if help.is_empty() { actual_help.is_empty() } else { actual_help.contains(help) },
-        "expected {help}\n{error}"
+        if help_fragment.is_empty() { actual_help.is_empty() } else { actual_help.contains(help_fragment) },
+        "expected {help_fragment}\n{error}"
     );
     assert_eq!(errors.len(), 1, "{}", errors[1]);
 }
@@ -277,13 +277,13 @@ fn invalid_timeline_entry_is_rejected_with_position() {
 }
 
 #[test]
-fn invalid_chaos_entry_is_rejected_with_position() {
-    CHAOS_CASES.iter().for_each(|case| assert_rejected("chaos", case));
+fn invalid_random_fault_schedule_is_rejected_with_position() {
+    RANDOM_FAULT_CASES.iter().for_each(|case| assert_rejected("chaos", case));
 }
 
 #[test]
 fn invalid_initial_state_is_rejected_with_position() {
-    START_CASES.iter().for_each(|case| assert_rejected("start", case));
+    INITIAL_STATE_CASES.iter().for_each(|case| assert_rejected("start", case));
 }
 
 #[test]
@@ -293,10 +293,10 @@ fn invalid_expectation_is_rejected_with_position() {
 
 #[test]
 fn initial_log_over_10000_entries_is_rejected() {
-    let log = vec!["1"; 10_001].join(",");
+    let log_terms_json = vec!["1"; 10_001].join(",");
     let text = format!(
         "{{\"version\": 1, \"name\": \"a\", \"about\": \"b\", \"nodes\": 5, \"run_for\": \"8s\",
-          \"start\": [{{\"node\": [\"n1\", \"n2\", \"n3\"], \"term\": 1, \"log\": [{log}]}}]}}"
+          \"start\": [{{\"node\": [\"n1\", \"n2\", \"n3\"], \"term\": 1, \"log\": [{log_terms_json}]}}]}}"
     );
     let errors = Scenario::parse("wrong.json", &text).unwrap_err();
     assert!(errors[0].message.contains("at most 10000 entries"), "{}", errors[0].message);

@@ -5,7 +5,8 @@ use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use whitewater_scenario::scenario::{Diagnostic, Scenario};
 
-/// A scripted scenario that uses the features the swarm scenario lacks, and has one warning.
+/// A scenario with a scripted timeline. It uses the parts of the file format that
+/// `campaign/default.json` does not, and produces one warning.
 const SCRIPTED_SCENARIO: &str = r#"{
   "version": 1, "name": "story", "about": "A story.", "nodes": 5, "seed": 7, "seeds": "fixed", "run_for": "8s",
   "election_timeout": ["150ms", { "between": ["200ms", "300ms"] }], "heartbeat": { "one_of": ["50ms", "75ms"] },
@@ -43,9 +44,11 @@ fn parse_errors(text: &str) -> Vec<Diagnostic> {
 #[test]
 fn truncated_file_reports_error_at_its_end() {
     let full_length = SCRIPTED_SCENARIO.trim_end().len();
-    for (end, _) in SCRIPTED_SCENARIO.char_indices().filter(|&(end, _)| 0 < end && end < full_length) {
-        let text = SCRIPTED_SCENARIO[..end].trim_end();
-        let diagnostics = parse_errors(&SCRIPTED_SCENARIO[..end]);
+    for (cut_offset, _) in
+        SCRIPTED_SCENARIO.char_indices().filter(|&(cut_offset, _)| 0 < cut_offset && cut_offset < full_length)
+    {
+        let text = SCRIPTED_SCENARIO[..cut_offset].trim_end();
+        let diagnostics = parse_errors(&SCRIPTED_SCENARIO[..cut_offset]);
         let last_line_length = text.rsplit('\n').next().unwrap_or("").chars().count();
         let (diagnostic, line) = (&diagnostics[0], text.matches('\n').count() + 1);
         let is_truncated_number =
@@ -60,9 +63,9 @@ fn truncated_file_reports_error_at_its_end() {
 
 #[test]
 fn non_scenario_input_is_rejected_with_position() {
-    let deep = format!("{{\"a\": {}1{}}}", "[".repeat(40), "]".repeat(40));
-    let very_deep = "[".repeat(500_000);
-    let huge = " ".repeat((1 << 20) + 1);
+    let deeply_nested = format!("{{\"a\": {}1{}}}", "[".repeat(40), "]".repeat(40));
+    let unclosed_brackets = "[".repeat(500_000);
+    let oversized_text = " ".repeat((1 << 20) + 1);
     let table = [
         ("", 1, 1, "empty"),
         ("\n\n", 1, 1, "empty"),
@@ -80,32 +83,37 @@ fn non_scenario_input_is_rejected_with_position() {
         ("{", 1, 2, "EOF"),
         ("{ \"version\": 1, /* open", 1, 16, "EOF"),
         ("{} {}", 1, 4, "trailing characters"),
-        (deep.as_str(), 1, 38, "too deeply (max 32 levels)"),
-        (very_deep.as_str(), 1, 500_001, "EOF"),
-        (huge.as_str(), 1, 1, "bytes (max 1048576)"),
+        (deeply_nested.as_str(), 1, 38, "too deeply (max 32 levels)"),
+        (unclosed_brackets.as_str(), 1, 500_001, "EOF"),
+        (oversized_text.as_str(), 1, 1, "bytes (max 1048576)"),
     ];
-    for (text, line, column, fragment) in table {
-        let diagnostics = &parse_errors(text)[0];
-        let prefix = &text[..text.len().min(40)];
-        assert_eq!((diagnostics.line, diagnostics.column), (line, column), "{prefix}\n{diagnostics}");
-        assert!(diagnostics.message.contains(fragment), "{prefix}\n{diagnostics}");
+    for (text, line, column, message_fragment) in table {
+        let first_diagnostic = &parse_errors(text)[0];
+        let text_prefix = &text[..text.len().min(40)];
+        assert_eq!(
+            (first_diagnostic.line, first_diagnostic.column),
+            (line, column),
+            "{text_prefix}\n{first_diagnostic}"
+        );
+        assert!(first_diagnostic.message.contains(message_fragment), "{text_prefix}\n{first_diagnostic}");
     }
 }
 
 #[test]
 fn huge_invalid_files_yield_bounded_diagnostics() {
-    let duplicate_keys = format!("{{{}}}", "\"a\":1,".repeat(150_000));
-    let malformed_entries = format!("{{\"timeline\": [{}]}}", "{\"at\":1},".repeat(100_000));
-    let entries = "{ \"at\": \"99s\", \"do\": \"heal\" },".repeat(25_000);
-    let late_entries = SCRIPTED_SCENARIO.replace("{ \"at\": \"3s\"", &format!("{entries}{{ \"at\": \"3s\""));
-    for text in [duplicate_keys, malformed_entries, late_entries] {
+    let text_with_duplicate_keys = format!("{{{}}}", "\"a\":1,".repeat(150_000));
+    let text_with_malformed_entries = format!("{{\"timeline\": [{}]}}", "{\"at\":1},".repeat(100_000));
+    let late_entries_json = "{ \"at\": \"99s\", \"do\": \"heal\" },".repeat(25_000);
+    let text_with_late_entries =
+        SCRIPTED_SCENARIO.replace("{ \"at\": \"3s\"", &format!("{late_entries_json}{{ \"at\": \"3s\""));
+    for text in [text_with_duplicate_keys, text_with_malformed_entries, text_with_late_entries] {
         let diagnostics = parse_errors(&text);
         assert!((1..=60).contains(&diagnostics.len()), "{}", diagnostics.len());
         assert!(diagnostics.iter().all(|diagnostic| diagnostic.to_string().len() < 2_000));
     }
 }
 
-const FRAGMENTS: [&str; 28] = [
+const JSON_FRAGMENTS: [&str; 28] = [
     "{",
     "}",
     "[",
@@ -136,21 +144,23 @@ const FRAGMENTS: [&str; 28] = [
     "\n",
 ];
 
-fn any_fragment() -> impl Strategy<Value = &'static str> {
-    prop::sample::select(FRAGMENTS.to_vec())
+fn any_json_fragment() -> impl Strategy<Value = &'static str> {
+    prop::sample::select(JSON_FRAGMENTS.to_vec())
 }
 
-/// Either the swarm scenario or the scripted one. Together they cover the whole file format.
+/// Picks either the default campaign scenario or the scripted scenario. Together they cover the whole
+/// file format.
 fn any_scenario_text() -> impl Strategy<Value = &'static str> {
     prop::sample::select(vec![include_str!("../../../../scenarios/campaign/default.json"), SCRIPTED_SCENARIO])
 }
 
 /// A scenario text with a few random byte ranges overwritten.
-fn with_mutated_bytes() -> impl Strategy<Value = String> {
-    let edits = prop::collection::vec((any::<prop::sample::Index>(), 0..12_usize, any_fragment()), 1..4);
-    (any_scenario_text(), edits).prop_map(move |(text, changes)| {
+fn any_text_with_mutated_bytes() -> impl Strategy<Value = String> {
+    let edits_strategy =
+        prop::collection::vec((any::<prop::sample::Index>(), 0..12_usize, any_json_fragment()), 1..4);
+    (any_scenario_text(), edits_strategy).prop_map(move |(text, replacements)| {
         let mut text = text.to_owned();
-        for (offset, length, fragment) in changes {
+        for (offset, length, fragment) in replacements {
             let offset = (0..=offset.index(text.len() + 1))
                 .rev()
                 .find(|&offset| text.is_char_boundary(offset))
@@ -162,19 +172,21 @@ fn with_mutated_bytes() -> impl Strategy<Value = String> {
 }
 
 /// A scenario text with whole values replaced, so that more cases get past the syntax check.
-fn with_replaced_values() -> impl Strategy<Value = String> {
-    let edits = prop::collection::vec((any::<prop::sample::Index>(), any_fragment()), 1..3);
-    (any_scenario_text(), edits).prop_map(move |(text, changes)| {
-        let values: Vec<(usize, usize)> = text
+fn any_text_with_replaced_values() -> impl Strategy<Value = String> {
+    let edits_strategy = prop::collection::vec((any::<prop::sample::Index>(), any_json_fragment()), 1..3);
+    (any_scenario_text(), edits_strategy).prop_map(move |(text, replacements)| {
+        let value_spans: Vec<(usize, usize)> = text
             .match_indices(": ")
             .map(|(offset, _)| (offset + 2, value_length(&text[offset + 2..])))
             .collect();
-        let mut changes: Vec<((usize, usize), &str)> =
-            changes.into_iter().map(|(offset, fragment)| (*offset.get(&values), fragment)).collect();
-        changes.sort_by_key(|((offset, _), _)| std::cmp::Reverse(*offset));
-        changes.dedup_by_key(|((offset, _), _)| *offset);
+        let mut replacements: Vec<((usize, usize), &str)> = replacements
+            .into_iter()
+            .map(|(offset, fragment)| (*offset.get(&value_spans), fragment))
+            .collect();
+        replacements.sort_by_key(|((offset, _), _)| std::cmp::Reverse(*offset));
+        replacements.dedup_by_key(|((offset, _), _)| *offset);
         let mut text = text.to_owned();
-        for ((offset, length), fragment) in changes {
+        for ((offset, length), fragment) in replacements {
             text.replace_range(offset..range_end(&text, offset, length), fragment);
         }
         text
@@ -204,7 +216,7 @@ fn check_positions_in_text(text: &str, diagnostics: &[Diagnostic]) -> Result<(),
     Ok(())
 }
 
-fn check_parse(text: &str) -> Result<(), TestCaseError> {
+fn check_parse_result(text: &str) -> Result<(), TestCaseError> {
     match Scenario::parse("mutated.json", text) {
         Ok(scenario) => {
             check_positions_in_text(text, scenario.warnings())?;
@@ -226,17 +238,17 @@ proptest! {
     #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
     #[test]
-    fn no_mutated_file_makes_it_panic(text in with_mutated_bytes()) {
-        check_parse(&text)?;
+    fn parser_never_panics_on_file_with_mutated_bytes(text in any_text_with_mutated_bytes()) {
+        check_parse_result(&text)?;
     }
 
     #[test]
-    fn no_exchanged_value_makes_it_panic(text in with_replaced_values()) {
-        check_parse(&text)?;
+    fn parser_never_panics_on_file_with_replaced_values(text in any_text_with_replaced_values()) {
+        check_parse_result(&text)?;
     }
 
     #[test]
-    fn no_text_makes_it_panic(text in "\\PC{0,60}") {
-        check_parse(&text)?;
+    fn parser_never_panics_on_arbitrary_text(text in "\\PC{0,60}") {
+        check_parse_result(&text)?;
     }
 }

@@ -1,4 +1,5 @@
-//! `--set` overrides: their effect on the plan, and the positions of their errors.
+//! Tests of `--set` command-line overrides of scenario fields: their effect on the run plan, and the
+//! positions of their errors.
 
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
@@ -7,7 +8,7 @@ use whitewater_scenario::plan::Plan;
 use whitewater_scenario::scenario::setting::Setting;
 use whitewater_scenario::scenario::{Diagnostic, Scenario};
 
-const TEXT: &str = r#"{ // A scenario with a little of everything.
+const BASE_SCENARIO: &str = r#"{ // A scenario with a little of everything.
   "version": 1, "name": "a", "about": "b", "nodes": 5, "run_for": "8s",
   "network": { "latency": "2ms", },
   "clients": [{ "count": 3, "every": "25ms" }],
@@ -17,71 +18,86 @@ const TEXT: &str = r#"{ // A scenario with a little of everything.
 }
 "#;
 
-fn parse_with_overrides(arguments: &[&str]) -> Result<Scenario, Vec<Diagnostic>> {
+fn parse_with_overrides(set_arguments: &[&str]) -> Result<Scenario, Vec<Diagnostic>> {
     let settings: Result<Vec<Setting>, _> =
-        arguments.iter().map(|argument| Setting::parse(argument)).collect();
-    Scenario::parse_with("a.json", TEXT, &settings.map_err(|error| vec![*error])?)
+        set_arguments.iter().map(|argument| Setting::parse(argument)).collect();
+    Scenario::parse_with("a.json", BASE_SCENARIO, &settings.map_err(|error| vec![*error])?)
 }
 
-fn plan(arguments: &[&str]) -> Plan {
-    parse_with_overrides(arguments).unwrap_or_else(|errors| panic!("{arguments:?}\n{}", errors[0])).plan(1)
+fn plan_with_overrides(set_arguments: &[&str]) -> Plan {
+    parse_with_overrides(set_arguments)
+        .unwrap_or_else(|errors| panic!("{set_arguments:?}\n{}", errors[0]))
+        .plan(1)
 }
 
 #[test]
 fn override_replaces_existing_value() {
-    assert_eq!(plan(&["run_for=5s"]).run_for, 5_000_000_000);
-    assert_eq!(plan(&["nodes = 7"]).nodes, 7);
-    assert_eq!(plan(&["nodes=7", "nodes=9"]).nodes, 9, "the last one counts");
-    assert_eq!(plan(&["clients[0].count=9"]).clients[0].count, 9);
-    assert_eq!(plan(&["clients.0.count=9"]).clients[0].count, 9);
-    assert_eq!(plan(&["clients=[]"]).clients.len(), 0);
-    assert_eq!(plan(&["name=other"]).name, "other");
-    assert_eq!(plan(&["name=\"other\""]).name, "other");
-    let partitioned = plan(&["timeline[0].do={\"partition\": {\"groups\": [[\"n1\"], [\"n2\"]]}}"]);
+    assert_eq!(plan_with_overrides(&["run_for=5s"]).run_for, 5_000_000_000);
+    assert_eq!(plan_with_overrides(&["nodes = 7"]).nodes, 7);
+    assert_eq!(plan_with_overrides(&["nodes=7", "nodes=9"]).nodes, 9, "the last one counts");
+    assert_eq!(plan_with_overrides(&["clients[0].count=9"]).clients[0].count, 9);
+    assert_eq!(plan_with_overrides(&["clients.0.count=9"]).clients[0].count, 9);
+    assert_eq!(plan_with_overrides(&["clients=[]"]).clients.len(), 0);
+    assert_eq!(plan_with_overrides(&["name=other"]).name, "other");
+    assert_eq!(plan_with_overrides(&["name=\"other\""]).name, "other");
+    let partition_plan =
+        plan_with_overrides(&["timeline[0].do={\"partition\": {\"groups\": [[\"n1\"], [\"n2\"]]}}"]);
     assert!(
-        matches!(&partitioned.timeline[0].act, whitewater_scenario::plan::Action::Partition(groups) if groups.len() == 2)
+        matches!(&partition_plan.timeline[0].act, whitewater_scenario::plan::Action::Partition(groups) if groups.len() == 2)
     );
-    let nested = plan(&[
+    let nested_override_plan = plan_with_overrides(&[
         "timeline[0].do={\"partition\": {\"groups\": [[\"n1\"], [\"n2\"]]}}",
         "timeline.0.do.partition.groups.1.0=n4",
     ]);
-    let groups = whitewater_scenario::plan::Action::Partition(vec![0b1, 0b1000]);
-    assert_eq!(nested.timeline[0].act, groups);
+    let expected_partition = whitewater_scenario::plan::Action::Partition(vec![0b1, 0b1000]);
+    assert_eq!(nested_override_plan.timeline[0].act, expected_partition);
 }
 
 #[test]
 fn override_adds_missing_field_or_element() {
-    assert_eq!(plan(&["network.loss=0.5"]).network.all.loss, Chance::per_billion(500_000_000));
-    assert!(!plan(&["seed=7", "seeds=fixed"]).free);
-    assert_eq!(plan(&["system.noraft.batch=8"]).system.options["batch"], 8);
-    assert_eq!(plan(&["system.raft-rs={}"]).system.name, "raft-rs");
-    let per_node = plan(&["system.noraft.n5.batch=8", "system.noraft.n5.bug=late"]).system;
-    assert_eq!((per_node.options["n5.batch"], per_node.bug.as_deref()), (8, Some("n5.late")));
-    assert_eq!(plan(&["disk.sync.uniform=[\"1ms\", \"2ms\"]"]).disk.sync.max(), 2_000_000);
-    assert_eq!(plan(&["clients[1]={\"count\": 2, \"every\": \"1s\"}"]).clients.len(), 2);
-    assert_eq!(plan(&["clock.drift=0.1"]).clock.drift_ppm, 100_000);
-    assert_eq!(plan(&["network.asymmetry=0.5"]).network.asymmetry, Chance::per_billion(500_000_000));
-    assert_eq!(plan(&["clients[0].keys=9"]).clients[0].keys, 9);
-    assert_eq!(plan(&["measure=[\"throughput\"]"]).measures.len(), 1);
+    assert_eq!(plan_with_overrides(&["network.loss=0.5"]).network.all.loss, Chance::per_billion(500_000_000));
+    assert!(!plan_with_overrides(&["seed=7", "seeds=fixed"]).free);
+    assert_eq!(plan_with_overrides(&["system.noraft.batch=8"]).system.options["batch"], 8);
+    assert_eq!(plan_with_overrides(&["system.raft-rs={}"]).system.name, "raft-rs");
+    let per_node_config =
+        plan_with_overrides(&["system.noraft.n5.batch=8", "system.noraft.n5.bug=late"]).system;
+    assert_eq!((per_node_config.options["n5.batch"], per_node_config.bug.as_deref()), (8, Some("n5.late")));
+    assert_eq!(plan_with_overrides(&["disk.sync.uniform=[\"1ms\", \"2ms\"]"]).disk.sync.max(), 2_000_000);
+    assert_eq!(plan_with_overrides(&["clients[1]={\"count\": 2, \"every\": \"1s\"}"]).clients.len(), 2);
+    assert_eq!(plan_with_overrides(&["clock.drift=0.1"]).clock.drift_ppm, 100_000);
     assert_eq!(
-        plan(&["measure[0]=throughput", "expect[0].measured={\"what\": \"throughput\", \"at_least\": 1}"])
-            .expect
-            .len(),
+        plan_with_overrides(&["network.asymmetry=0.5"]).network.asymmetry,
+        Chance::per_billion(500_000_000)
+    );
+    assert_eq!(plan_with_overrides(&["clients[0].keys=9"]).clients[0].keys, 9);
+    assert_eq!(plan_with_overrides(&["measure=[\"throughput\"]"]).measures.len(), 1);
+    assert_eq!(
+        plan_with_overrides(&[
+            "measure[0]=throughput",
+            "expect[0].measured={\"what\": \"throughput\", \"at_least\": 1}"
+        ])
+        .expect
+        .len(),
         1
     );
-    let wiped =
-        plan(&["beyond_raft=true", "timeline[1]={\"at\": \"1s\", \"do\": {\"wipe\": {\"node\": \"n1\"}}}"]);
-    assert_eq!(wiped.timeline.len(), 2);
-    let with_chaos = plan(&["chaos[0].every=1s", "chaos[0].pick=[{\"do\": \"ring\"}]"]);
-    assert_eq!(with_chaos.chaos[0].pick.len(), 1);
-    assert_eq!(plan(&["timeline[0].note=it's a cut"]).timeline[0].note.as_deref(), Some("it's a cut"));
-    assert_eq!(plan(&["about=a \"quoted\" word"]).name, "a");
+    let wipe_plan = plan_with_overrides(&[
+        "beyond_raft=true",
+        "timeline[1]={\"at\": \"1s\", \"do\": {\"wipe\": {\"node\": \"n1\"}}}",
+    ]);
+    assert_eq!(wipe_plan.timeline.len(), 2);
+    let random_fault_plan = plan_with_overrides(&["chaos[0].every=1s", "chaos[0].pick=[{\"do\": \"ring\"}]"]);
+    assert_eq!(random_fault_plan.chaos[0].pick.len(), 1);
+    assert_eq!(
+        plan_with_overrides(&["timeline[0].note=it's a cut"]).timeline[0].note.as_deref(),
+        Some("it's a cut")
+    );
+    assert_eq!(plan_with_overrides(&["about=a \"quoted\" word"]).name, "a");
 }
 
 /// The `--set` argument, the error's column and width, a fragment of its message, and its help.
-type Case = (&'static str, usize, usize, &'static str, &'static str);
+type ErrorCase = (&'static str, usize, usize, &'static str, &'static str);
 
-const INVALID_OVERRIDES: &[Case] = &[
+const INVALID_OVERRIDES: &[ErrorCase] = &[
     ("network.los=0.1", 9, 3, "unknown field `los`", "did you mean `loss`?"),
     ("netwrok.loss=0.1", 1, 7, "unknown field `netwrok`", "did you mean `network`?"),
     ("network.loss=7", 14, 1, "a probability from 0 to 1", ""),
@@ -123,21 +139,21 @@ const INVALID_OVERRIDES: &[Case] = &[
 ];
 
 #[test]
-fn invalid_override_is_reported_in_its_argument() {
-    for &(argument, column, width, fragment, help) in INVALID_OVERRIDES {
+fn invalid_override_error_points_at_the_command_line_argument() {
+    for &(argument, column, width, message_fragment, help) in INVALID_OVERRIDES {
         let errors = parse_with_overrides(&[argument]).err().unwrap_or_else(|| panic!("{argument} is taken"));
         let error = &errors[0];
         let position =
             (error.file.as_str(), error.line, error.column, error.width, error.source_line.as_str());
         assert_eq!(position, ("--set", 1, column, width, argument), "\n{error}");
-        assert!(error.message.contains(fragment), "{argument}\n{error}");
+        assert!(error.message.contains(message_fragment), "{argument}\n{error}");
         assert_eq!(error.help.as_deref().unwrap_or(""), help, "{argument}\n{error}");
         assert_eq!(errors.len(), 1, "{argument} {errors:?}");
     }
 }
 
 #[test]
-fn override_that_invalidates_the_file_is_reported_in_the_file() {
+fn override_conflicting_with_file_value_reports_position_in_file() {
     let errors = parse_with_overrides(&["nodes=3", "run_for=500ms", "network.los=1"]).unwrap_err();
     let positions: Vec<(&str, usize, usize)> =
         errors.iter().map(|error| (error.file.as_str(), error.line, error.column)).collect();
@@ -153,10 +169,10 @@ fn every_override_with_an_invalid_path_is_reported() {
 
 #[test]
 fn deeply_nested_overrides_are_rejected() {
-    let deep_fields = format!("a{}=1", ".a".repeat(10_000));
-    let deep_indexes = format!("a{}=1", "[0]".repeat(10_000));
+    let deep_field_path = format!("a{}=1", ".a".repeat(10_000));
+    let deep_index_path = format!("a{}=1", "[0]".repeat(10_000));
     let deep_value = format!("a={}", "[".repeat(100_000));
-    for argument in [deep_fields, deep_indexes, deep_value] {
+    for argument in [deep_field_path, deep_index_path, deep_value] {
         let errors = parse_with_overrides(&[&argument]).unwrap_err();
         assert_eq!((errors[0].file.as_str(), errors.len()), ("--set", 1), "{}", errors[0].message);
     }
@@ -166,21 +182,23 @@ proptest! {
     #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
     #[test]
-    fn arbitrary_overrides_never_panic(arguments in prop::collection::vec("(nodes|network|clients|timeline|chaos|x)?[a-z0-9.=\\[\\]{}\"é ]{0,12}(=[\\[\\]{}\"0-9a-z]{0,5})?", 0..3)) {
-        let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
-        if let Err(errors) = parse_with_overrides(&arguments) {
+    fn arbitrary_overrides_never_panic(set_arguments in prop::collection::vec("(nodes|network|clients|timeline|chaos|x)?[a-z0-9.=\\[\\]{}\"é ]{0,12}(=[\\[\\]{}\"0-9a-z]{0,5})?", 0..3)) {
+        let set_arguments: Vec<&str> = set_arguments.iter().map(String::as_str).collect();
+        if let Err(errors) = parse_with_overrides(&set_arguments) {
             prop_assert!(!errors.is_empty());
         }
     }
 }
 
 #[test]
-fn a_suggestion_replaces_a_long_list_of_names() {
+fn typo_error_suggests_closest_name_instead_of_listing_all_names() {
     let first_error = |argument| {
-        Scenario::parse_with("a.json", TEXT, &[Setting::parse(argument).unwrap()]).unwrap_err().remove(0)
+        Scenario::parse_with("a.json", BASE_SCENARIO, &[Setting::parse(argument).unwrap()])
+            .unwrap_err()
+            .remove(0)
     };
-    let typo = first_error("timeline[0].do=heel");
-    assert_eq!(typo.message, "unknown name `heel`");
-    assert_eq!(typo.help.as_deref(), Some("did you mean `heal`?"));
+    let typo_error = first_error("timeline[0].do=heel");
+    assert_eq!(typo_error.message, "unknown name `heel`");
+    assert_eq!(typo_error.help.as_deref(), Some("did you mean `heal`?"));
     assert!(first_error("timeline[0].do=explode").message.contains("expected one of `crash`, `restart`"));
 }

@@ -1,4 +1,5 @@
-//! Building a plan from a file and a seed: defaults, sampling, and the committed scenarios.
+//! Tests of building a run plan from a scenario file and a seed: default values, sampling of random
+//! values, and the scenarios checked into the repository.
 
 use crate::resolve_check::check_resolved_text;
 use std::collections::BTreeMap;
@@ -7,28 +8,28 @@ use whitewater_scenario::distribution::Distribution;
 use whitewater_scenario::draws::Chance;
 use whitewater_scenario::family::Family;
 use whitewater_scenario::measure::Measure;
-use whitewater_scenario::plan::{Bound, ClientPlan, ClockPlan, Expect, InitialState, Pace, Plan};
+use whitewater_scenario::plan::{Bound, ClientPacing, ClientPlan, ClockPlan, Expect, InitialState, Plan};
 use whitewater_scenario::scenario::{Scenario, Seeds};
 
 const MS: u64 = 1_000_000;
 
-fn scenario(fields: &str) -> Scenario {
+fn scenario_with_fields(json_fields: &str) -> Scenario {
     let text =
-        format!("{{\"version\": 1, \"name\": \"a\", \"about\": \"b\", \"run_for\": \"5s\", {fields}}}");
+        format!("{{\"version\": 1, \"name\": \"a\", \"about\": \"b\", \"run_for\": \"5s\", {json_fields}}}");
     Scenario::parse("a.json", &text).unwrap_or_else(|errors| panic!("{}", errors[0]))
 }
 
-fn plan(fields: &str) -> Plan {
-    scenario(fields).plan(1)
+fn plan_with_fields(json_fields: &str) -> Plan {
+    scenario_with_fields(json_fields).plan(1)
 }
 
-fn per_billion(parts: u64) -> Chance {
+fn chance_per_billion(parts: u64) -> Chance {
     Chance::per_billion(parts)
 }
 
 #[test]
 fn omitted_fields_get_default_values() {
-    let plan = plan(r#""nodes": 3"#);
+    let plan = plan_with_fields(r#""nodes": 3"#);
     assert_eq!(
         (plan.name.as_str(), plan.seed, plan.nodes, plan.run_for, plan.free),
         ("a", 1, 3, 5_000 * MS, true)
@@ -52,108 +53,126 @@ fn omitted_fields_get_default_values() {
 }
 
 #[test]
-fn settle_within_is_sampled_per_seed() {
-    let scenario = scenario(r#""nodes": 3, "settle_within": { "between": ["1s", "2s"] }"#);
-    let samples: Vec<u64> = (0..20).filter_map(|seed| scenario.plan(seed).settle_within).collect();
+fn recovery_timeout_is_sampled_per_seed() {
+    let scenario = scenario_with_fields(r#""nodes": 3, "settle_within": { "between": ["1s", "2s"] }"#);
+    let recovery_timeouts: Vec<u64> = (0..20).filter_map(|seed| scenario.plan(seed).settle_within).collect();
     assert!(
-        samples.len() == 20 && samples.iter().all(|time| (1_000 * MS..=2_000 * MS).contains(time)),
-        "{samples:?}"
+        recovery_timeouts.len() == 20
+            && recovery_timeouts.iter().all(|time| (1_000 * MS..=2_000 * MS).contains(time)),
+        "{recovery_timeouts:?}"
     );
-    assert!(samples.iter().any(|time| *time != samples[0]), "{samples:?}");
+    assert!(recovery_timeouts.iter().any(|time| *time != recovery_timeouts[0]), "{recovery_timeouts:?}");
     check_resolved_text(&scenario, 3).unwrap_or_else(|error| panic!("{error}"));
 }
 
 #[test]
 fn per_node_options_are_prefixed_with_node_name() {
-    let fields =
+    let json_fields =
         r#""nodes": 3, "system": {"x": {"a": 8, "n3": {"a": {"between": [1, 9]}, "bug": "k"}, "n1": {}}}"#;
-    let plan = plan(fields);
-    let sample = &plan.drawn[0];
-    assert_eq!(sample.0, "system.x.n3.a");
-    assert_eq!(plan.system.options["n3.a"].to_string(), sample.1);
+    let plan = plan_with_fields(json_fields);
+    let sampled_value = &plan.drawn[0];
+    assert_eq!(sampled_value.0, "system.x.n3.a");
+    assert_eq!(plan.system.options["n3.a"].to_string(), sampled_value.1);
     assert_eq!((plan.system.options.len(), plan.system.options["a"]), (2, 8));
     assert_eq!(plan.system.bug.as_deref(), Some("n3.k"));
 }
 
 #[test]
 fn system_parses_with_or_without_options() {
-    assert_eq!(plan(r#""nodes": 3, "system": "noraft""#).system.name, "noraft");
-    let system =
-        plan(r#""nodes": 3, "system": {"whitewater": {"entries_per_append": 8, "bug": "forgets-vote"}}"#)
-            .system;
+    assert_eq!(plan_with_fields(r#""nodes": 3, "system": "noraft""#).system.name, "noraft");
+    let system = plan_with_fields(
+        r#""nodes": 3, "system": {"whitewater": {"entries_per_append": 8, "bug": "forgets-vote"}}"#,
+    )
+    .system;
     assert_eq!(system.options, BTreeMap::from([("entries_per_append".to_owned(), 8)]));
     assert_eq!(system.bug.as_deref(), Some("forgets-vote"));
 }
 
 #[test]
 fn link_overrides_inherit_network_defaults() {
-    let plan = plan(
+    let plan = plan_with_fields(
         r#""nodes": 3, "network": {"latency": "2ms", "loss": 0.5, "links": [
             {"from": "n1", "to": ["n2", "n3"], "latency": {"exponential": {"mean": "9ms"}}},
             {"to": "n1", "loss": 1, "reorder": 0.25}]}"#,
     );
-    let [(from, to, first), (all_nodes, n1, second)] = &plan.network.links[..] else { panic!("two links") };
-    assert_eq!((*from, *to, *all_nodes, *n1), (0b001, 0b110, 0b111, 0b001));
-    assert_eq!((&first.latency, first.loss), (&Distribution::exponential(9 * MS), per_billion(500_000_000)));
-    assert_eq!((&second.latency, second.loss), (&Distribution::constant(2 * MS), Chance::ALWAYS));
-    assert_eq!(second.reorder, per_billion(250_000_000));
+    let [(from_mask, to_mask, first_link), (all_nodes_mask, n1_mask, second_link)] = &plan.network.links[..]
+    else {
+        panic!("two links")
+    };
+    assert_eq!((*from_mask, *to_mask, *all_nodes_mask, *n1_mask), (0b001, 0b110, 0b111, 0b001));
+    assert_eq!(
+        (&first_link.latency, first_link.loss),
+        (&Distribution::exponential(9 * MS), chance_per_billion(500_000_000))
+    );
+    assert_eq!((&second_link.latency, second_link.loss), (&Distribution::constant(2 * MS), Chance::ALWAYS));
+    assert_eq!(second_link.reorder, chance_per_billion(250_000_000));
 }
 
 #[test]
-fn clock_drift_offset_and_asymmetry_reach_the_plan() {
-    let plan = plan(r#""nodes": 3, "clock": {"drift": 0.25, "offset": "3s"}, "network": {"asymmetry": 0.9}"#);
+fn clock_and_network_asymmetry_settings_parse_into_the_plan() {
+    let plan = plan_with_fields(
+        r#""nodes": 3, "clock": {"drift": 0.25, "offset": "3s"}, "network": {"asymmetry": 0.9}"#,
+    );
     assert_eq!(plan.clock, ClockPlan { drift_ppm: 250_000, offset_max: 3_000 * MS });
-    assert_eq!(plan.network.asymmetry, per_billion(900_000_000));
-    let randomized = scenario(
+    assert_eq!(plan.network.asymmetry, chance_per_billion(900_000_000));
+    let randomized_scenario = scenario_with_fields(
         r#""nodes": 3, "clock": {"drift": {"between": [0, 0.9]}, "offset": {"one_of": ["1s", "2s"]}},
            "network": {"asymmetry": {"between": [0.1, 0.9]}}"#,
     );
     for seed in 0..50 {
-        let plan = randomized.plan(seed);
-        let paths: Vec<&str> = plan.drawn.iter().map(|(path, _)| path.as_str()).collect();
-        assert_eq!(paths, ["network.asymmetry", "clock.drift", "clock.offset"]);
-        assert!(plan.clock.drift_ppm <= 900_000 && plan.network.asymmetry <= per_billion(900_000_000));
+        let plan = randomized_scenario.plan(seed);
+        let field_paths: Vec<&str> = plan.drawn.iter().map(|(path, _)| path.as_str()).collect();
+        assert_eq!(field_paths, ["network.asymmetry", "clock.drift", "clock.offset"]);
+        assert!(plan.clock.drift_ppm <= 900_000 && plan.network.asymmetry <= chance_per_billion(900_000_000));
         assert!([1_000 * MS, 2_000 * MS].contains(&plan.clock.offset_max));
     }
 }
 
 #[test]
 fn open_and_closed_loop_clients_parse_with_defaults() {
-    let plan = plan(
+    let plan = plan_with_fields(
         r#""nodes": 3, "clients": [{"count": 2, "every": "25ms"},
             {"count": 3, "every": {"exponential": {"mean": "9ms"}}, "keys": 65536, "reads": 0, "skew": 1},
             {"count": 4, "think": {"uniform": ["1ms", "2ms"]}, "timeout": "2s"}]"#,
     );
-    let first = ClientPlan { reads: per_billion(250_000_000), ..ClientPlan::writers(2, 25 * MS) };
-    assert_eq!(plan.clients[0], first, "four keys, a quarter of reads, half a second");
-    let second = ClientPlan {
+    let default_clients =
+        ClientPlan { reads: chance_per_billion(250_000_000), ..ClientPlan::writers(2, 25 * MS) };
+    assert_eq!(plan.clients[0], default_clients, "four keys, a quarter of reads, half a second");
+    let open_loop_clients = ClientPlan {
         count: 3,
-        pace: Pace::Every(Distribution::exponential(9 * MS)),
+        pace: ClientPacing::Every(Distribution::exponential(9 * MS)),
         keys: 65_536,
         reads: Chance::NEVER,
         skew: Chance::ALWAYS,
         timeout: 500 * MS,
     };
-    assert_eq!(plan.clients[1], second);
-    let third = ClientPlan { count: 4, pace: Pace::Think(Distribution::uniform(MS, 2 * MS)), ..first };
-    assert_eq!(plan.clients[2], ClientPlan { timeout: 2_000 * MS, ..third });
+    assert_eq!(plan.clients[1], open_loop_clients);
+    let closed_loop_clients = ClientPlan {
+        count: 4,
+        pace: ClientPacing::Think(Distribution::uniform(MS, 2 * MS)),
+        ..default_clients
+    };
+    assert_eq!(plan.clients[2], ClientPlan { timeout: 2_000 * MS, ..closed_loop_clients });
 }
 
 #[test]
-fn random_client_interval_is_sampled_at_its_field_path() {
-    let randomized =
-        scenario(r#""nodes": 3, "clients": [{"count": 1, "every": {"between": ["1ms", "9ms"]}}]"#);
+fn random_client_interval_is_recorded_under_its_json_path() {
+    let randomized_scenario = scenario_with_fields(
+        r#""nodes": 3, "clients": [{"count": 1, "every": {"between": ["1ms", "9ms"]}}]"#,
+    );
     for seed in 0..20 {
-        let plan = randomized.plan(seed);
+        let plan = randomized_scenario.plan(seed);
         assert_eq!(plan.drawn[0].0, "clients[0].every");
-        let Pace::Every(Distribution::Constant(interval)) = plan.clients[0].pace else { panic!("{plan:?}") };
+        let ClientPacing::Every(Distribution::Constant(interval)) = plan.clients[0].pace else {
+            panic!("{plan:?}")
+        };
         assert!((MS..=9 * MS).contains(&interval));
     }
 }
 
 #[test]
-fn start_sets_initial_term_and_log() {
-    let plan = plan(
+fn initial_node_state_sets_term_and_log() {
+    let plan = plan_with_fields(
         r#""nodes": 3, "start": [{"node": "n1", "term": 6, "log": [1, 1, 4, 4, 5]},
             {"node": ["n2", "n3"], "term": 5}]"#,
     );
@@ -166,7 +185,7 @@ fn start_sets_initial_term_and_log() {
 
 #[test]
 fn raft_figure_7_logs_are_a_valid_initial_state() {
-    let plan = plan(
+    let plan = plan_with_fields(
         r#""nodes": 7, "start": [{"node": "n1", "term": 7, "log": [1, 1, 1, 4, 4, 5, 5, 6, 6, 6]},
             {"node": "n2", "term": 7, "log": [1, 1, 1, 4, 4, 5, 5, 6, 6]},
             {"node": "n3", "term": 4, "log": [1, 1, 1, 4]},
@@ -180,7 +199,7 @@ fn raft_figure_7_logs_are_a_valid_initial_state() {
 
 #[test]
 fn each_expectation_kind_parses_into_the_plan() {
-    let plan = plan(
+    let plan = plan_with_fields(
         r#""nodes": 3, "expect": [{"violates": "state_machine_safety"}, {"leader_within": "1s"},
             {"committed_at_least": 7}, {"finally": "logs equal"}, {"sometimes": "truncated"},
             {"never": "term > 9"}, {"measured": {"what": "election_time", "percent": 99, "at_most": "1s"}},
@@ -190,10 +209,10 @@ fn each_expectation_kind_parses_into_the_plan() {
     let descriptions: Vec<String> = plan
         .expect
         .iter()
-        .map(|expect| match expect {
+        .map(|expectation| match expectation {
             Expect::Violates(property) => format!("violates {}", property.name()),
             Expect::LeaderWithin(time) => format!("leader within {time}"),
-            Expect::CommittedAtLeast(commands) => format!("committed {commands}"),
+            Expect::CommittedAtLeast(command_count) => format!("committed {command_count}"),
             Expect::Finally(predicate) => format!("finally {predicate}"),
             Expect::Sometimes(predicate) => format!("sometimes {predicate}"),
             Expect::Never(predicate) => format!("never {predicate}"),
@@ -219,7 +238,7 @@ fn each_expectation_kind_parses_into_the_plan() {
     assert_eq!(plan.measures, [Measure::Throughput, Measure::ElectionTime]);
 }
 
-const SWARM: &str = r#""nodes": 3, "chaos": [
+const SWARM_TESTING_FIELDS: &str = r#""nodes": 3, "chaos": [
     {"every": "1s", "swarm": true, "pick": [{"do": {"crash": {"node": "n1"}}},
         {"do": {"crash": {"node": "n2"}}}, {"do": {"pause": {"node": "n1"}}, "weight": 3}, {"do": "ring"},
         {"do": {"isolate": {"node": "n1"}}}, {"do": {"isolate": {"node": "n1", "one_way": "in"}}},
@@ -227,88 +246,111 @@ const SWARM: &str = r#""nodes": 3, "chaos": [
     {"every": "2s", "swarm": true, "pick": [{"do": {"crash": {"node": "n3"}}}]},
     {"every": "3s", "pick": [{"do": {"crash": {"node": "n3"}}}]}]"#;
 
-/// Maps each fault kind in the first chaos stream to whether this seed disables it.
-fn disabled_kinds(scenario: &Scenario, seed: u64) -> BTreeMap<Family, bool> {
+/// Maps each fault kind in the scenario's first random fault schedule to whether swarm testing disables
+/// that kind for this seed.
+fn disabled_fault_kinds(scenario: &Scenario, seed: u64) -> BTreeMap<Family, bool> {
     let plan = scenario.plan(seed);
-    let choices = plan.chaos[0].pick.iter();
-    choices.filter_map(|choice| Some((choice.act.fault_kind()?, choice.weight == 0))).collect()
+    let fault_choices = plan.chaos[0].pick.iter();
+    fault_choices.filter_map(|choice| Some((choice.act.fault_kind()?, choice.weight == 0))).collect()
 }
 
 #[test]
-fn swarm_disables_each_kind_independently_in_half_of_seeds() {
-    let swarm = scenario(SWARM);
-    let seeds = 1_000;
-    let runs: Vec<BTreeMap<Family, bool>> = (0..seeds).map(|seed| disabled_kinds(&swarm, seed)).collect();
-    assert_eq!(runs[0].len(), 5);
-    let both_disabled = |a, b| runs.iter().filter(|run| run[a] && run[b]).count();
-    for a in runs[0].keys() {
-        assert!((430..570).contains(&both_disabled(a, a)), "{a:?} is off in {}", both_disabled(a, a));
-        for b in runs[0].keys().filter(|b| *b > a) {
+fn swarm_testing_disables_each_fault_kind_independently_in_half_of_seeds() {
+    let swarm_scenario = scenario_with_fields(SWARM_TESTING_FIELDS);
+    let seed_count = 1_000;
+    let disabled_per_seed: Vec<BTreeMap<Family, bool>> =
+        (0..seed_count).map(|seed| disabled_fault_kinds(&swarm_scenario, seed)).collect();
+    assert_eq!(disabled_per_seed[0].len(), 5);
+    let count_both_disabled = |kind_a, kind_b| {
+        disabled_per_seed
+            .iter()
+            .filter(|disabled_by_kind| disabled_by_kind[kind_a] && disabled_by_kind[kind_b])
+            .count()
+    };
+    for kind_a in disabled_per_seed[0].keys() {
+        assert!(
+            (430..570).contains(&count_both_disabled(kind_a, kind_a)),
+            "{kind_a:?} is off in {}",
+            count_both_disabled(kind_a, kind_a)
+        );
+        for kind_b in disabled_per_seed[0].keys().filter(|kind_b| *kind_b > kind_a) {
             assert!(
-                (190..310).contains(&both_disabled(a, b)),
-                "{a:?} and {b:?} are off in {}",
-                both_disabled(a, b)
+                (190..310).contains(&count_both_disabled(kind_a, kind_b)),
+                "{kind_a:?} and {kind_b:?} are off in {}",
+                count_both_disabled(kind_a, kind_b)
             );
         }
     }
 }
 
 #[test]
-fn swarm_choice_is_shared_by_streams_and_ignores_other_kinds() {
-    let reduced_text =
-        SWARM.replace(r#"{"do": {"pause": {"node": "n1"}}, "weight": 3}, {"do": "ring"},"#, "");
-    let (swarm, reduced) = (scenario(SWARM), scenario(&reduced_text));
+fn swarm_testing_disables_a_fault_kind_based_only_on_seed_and_kind() {
+    let reduced_text = SWARM_TESTING_FIELDS
+        .replace(r#"{"do": {"pause": {"node": "n1"}}, "weight": 3}, {"do": "ring"},"#, "");
+    let (swarm_scenario, reduced_scenario) =
+        (scenario_with_fields(SWARM_TESTING_FIELDS), scenario_with_fields(&reduced_text));
     for seed in 0..200 {
-        let plan = swarm.plan(seed);
-        let weight = |stream: usize, choice: usize| plan.chaos[stream].pick[choice].weight;
-        assert!(weight(0, 0) == weight(0, 1) && weight(0, 0) == weight(1, 0), "all crashes of swarms agree");
-        assert!([0, 3].contains(&weight(0, 2)) && weight(0, 6) == 1 && weight(2, 0) == 1);
-        let disabled = disabled_kinds(&swarm, seed);
+        let plan = swarm_scenario.plan(seed);
+        let weight_of =
+            |stream_index: usize, choice_index: usize| plan.chaos[stream_index].pick[choice_index].weight;
         assert!(
-            disabled_kinds(&reduced, seed).iter().all(|(kind, is_disabled)| disabled[kind] == *is_disabled),
+            weight_of(0, 0) == weight_of(0, 1) && weight_of(0, 0) == weight_of(1, 0),
+            "all crashes of swarms agree"
+        );
+        assert!([0, 3].contains(&weight_of(0, 2)) && weight_of(0, 6) == 1 && weight_of(2, 0) == 1);
+        let disabled_by_kind = disabled_fault_kinds(&swarm_scenario, seed);
+        assert!(
+            disabled_fault_kinds(&reduced_scenario, seed)
+                .iter()
+                .all(|(kind, is_disabled)| disabled_by_kind[kind] == *is_disabled),
             "{seed}"
         );
     }
 }
 
 #[test]
-fn plan_records_fault_kinds_disabled_by_swarm() {
-    let swarm = scenario(SWARM);
+fn plan_records_fault_kinds_disabled_by_swarm_testing() {
+    let swarm_scenario = scenario_with_fields(SWARM_TESTING_FIELDS);
     for seed in 0..100 {
-        let plan = swarm.plan(seed);
-        let samples: BTreeMap<&str, &str> =
+        let plan = swarm_scenario.plan(seed);
+        let sampled_values: BTreeMap<&str, &str> =
             plan.drawn.iter().map(|(path, value)| (path.as_str(), value.as_str())).collect();
-        let disabled = disabled_kinds(&swarm, seed);
-        let names: Vec<&str> =
-            disabled.iter().filter(|(_, is_disabled)| **is_disabled).map(|(kind, _)| kind.name()).collect();
-        let summary = if names.is_empty() { "nothing".to_owned() } else { names.join(", ") };
-        assert_eq!(samples["chaos[0].swarm"], format!("{summary} off"));
+        let disabled_by_kind = disabled_fault_kinds(&swarm_scenario, seed);
+        let disabled_names: Vec<&str> = disabled_by_kind
+            .iter()
+            .filter(|(_, is_disabled)| **is_disabled)
+            .map(|(kind, _)| kind.name())
+            .collect();
+        let disabled_list =
+            if disabled_names.is_empty() { "nothing".to_owned() } else { disabled_names.join(", ") };
+        assert_eq!(sampled_values["chaos[0].swarm"], format!("{disabled_list} off"));
         assert_eq!(
-            samples["chaos[1].swarm"],
-            if disabled[&Family::Crash] { "crash off" } else { "nothing off" }
+            sampled_values["chaos[1].swarm"],
+            if disabled_by_kind[&Family::Crash] { "crash off" } else { "nothing off" }
         );
-        assert_eq!(samples.len(), 2, "{samples:?}");
+        assert_eq!(sampled_values.len(), 2, "{sampled_values:?}");
     }
 }
 
 #[test]
-fn seed_mode_defaults_to_free_and_can_be_fixed() {
-    assert_eq!(scenario(r#""nodes": 3"#).seeds(), Seeds::Free(None));
-    assert_eq!(scenario(r#""nodes": 3, "seed": 7"#).seeds(), Seeds::Free(Some(7)));
-    let fixed = scenario(r#""nodes": 3, "seed": 7, "seeds": "fixed""#);
-    assert_eq!((fixed.seeds(), fixed.plan(7).free), (Seeds::Fixed(7), false));
+fn scenario_accepts_any_seed_unless_its_seed_is_pinned() {
+    assert_eq!(scenario_with_fields(r#""nodes": 3"#).seeds(), Seeds::Free(None));
+    assert_eq!(scenario_with_fields(r#""nodes": 3, "seed": 7"#).seeds(), Seeds::Free(Some(7)));
+    let fixed_seed_scenario = scenario_with_fields(r#""nodes": 3, "seed": 7, "seeds": "fixed""#);
+    assert_eq!((fixed_seed_scenario.seeds(), fixed_seed_scenario.plan(7).free), (Seeds::Fixed(7), false));
 }
 
-const RANDOMIZED: &str = r#""nodes": {"one_of": [3, 5, 7]}, "system": {"x": {"a": {"between": [1, 1000000]}}},
+const RANDOMIZED_FIELDS: &str = r#""nodes": {"one_of": [3, 5, 7]}, "system": {"x": {"a": {"between": [1, 1000000]}}},
     "network": {"loss": {"between": [0, 1]}, "latency": {"uniform": ["1ms", {"between": ["2ms", "900ms"]}]}}"#;
 
 #[test]
 fn sampled_values_are_determined_by_the_seed() {
-    let randomized = scenario(RANDOMIZED);
-    assert_eq!(randomized.plan(7).drawn, randomized.plan(7).drawn);
-    assert_ne!(randomized.plan(7).drawn, randomized.plan(8).drawn);
-    let paths: Vec<String> = randomized.plan(7).drawn.into_iter().map(|(path, _)| path).collect();
-    assert_eq!(paths, ["nodes", "system.x.a", "network.latency.uniform[1]", "network.loss"]);
+    let randomized_scenario = scenario_with_fields(RANDOMIZED_FIELDS);
+    assert_eq!(randomized_scenario.plan(7).drawn, randomized_scenario.plan(7).drawn);
+    assert_ne!(randomized_scenario.plan(7).drawn, randomized_scenario.plan(8).drawn);
+    let field_paths: Vec<String> =
+        randomized_scenario.plan(7).drawn.into_iter().map(|(path, _)| path).collect();
+    assert_eq!(field_paths, ["nodes", "system.x.a", "network.latency.uniform[1]", "network.loss"]);
 }
 
 #[test]
@@ -321,61 +363,68 @@ fn making_one_value_constant_leaves_other_samples_unchanged() {
     ];
     for seed in 0..20 {
         let all_samples: BTreeMap<String, String> =
-            scenario(RANDOMIZED).plan(seed).drawn.into_iter().collect();
-        for (random, constant) in replacements {
-            let remaining = scenario(&RANDOMIZED.replace(random, constant)).plan(seed).drawn;
-            assert_eq!(remaining.len(), 3, "{random}");
-            assert!(remaining.iter().all(|(path, value)| all_samples.get(path) == Some(value)), "{random}");
+            scenario_with_fields(RANDOMIZED_FIELDS).plan(seed).drawn.into_iter().collect();
+        for (random_json, constant_json) in replacements {
+            let remaining_samples =
+                scenario_with_fields(&RANDOMIZED_FIELDS.replace(random_json, constant_json)).plan(seed).drawn;
+            assert_eq!(remaining_samples.len(), 3, "{random_json}");
+            assert!(
+                remaining_samples.iter().all(|(path, value)| all_samples.get(path) == Some(value)),
+                "{random_json}"
+            );
         }
     }
 }
 
 #[test]
 fn recorded_samples_reproduce_the_plan_values() {
-    let plan = scenario(RANDOMIZED).plan(3);
-    let value = |path: &str| {
+    let plan = scenario_with_fields(RANDOMIZED_FIELDS).plan(3);
+    let sampled_value_at = |path: &str| {
         plan.drawn.iter().find(|(other_path, _)| other_path == path).map(|(_, value)| value.clone()).unwrap()
     };
-    assert_eq!(value("nodes"), plan.nodes.to_string());
-    assert_eq!(value("system.x.a"), plan.system.options["a"].to_string());
-    let text = RANDOMIZED
-        .replace(r#"{"between": [0, 1]}"#, &value("network.loss"))
-        .replace(r#"{"between": ["2ms", "900ms"]}"#, &format!("\"{}\"", value("network.latency.uniform[1]")));
-    let resolved = scenario(&text).plan(3);
-    assert_eq!(resolved.network, plan.network);
+    assert_eq!(sampled_value_at("nodes"), plan.nodes.to_string());
+    assert_eq!(sampled_value_at("system.x.a"), plan.system.options["a"].to_string());
+    let text =
+        RANDOMIZED_FIELDS.replace(r#"{"between": [0, 1]}"#, &sampled_value_at("network.loss")).replace(
+            r#"{"between": ["2ms", "900ms"]}"#,
+            &format!("\"{}\"", sampled_value_at("network.latency.uniform[1]")),
+        );
+    let resolved_plan = scenario_with_fields(&text).plan(3);
+    assert_eq!(resolved_plan.network, plan.network);
 }
 
 #[test]
-fn samples_cover_the_whole_range() {
-    let randomized = scenario(RANDOMIZED);
-    let mut size_counts = [0_u32; 8];
-    let (mut low, mut high) = (u64::MAX, 0);
+fn sampled_cluster_size_and_loss_rate_cover_their_whole_range() {
+    let randomized_scenario = scenario_with_fields(RANDOMIZED_FIELDS);
+    let mut cluster_size_counts = [0_u32; 8];
+    let (mut min_loss, mut max_loss) = (u64::MAX, 0);
     for seed in 0..600 {
-        let plan = randomized.plan(seed);
-        size_counts[usize::from(plan.nodes)] += 1;
+        let plan = randomized_scenario.plan(seed);
+        cluster_size_counts[usize::from(plan.nodes)] += 1;
         let loss = plan.network.all.loss.to_per_billion();
-        (low, high) = (low.min(loss), high.max(loss));
+        (min_loss, max_loss) = (min_loss.min(loss), max_loss.max(loss));
     }
-    assert!([3, 5, 7].iter().all(|&n| size_counts[n] > 150), "{size_counts:?}");
-    assert!(low < 10_000_000 && high > 990_000_000, "{low} {high}");
+    assert!([3, 5, 7].iter().all(|&n| cluster_size_counts[n] > 150), "{cluster_size_counts:?}");
+    assert!(min_loss < 10_000_000 && max_loss > 990_000_000, "{min_loss} {max_loss}");
 }
 
-/// Saved seeds depend on these exact samples, so they must never change.
+/// A saved seed reproduces its run only if sampling stays the same, so the expected samples must never
+/// change.
 #[test]
 fn samples_for_a_fixed_seed_match_golden_values() {
     let samples: Vec<String> =
-        scenario(RANDOMIZED).plan(42).drawn.into_iter().map(|(_, value)| value).collect();
+        scenario_with_fields(RANDOMIZED_FIELDS).plan(42).drawn.into_iter().map(|(_, value)| value).collect();
     assert_eq!(samples, GOLDEN_SAMPLES);
 }
 
 const GOLDEN_SAMPLES: [&str; 4] = ["7", "503578", "888.122299ms", "0.666596746"];
 
-fn committed_scenarios() -> Vec<PathBuf> {
+fn checked_in_scenario_paths() -> Vec<PathBuf> {
     let mut paths = Vec::new();
     let mut folders = vec![Path::new(env!("CARGO_MANIFEST_DIR")).join("../../scenarios")];
     while let Some(folder) = folders.pop() {
-        for entry in folder.read_dir().expect("the folder of scenarios is there") {
-            let path = entry.expect("its entries can be read").path();
+        for dir_entry in folder.read_dir().expect("the folder of scenarios is there") {
+            let path = dir_entry.expect("its entries can be read").path();
             if path.is_dir() {
                 folders.push(path);
             } else if path.extension().is_some_and(|extension| extension == "json")
@@ -391,8 +440,8 @@ fn committed_scenarios() -> Vec<PathBuf> {
 
 #[test]
 #[expect(clippy::disallowed_methods, reason = "the test reads the committed files; the world does not")]
-fn committed_scenarios_are_valid_and_have_expectations() {
-    let files = committed_scenarios();
+fn checked_in_scenarios_are_valid_and_have_expectations() {
+    let files = checked_in_scenario_paths();
     assert!(files.len() >= 6, "{files:?}");
     for path in files {
         let text = std::fs::read_to_string(&path).unwrap();
@@ -410,22 +459,25 @@ fn committed_scenarios_are_valid_and_have_expectations() {
 }
 
 #[test]
-fn ordered_network_drops_reorder_and_duplicate_expectations() {
+fn fifo_network_removes_expectations_of_reordered_or_duplicate_messages() {
     let expectation_count = |in_order: bool| {
-        let fields = format!(
+        let json_fields = format!(
             r#""nodes": 3, "network": {{"in_order": {in_order}}},
             "expect": [{{"sometimes": "overtaken"}}, {{"sometimes": "duplicate"}}, {{"sometimes": "crashes"}}]"#
         );
-        plan(&fields).expect.len()
+        plan_with_fields(&json_fields).expect.len()
     };
     assert_eq!((expectation_count(false), expectation_count(true)), (3, 1));
 }
 
 #[test]
-fn true_and_false_in_options_give_the_same_plan_as_1_and_0() {
-    let fields = r#""nodes": 3, "system": {"x": {"a": true, "b": false, "n2": {"a": false},
+fn boolean_system_options_are_equivalent_to_1_and_0() {
+    let json_fields = r#""nodes": 3, "system": {"x": {"a": true, "b": false, "n2": {"a": false},
         "c": {"one_of": [false, true, true]}, "d": {"between": [false, true]}}}"#;
-    let options = plan(fields).system.options;
+    let options = plan_with_fields(json_fields).system.options;
     assert_eq!([options["a"], options["b"], options["n2.a"]], [1, 0, 0]);
-    assert_eq!(plan(fields), plan(&fields.replace("true", "1").replace("false", "0")));
+    assert_eq!(
+        plan_with_fields(json_fields),
+        plan_with_fields(&json_fields.replace("true", "1").replace("false", "0"))
+    );
 }

@@ -4,39 +4,39 @@ use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use whitewater_check::observe::Role;
 use whitewater_check::types::NodeId;
-use whitewater_scenario::predicate::{ClusterView, CompareOp, Field, Group, NodeView, Predicate};
+use whitewater_scenario::predicate::{ClusterView, CompareOp, NodeField, NodeGroup, NodeView, Predicate};
 
-const MARKERS: [&str; 3] = ["truncated", "split_vote", "commits"];
+const COVERAGE_MARKER_NAMES: [&str; 3] = ["truncated", "split_vote", "commits"];
 
-struct Cluster {
+struct FakeCluster {
     nodes: Vec<NodeView>,
     logs_equal: bool,
-    markers: [u64; 3],
+    coverage_marker_counts: [u64; 3],
 }
 
-impl ClusterView for Cluster {
+impl ClusterView for FakeCluster {
     fn nodes(&self) -> usize {
         self.nodes.len()
     }
 
-    fn node(&self, slot: usize) -> NodeView {
-        self.nodes[slot]
+    fn node(&self, node_index: usize) -> NodeView {
+        self.nodes[node_index]
     }
 
     fn logs_equal(&self) -> bool {
         self.logs_equal
     }
 
-    fn marker(&self, index: usize) -> u64 {
-        self.markers[index]
+    fn marker(&self, marker_index: usize) -> u64 {
+        self.coverage_marker_counts[marker_index]
     }
 }
 
 /// n1 is the leader of term 5, n2 a lagging follower, n3 a candidate in term 6, and n4 a crashed
 /// leader of term 9.
-fn cluster() -> Cluster {
-    let node = |up, role, term, commit_index| NodeView {
-        up,
+fn sample_cluster() -> FakeCluster {
+    let node_view = |is_up, role, term, commit_index| NodeView {
+        up: is_up,
         role,
         term,
         commit_index,
@@ -44,16 +44,16 @@ fn cluster() -> Cluster {
         last_index: commit_index + 1,
     };
     let nodes = vec![
-        node(true, Role::Leader, 5, 10),
-        node(true, Role::Follower, 5, 8),
-        node(true, Role::Candidate, 6, 7),
-        node(false, Role::Leader, 9, 20),
+        node_view(true, Role::Leader, 5, 10),
+        node_view(true, Role::Follower, 5, 8),
+        node_view(true, Role::Candidate, 6, 7),
+        node_view(false, Role::Leader, 9, 20),
     ];
-    Cluster { nodes, logs_equal: false, markers: [2, 0, 1] }
+    FakeCluster { nodes, logs_equal: false, coverage_marker_counts: [2, 0, 1] }
 }
 
-fn parse(text: &str) -> Predicate {
-    Predicate::parse(text, &MARKERS).unwrap_or_else(|error| panic!("{text}: {error}"))
+fn parse_predicate(text: &str) -> Predicate {
+    Predicate::parse(text, &COVERAGE_MARKER_NAMES).unwrap_or_else(|error| panic!("{text}: {error}"))
 }
 
 #[test]
@@ -92,20 +92,20 @@ fn atomic_predicates_evaluate_against_cluster_state() {
         ("n9.term >= 0", false),
     ];
     for (text, expected) in table {
-        assert_eq!(parse(text).holds(&cluster()), expected, "{text}");
+        assert_eq!(parse_predicate(text).holds(&sample_cluster()), expected, "{text}");
     }
 }
 
 #[test]
 fn empty_cluster_has_no_leader_and_term_zero() {
-    let empty = Cluster { nodes: Vec::new(), logs_equal: true, markers: [0; 3] };
+    let empty_cluster = FakeCluster { nodes: Vec::new(), logs_equal: true, coverage_marker_counts: [0; 3] };
     for (text, expected) in [("leader elected", false), ("term == 0", true), ("n1.term == 0", false)] {
-        assert_eq!(parse(text).holds(&empty), expected, "{text}");
+        assert_eq!(parse_predicate(text).holds(&empty_cluster), expected, "{text}");
     }
 }
 
 #[test]
-fn and_or_not_follow_their_truth_tables() {
+fn boolean_operators_follow_their_truth_tables() {
     let (true_atom, false_atom) = ("leader elected", "logs equal");
     let table = [
         (false_atom, false_atom, false, false),
@@ -113,22 +113,32 @@ fn and_or_not_follow_their_truth_tables() {
         (true_atom, false_atom, false, true),
         (true_atom, true_atom, true, true),
     ];
-    for (a, b, conjunction, disjunction) in table {
-        assert_eq!(parse(&format!("{a} and {b}")).holds(&cluster()), conjunction);
-        assert_eq!(parse(&format!("{a} or {b}")).holds(&cluster()), disjunction);
-        assert_eq!(parse(&format!("not ({a} and {b})")).holds(&cluster()), !conjunction);
-        assert_eq!(parse(&format!("not {a} or not {b}")).holds(&cluster()), !conjunction);
+    for (left, right, expected_and, expected_or) in table {
+        assert_eq!(parse_predicate(&format!("{left} and {right}")).holds(&sample_cluster()), expected_and);
+        assert_eq!(parse_predicate(&format!("{left} or {right}")).holds(&sample_cluster()), expected_or);
+        assert_eq!(
+            parse_predicate(&format!("not ({left} and {right})")).holds(&sample_cluster()),
+            !expected_and
+        );
+        assert_eq!(
+            parse_predicate(&format!("not {left} or not {right}")).holds(&sample_cluster()),
+            !expected_and
+        );
     }
 }
 
 #[test]
-fn precedence_is_not_then_and_then_or() {
+fn negation_binds_tighter_than_conjunction_than_disjunction() {
     let (true_atom, false_atom) = ("leader elected", "logs equal");
-    assert!(parse(&format!("{true_atom} or {true_atom} and {false_atom}")).holds(&cluster()));
-    assert!(!parse(&format!("({true_atom} or {true_atom}) and {false_atom}")).holds(&cluster()));
-    assert!(!parse(&format!("not {true_atom} and {false_atom}")).holds(&cluster()));
-    assert!(parse(&format!("not ({true_atom} and {false_atom})")).holds(&cluster()));
-    assert!(parse(&format!("not not {true_atom}")).holds(&cluster()));
+    assert!(
+        parse_predicate(&format!("{true_atom} or {true_atom} and {false_atom}")).holds(&sample_cluster())
+    );
+    assert!(
+        !parse_predicate(&format!("({true_atom} or {true_atom}) and {false_atom}")).holds(&sample_cluster())
+    );
+    assert!(!parse_predicate(&format!("not {true_atom} and {false_atom}")).holds(&sample_cluster()));
+    assert!(parse_predicate(&format!("not ({true_atom} and {false_atom})")).holds(&sample_cluster()));
+    assert!(parse_predicate(&format!("not not {true_atom}")).holds(&sample_cluster()));
 }
 
 #[test]
@@ -143,23 +153,23 @@ fn display_normalizes_predicate_spacing() {
         ("not(count( up )<3)", "not count(up) < 3"),
     ];
     for (text, normalized) in table {
-        assert_eq!(parse(text).to_string(), normalized);
+        assert_eq!(parse_predicate(text).to_string(), normalized);
     }
 }
 
 #[test]
-fn highest_node_returns_largest_referenced_node() {
+fn predicate_reports_the_highest_node_id_it_mentions() {
     assert_eq!(
-        parse("n2.term > 1 and (n7.role == leader or not n3.last > 2)").highest_node(),
+        parse_predicate("n2.term > 1 and (n7.role == leader or not n3.last > 2)").highest_node(),
         Some(NodeId(6))
     );
-    assert_eq!(parse("leader elected or truncated").highest_node(), None);
+    assert_eq!(parse_predicate("leader elected or truncated").highest_node(), None);
 }
 
 #[test]
 fn invalid_predicate_is_rejected_with_its_offset() {
-    let too_long = "term > 5 or ".repeat(100) + "term > 5";
-    let too_deep = "(".repeat(33) + "term > 5";
+    let overlong_text = "term > 5 or ".repeat(100) + "term > 5";
+    let overnested_text = "(".repeat(33) + "term > 5";
     let table = [
         ("", 0, "expected a predicate, found the end"),
         ("leader", 6, "expected `elected`, found the end"),
@@ -189,13 +199,13 @@ fn invalid_predicate_is_rejected_with_its_offset() {
         ("leader elected)", 14, "expected `and`, `or` or the end"),
         ("term > 5 && term < 9", 9, "expected `and`"),
         ("é", 0, "found `é`"),
-        (too_long.as_str(), 0, "too long (max 1000 bytes)"),
-        (too_deep.as_str(), 32, "too deeply (max 32 levels)"),
+        (overlong_text.as_str(), 0, "too long (max 1000 bytes)"),
+        (overnested_text.as_str(), 32, "too deeply (max 32 levels)"),
     ];
-    for (text, offset, fragment) in table {
-        let error = Predicate::parse(text, &MARKERS).expect_err(text);
+    for (text, offset, message_fragment) in table {
+        let error = Predicate::parse(text, &COVERAGE_MARKER_NAMES).expect_err(text);
         assert_eq!(error.at, offset, "{text}: {error}");
-        assert!(error.message.contains(fragment), "{text}: {error}");
+        assert!(error.message.contains(message_fragment), "{text}: {error}");
     }
 }
 
@@ -211,40 +221,48 @@ fn misspelled_keyword_gets_a_suggestion() {
         ("trem > 5", "term"),
     ];
     for (text, suggestion) in table {
-        let error = Predicate::parse(text, &MARKERS).expect_err(text);
+        let error = Predicate::parse(text, &COVERAGE_MARKER_NAMES).expect_err(text);
         assert_eq!(error.help, Some(format!("did you mean `{suggestion}`?")), "{text}");
     }
-    assert_eq!(Predicate::parse("bananas", &MARKERS).expect_err("bananas").help, None);
+    assert_eq!(Predicate::parse("bananas", &COVERAGE_MARKER_NAMES).expect_err("bananas").help, None);
 }
 
-fn any_atom() -> impl Strategy<Value = Predicate> {
-    let compare = || {
+fn any_atomic_predicate() -> impl Strategy<Value = Predicate> {
+    let any_compare_op = || {
         use CompareOp::{Above, AtLeast, AtMost, Below, Equal, NotEqual};
         prop::sample::select(vec![Equal, NotEqual, AtLeast, AtMost, Above, Below])
     };
-    let field = || prop::sample::select(vec![Field::Term, Field::Commit, Field::Applied, Field::Last]);
-    let group = vec![Group::Leaders, Group::Candidates, Group::Followers, Group::Up, Group::Down];
-    let role = || prop::sample::select(vec![Role::Leader, Role::Candidate, Role::Follower]);
-    let node = || (0..63_u8).prop_map(NodeId);
+    let any_field = || {
+        prop::sample::select(vec![NodeField::Term, NodeField::Commit, NodeField::Applied, NodeField::Last])
+    };
+    let node_groups =
+        vec![NodeGroup::Leaders, NodeGroup::Candidates, NodeGroup::Followers, NodeGroup::Up, NodeGroup::Down];
+    let any_role = || prop::sample::select(vec![Role::Leader, Role::Candidate, Role::Follower]);
+    let any_node = || (0..63_u8).prop_map(NodeId);
     prop_oneof![
         Just(Predicate::LeaderElected),
         Just(Predicate::LogsEqual),
-        (0..MARKERS.len()).prop_map(|index| Predicate::Marker { index, name: MARKERS[index] }),
-        (prop::sample::select(group), compare(), any::<u64>())
-            .prop_map(|(a, b, c)| Predicate::Count(a, b, c)),
-        (field(), compare(), any::<u64>()).prop_map(|(a, b, c)| Predicate::Highest(a, b, c)),
-        (node(), field(), compare(), any::<u64>()).prop_map(|(a, b, c, d)| Predicate::OfNode(a, b, c, d)),
-        (node(), role()).prop_map(|(a, b)| Predicate::Plays(a, b)),
-        (node(), role()).prop_map(|(a, b)| Predicate::PlaysNot(a, b)),
+        (0..COVERAGE_MARKER_NAMES.len()).prop_map(|marker_index| Predicate::Marker {
+            index: marker_index,
+            name: COVERAGE_MARKER_NAMES[marker_index]
+        }),
+        (prop::sample::select(node_groups), any_compare_op(), any::<u64>())
+            .prop_map(|(group, compare_op, value)| Predicate::Count(group, compare_op, value)),
+        (any_field(), any_compare_op(), any::<u64>())
+            .prop_map(|(field, compare_op, value)| Predicate::Highest(field, compare_op, value)),
+        (any_node(), any_field(), any_compare_op(), any::<u64>())
+            .prop_map(|(node, field, compare_op, value)| Predicate::OfNode(node, field, compare_op, value)),
+        (any_node(), any_role()).prop_map(|(node, role)| Predicate::Plays(node, role)),
+        (any_node(), any_role()).prop_map(|(node, role)| Predicate::PlaysNot(node, role)),
     ]
 }
 
 fn any_predicate() -> impl Strategy<Value = Predicate> {
-    any_atom().prop_recursive(4, 16, 3, |inner| {
+    any_atomic_predicate().prop_recursive(4, 16, 3, |operand_strategy| {
         prop_oneof![
-            inner.clone().prop_map(|operand| Predicate::Not(Box::new(operand))),
-            prop::collection::vec(inner.clone(), 2..4).prop_map(Predicate::All),
-            prop::collection::vec(inner, 2..4).prop_map(Predicate::Any),
+            operand_strategy.clone().prop_map(|operand| Predicate::Not(Box::new(operand))),
+            prop::collection::vec(operand_strategy.clone(), 2..4).prop_map(Predicate::All),
+            prop::collection::vec(operand_strategy, 2..4).prop_map(Predicate::Any),
         ]
     })
 }
@@ -256,12 +274,12 @@ proptest! {
     fn displayed_predicate_round_trips(predicate in any_predicate()) {
         let text = predicate.to_string();
         prop_assume!(text.len() <= 1_000);
-        prop_assert_eq!(Predicate::parse(&text, &MARKERS), Ok(predicate));
+        prop_assert_eq!(Predicate::parse(&text, &COVERAGE_MARKER_NAMES), Ok(predicate));
     }
 
     #[test]
     fn predicate_parser_never_panics_on_arbitrary_text(text in "(leader|elected|n3|not|and|or|count|term|[().<>=! é0-9]){0,30}") {
-        if let Err(error) = Predicate::parse(&text, &MARKERS) {
+        if let Err(error) = Predicate::parse(&text, &COVERAGE_MARKER_NAMES) {
             prop_assert!(error.at <= text.len() && error.width > 0);
         }
     }

@@ -1,4 +1,5 @@
-//! Capsules: the text of a resolved scenario, and the validation of its recorded failure.
+//! Tests of capsules (saved failing runs): the scenario text with every random value replaced by the
+//! value drawn for one seed, and the validation of the failure recorded in that text.
 
 use crate::resolve_check::check_resolved_text;
 use std::collections::BTreeMap;
@@ -9,7 +10,7 @@ use whitewater_scenario::scenario::setting::Setting;
 use whitewater_scenario::scenario::{Diagnostic, Scenario};
 
 /// A scenario that randomizes every value that can be random.
-const RANDOMIZED: &str = r#"{
+const RANDOMIZED_SCENARIO: &str = r#"{
   "$schema": "../scenario.schema.json", // For editors.
   "version": 1, "name": "open", "about": "All is open.", "nodes": { "one_of": [3, 5] },
   "run_for": { "between": ["8s", "9s"] }, "system": { "x": { "an option": { "between": [1, 9] }, "bug": "b" } },
@@ -41,22 +42,23 @@ const RANDOMIZED: &str = r#"{
   ],
 }"#;
 
-fn scenario(text: &str) -> Scenario {
+fn parse_scenario(text: &str) -> Scenario {
     Scenario::parse("a.json", text).unwrap_or_else(|errors| panic!("{}", errors[0]))
 }
 
 #[test]
-fn resolved_text_has_no_random_values_and_same_plan() {
-    let randomized = scenario(RANDOMIZED);
-    let random_value_count = RANDOMIZED.matches("between").count() + RANDOMIZED.matches("one_of").count();
+fn substituting_sampled_values_into_scenario_preserves_its_plan() {
+    let randomized_scenario = parse_scenario(RANDOMIZED_SCENARIO);
+    let random_value_count =
+        RANDOMIZED_SCENARIO.matches("between").count() + RANDOMIZED_SCENARIO.matches("one_of").count();
     for seed in (0..300).chain([u64::MAX]) {
-        assert_eq!(randomized.plan(seed).drawn.len(), random_value_count + 1, "and swarm mode");
-        check_resolved_text(&randomized, seed).unwrap_or_else(|error| panic!("{error}"));
+        assert_eq!(randomized_scenario.plan(seed).drawn.len(), random_value_count + 1, "and swarm mode");
+        check_resolved_text(&randomized_scenario, seed).unwrap_or_else(|error| panic!("{error}"));
     }
 }
 
 #[test]
-fn resolved_text_keeps_field_order_and_compact_layout() {
+fn scenario_saved_for_a_seed_keeps_field_order_and_compact_layout() {
     let text = r#"{
       "about": "b", /* Why. */ "version": 1, "name": "a", "nodes": { "one_of": [3] },
       "seeds": "free", "run_for": { "between": ["8s", "8s"] }, // How long.
@@ -64,10 +66,10 @@ fn resolved_text_keeps_field_order_and_compact_layout() {
         { "do": "ring" }, { "weight": 3, "do": { "crash": { "node": "n1" } }, "for": { "one_of": ["1s"] } }, ] }],
       "network": { "loss": { "one_of": [0.25] }, },
     }"#;
-    let scenario = scenario(text);
-    let disables_only_ring =
+    let scenario = parse_scenario(text);
+    let disables_only_ring_partition =
         |seed: &u64| scenario.plan(*seed).chaos[0].pick.iter().map(|choice| choice.weight).eq([0, 3]);
-    let seed = (0..).find(disables_only_ring).unwrap();
+    let seed = (0..).find(disables_only_ring_partition).unwrap();
     let expected = r#"{
   "about": "b",
   "version": 1,
@@ -95,21 +97,21 @@ fn resolved_text_keeps_field_order_and_compact_layout() {
 }
 
 #[test]
-fn resolved_text_keeps_overrides_and_schema_path() {
+fn scenario_saved_for_a_seed_keeps_overrides_and_schema_path() {
     let setting = Setting::parse("network.loss=0.5").unwrap();
-    let overridden = Scenario::parse_with("a.json", RANDOMIZED, &[setting]).unwrap();
-    let text = overridden.resolved_text(&overridden.plan(4), None);
+    let overridden_scenario = Scenario::parse_with("a.json", RANDOMIZED_SCENARIO, &[setting]).unwrap();
+    let text = overridden_scenario.resolved_text(&overridden_scenario.plan(4), None);
     assert!(text.contains("\"loss\": 0.5"), "{text}");
     assert!(text.starts_with("{\n  \"$schema\": \"../scenario.schema.json\",\n"), "{text}");
-    check_resolved_text(&overridden, 4).unwrap();
+    check_resolved_text(&overridden_scenario, 4).unwrap();
 }
 
 #[test]
-fn resolved_text_uses_the_plans_system_options_and_bugs() {
-    let without_system = r#"{"version": 1, "name": "a", "about": "b", "nodes": 5, "run_for": "8s"}"#;
-    for text in [RANDOMIZED, without_system] {
-        let scenario = scenario(text);
-        let configs = [
+fn scenario_saved_for_a_seed_uses_system_config_of_the_run() {
+    let text_without_system = r#"{"version": 1, "name": "a", "about": "b", "nodes": 5, "run_for": "8s"}"#;
+    for text in [RANDOMIZED_SCENARIO, text_without_system] {
+        let scenario = parse_scenario(text);
+        let system_configs = [
             (
                 Some("x".to_owned()),
                 BTreeMap::from([("batch".to_owned(), 8), ("odd name".to_owned(), u64::MAX)]),
@@ -121,12 +123,12 @@ fn resolved_text_uses_the_plans_system_options_and_bugs() {
             (Some("y".to_owned()), BTreeMap::new()),
             (None, BTreeMap::new()),
         ];
-        for (bug, options) in configs {
+        for (bug, options) in system_configs {
             let system = SystemConfig { name: "noraft".to_owned(), options, bug };
             let text = scenario.resolved_text(&Plan { system: system.clone(), ..scenario.plan(9) }, None);
-            let reparsed = Scenario::parse("a.json", &text).unwrap();
-            assert_eq!(reparsed.plan(9).system, system, "{text}");
-            check_resolved_text(&reparsed, 9).unwrap();
+            let reparsed_scenario = Scenario::parse("a.json", &text).unwrap();
+            assert_eq!(reparsed_scenario.plan(9).system, system, "{text}");
+            check_resolved_text(&reparsed_scenario, 9).unwrap();
         }
     }
 }
@@ -146,8 +148,8 @@ fn sample_failure() -> RecordedFailure {
 }
 
 #[test]
-fn recorded_failure_round_trips_through_resolved_text() {
-    let minimal = RecordedFailure {
+fn recorded_failure_survives_saving_and_reparsing_the_scenario() {
+    let minimal_failure = RecordedFailure {
         time: None,
         version: None,
         system: None,
@@ -155,38 +157,42 @@ fn recorded_failure_round_trips_through_resolved_text() {
         ladder: None,
         ..sample_failure()
     };
-    let randomized = scenario(RANDOMIZED);
-    for failure in [sample_failure(), minimal] {
-        let text = randomized.resolved_text(&randomized.plan(7), Some(&failure));
-        let capsule = scenario(&text);
-        assert_eq!(capsule.recorded_failure(), Some(&failure), "{text}");
-        check_resolved_text(&capsule, 7).unwrap();
-        assert_eq!(scenario(&capsule.resolved_text(&capsule.plan(7), None)).recorded_failure(), None);
+    let randomized_scenario = parse_scenario(RANDOMIZED_SCENARIO);
+    for failure in [sample_failure(), minimal_failure] {
+        let text = randomized_scenario.resolved_text(&randomized_scenario.plan(7), Some(&failure));
+        let failure_capsule = parse_scenario(&text);
+        assert_eq!(failure_capsule.recorded_failure(), Some(&failure), "{text}");
+        check_resolved_text(&failure_capsule, 7).unwrap();
         assert_eq!(
-            scenario(&text.replacen("0x0000000000c0ffee", "0xC0FFEE", 1)).recorded_failure(),
+            parse_scenario(&failure_capsule.resolved_text(&failure_capsule.plan(7), None)).recorded_failure(),
+            None
+        );
+        assert_eq!(
+            parse_scenario(&text.replacen("0x0000000000c0ffee", "0xC0FFEE", 1)).recorded_failure(),
             Some(&failure)
         );
     }
-    assert_eq!(scenario(RANDOMIZED).recorded_failure(), None);
+    assert_eq!(parse_scenario(RANDOMIZED_SCENARIO).recorded_failure(), None);
 }
 
 #[test]
-fn converted_capsule_expects_only_its_recorded_violation() {
+fn saved_failure_converted_to_regression_test_expects_only_its_violation() {
     let text = r#"{"version": 1, "name": "a", "about": "b", "nodes": 5, "run_for": "8s",
         "expect": [{ "committed_at_least": 9 }, { "finally": "logs equal" }]}"#;
-    let plain = scenario(text);
-    assert_eq!(plain.clone().expect_recorded_failure().plan(1).expect.len(), 2);
-    let capsule = scenario(&plain.resolved_text(&plain.plan(1), Some(&sample_failure())));
-    assert_eq!(capsule.plan(1).expect.len(), 2, "as the run had it that the record is of");
-    let converted = capsule.expect_recorded_failure();
-    let expected = converted.plan(1).expect;
-    assert!(matches!(expected[..], [Expect::Violates(Property::LogMatching)]), "{expected:?}");
-    assert_eq!(converted.recorded_failure(), None);
+    let plain_scenario = parse_scenario(text);
+    assert_eq!(plain_scenario.clone().expect_recorded_failure().plan(1).expect.len(), 2);
+    let failure_capsule =
+        parse_scenario(&plain_scenario.resolved_text(&plain_scenario.plan(1), Some(&sample_failure())));
+    assert_eq!(failure_capsule.plan(1).expect.len(), 2, "as the run had it that the record is of");
+    let regression_scenario = failure_capsule.expect_recorded_failure();
+    let expectations = regression_scenario.plan(1).expect;
+    assert!(matches!(expectations[..], [Expect::Violates(Property::LogMatching)]), "{expectations:?}");
+    assert_eq!(regression_scenario.recorded_failure(), None);
 }
 
-/// Each case: the value of the `sample_failure` field, the error's column, a fragment of its message, and a
-/// fragment of its help (or "").
-const INVALID_RECORDS: &[(&str, usize, &str, &str)] = &[
+/// Each case: the JSON value of the scenario's "found" field (its recorded failure), the expected
+/// error's column, a fragment of the error message, and a fragment of the help text (or "").
+const INVALID_RECORDED_FAILURES: &[(&str, usize, &str, &str)] = &[
     (r#"{ "step": 1, "digest": "0x1" }"#, 1, "missing field `property`", ""),
     (r#"{ "property": "log_matching", "digest": "0x1" }"#, 1, "missing field `step`", ""),
     (r#"{ "property": "log_matching", "step": 1 }"#, 1, "missing field `digest`", ""),
@@ -246,14 +252,14 @@ const INVALID_RECORDS: &[(&str, usize, &str, &str)] = &[
 
 #[test]
 fn invalid_recorded_failure_is_rejected_with_position() {
-    for (record, column, fragment, help) in INVALID_RECORDS {
+    for (failure_json, column, message_fragment, help_fragment) in INVALID_RECORDED_FAILURES {
         let text = format!(
-            "{{\"version\": 1, \"name\": \"a\", \"about\": \"b\", \"nodes\": 5, \"run_for\": \"8s\", \"found\":\n{record}}}"
+            "{{\"version\": 1, \"name\": \"a\", \"about\": \"b\", \"nodes\": 5, \"run_for\": \"8s\", \"found\":\n{failure_json}}}"
         );
-        let errors: Vec<Diagnostic> = Scenario::parse("a.json", &text).expect_err(record);
+        let errors: Vec<Diagnostic> = Scenario::parse("a.json", &text).expect_err(failure_json);
         let error = &errors[0];
         assert_eq!((error.line, error.column, errors.len()), (2, *column, 1), "{error}");
-        assert!(error.message.contains(fragment), "{error}");
-        assert!(error.help.as_deref().unwrap_or("").contains(help), "{error}");
+        assert!(error.message.contains(message_fragment), "{error}");
+        assert!(error.help.as_deref().unwrap_or("").contains(help_fragment), "{error}");
     }
 }

@@ -10,8 +10,8 @@ use whitewater_scenario::scenario::capsule::RecordedFailure;
 
 /// Collects all scenario files in a directory tree.
 fn collect_scenario_files(folder: &Path, paths: &mut Vec<PathBuf>) {
-    for entry in fs::read_dir(folder).expect("the folder of scenarios is there") {
-        let path = entry.expect("its entries can be read").path();
+    for dir_entry in fs::read_dir(folder).expect("the folder of scenarios is there") {
+        let path = dir_entry.expect("its entries can be read").path();
         let name = path.to_string_lossy().into_owned();
         if path.is_dir() {
             collect_scenario_files(&path, paths);
@@ -21,23 +21,27 @@ fn collect_scenario_files(folder: &Path, paths: &mut Vec<PathBuf>) {
     }
 }
 
-fn parse(text: &str) -> Scenario {
+fn parse_scenario(text: &str) -> Scenario {
     Scenario::parse("written.json", text).unwrap_or_else(|errors| panic!("{}\n{text}", errors[0]))
 }
 
-fn without_samples(plan: Plan) -> Plan {
+fn without_sampled_value_log(plan: Plan) -> Plan {
     Plan { drawn: Vec::new(), ..plan }
 }
 
 fn assert_round_trips(plan: Plan) {
     let text = Scenario::format_plan(&plan, None, "It shows something.");
-    let reparsed = parse(&text);
-    assert_eq!(without_samples(reparsed.plan(plan.seed)), without_samples(plan), "{text}");
+    let reparsed_scenario = parse_scenario(&text);
+    assert_eq!(
+        without_sampled_value_log(reparsed_scenario.plan(plan.seed)),
+        without_sampled_value_log(plan),
+        "{text}"
+    );
 }
 
 #[test]
 #[expect(clippy::disallowed_methods, reason = "the test reads the committed files; the world does not")]
-fn plans_of_committed_scenarios_round_trip() {
+fn plans_of_checked_in_scenarios_survive_serialization_round_trip() {
     let mut paths = Vec::new();
     collect_scenario_files(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../../scenarios"), &mut paths);
     assert!(paths.len() > 40, "{paths:?}");
@@ -50,10 +54,10 @@ fn plans_of_committed_scenarios_round_trip() {
     }
 }
 
-/// Covers the features that the committed scenarios do not use.
+/// Covers the parts of the file format that the scenarios checked into the repository do not use.
 #[test]
 fn every_action_and_expectation_kind_round_trips() {
-    let scenario = parse(
+    let scenario = parse_scenario(
         r#"{ "version": 1, "name": "a", "about": "b", "nodes": 5, "run_for": "9s", "beyond_raft": true,
         "settle": false, "disk": { "crash_leaves": "nothing" },
         "system": { "x": { "some option": 7, "bug": "wrong" } }, "heartbeat": "3ms",
@@ -101,13 +105,13 @@ fn every_action_and_expectation_kind_round_trips() {
 
 #[test]
 fn long_initial_log_is_serialized_as_an_entry_count() {
-    let source = r#"{ "version": 1, "name": "a", "about": "b", "nodes": 3, "run_for": "9s",
+    let scenario_text = r#"{ "version": 1, "name": "a", "about": "b", "nodes": 3, "run_for": "9s",
         "disk": { "crash_leaves": "any" }, "system": { "x": { "bug": "a+b", "n2": { "bug": "c" } } },
         "start": [{ "node": ["n1", "n2"], "term": 254, "log": [1, 2], "entries": { "one_of": [0, 300] } },
             { "node": "n3", "term": 254, "log": [1, 2, 254, 254] }] }"#;
-    let plans = (1..20).map(|seed| parse(source).plan(seed));
-    let lengths: BTreeSet<usize> = plans.clone().map(|plan| plan.stored[0].log.len()).collect();
-    assert_eq!(lengths.into_iter().collect::<Vec<_>>(), [2, 302]);
+    let plans = (1..20).map(|seed| parse_scenario(scenario_text).plan(seed));
+    let log_lengths: BTreeSet<usize> = plans.clone().map(|plan| plan.stored[0].log.len()).collect();
+    assert_eq!(log_lengths.into_iter().collect::<Vec<_>>(), [2, 302]);
     for plan in plans {
         assert!(
             Scenario::format_plan(&plan, None, "").len() < 900,
@@ -120,7 +124,8 @@ fn long_initial_log_is_serialized_as_an_entry_count() {
 
 #[test]
 fn serialized_plan_omits_default_values() {
-    let scenario = parse(r#"{ "version": 1, "name": "a", "about": "b", "nodes": 3, "run_for": "9s" }"#);
+    let scenario =
+        parse_scenario(r#"{ "version": 1, "name": "a", "about": "b", "nodes": 3, "run_for": "9s" }"#);
     let failure = RecordedFailure {
         property: Property::ElectionSafety,
         step: 7,
@@ -146,7 +151,7 @@ fn serialized_plan_omits_default_values() {
 }
 "#;
     assert_eq!(text, expected);
-    assert_eq!(parse(&text).recorded_failure(), Some(&failure));
+    assert_eq!(parse_scenario(&text).recorded_failure(), Some(&failure));
     let other_system = SystemConfig { name: "noraft".to_owned(), ..plan.system.clone() };
     let text = Scenario::format_plan(&Plan { system: other_system, ..plan }, None, "b");
     assert!(text.contains("\n  \"system\": \"noraft\"\n"), "{text}");

@@ -1,4 +1,4 @@
-//! The committed JSON Schema is up to date, accepts every scenario and rejects invalid ones.
+//! Tests that the checked-in JSON Schema is up to date, accepts every scenario and rejects invalid ones.
 //!
 //! The validator below supports only the keywords that the schema uses, and panics on any other, so
 //! that no part of the schema goes unchecked.
@@ -10,54 +10,59 @@ use std::path::{Path, PathBuf};
 use whitewater_scenario::scenario::{Scenario, schema};
 
 /// Returns each schema violation in `value`, prefixed with its path.
-fn validate(root: &Value, schema: &Value, value: &Value, path: &str) -> Vec<String> {
+fn validate(root_schema: &Value, schema: &Value, value: &Value, path: &str) -> Vec<String> {
     if let Some(allows_all) = schema.as_bool() {
         return if allows_all { Vec::new() } else { vec![format!("{path}: nothing is allowed here")] };
     }
-    let rules = schema.as_object().expect("a schema is an object");
+    let schema_keywords = schema.as_object().expect("a schema is an object");
     let mut errors = Vec::new();
-    for (keyword, rule) in rules {
-        errors.extend(validate_keyword(root, rules, keyword, rule, value, path));
+    for (keyword, keyword_value) in schema_keywords {
+        errors.extend(validate_keyword(root_schema, schema_keywords, keyword, keyword_value, value, path));
     }
     errors
 }
 
 fn validate_keyword(
-    root: &Value,
-    rules: &Map<String, Value>,
+    root_schema: &Value,
+    schema_keywords: &Map<String, Value>,
     keyword: &str,
-    rule: &Value,
+    keyword_value: &Value,
     value: &Value,
     path: &str,
 ) -> Vec<String> {
-    let is_valid = |schema: &Value| validate(root, schema, value, path).is_empty();
-    let limit = || rule.as_u64().expect("a count is a whole number") as usize;
+    let is_valid = |schema: &Value| validate(root_schema, schema, value, path).is_empty();
+    let size_limit = || keyword_value.as_u64().expect("a count is a whole number") as usize;
     let passed = match keyword {
         "$ref" => {
-            let name = expect_str(rule).strip_prefix("#").expect("references are local");
-            return validate(root, root.pointer(name).expect("a reference leads somewhere"), value, path);
+            let json_pointer = expect_str(keyword_value).strip_prefix("#").expect("references are local");
+            return validate(
+                root_schema,
+                root_schema.pointer(json_pointer).expect("a reference leads somewhere"),
+                value,
+                path,
+            );
         }
         "properties" | "patternProperties" | "additionalProperties" | "items" | "prefixItems" => {
-            return validate_children(root, rules, keyword, rule, value, path);
+            return validate_children(root_schema, schema_keywords, keyword, keyword_value, value, path);
         }
-        "anyOf" => expect_array(rule).iter().any(is_valid),
-        "oneOf" => expect_array(rule).iter().filter(|variant| is_valid(variant)).count() == 1,
-        "not" => !is_valid(rule),
-        "enum" => expect_array(rule).contains(value),
-        "const" => rule == value,
-        "type" => has_type(value, expect_str(rule)),
-        "pattern" => value.as_str().is_none_or(|text| regex_matches(expect_str(rule), text)),
-        "required" => value
-            .as_object()
-            .is_none_or(|object| expect_array(rule).iter().all(|name| object.contains_key(expect_str(name)))),
-        "minimum" => value.as_f64().is_none_or(|actual| actual >= expect_number(rule)),
-        "maximum" => value.as_f64().is_none_or(|actual| actual <= expect_number(rule)),
-        "minItems" => value.as_array().is_none_or(|list| list.len() >= limit()),
-        "maxItems" => value.as_array().is_none_or(|list| list.len() <= limit()),
-        "minProperties" => value.as_object().is_none_or(|object| object.len() >= limit()),
-        "maxProperties" => value.as_object().is_none_or(|object| object.len() <= limit()),
-        "minLength" => value.as_str().is_none_or(|text| text.chars().count() >= limit()),
-        "maxLength" => value.as_str().is_none_or(|text| text.chars().count() <= limit()),
+        "anyOf" => expect_array(keyword_value).iter().any(is_valid),
+        "oneOf" => expect_array(keyword_value).iter().filter(|subschema| is_valid(subschema)).count() == 1,
+        "not" => !is_valid(keyword_value),
+        "enum" => expect_array(keyword_value).contains(value),
+        "const" => keyword_value == value,
+        "type" => has_type(value, expect_str(keyword_value)),
+        "pattern" => value.as_str().is_none_or(|text| regex_matches(expect_str(keyword_value), text)),
+        "required" => value.as_object().is_none_or(|object| {
+            expect_array(keyword_value).iter().all(|name| object.contains_key(expect_str(name)))
+        }),
+        "minimum" => value.as_f64().is_none_or(|actual| actual >= expect_number(keyword_value)),
+        "maximum" => value.as_f64().is_none_or(|actual| actual <= expect_number(keyword_value)),
+        "minItems" => value.as_array().is_none_or(|list| list.len() >= size_limit()),
+        "maxItems" => value.as_array().is_none_or(|list| list.len() <= size_limit()),
+        "minProperties" => value.as_object().is_none_or(|object| object.len() >= size_limit()),
+        "maxProperties" => value.as_object().is_none_or(|object| object.len() <= size_limit()),
+        "minLength" => value.as_str().is_none_or(|text| text.chars().count() >= size_limit()),
+        "maxLength" => value.as_str().is_none_or(|text| text.chars().count() <= size_limit()),
         "uniqueItems" => value
             .as_array()
             .is_none_or(|list| (1..list.len()).all(|index| !list[..index].contains(&list[index]))),
@@ -70,57 +75,61 @@ fn validate_keyword(
         | "format"
         | "allowComments"
         | "allowTrailingCommas" => true,
-        unknown => panic!("the judge does not know `{unknown}`"),
+        unknown_keyword => panic!("the judge does not know `{unknown_keyword}`"),
     };
-    if passed { Vec::new() } else { vec![format!("{path}: {keyword} {rule}")] }
+    if passed { Vec::new() } else { vec![format!("{path}: {keyword} {keyword_value}")] }
 }
 
 /// Validates the keywords that apply to object fields and array elements.
 fn validate_children(
-    root: &Value,
-    rules: &Map<String, Value>,
+    root_schema: &Value,
+    schema_keywords: &Map<String, Value>,
     keyword: &str,
-    rule: &Value,
+    keyword_value: &Value,
     value: &Value,
     path: &str,
 ) -> Vec<String> {
-    let prefix_len = rules.get("prefixItems").and_then(Value::as_array).map_or(0, Vec::len);
+    let prefix_item_count = schema_keywords.get("prefixItems").and_then(Value::as_array).map_or(0, Vec::len);
     let is_declared = |name: &String| {
-        let fields = |keyword| rules.get(keyword).and_then(Value::as_object).into_iter().flatten();
-        fields("properties").any(|(field, _)| field == name)
-            || fields("patternProperties").any(|(pattern, _)| regex_matches(pattern, name))
+        let fields_under =
+            |keyword| schema_keywords.get(keyword).and_then(Value::as_object).into_iter().flatten();
+        fields_under("properties").any(|(field, _)| field == name)
+            || fields_under("patternProperties").any(|(pattern, _)| regex_matches(pattern, name))
     };
     let fields = value.as_object().into_iter().flatten();
     let elements = value.as_array().into_iter().flatten().enumerate();
     let validate_field = |schema: &Value, (name, child): (&String, &Value)| {
-        validate(root, schema, child, &format!("{path}.{name}"))
+        validate(root_schema, schema, child, &format!("{path}.{name}"))
     };
     let validate_element = |schema: &Value, (index, child): (usize, &Value)| {
-        validate(root, schema, child, &format!("{path}[{index}]"))
+        validate(root_schema, schema, child, &format!("{path}[{index}]"))
     };
     match keyword {
         "properties" => fields
-            .filter(|(name, _)| rule.get(name).is_some())
-            .flat_map(|entry| validate_field(&rule[entry.0], entry))
+            .filter(|(name, _)| keyword_value.get(name).is_some())
+            .flat_map(|field| validate_field(&keyword_value[field.0], field))
             .collect(),
         "patternProperties" => {
-            let patterns = rule.as_object().expect("patterns are fields");
+            let patterns = keyword_value.as_object().expect("patterns are fields");
             let mut errors = Vec::new();
             for (pattern, schema) in patterns {
                 let fields = fields.clone().filter(|(name, _)| regex_matches(pattern, name));
-                errors.extend(fields.flat_map(|entry| validate_field(schema, entry)));
+                errors.extend(fields.flat_map(|field| validate_field(schema, field)));
             }
             errors
         }
         "additionalProperties" => fields
             .filter(|(name, _)| !is_declared(name))
-            .flat_map(|entry| validate_field(rule, entry))
+            .flat_map(|field| validate_field(keyword_value, field))
             .collect(),
         "prefixItems" => elements
-            .take(prefix_len)
-            .flat_map(|(index, child)| validate_element(&rule[index], (index, child)))
+            .take(prefix_item_count)
+            .flat_map(|(index, child)| validate_element(&keyword_value[index], (index, child)))
             .collect(),
-        _ => elements.skip(prefix_len).flat_map(|entry| validate_element(rule, entry)).collect(),
+        _ => elements
+            .skip(prefix_item_count)
+            .flat_map(|element| validate_element(keyword_value, element))
+            .collect(),
     }
 }
 
@@ -128,27 +137,27 @@ fn regex_matches(pattern: &str, text: &str) -> bool {
     regex_lite::Regex::new(pattern).expect("a pattern").is_match(text)
 }
 
-fn expect_array(rule: &Value) -> &[Value] {
-    rule.as_array().expect("this keyword has a list")
+fn expect_array(keyword_value: &Value) -> &[Value] {
+    keyword_value.as_array().expect("this keyword has a list")
 }
 
-fn expect_str(rule: &Value) -> &str {
-    rule.as_str().expect("this keyword has a single word")
+fn expect_str(keyword_value: &Value) -> &str {
+    keyword_value.as_str().expect("this keyword has a single word")
 }
 
-fn expect_number(rule: &Value) -> f64 {
-    rule.as_f64().expect("a bound is a number")
+fn expect_number(keyword_value: &Value) -> f64 {
+    keyword_value.as_f64().expect("a bound is a number")
 }
 
-fn has_type(value: &Value, name: &str) -> bool {
-    match name {
+fn has_type(value: &Value, type_name: &str) -> bool {
+    match type_name {
         "object" => value.is_object(),
         "array" => value.is_array(),
         "string" => value.is_string(),
         "integer" => value.is_u64() || value.is_i64(),
         "number" => value.is_number(),
         "boolean" => value.is_boolean(),
-        unknown => panic!("the judge does not know the type `{unknown}`"),
+        unknown_type => panic!("the judge does not know the type `{unknown_type}`"),
     }
 }
 
@@ -161,16 +170,16 @@ fn scenarios_dir() -> PathBuf {
 }
 
 #[test]
-fn committed_schema_matches_generated_schema() {
+fn checked_in_schema_matches_generated_schema() {
     expect_file![scenarios_dir().join("scenario.schema.json")].assert_eq(&schema());
 }
 
 /// All scenario files in a directory tree.
 fn scenario_files(folder: &Path) -> Vec<PathBuf> {
-    let entries = folder.read_dir().expect("the folder of scenarios is there");
-    let paths = entries.map(|entry| entry.expect("its entries can be read").path());
-    let descendants = paths.flat_map(|path| if path.is_dir() { scenario_files(&path) } else { vec![path] });
-    descendants
+    let dir_entries = folder.read_dir().expect("the folder of scenarios is there");
+    let paths = dir_entries.map(|dir_entry| dir_entry.expect("its entries can be read").path());
+    let file_paths = paths.flat_map(|path| if path.is_dir() { scenario_files(&path) } else { vec![path] });
+    file_paths
         .filter(|path| path.extension().is_some_and(|extension| extension == "json"))
         .filter(|path| !path.to_string_lossy().ends_with(".schema.json"))
         .collect()
@@ -178,7 +187,7 @@ fn scenario_files(folder: &Path) -> Vec<PathBuf> {
 
 #[test]
 #[expect(clippy::disallowed_methods, reason = "the test reads the committed files; the world does not")]
-fn committed_scenarios_reference_and_satisfy_the_schema() {
+fn checked_in_scenarios_reference_and_satisfy_the_schema() {
     let (schema, folder) = (parsed_schema(), scenarios_dir());
     let files = scenario_files(&folder);
     assert!(files.len() >= 6, "{files:?}");
@@ -199,8 +208,8 @@ fn committed_scenarios_reference_and_satisfy_the_schema() {
     }
 }
 
-/// A scenario that covers features the committed ones might not use.
-fn full_scenario() -> Value {
+/// A valid scenario that uses parts of the file format that the checked-in scenarios might not.
+fn feature_rich_scenario() -> Value {
     json!({
         "version": 1, "name": "rich", "about": "b", "nodes": {"between": [3, 7]}, "seed": 1, "seeds": "fixed",
         "run_for": {"one_of": ["5s", "10s"]},
@@ -234,10 +243,10 @@ fn full_scenario() -> Value {
 }
 
 #[test]
-fn full_scenario_passes_both_schema_and_parser() {
+fn feature_rich_scenario_passes_both_schema_and_parser() {
     let schema = parsed_schema();
-    assert_eq!(validate(&schema, &schema, &full_scenario(), ""), Vec::<String>::new());
-    Scenario::parse("rich.json", &full_scenario().to_string())
+    assert_eq!(validate(&schema, &schema, &feature_rich_scenario(), ""), Vec::<String>::new());
+    Scenario::parse("rich.json", &feature_rich_scenario().to_string())
         .unwrap_or_else(|errors| panic!("{}", errors[0]));
 }
 
@@ -331,24 +340,30 @@ fn invalid_action_values() -> Vec<(&'static str, Value)> {
 #[test]
 fn invalid_values_fail_both_schema_and_parser() {
     let schema = parsed_schema();
-    for (pointer, invalid) in invalid_environment_values().into_iter().chain(invalid_action_values()) {
-        let mut value = full_scenario();
-        *value.pointer_mut(pointer).unwrap_or_else(|| panic!("there is no {pointer}")) = invalid.clone();
+    for (json_pointer, invalid_value) in
+        invalid_environment_values().into_iter().chain(invalid_action_values())
+    {
+        let mut value = feature_rich_scenario();
+        *value.pointer_mut(json_pointer).unwrap_or_else(|| panic!("there is no {json_pointer}")) =
+            invalid_value.clone();
         assert_ne!(
             validate(&schema, &schema, &value, ""),
             Vec::<String>::new(),
-            "{pointer} may be {invalid}"
+            "{json_pointer} may be {invalid_value}"
         );
-        assert!(Scenario::parse("wrong.json", &value.to_string()).is_err(), "{pointer} is read as {invalid}");
+        assert!(
+            Scenario::parse("wrong.json", &value.to_string()).is_err(),
+            "{json_pointer} is read as {invalid_value}"
+        );
     }
-    let mut value = full_scenario();
+    let mut value = feature_rich_scenario();
     value["nodse"] = json!(3);
     assert_eq!(validate(&schema, &schema, &value, ""), [".nodse: nothing is allowed here"]);
 }
 
 /// The JSON pointer of every object within a value.
 fn object_paths(value: &Value, path: &str) -> Vec<String> {
-    let descendants: Vec<String> = match value {
+    let nested_paths: Vec<String> = match value {
         Value::Object(fields) => {
             fields.iter().flat_map(|(name, child)| object_paths(child, &format!("{path}/{name}"))).collect()
         }
@@ -359,40 +374,42 @@ fn object_paths(value: &Value, path: &str) -> Vec<String> {
             .collect(),
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => Vec::new(),
     };
-    value.is_object().then(|| path.to_owned()).into_iter().chain(descendants).collect()
+    value.is_object().then(|| path.to_owned()).into_iter().chain(nested_paths).collect()
 }
 
 /// The name and subschema of every field that a schema declares, at any depth.
 fn declared_fields(schema: &Value) -> Vec<(&str, &Value)> {
-    let declared = schema.get("properties").and_then(Value::as_object).into_iter().flatten();
-    let declared = declared.map(|(name, rule)| (name.as_str(), rule));
+    let own_fields = schema.get("properties").and_then(Value::as_object).into_iter().flatten();
+    let own_fields = own_fields.map(|(name, field_schema)| (name.as_str(), field_schema));
     let children: Vec<&Value> = match schema {
-        Value::Object(rules) => rules.values().collect(),
+        Value::Object(schema_keywords) => schema_keywords.values().collect(),
         Value::Array(list) => list.iter().collect(),
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => Vec::new(),
     };
-    declared.chain(children.into_iter().flat_map(declared_fields)).collect()
+    own_fields.chain(children.into_iter().flat_map(declared_fields)).collect()
 }
 
 #[test]
 fn schema_and_parser_reject_null_fields() {
     let schema = parsed_schema();
     let fields = declared_fields(&schema);
-    let allows_null = |rule: &Value| validate(&schema, rule, &Value::Null, "").is_empty();
-    let nullable: Vec<&str> =
-        fields.iter().filter(|(_, rule)| allows_null(rule)).map(|(name, _)| *name).collect();
-    assert_eq!(nullable, [""; 0], "by the schema");
-    let names: BTreeSet<&str> = fields.iter().map(|(name, _)| *name).collect();
-    let pointers = object_paths(&full_scenario(), "");
-    let candidates = pointers.iter().flat_map(|pointer| names.iter().map(move |name| (pointer, *name)));
-    let accepted: Vec<(&String, &str)> = candidates
-        .filter(|(pointer, name)| {
-            let mut value = full_scenario();
-            value.pointer_mut(pointer).expect("it is there")[name] = Value::Null;
+    let allows_null = |field_schema: &Value| validate(&schema, field_schema, &Value::Null, "").is_empty();
+    let nullable_fields: Vec<&str> =
+        fields.iter().filter(|(_, field_schema)| allows_null(field_schema)).map(|(name, _)| *name).collect();
+    assert_eq!(nullable_fields, [""; 0], "by the schema");
+    let field_names: BTreeSet<&str> = fields.iter().map(|(name, _)| *name).collect();
+    let object_pointers = object_paths(&feature_rich_scenario(), "");
+    let null_placements = object_pointers
+        .iter()
+        .flat_map(|json_pointer| field_names.iter().map(move |name| (json_pointer, *name)));
+    let accepted_nulls: Vec<(&String, &str)> = null_placements
+        .filter(|(json_pointer, name)| {
+            let mut value = feature_rich_scenario();
+            value.pointer_mut(json_pointer).expect("it is there")[name] = Value::Null;
             Scenario::parse("null.json", &value.to_string()).is_ok()
         })
         .collect();
-    assert_eq!(accepted, [], "by the reader");
+    assert_eq!(accepted_nulls, [], "by the reader");
 }
 
 #[test]

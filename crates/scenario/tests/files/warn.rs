@@ -1,13 +1,14 @@
-//! Warnings about valid but suspicious files. A problem that is not certain produces no warning.
+//! Tests of warnings about scenario files that are valid but probably mistaken. The parser warns only
+//! when it is certain of the problem.
 
 use whitewater_scenario::scenario::{Diagnostic, Scenario, Severity};
 
-fn warnings(fields: &str) -> Vec<Diagnostic> {
+fn warnings_for_fields(json_fields: &str) -> Vec<Diagnostic> {
     let text = format!(
-        "{{\"version\": 1, \"name\": \"a\", \"about\": \"b\", \"nodes\": 5, \"run_for\": \"8s\",\n{fields}}}"
+        "{{\"version\": 1, \"name\": \"a\", \"about\": \"b\", \"nodes\": 5, \"run_for\": \"8s\",\n{json_fields}}}"
     );
     let scenario =
-        Scenario::parse("a.json", &text).unwrap_or_else(|errors| panic!("{fields}\n{}", errors[0]));
+        Scenario::parse("a.json", &text).unwrap_or_else(|errors| panic!("{json_fields}\n{}", errors[0]));
     scenario.warnings().to_vec()
 }
 
@@ -99,38 +100,40 @@ const WARNING_CASES: &[(&str, usize, &str)] = &[
 ];
 
 #[test]
-fn minority_target_warns_in_cluster_of_at_most_two() {
-    let text = |nodes: &str| {
+fn fault_targeting_a_minority_warns_in_cluster_of_at_most_two_nodes() {
+    let scenario_text = |node_count_json: &str| {
         format!(
-            r#"{{"version": 1, "name": "a", "about": "b", "nodes": {nodes}, "run_for": "8s",
+            r#"{{"version": 1, "name": "a", "about": "b", "nodes": {node_count_json}, "run_for": "8s",
                 "timeline": [{{"at": "1s", "do": {{"pause": {{"node": "minority"}}}}}}]}}"#
         )
     };
-    let warnings_for = |nodes: &str| Scenario::parse("a.json", &text(nodes)).unwrap().warnings().to_vec();
-    for small in ["1", "2", r#"{"one_of": [1, 2]}"#] {
-        let diagnostics = warnings_for(small);
+    let warnings_for_size = |node_count_json: &str| {
+        Scenario::parse("a.json", &scenario_text(node_count_json)).unwrap().warnings().to_vec()
+    };
+    for small_size_json in ["1", "2", r#"{"one_of": [1, 2]}"#] {
+        let diagnostics = warnings_for_size(small_size_json);
         assert!(
             diagnostics.len() == 1 && diagnostics[0].message.contains("selects no nodes"),
-            "{small}: {diagnostics:?}"
+            "{small_size_json}: {diagnostics:?}"
         );
     }
-    for larger in ["3", r#"{"between": [1, 3]}"#] {
-        assert_eq!(warnings_for(larger), [], "{larger}");
+    for larger_size_json in ["3", r#"{"between": [1, 3]}"#] {
+        assert_eq!(warnings_for_size(larger_size_json), [], "{larger_size_json}");
     }
 }
 
 #[test]
 fn suspicious_settings_produce_one_warning_with_position() {
-    for &(fields, column, fragment) in WARNING_CASES {
-        let diagnostics = warnings(fields);
-        assert_eq!(diagnostics.len(), 1, "{fields} {diagnostics:?}");
+    for &(json_fields, column, message_fragment) in WARNING_CASES {
+        let diagnostics = warnings_for_fields(json_fields);
+        assert_eq!(diagnostics.len(), 1, "{json_fields} {diagnostics:?}");
         let warning = &diagnostics[0];
         assert_eq!(
             (warning.severity, warning.line, warning.column),
             (Severity::Warning, 2, column),
             "{warning}"
         );
-        assert!(warning.message.contains(fragment), "{warning}");
+        assert!(warning.message.contains(message_fragment), "{warning}");
         assert!(warning.to_string().starts_with("warning: "), "{warning}");
     }
 }
@@ -168,7 +171,7 @@ fn plausible_settings_produce_no_warning() {
         r#""timeline": [{ "at": "5s", "do": "heal" }, { "when": "leader elected", "after": { "between": ["2s", "3s"] }, "do": "ring" }]"#,
         r#""timeline": [{ "at": "5s", "do": "heal" }, { "when": "leader elected", "after": "4s", "waits": false, "do": "ring" }]"#,
     ];
-    for fields in cases {
-        assert_eq!(warnings(fields), [], "{fields}");
+    for json_fields in cases {
+        assert_eq!(warnings_for_fields(json_fields), [], "{json_fields}");
     }
 }

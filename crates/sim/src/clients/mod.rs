@@ -1,10 +1,11 @@
 //! Simulated clients. A client sends reads and writes to a node, follows redirects to the leader,
 //! and retries on another node after a timeout. Sessions distinguish a retry from a new request.
 //!
-//! An open-loop client sends requests at its own rate, answered or not. A closed-loop client sends
-//! the next request some time after the last response. A session has at most one pending request: a
-//! client that needs another session reuses an idle one or opens a new one. A request is abandoned
-//! after ten client timeouts. Its outcome is then unknown, so its session is never reused.
+//! An open-loop client sends requests at a fixed rate without waiting for responses. A closed-loop
+//! client sends its next request some time after the last response. A session has at most one
+//! pending request, so a client reuses an idle session or opens a new one for each request. A
+//! request is abandoned after ten client timeouts. The outcome of an abandoned request is unknown,
+//! so its session is never reused.
 
 mod reads;
 mod scripted;
@@ -16,20 +17,21 @@ use session::Session;
 use std::ops::Range;
 use whitewater_check::operation::{Operation, Value};
 use whitewater_check::types::{Command, Nanos, NodeId};
-use whitewater_scenario::draws::{Key, Keys, Purpose, between};
-use whitewater_scenario::plan::{ClientPlan, Pace};
-use workload::LastSeen;
+use whitewater_scenario::draws::{Key, KeyGenerator, KeyPurpose, uniform_between};
+use whitewater_scenario::plan::{ClientPacing, ClientPlan};
+use workload::LastSeenValue;
 
 /// How many consecutive redirects a request follows before its client waits for the timeout.
 const MAX_REDIRECTS: u8 = 3;
 
 /// A request is abandoned after this many client timeouts.
-const GIVE_UP_TIMEOUTS: u64 = 10;
+const TIMEOUTS_BEFORE_GIVING_UP: u64 = 10;
 
-/// Indexes that select a client's independent random draws, together with the operation number.
-const FIRST_TICK_DRAW: u64 = 0;
-const PAUSE_DRAW: u64 = 2;
-const NETWORK_DRAW: u64 = 3;
+/// Indexes into a client's keyed random stream. Each kind of random decision has its own index, so
+/// that the decisions are independent of each other.
+const START_DELAY_DRAW_INDEX: u64 = 0;
+const REQUEST_GAP_DRAW_INDEX: u64 = 2;
+const NETWORK_DRAW_INDEX: u64 = 3;
 
 /// A client request in flight to a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,14 +45,15 @@ pub(crate) struct Request {
 /// A node's response to a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Response {
-    /// The command succeeded. With `read_at`, the result was read directly from the state machine.
-    Done {
-        /// The result.
+    /// The command succeeded. If `read_at_index` is set, the result was read directly from the state machine,
+    /// without a log entry.
+    Succeeded {
+        /// The value that the state machine returned for the command.
         result: Value,
         /// The applied index at which the state was read.
-        read_at: Option<u64>,
+        read_at_index: Option<u64>,
     },
-    /// The node is not the leader. Carries a leader hint, if it has one.
+    /// The node is not the leader. Holds the ID of the leader, if the node knows the leader.
     Redirect(Option<NodeId>),
 }
 
@@ -59,11 +62,12 @@ pub(crate) enum Response {
 pub(crate) enum TimeoutAction {
     /// Nothing: the request was answered, or the client is closed.
     Idle,
-    /// The deadline has been extended to this time.
+    /// The response deadline was extended to the given time, so the client keeps waiting.
     WaitUntil(Nanos),
     /// Resend the request to another node.
     Retry(Request),
-    /// Abandon the request. For a closed-loop client: its ID and the delay until its next request.
+    /// Abandon the request. For a closed-loop client, holds the client's ID and the delay until the
+    /// client's next request.
     GiveUp(Option<(u32, Nanos)>),
 }
 
@@ -74,7 +78,7 @@ pub(crate) struct CompletedOperation {
     /// When the client first sent the operation.
     pub invoked_at: Nanos,
     /// The time until the client's next request, if it is a closed-loop client.
-    pub next_delay: Option<Nanos>,
+    pub next_request_delay: Option<Nanos>,
 }
 
 /// An operation that a client has just started.
@@ -83,32 +87,36 @@ pub(crate) struct NewOperation {
     /// The first request sent for the operation.
     pub request: Request,
     pub operation: Operation,
-    /// The time until the client's next request, if that does not depend on the answer.
-    pub next_delay: Option<Nanos>,
+    /// The delay until the client's next request. Set only for open-loop clients, which do not wait for
+    /// the response.
+    pub next_request_delay: Option<Nanos>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum ClientKind {
-    /// A workload client, with its index in the plan's `clients`.
-    Worker(u32),
-    /// The liveness probe whose write must succeed once the cluster recovers, with its timeout.
-    Probe(Nanos),
-    /// The client of a read probe. It follows no hints and does not retry by itself.
+    /// A client that generates the scenario's workload. Holds an index into `Plan::clients`.
+    Workload(u32),
+    /// A client of the liveness check, whose single write must succeed once the cluster has recovered.
+    /// Holds the client's response timeout.
+    WriteProbe(Nanos),
+    /// A client of the liveness check that sends a single read. It ignores leader hints and never
+    /// retries.
     ReadProbe,
-    /// The client of `Act::Request`. It sends only the writes that the scenario scripts.
+    /// The client that sends the writes scripted by `Action::Request` in a scenario.
     ScriptedWriter,
-    /// The client with this ID in `Act::Ask`. It sends only scripted requests and ignores hints.
+    /// The client that `Action::Ask` addresses by the given ID. It sends only scripted requests and
+    /// ignores leader hints.
     Scripted(u32),
 }
 
 #[derive(Clone, Debug)]
 struct Client {
     kind: ClientKind,
-    key: Key,
+    rng_key: Key,
     operation_count: u64,
     /// The node that the client believes to be the leader.
-    target: NodeId,
-    last_seen: LastSeen,
+    presumed_leader: NodeId,
+    last_seen_value: LastSeenValue,
     idle_sessions: Vec<u32>,
 }
 
@@ -119,12 +127,13 @@ pub(crate) struct Clients {
     clients: Vec<Client>,
     /// Indexed by session ID.
     sessions: Vec<Session>,
-    nodes: u8,
+    node_count: u8,
     /// Whether the run has membership changes. Nodes may then give stale leader hints indefinitely.
-    dynamic_membership: bool,
-    /// Clients with a lower ID are closed.
-    first_open: u32,
-    pub reads: ReadTracker,
+    has_dynamic_membership: bool,
+    /// The lowest ID of an open client. Clients with a lower ID are closed: they neither start nor
+    /// retry requests.
+    first_open_client: u32,
+    pub read_tracker: ReadTracker,
     scripted_writer: Option<u32>,
     answer_count: u64,
     pending_count: u32,
@@ -132,31 +141,32 @@ pub(crate) struct Clients {
 
 impl Clients {
     /// Replaces all clients with new ones for the given plans.
-    pub(crate) fn reset(&mut self, plans: &[ClientPlan], nodes: u8, keys: &Keys) {
+    pub(crate) fn reset(&mut self, plans: &[ClientPlan], node_count: u8, keys: &KeyGenerator) {
         self.plans.clear();
         self.plans.extend_from_slice(plans);
         self.clients.clear();
         self.sessions.clear();
-        self.reads.reset(nodes);
-        (self.nodes, self.scripted_writer) = (nodes, None);
-        (self.answer_count, self.pending_count, self.dynamic_membership) = (0, 0, false);
-        self.open(keys);
+        self.read_tracker.reset(node_count);
+        (self.node_count, self.scripted_writer) = (node_count, None);
+        (self.answer_count, self.pending_count, self.has_dynamic_membership) = (0, 0, false);
+        self.open_workload_clients(keys);
     }
 
-    /// Adds a new set of workload clients and returns their IDs. All earlier clients are closed.
-    pub(crate) fn open(&mut self, keys: &Keys) -> Range<u32> {
-        self.first_open = self.count();
+    /// Adds the workload clients of every client plan and returns their IDs. Closes all existing
+    /// clients, so that they send no more requests.
+    pub(crate) fn open_workload_clients(&mut self, keys: &KeyGenerator) -> Range<u32> {
+        self.first_open_client = self.count();
         for plan_index in 0..self.plans.len() {
             for _ in 0..self.plans[plan_index].count {
-                self.add(ClientKind::Worker(plan_index as u32), keys);
+                self.add_client(ClientKind::Workload(plan_index as u32), keys);
             }
         }
-        self.first_open..self.count()
+        self.first_open_client..self.count()
     }
 
-    /// Makes clients try nodes round-robin after a timeout, regardless of the hints they followed.
-    pub(crate) fn enable_round_robin(&mut self) {
-        self.dynamic_membership = true;
+    /// Makes clients try nodes round-robin after a timeout, regardless of any leader hints.
+    pub(crate) fn enable_round_robin_retries(&mut self) {
+        self.has_dynamic_membership = true;
     }
 
     /// How many clients there are.
@@ -169,7 +179,7 @@ impl Clients {
         self.answer_count
     }
 
-    /// How many operations wait for their answer.
+    /// The number of operations that are still waiting for a response.
     pub(crate) fn pending_count(&self) -> u32 {
         self.pending_count
     }
@@ -177,73 +187,99 @@ impl Clients {
     /// Returns true if a client has ever issued `command`.
     pub(crate) fn has_issued(&self, command: Command) -> bool {
         let session = self.sessions.get(command.client() as usize);
-        session.is_some_and(|session| command.serial() <= session.serial)
+        session.is_some_and(|session| command.serial() <= session.last_serial)
     }
 
-    /// When a client sends its first request. Randomized, so that clients do not start in lockstep.
-    pub(crate) fn first_tick(&self, client: u32) -> Nanos {
-        let ClientKind::Worker(plan) = self.clients[client as usize].kind else { return 0 };
-        let (Pace::Every(time) | Pace::Think(time)) = &self.plans[plan as usize].pace;
-        // `1 << 31` is the middle of the draw's range, so the upper limit is the median pause.
-        between(self.clients[client as usize].key.draw_pair(0, FIRST_TICK_DRAW), 0, time.sample(1 << 31))
+    /// The delay before a client's first request. The delay is random, so that clients do not start in
+    /// lockstep.
+    pub(crate) fn first_request_delay(&self, client: u32) -> Nanos {
+        let ClientKind::Workload(plan_index) = self.clients[client as usize].kind else { return 0 };
+        let (ClientPacing::Every(request_gap) | ClientPacing::Think(request_gap)) =
+            &self.plans[plan_index as usize].pace;
+        // Sampling at `1 << 31`, the middle of the `u32` range, gives the median time between requests,
+        // which is the upper limit of the delay.
+        uniform_between(
+            self.clients[client as usize].rng_key.draw_pair(0, START_DELAY_DRAW_INDEX),
+            0,
+            request_gap.sample(1 << 31),
+        )
     }
 
     /// Starts the client's next operation. Returns `None` once clients are closed.
-    pub(crate) fn tick(&mut self, client_id: u32, now: Nanos) -> Option<NewOperation> {
+    pub(crate) fn start_next_operation(&mut self, client_id: u32, now: Nanos) -> Option<NewOperation> {
         let client = &mut self.clients[client_id as usize];
-        let ClientKind::Worker(plan) = client.kind else { return None };
-        // A closed client may still have a tick in the event queue.
-        if client_id < self.first_open {
+        let ClientKind::Workload(plan_index) = client.kind else { return None };
+        // A closed client may still have a timer event in the queue.
+        if client_id < self.first_open_client {
             return None;
         }
         client.operation_count += 1;
-        let (key, op_number, last_seen) = (client.key, client.operation_count, client.last_seen);
-        let session = self.idle_session(client_id);
-        let command = self.next_command(session);
-        let plan = &self.plans[plan as usize];
-        let operation = workload::choose_operation(plan, key, op_number, command, last_seen);
-        let next_delay = match &plan.pace {
+        let (rng_key, op_number, last_seen_value) =
+            (client.rng_key, client.operation_count, client.last_seen_value);
+        let session_id = self.acquire_idle_session(client_id);
+        let command = self.next_command(session_id);
+        let plan = &self.plans[plan_index as usize];
+        let operation = workload::choose_operation(plan, rng_key, op_number, command, last_seen_value);
+        let next_request_delay = match &plan.pace {
             // At least 1 ns, or the client would send requests forever without time advancing.
-            Pace::Every(interval) => Some(interval.sample(draw_pause(key, op_number)).max(1)),
-            Pace::Think(_) => None,
+            ClientPacing::Every(interval) => {
+                Some(interval.sample(draw_request_gap_bits(rng_key, op_number)).max(1))
+            }
+            ClientPacing::Think(_) => None,
         };
-        let request = self.begin(session, operation, op_number, now);
-        Some(NewOperation { request, operation, next_delay })
+        let request = self.begin_operation(session_id, operation, op_number, now);
+        Some(NewOperation { request, operation, next_request_delay })
     }
 
-    /// Adds a client that sends one write, even when clients are closed, and repeats it until it is answered.
-    pub(crate) fn start_write_probe(&mut self, timeout: Nanos, now: Nanos, keys: &Keys) -> NewOperation {
-        let client = self.add(ClientKind::Probe(timeout), keys);
+    /// Adds a client for the liveness check, which retries a single write until the write is answered.
+    /// Works even after `close` has stopped the other clients.
+    pub(crate) fn start_write_probe(
+        &mut self,
+        timeout: Nanos,
+        now: Nanos,
+        keys: &KeyGenerator,
+    ) -> NewOperation {
+        let client = self.add_client(ClientKind::WriteProbe(timeout), keys);
         self.start_write(client, now)
     }
 
     /// Adds a client that sends one read to `node`.
-    pub(crate) fn start_read_probe(&mut self, node: NodeId, now: Nanos, keys: &Keys) -> NewOperation {
-        let client = self.add(ClientKind::ReadProbe, keys);
-        self.clients[client as usize].target = node;
-        let (session, operation) = (self.idle_session(client), Operation::Get { key: 0 });
-        NewOperation { request: self.begin(session, operation, 1, now), operation, next_delay: None }
+    pub(crate) fn start_read_probe(&mut self, node: NodeId, now: Nanos, keys: &KeyGenerator) -> NewOperation {
+        let client = self.add_client(ClientKind::ReadProbe, keys);
+        self.clients[client as usize].presumed_leader = node;
+        let (session_id, operation) = (self.acquire_idle_session(client), Operation::Get { key: 0 });
+        NewOperation {
+            request: self.begin_operation(session_id, operation, 1, now),
+            operation,
+            next_request_delay: None,
+        }
     }
 
-    /// Notes that a node sends a response, which may still be lost.
+    /// Records that a node has sent a response. The network may still lose the response.
     pub(crate) fn record_response(&mut self, from: NodeId, command: Command, response: Response) {
-        self.reads.record_response(from, command, response);
+        self.read_tracker.record_response(from, command, response);
         // A leader may respond directly to a request that another node has forwarded.
         if let Some(session) = self.sessions.get(command.client() as usize)
             && session.target != from
         {
-            self.reads.record_response(session.target, command, response);
+            self.read_tracker.record_response(session.target, command, response);
         }
     }
 
-    /// Starts a write by the client of `Act::Request`. It reaches `to` without network delay.
-    pub(crate) fn scripted_write(&mut self, to: NodeId, now: Nanos, keys: &Keys) -> NewOperation {
+    /// Starts a write that a scenario scripts with `Action::Request`. The write reaches node `to`
+    /// without network delay.
+    pub(crate) fn start_scripted_write(
+        &mut self,
+        to: NodeId,
+        now: Nanos,
+        keys: &KeyGenerator,
+    ) -> NewOperation {
         let client = match self.scripted_writer {
             Some(client) => client,
-            None => self.add(ClientKind::ScriptedWriter, keys),
+            None => self.add_client(ClientKind::ScriptedWriter, keys),
         };
         self.scripted_writer = Some(client);
-        self.clients[client as usize].target = to;
+        self.clients[client as usize].presumed_leader = to;
         self.start_write(client, now)
     }
 
@@ -252,12 +288,14 @@ impl Clients {
         !self.sessions[command.client() as usize].waits_for(command)
     }
 
-    /// 64 random bits that decide the delay or loss of a request, or of its response if `is_response` is set.
-    pub(crate) fn draw_network(&self, command: Command, is_response: bool) -> u64 {
+    /// Returns 64 random bits that decide the delay or loss of the request for `command`, or of the
+    /// response if `is_response` is set.
+    pub(crate) fn draw_network_bits(&self, command: Command, is_response: bool) -> u64 {
         let session = &self.sessions[command.client() as usize];
-        let key = self.clients[session.client as usize].key.subkey(session.op_number);
-        // Keyed by the attempt, so that a retry is not lost just because the original was.
-        key.draw_pair(NETWORK_DRAW, u64::from(session.attempts) << 1 | u64::from(is_response))
+        let rng_key = self.clients[session.client as usize].rng_key.subkey(session.op_number);
+        // The draw depends on the attempt number, so that a retry is not lost just because the first
+        // attempt was lost.
+        rng_key.draw_pair(NETWORK_DRAW_INDEX, u64::from(session.attempt_count) << 1 | u64::from(is_response))
     }
 
     /// Sets the response deadline for `command`. Returns when `check_timeout` must be called, or `None`
@@ -266,44 +304,47 @@ impl Clients {
         let timeout = self.timeout_of(command.client());
         let session = &mut self.sessions[command.client() as usize];
         session.deadline = now.saturating_add(timeout?);
-        // A session has at most one timeout event queued. It is rescheduled if it fires too early.
-        let deadline = (!session.timeout_scheduled).then_some(session.deadline);
-        session.timeout_scheduled = true;
+        // A session has at most one timeout event queued. If that event fires before the new deadline,
+        // `check_timeout` reschedules the event.
+        let deadline = (!session.is_timeout_scheduled).then_some(session.deadline);
+        session.is_timeout_scheduled = true;
         deadline
     }
 
     /// Checks whether the client of a session has waited too long for an answer.
     pub(crate) fn check_timeout(&mut self, session_id: u32, now: Nanos) -> TimeoutAction {
         let Some(timeout) = self.timeout_of(session_id) else { return TimeoutAction::Idle };
-        let is_probe = matches!(self.owner(session_id).kind, ClientKind::Probe(_));
+        let is_probe = matches!(self.session_owner(session_id).kind, ClientKind::WriteProbe(_));
         let session = &mut self.sessions[session_id as usize];
-        session.timeout_scheduled = false;
-        if !session.is_pending || session.client < self.first_open && !is_probe {
+        session.is_timeout_scheduled = false;
+        if !session.is_pending || session.client < self.first_open_client && !is_probe {
             return TimeoutAction::Idle;
         }
         if session.deadline > now {
-            session.timeout_scheduled = true;
+            session.is_timeout_scheduled = true;
             return TimeoutAction::WaitUntil(session.deadline);
         }
-        // Probes never give up: the liveness check waits for their response.
-        if !is_probe && now - session.invoked_at >= timeout.saturating_mul(GIVE_UP_TIMEOUTS) {
-            return self.give_up(session_id);
+        // The liveness check waits for the probe's write, so a probe client never gives up.
+        if !is_probe && now - session.invoked_at >= timeout.saturating_mul(TIMEOUTS_BEFORE_GIVING_UP) {
+            return self.abandon_request(session_id);
         }
-        session.redirects = 0;
+        session.redirect_count = 0;
         let last_target = session.target;
-        session.round_robin_node = (session.round_robin_node + 1) % self.nodes;
+        session.round_robin_node = (session.round_robin_node + 1) % self.node_count;
         let next_node = NodeId(session.round_robin_node);
-        let to = match self.owner(session_id).target {
-            // A removed node may give the same stale hint forever, so every node must get a turn.
-            _ if self.dynamic_membership => next_node,
-            // Another session of this client has moved on to a different node, so try that one.
+        let to = match self.session_owner(session_id).presumed_leader {
+            // A node that was removed from the cluster may return the same stale leader hint forever, so try
+            // every node in turn.
+            _ if self.has_dynamic_membership => next_node,
+            // Another session of this client has switched to a different node, so retry on that node.
             target if target != last_target => target,
-            target => NodeId((target.0 + 1) % self.nodes),
+            target => NodeId((target.0 + 1) % self.node_count),
         };
         TimeoutAction::Retry(self.send(session_id, to))
     }
 
-    /// Gives the client of `command` its result. Returns `None` if the client no longer waits for it.
+    /// Delivers `result` to the client that issued `command`. Returns `None` if the client is no longer
+    /// waiting for the command.
     pub(crate) fn complete(
         &mut self,
         command: Command,
@@ -315,86 +356,103 @@ impl Clients {
         if !session.waits_for(command) {
             return None;
         }
-        let (owner, invoked_at, op_number, operation) =
+        let (client_id, invoked_at, op_number, operation) =
             (session.client, session.invoked_at, session.op_number, session.operation?);
         session.is_pending = false;
         self.answer_count += 1;
         self.pending_count -= 1;
-        let client = &mut self.clients[owner as usize];
-        client.target = responder;
+        let client = &mut self.clients[client_id as usize];
+        client.presumed_leader = responder;
         client.idle_sessions.push(command.client());
-        client.last_seen = Some((operation.key(), workload::value_after(operation, result)));
-        Some(CompletedOperation { client: owner, invoked_at, next_delay: self.think_time(owner, op_number) })
+        client.last_seen_value = Some((operation.key(), workload::stored_value_after(operation, result)));
+        Some(CompletedOperation {
+            client: client_id,
+            invoked_at,
+            next_request_delay: self.think_time(client_id, op_number),
+        })
     }
 
-    /// Handles a rejection of `command`. Returns the request to send to the hinted node, if any.
-    pub(crate) fn handle_refusal(&mut self, command: Command, hint: Option<NodeId>) -> Option<Request> {
+    /// Handles a not-leader response to `command`. Returns the request to resend to the hinted leader,
+    /// or `None` if the client does not follow the hint.
+    pub(crate) fn handle_redirect(
+        &mut self,
+        command: Command,
+        leader_hint: Option<NodeId>,
+    ) -> Option<Request> {
         // The hint comes from the system under test and may name a node that does not exist.
-        let to = hint.filter(|hint| hint.0 < self.nodes)?;
+        let to = leader_hint.filter(|leader_hint| leader_hint.0 < self.node_count)?;
         let session = self.sessions.get_mut(command.client() as usize)?;
-        let may_redirect = session.waits_for(command) && session.redirects < MAX_REDIRECTS;
+        let may_redirect = session.waits_for(command) && session.redirect_count < MAX_REDIRECTS;
         let ignores_hints = matches!(
             self.clients[session.client as usize].kind,
             ClientKind::Scripted(_) | ClientKind::ReadProbe
         );
-        let is_closed = session.client < self.first_open;
+        let is_closed = session.client < self.first_open_client;
         // Without the redirect limit, nodes with stale hints could bounce a request between them.
         if !may_redirect
             || ignores_hints
-            || is_closed && !matches!(self.owner(command.client()).kind, ClientKind::Probe(_))
+            || is_closed && !matches!(self.session_owner(command.client()).kind, ClientKind::WriteProbe(_))
         {
             return None;
         }
-        self.sessions[command.client() as usize].redirects += 1;
+        self.sessions[command.client() as usize].redirect_count += 1;
         Some(self.send(command.client(), to))
     }
 
-    /// Closes all clients: except for probes, they neither start nor retry requests.
+    /// Stops all clients from starting or retrying requests. Liveness probe clients keep retrying.
     pub(crate) fn close(&mut self) {
-        self.first_open = u32::MAX;
+        self.first_open_client = u32::MAX;
     }
 
-    fn add(&mut self, kind: ClientKind, keys: &Keys) -> u32 {
+    fn add_client(&mut self, kind: ClientKind, keys: &KeyGenerator) -> u32 {
         let client_id = self.clients.len() as u32;
-        let key = keys.key(Purpose::Client, u64::from(client_id));
-        let target = NodeId(between(key.draw_pair(0, 1), 0, u64::from(self.nodes) - 1) as u8);
+        let rng_key = keys.key(KeyPurpose::Client, u64::from(client_id));
+        let presumed_leader =
+            NodeId(uniform_between(rng_key.draw_pair(0, 1), 0, u64::from(self.node_count) - 1) as u8);
         self.clients.push(Client {
             kind,
-            key,
+            rng_key,
             operation_count: 0,
-            target,
-            last_seen: None,
+            presumed_leader,
+            last_seen_value: None,
             idle_sessions: Vec::new(),
         });
         client_id
     }
 
-    /// Starts one write for a client that does not come from the plan's `clients`.
+    /// Starts a single write for a probe client or a scripted client.
     fn start_write(&mut self, client_id: u32, now: Nanos) -> NewOperation {
-        let session = self.idle_session(client_id);
+        let session_id = self.acquire_idle_session(client_id);
         let client = &mut self.clients[client_id as usize];
         client.operation_count += 1;
         let op_number = client.operation_count;
-        let operation = Operation::Put { key: 0, value: self.next_command(session).word() };
-        let request = self.begin(session, operation, op_number, now);
-        NewOperation { request, operation, next_delay: None }
+        let operation = Operation::Put { key: 0, value: self.next_command(session_id).word() };
+        let request = self.begin_operation(session_id, operation, op_number, now);
+        NewOperation { request, operation, next_request_delay: None }
     }
 
-    /// Returns a session of the client without an open request. Opens a new one if necessary.
-    fn idle_session(&mut self, client: u32) -> u32 {
-        if let Some(session) = self.clients[client as usize].idle_sessions.pop() {
-            return session;
+    /// Returns the ID of one of the client's sessions that has no pending request. Opens a new session
+    /// if necessary.
+    fn acquire_idle_session(&mut self, client: u32) -> u32 {
+        if let Some(session_id) = self.clients[client as usize].idle_sessions.pop() {
+            return session_id;
         }
         self.sessions.push(Session { client, ..Session::default() });
         self.sessions.len() as u32 - 1
     }
 
-    fn next_command(&self, session: u32) -> Command {
-        Command::new(session, self.sessions[session as usize].serial + 1)
+    fn next_command(&self, session_id: u32) -> Command {
+        Command::new(session_id, self.sessions[session_id as usize].last_serial + 1)
     }
 
-    fn begin(&mut self, session_id: u32, operation: Operation, op_number: u64, now: Nanos) -> Request {
-        let to = self.owner(session_id).target;
+    fn begin_operation(
+        &mut self,
+        session_id: u32,
+        operation: Operation,
+        op_number: u64,
+        now: Nanos,
+    ) -> Request {
+        let to = self.session_owner(session_id).presumed_leader;
         self.sessions[session_id as usize].begin(operation, op_number, now);
         self.pending_count += 1;
         self.send(session_id, to)
@@ -403,13 +461,13 @@ impl Clients {
     /// Sends the session's operation to `to`, which becomes the client's presumed leader.
     fn send(&mut self, session_id: u32, to: NodeId) -> Request {
         let session = &mut self.sessions[session_id as usize];
-        self.clients[session.client as usize].target = to;
-        (session.target, session.attempts) = (to, session.attempts + 1);
+        self.clients[session.client as usize].presumed_leader = to;
+        (session.target, session.attempt_count) = (to, session.attempt_count + 1);
         let read_only = session.operation.is_some_and(Operation::is_read);
-        Request { command: Command::new(session_id, session.serial), to, read_only }
+        Request { command: Command::new(session_id, session.last_serial), to, read_only }
     }
 
-    fn give_up(&mut self, session_id: u32) -> TimeoutAction {
+    fn abandon_request(&mut self, session_id: u32) -> TimeoutAction {
         let session = &mut self.sessions[session_id as usize];
         // The session is not reused, because the abandoned operation may still take effect.
         session.is_pending = false;
@@ -421,29 +479,31 @@ impl Clients {
     /// A closed-loop client's delay after operation `op_number`; `None` for other clients.
     fn think_time(&self, client_id: u32, op_number: u64) -> Option<Nanos> {
         let client = &self.clients[client_id as usize];
-        let ClientKind::Worker(plan) = client.kind else { return None };
-        match &self.plans[plan as usize].pace {
-            Pace::Every(_) => None,
-            Pace::Think(think) => Some(think.sample(draw_pause(client.key, op_number)).max(1)),
+        let ClientKind::Workload(plan_index) = client.kind else { return None };
+        match &self.plans[plan_index as usize].pace {
+            ClientPacing::Every(_) => None,
+            ClientPacing::Think(think_time) => {
+                Some(think_time.sample(draw_request_gap_bits(client.rng_key, op_number)).max(1))
+            }
         }
     }
 
     /// The response timeout of the session's client; `None` if it waits indefinitely.
-    fn timeout_of(&self, session: u32) -> Option<Nanos> {
-        match self.owner(session).kind {
-            ClientKind::Worker(plan) => Some(self.plans[plan as usize].timeout),
-            ClientKind::Probe(timeout) => Some(timeout),
+    fn timeout_of(&self, session_id: u32) -> Option<Nanos> {
+        match self.session_owner(session_id).kind {
+            ClientKind::Workload(plan_index) => Some(self.plans[plan_index as usize].timeout),
+            ClientKind::WriteProbe(timeout) => Some(timeout),
             ClientKind::ScriptedWriter | ClientKind::Scripted(_) | ClientKind::ReadProbe => None,
         }
     }
 
-    fn owner(&self, session: u32) -> &Client {
-        &self.clients[self.sessions[session as usize].client as usize]
+    fn session_owner(&self, session_id: u32) -> &Client {
+        &self.clients[self.sessions[session_id as usize].client as usize]
     }
 }
 
-fn draw_pause(key: Key, op_number: u64) -> u32 {
-    (key.subkey(op_number).draw(PAUSE_DRAW) >> 32) as u32
+fn draw_request_gap_bits(rng_key: Key, op_number: u64) -> u32 {
+    (rng_key.subkey(op_number).draw(REQUEST_GAP_DRAW_INDEX) >> 32) as u32
 }
 
 #[cfg(test)]

@@ -1,53 +1,58 @@
-//! Tracks whether each node has responded to the last read that it received.
+//! Tracks, for each node, whether the node has responded to the last read request it received.
 
 use crate::clients::Response;
 use whitewater_check::observe::{Observation, Role};
 use whitewater_check::types::{Command, NodeId, Term};
 
-/// A read without a response, and the state of the node when it arrived.
+/// A read request that a node has not answered yet, with the node's term and role at the time the
+/// request arrived.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PendingRead {
     command: Command,
     pub term: Term,
-    pub at_leader: bool,
+    pub received_as_leader: bool,
 }
 
 #[derive(Debug, Default)]
 pub(crate) struct ReadTracker {
-    pending: Vec<Option<PendingRead>>,
-    /// The nodes that have rejected or forwarded a request while not leading. Other followers owe no
-    /// response: a system may leave it to the client's timeout to find the leader.
-    responsive: u64,
+    pending_reads: Vec<Option<PendingRead>>,
+    /// Bitmask of the nodes that have rejected or forwarded a request while not being leader. Other
+    /// followers are not expected to respond, because an implementation may ignore requests on
+    /// followers and rely on client timeouts.
+    responsive_nodes: u64,
 }
 
 impl ReadTracker {
-    pub(super) fn reset(&mut self, nodes: u8) {
-        self.pending.clear();
-        self.pending.resize(usize::from(nodes), None);
-        self.responsive = 0;
+    pub(super) fn reset(&mut self, node_count: u8) {
+        self.pending_reads.clear();
+        self.pending_reads.resize(usize::from(node_count), None);
+        self.responsive_nodes = 0;
     }
 
-    pub(crate) fn record_received(&mut self, node: NodeId, command: Command, observation: &Observation) {
-        self.pending[node.slot()] = Some(PendingRead {
+    pub(crate) fn record_read_received(&mut self, node: NodeId, command: Command, observation: &Observation) {
+        self.pending_reads[node.slot()] = Some(PendingRead {
             command,
             term: observation.term,
-            at_leader: observation.role == Role::Leader,
+            received_as_leader: observation.role == Role::Leader,
         });
     }
 
     pub(crate) fn mark_responsive(&mut self, node: NodeId) {
-        self.responsive |= node.bit();
+        self.responsive_nodes |= node.bit();
     }
 
-    /// A rejection counts as a response, except from a leader.
+    /// Clears the node's pending read if `response` answers it. A rejection counts as an answer, unless
+    /// the node received the read as leader.
     pub(super) fn record_response(&mut self, node: NodeId, command: Command, response: Response) {
-        self.pending[node.slot()].take_if(|read| {
-            read.command == command && (!read.at_leader || matches!(response, Response::Done { .. }))
+        self.pending_reads[node.slot()].take_if(|read| {
+            read.command == command
+                && (!read.received_as_leader || matches!(response, Response::Succeeded { .. }))
         });
     }
 
-    /// The last read of `node`, if it still owes a response.
-    pub(crate) fn unanswered(&self, node: NodeId) -> Option<PendingRead> {
-        self.pending[node.slot()].filter(|read| read.at_leader || self.responsive & node.bit() != 0)
+    /// Returns the last read that `node` received, if the node is expected to respond and has not.
+    pub(crate) fn unanswered_read(&self, node: NodeId) -> Option<PendingRead> {
+        self.pending_reads[node.slot()]
+            .filter(|read| read.received_as_leader || self.responsive_nodes & node.bit() != 0)
     }
 }

@@ -1,11 +1,11 @@
 //! Messages between clients and nodes: requests, answers, refusals, and timeouts of clients.
 //!
-//! Clients are outside of the cluster. No partition separates a client from a node, but its messages take time and may
-//! be lost.
+//! Clients are outside the cluster, so partitions never separate a client from a node. Client
+//! messages still have latency and may be lost.
 
 use crate::clients::{NewOperation, Request, Response, TimeoutAction};
-use crate::contract_types::{Leases, contract_violation};
-use crate::environment::{Environment, ResponseInFlight, command_detail};
+use crate::contract_types::{LeaseStatus, raise_contract_violation};
+use crate::environment::{Environment, ResponseInFlight, command_trace_detail};
 use crate::queue::event::ScheduledEvent;
 use crate::record::trace::RecordKind;
 use whitewater_check::markers::Marker;
@@ -14,85 +14,93 @@ use whitewater_scenario::draws::mix;
 use whitewater_scenario::plan::Plan;
 
 impl Environment {
-    /// Tells the checks which nodes are configured for ReadIndex or leases.
+    /// Tells the checker which nodes are configured to serve ReadIndex reads or lease reads.
     pub(super) fn declare_read_modes(&mut self, plan: &Plan) {
         for node in (0..plan.nodes).map(NodeId) {
             let config = plan.system.for_node(node);
-            let is_on = |option: &str| config.options.get(option).is_some_and(|value| *value != 0);
-            if is_on("read_index") || is_on("lease_reads") {
-                self.checks.serves_reads(node, is_on("lease_reads"));
+            let is_option_on = |option: &str| config.options.get(option).is_some_and(|value| *value != 0);
+            if is_option_on("read_index") || is_option_on("lease_reads") {
+                self.checks.enable_read_checks(node, is_option_on("lease_reads"));
             }
         }
     }
 
     pub(crate) fn reply(&mut self, node: NodeId, command: Command, index: Index) {
-        self.digest.absorb(index, command.word());
-        self.record(node, RecordKind::Replied, command_detail(Some(command), index));
-        let applied = self.states.outcome(node, command, &self.checks);
+        self.digest.add_words(index, command.word());
+        self.record(node, RecordKind::Replied, command_trace_detail(Some(command), index));
+        let first_application = self.state_machines.applied_request(node, command, &self.checks);
         // The command took effect at an earlier index, so the entry at `index` is a deduplicated retry.
-        if applied.is_some_and(|applied| applied.index < index) {
-            self.mark(Marker::RetryFromSession);
+        if first_application.is_some_and(|first_application| first_application.index < index) {
+            self.count_coverage_marker(Marker::RetryFromSession);
         }
         if self.checks_enabled {
-            // A retry is answered from the entry at which the command first took effect.
-            self.checks.on_reply(self.at(node), command, applied.map_or(index, |applied| applied.index));
+            // For a retry, report the log index at which the command first took effect.
+            self.checks.on_reply(
+                self.current_step_of(node),
+                command,
+                first_application.map_or(index, |first_application| first_application.index),
+            );
         }
-        let result = applied.map_or(0, |applied| applied.result);
-        self.send_response(node, command, Response::Done { result, read_at: None });
+        let result = first_application.map_or(0, |first_application| first_application.result);
+        self.send_response(node, command, Response::Succeeded { result, read_at_index: None });
     }
 
     pub(crate) fn answer_read(&mut self, node: NodeId, command: Command) {
         let Some(operation) = self.checks.operation(command) else { return };
         if !operation.is_read() {
-            contract_violation(format_args!(
+            raise_contract_violation(format_args!(
                 "`answer` is only for reads, but {command} ({operation}) is a write; commit and apply \
                  it, then use `reply`"
             ));
         }
         // Once clock drift exceeds the lease bound, a stale read is not the node's fault.
-        if self.checks_enabled && self.leases != Leases::Outrun {
-            self.checks.served_read(self.at(node), command, self.leases != Leases::Off);
+        if self.checks_enabled && self.lease_status != LeaseStatus::Outrun {
+            self.checks.on_read_served(
+                self.current_step_of(node),
+                command,
+                self.lease_status != LeaseStatus::Off,
+            );
         }
-        let (result, read_at) = self.states.read(node, operation, &self.checks);
+        let (result, read_at_index) = self.state_machines.read(node, operation, &self.checks);
         if self.checks_enabled {
-            self.checks.on_reply(self.at(node), command, read_at);
+            self.checks.on_reply(self.current_step_of(node), command, read_at_index);
         }
-        self.digest.absorb(read_at, command.word());
-        self.record(node, RecordKind::Replied, command_detail(Some(command), read_at));
-        self.send_response(node, command, Response::Done { result, read_at: Some(read_at) });
+        self.digest.add_words(read_at_index, command.word());
+        self.record(node, RecordKind::Replied, command_trace_detail(Some(command), read_at_index));
+        self.send_response(node, command, Response::Succeeded { result, read_at_index: Some(read_at_index) });
     }
 
-    pub(crate) fn refuse(&mut self, node: NodeId, command: Command, hint: Option<NodeId>) {
-        self.digest.absorb(u64::from(node.0), command.word());
-        self.record(node, RecordKind::Refused, command_detail(Some(command), 0));
-        self.send_response(node, command, Response::Redirect(hint));
+    pub(crate) fn reject_request(&mut self, node: NodeId, command: Command, leader_hint: Option<NodeId>) {
+        self.digest.add_words(u64::from(node.0), command.word());
+        self.record(node, RecordKind::Refused, command_trace_detail(Some(command), 0));
+        self.send_response(node, command, Response::Redirect(leader_hint));
     }
 
     /// Sends an answer to the client of `command`.
     fn send_response(&mut self, from: NodeId, command: Command, response: Response) {
         if !self.clients.has_issued(command) && self.checks_enabled {
-            // No client issued this command; the checker reports it as a violation.
-            let at = self.at(from);
-            return self.checks.answered(at, command, 0, None);
+            // No client issued this command. The checker reports a response to such a command as a violation.
+            let at = self.current_step_of(from);
+            return self.checks.on_response(at, command, 0, None);
         }
         self.clients.record_response(from, command, response);
         let Some(delay) = self.client_latency(command, true) else {
-            return self.record(from, RecordKind::AnswerLost, command_detail(Some(command), 0));
+            return self.record(from, RecordKind::AnswerLost, command_trace_detail(Some(command), 0));
         };
-        let slot = self.responses.allocate();
-        self.responses[slot] = Some(ResponseInFlight { command, from, response });
-        self.schedule(delay, ScheduledEvent::Response(slot));
+        let response_slot = self.responses.allocate();
+        self.responses[response_slot] = Some(ResponseInFlight { command, from, response });
+        self.schedule(delay, ScheduledEvent::DeliverResponse(response_slot));
     }
 
     /// Records a client's new operation. Needed even with checks disabled, because the state machines
     /// look up each command's operation in the checker.
-    pub(crate) fn invoke(&mut self, operation: &NewOperation) {
+    pub(crate) fn record_invocation(&mut self, operation: &NewOperation) {
         let Request { command, to, .. } = operation.request;
-        let at = At { time: self.now, step: self.steps, node: to };
-        self.checks.invoked(at, command, operation.operation);
+        let at = At { time: self.now, step: self.step_count, node: to };
+        self.checks.on_invoke(at, command, operation.operation);
         self.gauges.on_request(self.now);
-        self.digest.absorb(self.now << 8 | u64::from(to.0), command.word());
-        self.record_client(RecordKind::Asked, to, command);
+        self.digest.add_words(self.now << 8 | u64::from(to.0), command.word());
+        self.trace_client_event(RecordKind::Asked, to, command);
     }
 
     /// Sends a client's request.
@@ -102,18 +110,18 @@ impl Environment {
             self.queue.push(deadline, ScheduledEvent::ClientTimeout(command.client()).pack());
         }
         let Some(delay) = self.client_latency(command, false) else {
-            return self.record_client(RecordKind::RequestLost, to, command);
+            return self.trace_client_event(RecordKind::RequestLost, to, command);
         };
-        let slot = self.requests.allocate();
-        self.requests[slot] = Some(request);
-        self.schedule(delay, ScheduledEvent::Request(slot));
+        let request_slot = self.requests.allocate();
+        self.requests[request_slot] = Some(request);
+        self.schedule(delay, ScheduledEvent::DeliverRequest(request_slot));
     }
 
     /// The network delay of a request or its response; `None` if it is lost.
     fn client_latency(&self, command: Command, is_response: bool) -> Option<Nanos> {
-        let draw =
-            self.clients.has_issued(command).then(|| self.clients.draw_network(command, is_response))?;
-        self.network.client_latency(draw)
+        let random_bits =
+            self.clients.has_issued(command).then(|| self.clients.draw_network_bits(command, is_response))?;
+        self.network.client_latency(random_bits)
     }
 
     /// Handles an answer that has reached its client.
@@ -122,50 +130,51 @@ impl Environment {
         ResponseInFlight { command, from, response }: ResponseInFlight,
     ) {
         match response {
-            Response::Redirect(hint) => {
-                if let Some(request) = self.clients.handle_refusal(command, hint) {
-                    self.mark(Marker::Redirected);
+            Response::Redirect(leader_hint) => {
+                if let Some(request) = self.clients.handle_redirect(command, leader_hint) {
+                    self.count_coverage_marker(Marker::Redirected);
                     self.send_request(request);
                 }
             }
-            Response::Done { result, read_at } => {
+            Response::Succeeded { result, read_at_index } => {
                 // Only the first response to a pending operation enters the history.
                 let Some(completed) = self.clients.complete(command, from, result) else { return };
                 if self.checks_enabled {
-                    let at = At { time: self.now, step: self.steps, node: from };
-                    self.checks.answered(at, command, result, read_at);
+                    let at = At { time: self.now, step: self.step_count, node: from };
+                    self.checks.on_response(at, command, result, read_at_index);
                 }
                 self.gauges.on_response(completed.invoked_at, self.clients.pending_count(), self.now);
-                self.digest.absorb(self.now, mix(command.word(), result));
-                self.record_client(RecordKind::Answered, from, command);
-                if let Some(delay) = completed.next_delay {
-                    self.schedule(delay, ScheduledEvent::ClientTick(completed.client));
+                self.digest.add_words(self.now, mix(command.word(), result));
+                self.trace_client_event(RecordKind::Answered, from, command);
+                if let Some(delay) = completed.next_request_delay {
+                    self.schedule(delay, ScheduledEvent::NextClientRequest(completed.client));
                 }
             }
         }
     }
 
-    /// Handles a session's timeout event: reschedules it, retries the request, or abandons it.
-    pub(crate) fn handle_client_timeout(&mut self, session: u32) {
-        match self.clients.check_timeout(session, self.now) {
+    /// Handles a client session's timeout event by rescheduling the event, retrying the request, or
+    /// abandoning the request.
+    pub(crate) fn handle_client_timeout(&mut self, session_id: u32) {
+        match self.clients.check_timeout(session_id, self.now) {
             TimeoutAction::Idle => {}
             TimeoutAction::WaitUntil(deadline) => {
-                self.queue.push(deadline, ScheduledEvent::ClientTimeout(session).pack())
+                self.queue.push(deadline, ScheduledEvent::ClientTimeout(session_id).pack())
             }
             TimeoutAction::Retry(request) => {
-                self.record_client(RecordKind::AskedAgain, request.to, request.command);
+                self.trace_client_event(RecordKind::AskedAgain, request.to, request.command);
                 self.send_request(request);
             }
             TimeoutAction::GiveUp(Some((client, delay))) => {
-                self.schedule(delay, ScheduledEvent::ClientTick(client))
+                self.schedule(delay, ScheduledEvent::NextClientRequest(client))
             }
             TimeoutAction::GiveUp(None) => {}
         }
     }
 
     /// Adds a record about a client to the trace. `node` is the node that the client talks to.
-    pub(crate) fn record_client(&mut self, kind: RecordKind, node: NodeId, command: Command) {
-        let at = At { time: self.now, step: self.steps, node };
-        self.trace.record(at, kind, command_detail(Some(command), 0));
+    pub(crate) fn trace_client_event(&mut self, kind: RecordKind, node: NodeId, command: Command) {
+        let at = At { time: self.now, step: self.step_count, node };
+        self.trace.record(at, kind, command_trace_detail(Some(command), 0));
     }
 }

@@ -7,7 +7,7 @@
 //! reachable. Messages in flight on the old connection are lost, and both nodes are notified.
 
 use crate::environment::Environment;
-use crate::environment::node_messages::{Delivery, Envelope};
+use crate::environment::node_messages::{DeliveryDecision, Envelope};
 use crate::net::intercept::HeldMessage;
 use crate::queue::event::ScheduledEvent;
 use crate::record::trace::RecordKind;
@@ -18,30 +18,31 @@ use whitewater_check::types::{Nanos, NodeId};
 #[derive(Clone, Copy, Debug, Default)]
 struct Channel {
     /// The sequence number of the last message sent.
-    last_sent: u32,
+    last_sent_sequence: u32,
     /// All messages up to this sequence number have been delivered or lost.
-    last_resolved: u32,
-    /// When the last message arrives. Later ones arrive no earlier.
-    last_arrival: Nanos,
+    last_resolved_sequence: u32,
+    /// The arrival time of the last message sent. Later messages must not arrive before this time.
+    last_arrival_time: Nanos,
 }
 
-/// The connections of a cluster. If its links do not keep order, there are none.
+/// The TCP-like connections between all pairs of nodes. Empty unless the scenario enables in-order
+/// delivery.
 #[derive(Debug, Default)]
 pub(crate) struct Connections {
-    /// For each node, a bitmask of the peers it is connected to.
+    /// For each node, a bitmask of the peers that the node is connected to.
     connected_peers: Vec<u64>,
-    /// One per (sender, receiver) pair, grouped by sender.
+    /// One channel per (sender, receiver) pair, grouped by sender.
     channels: Vec<Channel>,
 }
 
 impl Connections {
     /// Resets all connections. With `in_order`, every node starts connected to all others.
-    pub(crate) fn reset(&mut self, nodes: usize, in_order: bool) {
+    pub(crate) fn reset(&mut self, node_count: usize, in_order: bool) {
         self.connected_peers.clear();
         self.channels.clear();
         if in_order {
-            self.connected_peers.resize(nodes, u64::MAX);
-            self.channels.resize(nodes * nodes, Channel::default());
+            self.connected_peers.resize(node_count, u64::MAX);
+            self.channels.resize(node_count * node_count, Channel::default());
         }
     }
 
@@ -51,10 +52,10 @@ impl Connections {
         !self.connected_peers.is_empty()
     }
 
-    /// Returns true if a message that is about to arrive was lost with its connection.
+    /// Returns true if message number `sequence` was dropped because its connection broke.
     #[inline]
-    pub(crate) fn is_lost(&self, from: NodeId, to: NodeId, sequence: u32) -> bool {
-        self.are_enabled() && sequence <= self.channels[self.channel_index(from, to)].last_resolved
+    pub(crate) fn is_message_lost(&self, from: NodeId, to: NodeId, sequence: u32) -> bool {
+        self.are_enabled() && sequence <= self.channels[self.channel_index(from, to)].last_resolved_sequence
     }
 
     fn channel_index(&self, from: NodeId, to: NodeId) -> usize {
@@ -66,91 +67,101 @@ impl Connections {
         &mut self.channels[index]
     }
 
-    fn is_up(&self, a: NodeId, b: NodeId) -> bool {
+    fn is_connected(&self, a: NodeId, b: NodeId) -> bool {
         self.connected_peers[a.slot()] & b.bit() != 0
     }
 
-    /// Returns the arrival time of a message due at `time`, delayed until its predecessors arrive.
-    fn reserve_arrival(&mut self, from: NodeId, to: NodeId, time: Nanos) -> Nanos {
+    /// Returns when a message that is due at `time` arrives, given that it must not overtake earlier
+    /// messages on the same channel.
+    fn reserve_arrival_time(&mut self, from: NodeId, to: NodeId, time: Nanos) -> Nanos {
         let channel = self.channel_mut(from, to);
-        channel.last_arrival = channel.last_arrival.max(time);
-        channel.last_arrival
+        channel.last_arrival_time = channel.last_arrival_time.max(time);
+        channel.last_arrival_time
     }
 
     /// Drops all messages in flight from `from` to `to`.
     fn drop_in_flight(&mut self, from: NodeId, to: NodeId) {
         let channel = self.channel_mut(from, to);
-        channel.last_resolved = channel.last_sent;
+        channel.last_resolved_sequence = channel.last_sent_sequence;
     }
 }
 
 impl Environment {
-    /// Adjusts the outcome of a send (`record_kind`, `delay`, `delivery`) for an ordered connection.
+    /// Applies in-order connection semantics to a message that is being sent. Takes and returns the
+    /// trace record kind, the delay and the delivery decision.
     #[cold]
     pub(super) fn send_in_order(
         &mut self,
         (from, to): (NodeId, NodeId),
         sequence: u32,
         kind: Kind,
-        (record_kind, delay, delivery): (RecordKind, Nanos, Delivery),
-    ) -> (RecordKind, Nanos, Delivery) {
-        self.connections.channel_mut(from, to).last_sent = sequence;
-        if !self.connections.is_up(from, to) {
-            return (RecordKind::Cut(kind), 0, Delivery::Dropped);
+        (record_kind, delay, delivery): (RecordKind, Nanos, DeliveryDecision),
+    ) -> (RecordKind, Nanos, DeliveryDecision) {
+        self.connections.channel_mut(from, to).last_sent_sequence = sequence;
+        if !self.connections.is_connected(from, to) {
+            return (RecordKind::Cut(kind), 0, DeliveryDecision::Dropped);
         }
         match delivery {
-            // An ordered connection cannot skip a message, so losing one breaks it.
-            Delivery::Dropped => self.disconnect(from, to),
-            Delivery::Held => {}
-            Delivery::InFlight { .. } => {
-                let arrival = self.connections.reserve_arrival(from, to, self.now.saturating_add(delay));
+            // An ordered connection cannot skip a message, so a lost message breaks the connection.
+            DeliveryDecision::Dropped => self.disconnect(from, to),
+            DeliveryDecision::Held => {}
+            DeliveryDecision::InFlight { .. } => {
+                let arrival_time =
+                    self.connections.reserve_arrival_time(from, to, self.now.saturating_add(delay));
                 // An ordered connection never delivers duplicates.
-                return (record_kind, arrival - self.now, Delivery::InFlight { duplicate_delay: None });
+                return (
+                    record_kind,
+                    arrival_time - self.now,
+                    DeliveryDecision::InFlight { duplicate_delay: None },
+                );
             }
         }
         (record_kind, delay, delivery)
     }
 
-    /// Returns true if the message is next in order. Otherwise defers it behind its predecessors.
+    /// Returns true if the message is the next one due on its connection. Otherwise postpones the
+    /// message until the earlier messages have arrived.
     #[cold]
-    pub(crate) fn arrives_in_order(&mut self, slot: u32) -> bool {
-        let Envelope { from, to, sequence, .. } = self.messages[slot];
+    pub(crate) fn arrives_in_order(&mut self, message_slot: u32) -> bool {
+        let Envelope { from, to, sequence, .. } = self.messages[message_slot];
         let channel = self.connections.channel_mut(from, to);
-        if sequence == channel.last_resolved + 1 {
-            channel.last_resolved = sequence;
+        if sequence == channel.last_resolved_sequence + 1 {
+            channel.last_resolved_sequence = sequence;
             return true;
         }
-        let (last_resolved, messages) = (channel.last_resolved, &self.messages);
-        let is_before = |other: u32| {
-            let other = &messages[other];
-            (other.from, other.to) == (from, to) && (last_resolved + 1..sequence).contains(&other.sequence)
+        let (last_resolved_sequence, messages) = (channel.last_resolved_sequence, &self.messages);
+        let is_predecessor = |other_slot: u32| {
+            let other_envelope = &messages[other_slot];
+            (other_envelope.from, other_envelope.to) == (from, to)
+                && (last_resolved_sequence + 1..sequence).contains(&other_envelope.sequence)
         };
-        // If no predecessor is held, they are all in the event queue: requeue this message behind them.
-        if !self.interceptor.hold_behind(slot, is_before) {
-            let arrival = self.connections.reserve_arrival(from, to, self.now);
-            self.queue.push(arrival, ScheduledEvent::Deliver(slot).pack());
+        // If the interceptor holds none of the earlier messages, they are all in the event queue, so
+        // requeue this message after them.
+        if !self.interceptor.hold_behind_predecessor(message_slot, is_predecessor) {
+            let arrival_time = self.connections.reserve_arrival_time(from, to, self.now);
+            self.queue.push(arrival_time, ScheduledEvent::DeliverMessage(message_slot).pack());
         }
         false
     }
 
-    /// Schedules the delivery of messages that an interception has released.
-    pub(crate) fn schedule_released(&mut self, mut released: Vec<HeldMessage>) {
+    /// Schedules the delivery of messages that the interceptor was holding back and has released.
+    pub(crate) fn schedule_released(&mut self, mut released_messages: Vec<HeldMessage>) {
         if self.connections.are_enabled() {
-            // Arrival times are reserved in this order, so it must be the send order.
-            released.sort_by_key(|held| self.messages[held.slot].sequence);
+            // The loop below assigns arrival times in list order, so sort the messages into send order.
+            released_messages.sort_by_key(|held_message| self.messages[held_message.slot].sequence);
         }
-        for HeldMessage { slot, delay, .. } in released {
-            let mut arrival = self.now.saturating_add(delay);
+        for HeldMessage { slot, delay, .. } in released_messages {
+            let mut arrival_time = self.now.saturating_add(delay);
             if self.connections.are_enabled() {
                 let Envelope { from, to, .. } = self.messages[slot];
-                arrival = self.connections.reserve_arrival(from, to, arrival);
+                arrival_time = self.connections.reserve_arrival_time(from, to, arrival_time);
             }
-            self.queue.push(arrival, ScheduledEvent::Deliver(slot).pack());
+            self.queue.push(arrival_time, ScheduledEvent::DeliverMessage(slot).pack());
         }
     }
 
-    /// Breaks a connection because a message has reached a cut link or a process that is down. What was sent after that
-    /// message is lost, too.
+    /// Breaks a connection because a message has reached a cut link or a crashed node. All later
+    /// messages on the connection are lost, too.
     pub(super) fn break_connection(&mut self, from: NodeId, to: NodeId) {
         if self.connections.are_enabled() {
             self.connections.drop_in_flight(from, to);
@@ -158,8 +169,8 @@ impl Environment {
         }
     }
 
-    /// Breaks all connections of a crashing node. Messages in flight to it are lost, even if it
-    /// restarts before they would arrive.
+    /// Breaks all connections of a crashing node. Messages in flight to the node are lost, even if the
+    /// node restarts before they would arrive.
     pub(crate) fn disconnect_all(&mut self, node: NodeId) {
         for peer in (0..self.connections.connected_peers.len() as u8).map(NodeId).filter(|peer| *peer != node)
         {
@@ -168,21 +179,23 @@ impl Environment {
         }
     }
 
-    /// Breaks a connection. The nodes try to connect again after a while.
+    /// Breaks the connection between two nodes, and schedules a reconnection attempt one heartbeat
+    /// interval later.
     fn disconnect(&mut self, a: NodeId, b: NodeId) {
         // A connection that is already down has a reconnection attempt scheduled.
-        if self.connections.is_up(a, b) {
+        if self.connections.is_connected(a, b) {
             self.connections.connected_peers[a.slot()] &= !b.bit();
             self.connections.connected_peers[b.slot()] &= !a.bit();
-            self.schedule(self.timing.heartbeat, ScheduledEvent::Connect(a, b));
+            self.schedule(self.timing.heartbeat, ScheduledEvent::Reconnect(a, b));
         }
     }
 
-    /// Connects two nodes again. Returns false if that is not possible now.
-    pub(crate) fn connect(&mut self, a: NodeId, b: NodeId) -> bool {
-        let is_running = |node: NodeId| self.processes[node.slot()].up;
-        let blocked = self.interceptor.blocks(a, b) || self.interceptor.blocks(b, a);
-        if !is_running(a) || !is_running(b) || blocked || !self.network.are_connected(a, b) {
+    /// Reconnects two nodes. Returns false if either node is down or the link between them is blocked.
+    pub(crate) fn try_reconnect(&mut self, a: NodeId, b: NodeId) -> bool {
+        let is_running = |node: NodeId| self.processes[node.slot()].is_up;
+        let is_blocked =
+            self.interceptor.blocks_all_messages(a, b) || self.interceptor.blocks_all_messages(b, a);
+        if !is_running(a) || !is_running(b) || is_blocked || !self.network.are_connected(a, b) {
             return false;
         }
         self.connections.connected_peers[a.slot()] |= b.bit();

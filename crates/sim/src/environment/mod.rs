@@ -1,7 +1,8 @@
-//! Everything around the replicas: time, event queue, network, processes, clients, checks and trace.
+//! Everything around the replicas: time, event queue, network, processes, clients, checks and
+//! trace.
 //!
-//! Replicas change it only through their effects. It is independent of the system under test,
-//! because it reads only the `MessageInfo` of a message.
+//! Replicas change the environment only through their effects. The environment is independent of
+//! the system under test, because the environment reads only the `MessageInfo` of a message.
 
 pub(crate) mod client_messages;
 pub(crate) mod connection;
@@ -10,7 +11,7 @@ pub(crate) mod step;
 pub(crate) mod storage;
 
 use crate::clients::{Clients, Request, Response};
-use crate::contract_types::{Leases, TimerId};
+use crate::contract_types::{LeaseStatus, TimerId};
 use crate::environment::connection::Connections;
 use crate::environment::node_messages::{Envelope, MAX_MESSAGE_SLOTS};
 use crate::net::intercept::Interceptor;
@@ -18,16 +19,16 @@ use crate::net::network::Network;
 use crate::net::payloads::SentSlots;
 use crate::node::clock::Clock;
 use crate::node::process::{DeferredEffect, Process};
-use crate::node::states::{ApplyOutcome, StateMachines};
+use crate::node::state_machines::{ApplyOutcome, StateMachines};
 use crate::queue::EventQueue;
 use crate::queue::event::ScheduledEvent;
 use crate::queue::slab::Slab;
 use crate::record::actions::ActionLog;
 use crate::record::admin_requests::AdminCounts;
-use crate::record::contents::{Content, Contents};
+use crate::record::contents::{RecordContent, RecordContentStore};
 use crate::record::digest::Digest;
-use crate::record::gauges::Gauges;
-use crate::record::trace::{Detail, NodeLog, RecordKind, Trace};
+use crate::record::gauges::RunMetrics;
+use crate::record::trace::{NodeLog, RecordDetail, RecordKind, Trace};
 use std::iter;
 use std::sync::OnceLock;
 use std::sync::atomic::AtomicBool;
@@ -37,14 +38,14 @@ use whitewater_check::membership::Membership;
 use whitewater_check::observe::{MessageInfo, Observation};
 use whitewater_check::types::{At, Command, Index, Nanos, NodeId};
 use whitewater_scenario::distribution::Distribution;
-use whitewater_scenario::draws::{Keys, Purpose};
+use whitewater_scenario::draws::{KeyGenerator, KeyPurpose};
 use whitewater_scenario::family::Family;
 use whitewater_scenario::plan::{CrashMode, Plan, Timing};
-use whitewater_scenario::predicate::Aspects;
+use whitewater_scenario::predicate::StateDependencies;
 
 /// The maximum number of entries in all logs and messages before a run is aborted: half a gigabyte
 /// at 32 bytes per entry.
-pub(crate) const MAX_ENTRIES: u64 = 1 << 24;
+pub(crate) const MAX_STORED_LOG_ENTRIES: u64 = 1 << 24;
 
 /// A response in flight to a client.
 #[derive(Clone, Copy, Debug)]
@@ -54,77 +55,83 @@ pub(crate) struct ResponseInFlight {
     pub response: Response,
 }
 
-/// What a run counts besides markers.
+/// The statistics of a run, apart from the counts of coverage markers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct RunCounters {
     /// Events taken from the queue.
-    pub events: u64,
+    pub event_count: u64,
     /// Scenario actions executed.
-    pub actions: u32,
+    pub action_count: u32,
     /// Actions that injected a fault.
-    pub faults: u32,
+    pub fault_count: u32,
     pub faults_by_kind: [u32; Family::COUNT],
     /// Client commands that at least one node has applied.
     pub commits: u64,
     /// The highest index that any node has applied.
     pub max_applied: Index,
-    /// When that index was first applied.
+    /// The time at which `max_applied` was first applied.
     pub last_commit_at: Nanos,
     /// When the first leader was elected.
     pub first_election_at: Option<Nanos>,
     /// When the last leader was elected.
     pub last_election_at: Nanos,
-    /// The longest log with which a leader was elected.
-    pub longest_inherited_log: Index,
+    /// The greatest last log index that any leader had when it was elected.
+    pub longest_log_at_election: Index,
     /// Counts of admin requests and their outcomes.
-    pub admin_counts: AdminCounts,
+    pub admin_request_counts: AdminCounts,
 }
 
 /// The state of a run, except for the replicas and the contents of messages.
 pub(crate) struct Environment {
     pub now: Nanos,
-    pub steps: u32,
+    pub step_count: u32,
     pub queue: EventQueue,
     pub network: Network,
     pub connections: Connections,
     pub interceptor: Interceptor,
-    /// Set when a node reads its clock, for `explore`. Atomic because a node reads it through `&self`.
-    pub clock_read: AtomicBool,
+    /// Set when a node reads its clock, so that `explore` knows that time affects the system. Atomic
+    /// because nodes read the clock through `&self`.
+    pub was_clock_read: AtomicBool,
     pub processes: Vec<Process>,
-    pub states: StateMachines,
+    pub state_machines: StateMachines,
     /// The latest observation of each node; the default value for a node that is down.
     pub observations: Vec<Observation>,
     pub messages: Slab<Envelope, MAX_MESSAGE_SLOTS>,
     pub requests: Slab<Option<Request>>,
     pub responses: Slab<Option<ResponseInFlight>>,
     pub clients: Clients,
-    pub keys: Keys,
+    pub keys: KeyGenerator,
     pub timing: Timing,
     pub sync_latency: Distribution,
-    /// The mean latency of the slowest link and of a sync. Cached, as each takes 1,024 samples.
+    /// The mean latency of the slowest link and the mean fsync latency. Cached because each estimate
+    /// takes 1,024 samples.
     mean_latency_cache: OnceLock<(Nanos, Nanos)>,
-    pub crash_survival: CrashMode,
+    pub crash_mode: CrashMode,
     pub checks: Checks,
     pub checks_enabled: bool,
     pub trace: Trace,
-    /// The full contents behind trace records, kept only if an observer requests them.
-    pub contents: Contents,
+    /// Details that do not fit in trace records, such as written entries. Kept only if a run observer
+    /// requests them.
+    pub trace_contents: RecordContentStore,
     /// The nodes' log output, kept only if an observer requests it.
-    pub log: Option<Box<NodeLog>>,
-    /// A step, and the function to call before it. Steps start at 1, so 0 never matches.
+    pub node_log: Option<Box<NodeLog>>,
+    /// A step number, and a function to call before that step runs. Steps are numbered from 1, so 0
+    /// disables the breakpoint.
     pub breakpoint: (u32, fn(At)),
     pub digest: Digest,
     pub counters: RunCounters,
-    pub gauges: Gauges,
-    /// How many entries all logs and message slots hold.
-    pub stored_entries: u64,
-    /// The run recorded as scenario actions, if the settings enable that.
+    pub gauges: RunMetrics,
+    /// The total number of log entries in all nodes' logs and all stored messages.
+    pub stored_entry_count: u64,
+    /// The run's events, logged as scenario actions that reproduce the run. `None` unless the run's
+    /// settings enable the log.
     pub action_log: Option<Box<ActionLog>>,
-    /// Which inputs of predicates have changed since the predicates were last evaluated.
-    pub changed_aspects: Aspects,
+    /// The parts of the cluster state that have changed since the scenario's conditions were last
+    /// evaluated.
+    pub changed_predicate_inputs: StateDependencies,
     /// The steps in which a planted bug changed a node's behavior.
-    pub bug_steps: Vec<At>,
-    pub leases: Leases,
+    pub bug_trigger_steps: Vec<At>,
+    pub lease_status: LeaseStatus,
     /// The membership last reported as committed since the latest admin request.
     pub committed_membership: Option<Membership>,
 }
@@ -133,70 +140,70 @@ impl Environment {
     pub(crate) fn new() -> Self {
         Self {
             now: 0,
-            steps: 0,
+            step_count: 0,
             queue: EventQueue::default(),
             network: Network::default(),
             connections: Connections::default(),
             interceptor: Interceptor::default(),
-            clock_read: AtomicBool::new(false),
+            was_clock_read: AtomicBool::new(false),
             processes: Vec::new(),
-            states: StateMachines::default(),
+            state_machines: StateMachines::default(),
             observations: Vec::new(),
             messages: Slab::default(),
             requests: Slab::default(),
             responses: Slab::default(),
             clients: Clients::default(),
-            keys: Keys::new(0),
+            keys: KeyGenerator::new(0),
             timing: Timing { election_timeout_min: 0, election_timeout_max: 0, heartbeat: 0 },
             sync_latency: Distribution::constant(0),
             mean_latency_cache: OnceLock::new(),
-            crash_survival: CrashMode::Some,
+            crash_mode: CrashMode::Some,
             checks: Checks::new(),
             checks_enabled: true,
             trace: Trace::default(),
-            contents: Contents::default(),
-            log: None,
+            trace_contents: RecordContentStore::default(),
+            node_log: None,
             breakpoint: (0, drop),
             digest: Digest::default(),
             counters: RunCounters::default(),
-            gauges: Gauges::default(),
-            stored_entries: 0,
+            gauges: RunMetrics::default(),
+            stored_entry_count: 0,
             action_log: None,
-            changed_aspects: Aspects::ALL,
-            bug_steps: Vec::new(),
-            leases: Leases::Off,
+            changed_predicate_inputs: StateDependencies::ALL,
+            bug_trigger_steps: Vec::new(),
+            lease_status: LeaseStatus::Off,
             committed_membership: None,
         }
     }
 
-    /// Prepares the environment for another run. Keeps its memory.
+    /// Resets the environment for another run, reusing the existing allocations.
     pub(crate) fn reset(&mut self, plan: &Plan) {
-        let nodes = usize::from(plan.nodes);
-        self.keys = Keys::new(plan.seed);
-        (self.now, self.steps) = (0, 0);
-        self.bug_steps.clear();
-        (self.log, self.breakpoint.0) = (None, 0);
-        (self.leases, self.committed_membership) = (Leases::Off, None);
+        let node_count = usize::from(plan.nodes);
+        self.keys = KeyGenerator::new(plan.seed);
+        (self.now, self.step_count) = (0, 0);
+        self.bug_trigger_steps.clear();
+        (self.node_log, self.breakpoint.0) = (None, 0);
+        (self.lease_status, self.committed_membership) = (LeaseStatus::Off, None);
         self.queue.reset();
-        self.network.reset(nodes, &plan.network, &self.keys);
-        self.connections.reset(nodes, plan.network.is_ordered());
+        self.network.reset(node_count, &plan.network, &self.keys);
+        self.connections.reset(node_count, plan.network.is_ordered());
         self.interceptor.reset();
-        self.processes.truncate(nodes);
-        for node in 0..nodes {
-            let id = NodeId(node as u8);
-            match self.processes.get_mut(node) {
+        self.processes.truncate(node_count);
+        for node_index in 0..node_count {
+            let id = NodeId(node_index as u8);
+            match self.processes.get_mut(node_index) {
                 Some(process) => process.reset(id, &self.keys),
                 None => self.processes.push(Process::new(id, &self.keys)),
             }
-            let clock_key = self.keys.key(Purpose::Clock, u64::from(id.0));
-            self.processes[node].clock = Clock::new(&plan.clock, clock_key);
+            let clock_rng_key = self.keys.key(KeyPurpose::Clock, u64::from(id.0));
+            self.processes[node_index].clock = Clock::new(&plan.clock, clock_rng_key);
         }
-        self.states.reset(nodes);
+        self.state_machines.reset(node_count);
         self.observations.clear();
-        self.observations.resize(nodes, Observation::default());
+        self.observations.resize(node_count, Observation::default());
         self.messages.reset();
-        // Slots are reused across runs. Their old entry counts must not be subtracted from this run's
-        // `stored_entries`.
+        // Message slots are reused across runs. Clear the entry counts left by the previous run, so that
+        // `create_envelope` does not subtract them from `stored_entry_count`.
         self.messages.iter_mut().for_each(|envelope| envelope.info.entries = 0);
         self.requests.reset();
         self.responses.reset();
@@ -204,22 +211,22 @@ impl Environment {
         self.timing = plan.timing;
         self.sync_latency = plan.disk.sync.clone();
         self.mean_latency_cache.take();
-        self.crash_survival = plan.disk.crash_leaves;
+        self.crash_mode = plan.disk.crash_leaves;
         self.checks.reset(u32::from(plan.nodes));
         self.declare_read_modes(plan);
         if let Some(initial_members) = plan.initial_members() {
             self.checks.set_initial_members(initial_members);
-            self.clients.enable_round_robin();
+            self.clients.enable_round_robin_retries();
         }
         self.digest = Digest::default();
         self.counters = RunCounters::default();
-        (self.stored_entries, self.changed_aspects) = (0, Aspects::ALL);
+        (self.stored_entry_count, self.changed_predicate_inputs) = (0, StateDependencies::ALL);
         self.gauges.reset(plan.timing.election_timeout_min);
     }
 
     /// The current time, and the current step of `node`.
-    pub(crate) fn at(&self, node: NodeId) -> At {
-        At { time: self.now, step: self.processes[node.slot()].step, node }
+    pub(crate) fn current_step_of(&self, node: NodeId) -> At {
+        At { time: self.now, step: self.processes[node.slot()].current_step, node }
     }
 
     /// Schedules an event `delay` nanoseconds from now.
@@ -228,75 +235,82 @@ impl Environment {
         self.queue.push(self.now.saturating_add(delay), event.pack());
     }
 
-    /// How long a message, a sync and the answer take on the slowest link, on average.
+    /// The mean time for a request, an fsync and the reply, over the slowest link.
     pub(crate) fn mean_round_trip(&self) -> Nanos {
-        let (latency, sync) = self.mean_latencies();
-        latency.saturating_mul(2).saturating_add(sync)
+        let (latency, sync_latency) = self.mean_latencies();
+        latency.saturating_mul(2).saturating_add(sync_latency)
     }
 
     /// How long a sync takes on average.
-    pub(crate) fn mean_sync(&self) -> Nanos {
+    pub(crate) fn mean_sync_latency(&self) -> Nanos {
         self.mean_latencies().1
     }
 
     fn mean_latencies(&self) -> (Nanos, Nanos) {
-        let latency = || self.network.plans().map(|plan| mean(&plan.latency)).max().unwrap_or(0);
-        *self.mean_latency_cache.get_or_init(|| (latency(), mean(&self.sync_latency)))
+        let slowest_link_latency =
+            || self.network.link_plans().map(|plan| estimate_mean(&plan.latency)).max().unwrap_or(0);
+        *self.mean_latency_cache.get_or_init(|| (slowest_link_latency(), estimate_mean(&self.sync_latency)))
     }
 
     /// Adds a record about a node to the trace.
     #[inline(always)]
-    pub(crate) fn record(&mut self, node: NodeId, kind: RecordKind, detail: Detail) {
-        self.trace.record(self.at(node), kind, detail);
+    pub(crate) fn record(&mut self, node: NodeId, kind: RecordKind, detail: RecordDetail) {
+        self.trace.record(self.current_step_of(node), kind, detail);
     }
 
     /// Adds a record about the whole cluster to the trace.
-    pub(crate) fn record_cluster(&mut self, kind: RecordKind, a: u64, b: u64) {
-        let at = At { time: self.now, step: self.steps, node: NodeId(0) };
-        self.trace.record(at, kind, Detail { a, b, ..Detail::default() });
+    pub(crate) fn trace_cluster_event(&mut self, kind: RecordKind, first_operand: u64, second_operand: u64) {
+        let at = At { time: self.now, step: self.step_count, node: NodeId(0) };
+        self.trace.record(
+            at,
+            kind,
+            RecordDetail { a: first_operand, b: second_operand, ..RecordDetail::default() },
+        );
     }
 
-    /// Counts a marker.
-    pub(crate) fn mark(&mut self, marker: Marker) {
+    /// Increments the count of a coverage marker (a noteworthy situation that the run has reached).
+    pub(crate) fn count_coverage_marker(&mut self, marker: Marker) {
         self.checks.markers_mut().add(marker);
     }
 
-    /// Executes an effect that was deferred until a sync finished. Returns the slots of the message
-    /// that it sent, if any.
+    /// Executes an effect that was deferred until an fsync finished. If the effect sends a message,
+    /// returns the slots in which the caller must store the payload.
     pub(crate) fn execute_effect(&mut self, node: NodeId, effect: DeferredEffect) -> Option<SentSlots> {
         match effect {
-            DeferredEffect::Write(write) => {
-                let (hard_state, suffix) = *write;
-                let suffix = suffix.as_ref().map(|(from, entries)| (*from, entries.as_slice()));
+            DeferredEffect::Write(pending_write) => {
+                let (hard_state, suffix) = *pending_write;
+                let suffix = suffix.as_ref().map(|(first_index, entries)| (*first_index, entries.as_slice()));
                 self.write(node, hard_state, suffix);
             }
-            DeferredEffect::Capture(handle) => self.capture(node, handle),
-            DeferredEffect::WriteSnapshot(write) => {
-                let (snapshot, (hard_state, suffix)) = *write;
-                let suffix = suffix.as_ref().map(|(from, entries)| (*from, entries.as_slice()));
+            DeferredEffect::CaptureState(state_handle) => self.capture_state(node, state_handle),
+            DeferredEffect::WriteSnapshot(pending_write) => {
+                let (snapshot, (hard_state, suffix)) = *pending_write;
+                let suffix = suffix.as_ref().map(|(first_index, entries)| (*first_index, entries.as_slice()));
                 self.write_snapshot(node, hard_state, snapshot, suffix);
             }
-            DeferredEffect::Restore(snapshot) => self.restore(node, snapshot),
+            DeferredEffect::RestoreSnapshot(snapshot) => self.restore_snapshot(node, snapshot),
             DeferredEffect::Sync => self.sync(node, None),
-            DeferredEffect::SyncAsync(token) => self.sync(node, Some(token)),
-            DeferredEffect::Send(slot) => {
-                let Envelope { info, from, to, .. } = self.messages[slot];
-                return self.send(from, to, &info, Some(slot));
+            DeferredEffect::SyncAsync(sync_token) => self.sync(node, Some(sync_token)),
+            DeferredEffect::Send(message_slot) => {
+                let Envelope { info, from, to, .. } = self.messages[message_slot];
+                return self.send(from, to, &info, Some(message_slot));
             }
-            DeferredEffect::ElectionTimer => self.request_election_timer(node),
-            DeferredEffect::Timer(timer, delay) => self.set_timer(node, timer, delay),
-            DeferredEffect::Cancel(timer) => self.cancel_timer(node, timer),
-            DeferredEffect::Stage(update) => self.stage(node, *update),
+            DeferredEffect::SetElectionTimer => self.request_election_timer(node),
+            DeferredEffect::SetTimer(timer, delay) => self.set_timer(node, timer, delay),
+            DeferredEffect::CancelTimer(timer) => self.cancel_timer(node, timer),
+            DeferredEffect::StageMetadata(update) => self.stage_metadata(node, *update),
             DeferredEffect::Apply(index, command) => self.apply(node, iter::once((index, command))),
-            DeferredEffect::ApplyAlways(index, command) => self.apply_always(node, index, command),
-            DeferredEffect::Answer(command) => self.answer_read(node, command),
+            DeferredEffect::ApplyWithoutDedup(index, command) => {
+                self.apply_without_dedup(node, index, command)
+            }
+            DeferredEffect::AnswerRead(command) => self.answer_read(node, command),
             DeferredEffect::Halt => self.halt(node),
             DeferredEffect::Reply(command, index) => self.reply(node, command, index),
-            DeferredEffect::Refuse(command, reason) => self.refuse(node, command, reason.hint),
-            DeferredEffect::Transferred(to, outcome, claim) => {
-                self.record_transfer_result(node, to, outcome, claim)
+            DeferredEffect::RejectRequest(command, reason) => self.reject_request(node, command, reason.hint),
+            DeferredEffect::ReportTransfer(to, outcome, transfer_claim) => {
+                self.record_transfer_result(node, to, outcome, transfer_claim)
             }
-            DeferredEffect::Changed(members) => self.record_change_result(node, members),
+            DeferredEffect::ReportMembership(members) => self.record_membership_result(node, members),
         }
         None
     }
@@ -304,14 +318,18 @@ impl Environment {
     /// Attaches a message's commit index to the latest trace record.
     #[cold]
     pub(crate) fn record_message_content(&mut self, info: &MessageInfo) {
-        let record = self.trace.records().len().saturating_sub(1);
-        self.contents.add(Content { record, commit_index: info.commit_index, ..Content::default() });
+        let record_index = self.trace.records().len().saturating_sub(1);
+        self.trace_contents.add(RecordContent {
+            record: record_index,
+            commit_index: info.commit_index,
+            ..RecordContent::default()
+        });
     }
 
-    /// Stops the process of `node`. Its step ends with this effect.
+    /// Stops the process of `node`. Any later effects of the node's current step are discarded.
     pub(crate) fn halt(&mut self, node: NodeId) {
-        self.processes[node.slot()].halting = true;
-        self.record(node, RecordKind::Halted, Detail::default());
+        self.processes[node.slot()].is_halting = true;
+        self.record(node, RecordKind::Halted, RecordDetail::default());
     }
 
     /// Sets a timer of `node`, which fires after `delay` nanoseconds of the node's own clock.
@@ -319,43 +337,44 @@ impl Environment {
     pub(crate) fn set_timer(&mut self, node: NodeId, timer: TimerId, delay: Nanos) {
         let process = &mut self.processes[node.slot()];
         let (deadline, step) =
-            (self.now.saturating_add(process.clock.to_virtual_duration(delay)), process.step);
+            (self.now.saturating_add(process.clock.to_virtual_duration(delay)), process.current_step);
         // An event is queued only if none is already queued for this deadline or an earlier one.
-        if process.timer(timer).set(deadline, step) {
+        if process.timer_state_mut(timer).set(deadline, step) {
             self.queue.push(deadline, ScheduledEvent::Timer(node, timer).pack());
         }
     }
 
-    /// Notes that the election timer of `node` must be set at the end of its step.
+    /// Requests that the election timer of `node` be reset at the end of the node's current step.
     pub(crate) fn request_election_timer(&mut self, node: NodeId) {
         self.processes[node.slot()].election_timer_requested = true;
     }
 
     pub(crate) fn cancel_timer(&mut self, node: NodeId, timer: TimerId) {
         let process = &mut self.processes[node.slot()];
-        process.timer(timer).cancel();
+        process.timer_state_mut(timer).cancel();
         if timer == TimerId::ELECTION {
             // Otherwise an earlier request in this step would arm the timer again when the step ends.
             process.election_timer_requested = false;
         }
     }
 
-    /// Applies commands on `node`, each at its index. There is a fast path for the usual case that
-    /// another node has already applied them.
+    /// Applies `commands` to the state machine of `node`, each at its log index. Uses a fast path for
+    /// the usual case that another node has already applied the same commands.
     pub(crate) fn apply(&mut self, node: NodeId, commands: impl Iterator<Item = (Index, Option<Command>)>) {
-        let at = self.at(node);
-        let Self { states, checks, digest, trace, changed_aspects, .. } = self;
+        let at = self.current_step_of(node);
+        let Self { state_machines, checks, digest, trace, changed_predicate_inputs, .. } = self;
         let mut commands = commands.peekable();
-        let reapplied = states.apply_canonical(node, &mut commands, checks, |index, command, hash| {
-            digest.absorb(index << 8 | u64::from(node.0), hash);
-            trace.record(at, RecordKind::Applied, command_detail(command, index));
-        });
-        if let Some(indexes) = reapplied {
-            *changed_aspects |= Aspects::NUMBERS;
-            checks.applied_again(at, indexes);
+        let reapplied_range =
+            state_machines.apply_shared_prefix(node, &mut commands, checks, |index, command, hash| {
+                digest.add_words(index << 8 | u64::from(node.0), hash);
+                trace.record(at, RecordKind::Applied, command_trace_detail(command, index));
+            });
+        if let Some(indexes) = reapplied_range {
+            *changed_predicate_inputs |= StateDependencies::TERMS_AND_LOGS;
+            checks.on_reapply(at, indexes);
         }
         for (index, command) in commands {
-            let outcome = self.states.apply(node, index, command, &self.checks);
+            let outcome = self.state_machines.apply(node, index, command, &self.checks);
             self.record_applied(node, index, command, outcome);
         }
     }
@@ -363,23 +382,24 @@ impl Environment {
     /// Records that a planted bug changed the behavior of the node's current step.
     #[cold]
     pub(crate) fn mark_bug_triggered(&mut self, node: NodeId) {
-        let at = self.at(node);
-        // A step is listed once, however often the bug triggers in it.
-        if self.bug_steps.last() != Some(&at) {
-            self.bug_steps.push(at);
+        let at = self.current_step_of(node);
+        // List each step only once, even if the bug triggers several times in the step.
+        if self.bug_trigger_steps.last() != Some(&at) {
+            self.bug_trigger_steps.push(at);
         }
     }
 
-    pub(crate) fn apply_always(&mut self, node: NodeId, index: Index, command: Command) {
+    pub(crate) fn apply_without_dedup(&mut self, node: NodeId, index: Index, command: Command) {
         let Some(operation) = self.checks.operation(command) else {
             // No client issued this command, so there is no deduplication to skip.
             return self.apply(node, iter::once((index, Some(command))));
         };
         // Skipping deduplication changes behavior only if the command was already applied.
-        if self.states.has_applied(node, command, &self.checks) {
+        if self.state_machines.has_applied(node, command, &self.checks) {
             self.mark_bug_triggered(node);
         }
-        let outcome = self.states.apply_always(node, index, (command, operation), &self.checks);
+        let outcome =
+            self.state_machines.apply_without_dedup(node, index, (command, operation), &self.checks);
         self.record_applied(node, index, Some(command), outcome);
     }
 
@@ -391,10 +411,10 @@ impl Environment {
         command: Option<Command>,
         outcome: ApplyOutcome,
     ) {
-        let at = self.at(node);
-        let ApplyOutcome { result, hash } = outcome;
-        self.changed_aspects |= Aspects::NUMBERS;
-        // Only the first node to apply an index counts it as a commit.
+        let at = self.current_step_of(node);
+        let ApplyOutcome { result, state_hash: hash } = outcome;
+        self.changed_predicate_inputs |= StateDependencies::TERMS_AND_LOGS;
+        // Count each index as a commit only once, when the first node applies the index.
         if index > self.counters.max_applied {
             (self.counters.max_applied, self.counters.last_commit_at) = (index, self.now);
             self.counters.commits += u64::from(command.is_some());
@@ -402,27 +422,28 @@ impl Environment {
                 self.checks.on_first_apply(at, index);
             }
             if self.network.is_partitioned() {
-                self.mark(Marker::CommitInPartition);
+                self.count_coverage_marker(Marker::CommitInPartition);
             }
         }
         if self.checks_enabled {
-            self.checks.applied(at, index, command, result, hash);
+            self.checks.on_apply(at, index, command, result, hash);
         }
-        self.digest.absorb(index << 8 | u64::from(node.0), hash);
-        self.trace.record(at, RecordKind::Applied, command_detail(command, index));
+        self.digest.add_words(index << 8 | u64::from(node.0), hash);
+        self.trace.record(at, RecordKind::Applied, command_trace_detail(command, index));
     }
 }
 
 /// Estimates the mean of a distribution from 1,024 evenly spaced draws.
-fn mean(distribution: &Distribution) -> Nanos {
-    let draws = (0..1024_u32).map(|i| (i << 22) + (1 << 21));
+fn estimate_mean(distribution: &Distribution) -> Nanos {
+    let evenly_spaced_draws = (0..1024_u32).map(|i| (i << 22) + (1 << 21));
     // Divide before adding, so that the sum of long latencies does not overflow.
-    draws.map(|bits| distribution.sample(bits) / 1024).fold(0, Nanos::saturating_add)
+    evenly_spaced_draws.map(|bits| distribution.sample(bits) / 1024).fold(0, Nanos::saturating_add)
 }
 
-/// Encodes a command for the trace: `a` is the client, counted from 1, `b` the serial number, and
-/// `term` the log index.
-pub(crate) fn command_detail(command: Option<Command>, index: Index) -> Detail {
-    let (a, b) = command.map_or((0, 0), |command| (u64::from(command.client()) + 1, command.serial()));
-    Detail { term: index, a, b, ..Detail::default() }
+/// Encodes a command as a trace record's `RecordDetail`: `a` is the client ID plus 1, `b` is the serial
+/// number, and `term` holds the log index.
+pub(crate) fn command_trace_detail(command: Option<Command>, index: Index) -> RecordDetail {
+    let (client_number, serial) =
+        command.map_or((0, 0), |command| (u64::from(command.client()) + 1, command.serial()));
+    RecordDetail { term: index, a: client_number, b: serial, ..RecordDetail::default() }
 }

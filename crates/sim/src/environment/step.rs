@@ -1,24 +1,26 @@
-//! Records what each step handles and what it changes.
+//! Records the event that each simulation step handles, and the changes that the step makes to the
+//! node's state.
 //!
-//! These records feed the digest, the trace, the checker and the gauges. The latest observation of
-//! each node is stored in `observations`.
+//! The recorded data goes to the run's digest, the trace, the checker and the gauges (run metrics).
+//! The latest observation of each node is stored in `observations`.
 
 use crate::contract_types::{HardState, TimerId, Transferred};
-use crate::environment::node_messages::{Envelope, message_detail};
-use crate::environment::{Environment, command_detail};
+use crate::environment::node_messages::{Envelope, message_trace_detail};
+use crate::environment::{Environment, command_trace_detail};
 use crate::node::process::running_nodes;
 use crate::record::admin_requests::AdminEvent;
-use crate::record::trace::{Detail, RecordKind};
-use whitewater_check::checks::TransferClaim;
+use crate::record::trace::{RecordDetail, RecordKind};
+use whitewater_check::checks::ReportedTransferOutcome;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Kind, MessageName, Observation, Role};
 use whitewater_check::statement::Changed;
 use whitewater_check::types::{At, Command, Nanos, NodeId};
-use whitewater_scenario::predicate::Aspects;
+use whitewater_scenario::predicate::StateDependencies;
 
-/// Encodes a non-joint membership for the trace. [`AdminEvent::members`] decodes it.
-fn members_detail(members: Membership) -> Detail {
-    Detail { a: members.voters, b: members.learners, ..Detail::default() }
+/// Encodes a non-joint membership as a trace record's `RecordDetail`. [`AdminEvent::members`] is the
+/// inverse.
+fn membership_trace_detail(members: Membership) -> RecordDetail {
+    RecordDetail { a: members.voters, b: members.learners, ..RecordDetail::default() }
 }
 
 /// Packs the time and the node into one word for the digest.
@@ -30,54 +32,54 @@ impl Environment {
     /// Begins the next step, in which `node` handles an event.
     #[inline]
     pub(crate) fn begin_step(&mut self, node: NodeId, handles_disk_failure: bool) -> At {
-        self.steps += 1;
-        if self.steps == self.breakpoint.0 {
+        self.step_count += 1;
+        if self.step_count == self.breakpoint.0 {
             self.hit_breakpoint(node);
         }
         let process = &mut self.processes[node.slot()];
-        (process.step, process.handles_disk_failure) = (self.steps, handles_disk_failure);
-        At { time: self.now, step: self.steps, node }
+        (process.current_step, process.handles_disk_failure) = (self.step_count, handles_disk_failure);
+        At { time: self.now, step: self.step_count, node }
     }
 
     #[cold]
     #[inline(never)]
     fn hit_breakpoint(&self, node: NodeId) {
-        (self.breakpoint.1)(At { time: self.now, step: self.steps, node });
+        (self.breakpoint.1)(At { time: self.now, step: self.step_count, node });
     }
 
     /// Records what a node logs in its current step.
     #[cold]
-    pub(crate) fn record_log(&mut self, node: NodeId, text: &str) {
-        let (at, record) = (self.at(node), self.trace.records().len().saturating_sub(1));
-        self.log.iter_mut().for_each(|log| log.add(at, record, text));
+    pub(crate) fn record_node_log_line(&mut self, node: NodeId, text: &str) {
+        let (at, record_index) = (self.current_step_of(node), self.trace.records().len().saturating_sub(1));
+        self.node_log.iter_mut().for_each(|log| log.add_lines(at, record_index, text));
     }
 
-    /// Clears the timer and returns true if it is still set for `due`, that is, it was neither reset
-    /// nor cancelled.
-    pub(crate) fn expire_timer(&mut self, node: NodeId, timer: TimerId, due: Nanos) -> bool {
-        let state = self.processes[node.slot()].timer(timer);
-        if state.deadline != due {
+    /// Handles a timer event that was queued for the deadline `deadline`. Returns false if the timer has
+    /// since been reset or cancelled. Otherwise clears the timer and returns true.
+    pub(crate) fn expire_timer(&mut self, node: NodeId, timer: TimerId, deadline: Nanos) -> bool {
+        let timer_state = self.processes[node.slot()].timer_state_mut(timer);
+        if timer_state.deadline != deadline {
             return false;
         }
-        state.cancel();
+        timer_state.cancel();
         if let (Some(action_log), TimerId::ELECTION) = (&mut self.action_log, timer) {
-            action_log.record_timeout(due, node);
+            action_log.record_timeout(deadline, node);
         }
         true
     }
 
     /// Records that a step handles a message. Returns the sender.
     #[inline(always)]
-    pub(crate) fn record_received(&mut self, at: At, slot: u32) -> NodeId {
-        let Envelope { from, sequence, sent_step, ref info, .. } = self.messages[slot];
+    pub(crate) fn record_message_received(&mut self, at: At, message_slot: u32) -> NodeId {
+        let Envelope { from, sequence, sent_step, ref info, .. } = self.messages[message_slot];
         let processes = &self.processes;
         self.gauges.on_message(info, (from, at.node), self.now, || running_nodes(processes));
         if self.checks_enabled {
-            self.checks.delivered(at, from, sent_step, info);
+            self.checks.on_deliver(at, from, sent_step, info);
         }
-        self.digest.absorb(pack_time_and_node(at), u64::from(sequence) << 16 | u64::from(from.0) << 8 | 3);
-        self.trace.record(at, RecordKind::Received(info.kind), message_detail(from, sent_step, info));
-        if self.contents.is_enabled() {
+        self.digest.add_words(pack_time_and_node(at), u64::from(sequence) << 16 | u64::from(from.0) << 8 | 3);
+        self.trace.record(at, RecordKind::Received(info.kind), message_trace_detail(from, sent_step, info));
+        if self.trace_contents.is_enabled() {
             let info = *info;
             self.record_message_content(&info);
         }
@@ -86,54 +88,67 @@ impl Environment {
 
     /// Records that a step handles a timer that has fired.
     pub(crate) fn record_timer(&mut self, at: At, timer: TimerId) {
-        let cause = self.processes[at.node.slot()].timer(timer).set_in_step;
-        let (kind, a, digest_word) = match timer.custom_id() {
+        let set_in_step = self.processes[at.node.slot()].timer_state_mut(timer).set_in_step;
+        let (kind, timer_operand, digest_word) = match timer.custom_id() {
             None if timer == TimerId::ELECTION => (RecordKind::ElectionTimeout, 0, 0),
             None => (RecordKind::Interval, 0, 1),
             Some(id) => (RecordKind::Interval, u64::from(id) + 1, u64::from(id) << 4 | 4),
         };
-        self.digest.absorb(pack_time_and_node(at), digest_word);
-        self.trace.record(at, kind, Detail { cause, a, ..Detail::default() });
+        self.digest.add_words(pack_time_and_node(at), digest_word);
+        self.trace.record(
+            at,
+            kind,
+            RecordDetail { cause_step: set_in_step, a: timer_operand, ..RecordDetail::default() },
+        );
     }
 
     /// Records that a step handles a client's request.
     pub(crate) fn record_request(&mut self, at: At, command: Command) {
-        self.digest.absorb(pack_time_and_node(at), command.word());
-        self.trace.record(at, RecordKind::Requested, command_detail(Some(command), 0));
+        self.digest.add_words(pack_time_and_node(at), command.word());
+        self.trace.record(at, RecordKind::Requested, command_trace_detail(Some(command), 0));
     }
 
-    /// Records that a step handles the end of an asynchronous sync, which was started in the step `cause`.
-    pub(crate) fn record_durable(&mut self, at: At, token: u64, cause: u32) {
-        self.digest.absorb(pack_time_and_node(at), token << 4 | 2);
-        self.trace.record(at, RecordKind::Durable, Detail { cause, a: token, ..Detail::default() });
+    /// Records that a step handles the completion of an asynchronous fsync. `started_in_step` is the number of
+    /// the step that started the fsync.
+    pub(crate) fn record_sync_completed(&mut self, at: At, sync_token: u64, started_in_step: u32) {
+        self.digest.add_words(pack_time_and_node(at), sync_token << 4 | 2);
+        self.trace.record(
+            at,
+            RecordKind::Durable,
+            RecordDetail { cause_step: started_in_step, a: sync_token, ..RecordDetail::default() },
+        );
     }
 
     /// Records that a step handles a failed write or sync.
     pub(crate) fn record_disk_failure(&mut self, at: At) {
-        self.digest.absorb(pack_time_and_node(at), 5);
-        self.trace.record(at, RecordKind::Failed, Detail::default());
+        self.digest.add_words(pack_time_and_node(at), 5);
+        self.trace.record(at, RecordKind::Failed, RecordDetail::default());
     }
 
     /// Records that a step handles a reconnection to `peer`.
     pub(crate) fn record_connected(&mut self, at: At, peer: NodeId) {
-        self.digest.absorb(pack_time_and_node(at), u64::from(peer.0) << 4 | 6);
+        self.digest.add_words(pack_time_and_node(at), u64::from(peer.0) << 4 | 6);
         let kind = MessageName::new("Connected").map_or(Kind::Other, Kind::Named);
-        self.trace.record(at, RecordKind::Received(kind), Detail { peer, ..Detail::default() });
+        self.trace.record(at, RecordKind::Received(kind), RecordDetail { peer, ..RecordDetail::default() });
     }
 
     /// Records that a step handles the request to hand leadership over to `to`.
     pub(crate) fn record_transfer_request(&mut self, at: At, to: NodeId) {
-        self.digest.absorb(pack_time_and_node(at), u64::from(to.0) << 4 | 7);
+        self.digest.add_words(pack_time_and_node(at), u64::from(to.0) << 4 | 7);
         if self.checks_enabled {
-            self.checks.transfer_requested(at, to);
+            self.checks.on_transfer_request(at, to);
         }
-        self.record_admin_event(at, AdminEvent::TransferAsked, Detail { peer: to, ..Detail::default() });
+        self.record_admin_event(
+            at,
+            AdminEvent::TransferAsked,
+            RecordDetail { peer: to, ..RecordDetail::default() },
+        );
     }
 
     /// Records that a step handles the request to take a snapshot.
     pub(crate) fn record_snapshot_request(&mut self, at: At) {
-        self.digest.absorb(pack_time_and_node(at), 9);
-        self.record_admin_event(at, AdminEvent::SnapshotAsked, Detail::default());
+        self.digest.add_words(pack_time_and_node(at), 9);
+        self.record_admin_event(at, AdminEvent::SnapshotAsked, RecordDetail::default());
     }
 
     /// Records how a transfer of leadership has ended.
@@ -142,42 +157,42 @@ impl Environment {
         node: NodeId,
         to: NodeId,
         outcome: Transferred,
-        claim: TransferClaim,
+        transfer_claim: ReportedTransferOutcome,
     ) {
-        let at = self.at(node);
+        let at = self.current_step_of(node);
         if self.checks_enabled {
-            self.checks.transfer_ended(at, to, claim);
+            self.checks.on_transfer_end(at, to, transfer_claim);
         }
-        self.digest.absorb(pack_time_and_node(at), (outcome as u64) << 12 | u64::from(to.0) << 4 | 8);
-        let detail = Detail { peer: to, ..Detail::default() };
+        self.digest.add_words(pack_time_and_node(at), (outcome as u64) << 12 | u64::from(to.0) << 4 | 8);
+        let detail = RecordDetail { peer: to, ..RecordDetail::default() };
         self.record_admin_event(at, AdminEvent::TransferEnded(outcome), detail);
     }
 
     /// Records that a step handles the membership change request encoded in `command`.
-    pub(crate) fn record_change_request(&mut self, at: At, command: Command) {
-        self.digest.absorb(pack_time_and_node(at), command.word());
+    pub(crate) fn record_membership_request(&mut self, at: At, command: Command) {
+        self.digest.add_words(pack_time_and_node(at), command.word());
         let members = Membership::from_command(command).unwrap_or_default();
         if self.checks_enabled {
-            self.checks.change_requested(at, members);
+            self.checks.on_membership_request(at, members);
         }
-        self.record_admin_event(at, AdminEvent::ChangeAsked, members_detail(members));
+        self.record_admin_event(at, AdminEvent::ChangeAsked, membership_trace_detail(members));
     }
 
     /// Records the result of a membership change; `members` is `None` if the node rejected it.
-    pub(crate) fn record_change_result(&mut self, node: NodeId, members: Option<Membership>) {
-        let at = self.at(node);
+    pub(crate) fn record_membership_result(&mut self, node: NodeId, members: Option<Membership>) {
+        let at = self.current_step_of(node);
         if let Some(members) = members.filter(|_| self.checks_enabled) {
-            self.checks.change_acknowledged(at, members);
+            self.checks.on_membership_ack(at, members);
         }
-        let outcome = if members.is_some() { AdminEvent::Changed } else { AdminEvent::ChangeRefused };
+        let admin_event = if members.is_some() { AdminEvent::Changed } else { AdminEvent::ChangeRefused };
         self.committed_membership = members.or(self.committed_membership);
         let digest_word = members.and_then(Membership::to_command).map_or(0, Command::word);
-        self.digest.absorb(pack_time_and_node(at), digest_word);
-        self.record_admin_event(at, outcome, members_detail(members.unwrap_or_default()));
+        self.digest.add_words(pack_time_and_node(at), digest_word);
+        self.record_admin_event(at, admin_event, membership_trace_detail(members.unwrap_or_default()));
     }
 
-    fn record_admin_event(&mut self, at: At, event: AdminEvent, detail: Detail) {
-        self.counters.admin_counts.add(event);
+    fn record_admin_event(&mut self, at: At, event: AdminEvent, detail: RecordDetail) {
+        self.counters.admin_request_counts.count_event(event);
         self.trace.record(at, event.record_kind(), detail);
     }
 
@@ -187,24 +202,25 @@ impl Environment {
         let timeout = process.draw_election_timeout(observation.term, observation.role, &self.timing);
         self.set_timer(node, TimerId::ELECTION, timeout);
         // Handling a pre-vote request must not change the receiver's state, including its timer.
-        if self.checks.handles_pre_vote(node) {
-            self.checks.changed_in_pre_vote(node, Changed::ElectionTimer);
+        if self.checks.may_be_handling_pre_vote(node) {
+            self.checks.on_pre_vote_side_effect(node, Changed::ElectionTimer);
         }
     }
 
-    /// Handles a hard state write during a pre-vote request: tells the checker if the state changed.
+    /// Called when a node writes its hard state while handling a pre-vote request. Tells the checker if
+    /// the write changed the term or the vote.
     #[cold]
     pub(crate) fn check_pre_vote_write(&mut self, node: NodeId) {
         if let Some(HardState { term, vote }) = self.processes[node.slot()].disk.changed_hard_state() {
-            self.checks.changed_in_pre_vote(node, Changed::HardState { term, vote });
+            self.checks.on_pre_vote_side_effect(node, Changed::HardState { term, vote });
         }
     }
 
-    /// Adds a node's state after a step to the digest, and its changes to the trace and the counters.
-    /// Returns true if its role or term has changed.
+    /// Adds a node's state after a step to the digest, and records any state changes in the trace and
+    /// the counters. Returns true if the node's role or term has changed.
     #[inline(always)]
     pub(crate) fn record_observation(&mut self, node: NodeId, observation: &Observation) -> bool {
-        self.digest.absorb(
+        self.digest.add_words(
             observation.term << 2 | observation.role as u64,
             observation.commit_index << 32 ^ observation.last_index,
         );
@@ -215,39 +231,46 @@ impl Environment {
     /// Records the changes since the last observation. Returns true if the role or term changed.
     #[inline(never)]
     fn record_state_change(&mut self, node: NodeId, observation: &Observation) -> bool {
-        let old = std::mem::replace(&mut self.observations[node.slot()], *observation);
-        self.changed_aspects |= Aspects::NUMBERS;
-        self.stored_entries =
-            self.stored_entries.saturating_add(observation.last_index).saturating_sub(old.last_index);
-        let detail = Detail { term: observation.term, ..Detail::default() };
-        let role_or_term_changed = old.role != observation.role || old.term != observation.term;
+        let old_observation = std::mem::replace(&mut self.observations[node.slot()], *observation);
+        self.changed_predicate_inputs |= StateDependencies::TERMS_AND_LOGS;
+        self.stored_entry_count = self
+            .stored_entry_count
+            .saturating_add(observation.last_index)
+            .saturating_sub(old_observation.last_index);
+        let detail = RecordDetail { term: observation.term, ..RecordDetail::default() };
+        let role_or_term_changed =
+            old_observation.role != observation.role || old_observation.term != observation.term;
         if role_or_term_changed {
             self.record(
                 node,
                 RecordKind::Became(observation.role),
-                Detail { a: observation.last_index, ..detail },
+                RecordDetail { a: observation.last_index, ..detail },
             );
-            if old.role != observation.role {
-                self.changed_aspects |= Aspects::ROLES;
+            if old_observation.role != observation.role {
+                self.changed_predicate_inputs |= StateDependencies::ROLES;
                 self.gauges.on_role_change(observation.role, self.now);
             }
             if observation.role == Role::Leader {
                 self.counters.first_election_at.get_or_insert(self.now);
                 self.counters.last_election_at = self.now;
-                self.counters.longest_inherited_log =
-                    self.counters.longest_inherited_log.max(observation.last_index);
+                self.counters.longest_log_at_election =
+                    self.counters.longest_log_at_election.max(observation.last_index);
             }
         }
-        // A change at or below the old last index overwrote entries; anything later is an append.
-        if let Some(from) = observation.changed_from.filter(|&from| from <= old.last_index) {
+        // A log change at or below the previous last index overwrote entries. A change above that index is
+        // a plain append.
+        if let Some(changed_index) =
+            observation.changed_from.filter(|&changed_index| changed_index <= old_observation.last_index)
+        {
             self.record(
                 node,
                 RecordKind::Truncated,
-                Detail { a: from.saturating_sub(1), b: old.last_index, ..detail },
+                RecordDetail { a: changed_index.saturating_sub(1), b: old_observation.last_index, ..detail },
             );
         }
-        if observation.commit_index > old.commit_index {
-            let detail = Detail { a: old.commit_index, b: observation.commit_index, ..detail };
+        if observation.commit_index > old_observation.commit_index {
+            let detail =
+                RecordDetail { a: old_observation.commit_index, b: observation.commit_index, ..detail };
             self.record(node, RecordKind::Committed, detail);
         }
         role_or_term_changed

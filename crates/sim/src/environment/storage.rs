@@ -5,13 +5,13 @@ use crate::environment::Environment;
 use crate::node::disk::DiskCondition;
 use crate::node::disk::metadata::MetadataUpdate;
 use crate::queue::event::ScheduledEvent;
-use crate::record::contents::Content;
-use crate::record::trace::{Detail, RecordKind};
+use crate::record::contents::RecordContent;
+use crate::record::trace::{RecordDetail, RecordKind};
 use whitewater_check::markers::Marker;
 use whitewater_check::membership::Membership;
 use whitewater_check::types::{Command, Entry, Index, NodeId, Term};
 use whitewater_scenario::plan::CrashMode;
-use whitewater_scenario::predicate::Aspects;
+use whitewater_scenario::predicate::StateDependencies;
 
 impl Environment {
     pub(crate) fn write(
@@ -21,17 +21,21 @@ impl Environment {
         suffix: Option<(Index, &[Entry])>,
     ) {
         let process = &mut self.processes[node.slot()];
-        // Every unhealthy disk rejects writes, even one that can still sync.
+        // Any disk fault makes writes fail, including a fault that still allows fsyncs.
         if process.disk.condition != DiskCondition::Healthy {
             return self.fail_disk_operation(node);
         }
         process.disk.write(hard_state, suffix);
-        if self.crash_survival == CrashMode::All {
+        if self.crash_mode == CrashMode::All {
             self.report_durable_without_sync(node, hard_state, None, suffix);
         }
-        let (term, from, count) = self.absorb_record(node, hard_state, suffix);
-        self.record(node, RecordKind::Wrote, Detail { term, a: from, b: count, ..Detail::default() });
-        if self.contents.is_enabled() {
+        let (term, first_index, entry_count) = self.add_write_to_digest(node, hard_state, suffix);
+        self.record(
+            node,
+            RecordKind::Wrote,
+            RecordDetail { term, a: first_index, b: entry_count, ..RecordDetail::default() },
+        );
+        if self.trace_contents.is_enabled() {
             self.record_written_content(hard_state, suffix);
         }
     }
@@ -43,69 +47,76 @@ impl Environment {
         hard_state: Option<HardState>,
         suffix: Option<(Index, &[Entry])>,
     ) {
-        let record = self.trace.records().len().saturating_sub(1);
-        let suffix = suffix.map(|(from, entries)| (from, entries.to_vec()));
-        self.contents.add(Content { record, hard_state, suffix, ..Content::default() });
+        let record_index = self.trace.records().len().saturating_sub(1);
+        let suffix = suffix.map(|(first_index, entries)| (first_index, entries.to_vec()));
+        self.trace_contents.add(RecordContent {
+            record: record_index,
+            hard_state,
+            suffix,
+            ..RecordContent::default()
+        });
     }
 
     /// Adds metadata changes to the next record that `node` writes.
-    pub(crate) fn stage(&mut self, node: NodeId, update: MetadataUpdate) {
-        self.absorb_bytes(node, update.blob.as_deref().unwrap_or_default());
-        for (name, value) in &update.values {
-            self.absorb_bytes(node, name.as_bytes());
+    pub(crate) fn stage_metadata(&mut self, node: NodeId, update: MetadataUpdate) {
+        self.add_bytes_to_digest(node, update.blob.as_deref().unwrap_or_default());
+        for (name, value) in &update.named_values {
+            self.add_bytes_to_digest(node, name.as_bytes());
             // The flag distinguishes a deleted value from an empty one.
-            self.digest.absorb(name.len() as u64, u64::from(value.is_some()));
-            self.absorb_bytes(node, value.as_deref().unwrap_or_default());
+            self.digest.add_words(name.len() as u64, u64::from(value.is_some()));
+            self.add_bytes_to_digest(node, value.as_deref().unwrap_or_default());
         }
         for (index, entry) in update.retained_entries.iter().flatten() {
-            self.digest.absorb(*index, entry.term);
-            self.digest.absorb(u64::from(node.0), entry.command.map_or(0, Command::word));
+            self.digest.add_words(*index, entry.term);
+            self.digest.add_words(u64::from(node.0), entry.command.map_or(0, Command::word));
         }
-        if self.log.is_some() {
-            update
-                .describe()
-                .for_each(|change| self.record_log(node, &format!("disk: next record {change}")));
+        if self.node_log.is_some() {
+            update.describe().for_each(|description| {
+                self.record_node_log_line(node, &format!("disk: next record {description}"))
+            });
         }
-        self.processes[node.slot()].disk.stage(update);
+        self.processes[node.slot()].disk.stage_metadata(update);
     }
 
-    /// Shows in the trace which metadata a starting node finds on its disk.
+    /// Adds a node log line for each metadata item that a starting node recovers from its disk.
     pub(crate) fn log_recovered_metadata(&mut self, node: NodeId) {
-        if self.log.is_some() {
-            for item in self.processes[node.slot()].disk.metadata().describe() {
-                self.record_log(node, &format!("disk: recovered {item}"));
+        if self.node_log.is_some() {
+            for description in self.processes[node.slot()].disk.metadata().describe() {
+                self.record_node_log_line(node, &format!("disk: recovered {description}"));
             }
         }
     }
 
-    fn absorb_bytes(&mut self, node: NodeId, bytes: &[u8]) {
+    fn add_bytes_to_digest(&mut self, node: NodeId, bytes: &[u8]) {
         for chunk in bytes.chunks(8) {
             let word = chunk.iter().fold(0, |word, byte| word << 8 | u64::from(*byte));
-            self.digest.absorb(u64::from(node.0) << 8 | chunk.len() as u64, word);
+            self.digest.add_words(u64::from(node.0) << 8 | chunk.len() as u64, word);
         }
     }
 
-    /// Adds a record to the digest. Returns its term, the first index that it replaces, and the number of its entries.
+    /// Adds a disk write to the run's digest. Returns the written term, the first log index that the
+    /// write replaces, and the number of entries written.
     #[inline]
-    fn absorb_record(
+    fn add_write_to_digest(
         &mut self,
         node: NodeId,
         hard_state: Option<HardState>,
         suffix: Option<(Index, &[Entry])>,
     ) -> (Term, Index, u64) {
-        let (from, count) = suffix.map_or((0, 0), |(from, entries)| (from, entries.len() as u64));
-        let term = hard_state.map_or(0, |state| state.term);
-        let vote = hard_state.and_then(|state| state.vote).map_or(0, |vote| u64::from(vote.0) + 1);
-        self.digest.absorb(from << 16 | vote << 8 | u64::from(node.0), term << 24 | count);
-        if self.checks.handles_pre_vote(node) && hard_state.is_some() {
+        let (first_index, entry_count) =
+            suffix.map_or((0, 0), |(first_index, entries)| (first_index, entries.len() as u64));
+        let term = hard_state.map_or(0, |hard_state| hard_state.term);
+        let vote = hard_state.and_then(|hard_state| hard_state.vote).map_or(0, |vote| u64::from(vote.0) + 1);
+        self.digest.add_words(first_index << 16 | vote << 8 | u64::from(node.0), term << 24 | entry_count);
+        if self.checks.may_be_handling_pre_vote(node) && hard_state.is_some() {
             self.check_pre_vote_write(node);
         }
-        (term, from, count)
+        (term, first_index, entry_count)
     }
 
-    pub(crate) fn capture(&mut self, node: NodeId, handle: StateName) {
-        self.states.capture(node, handle);
-        self.mark(Marker::SnapshotTaken);
+    pub(crate) fn capture_state(&mut self, node: NodeId, handle: StateName) {
+        self.state_machines.capture(node, handle);
+        self.count_coverage_marker(Marker::SnapshotTaken);
     }
 
     pub(crate) fn write_snapshot(
@@ -121,47 +132,52 @@ impl Environment {
         }
         process.disk.write_snapshot(hard_state, snapshot, suffix);
         let Snapshot { last_index, last_term, state: handle } = snapshot;
-        let (at, state) = (self.at(node), self.states.snapshot_state(snapshot));
+        let (at, state) = (self.current_step_of(node), self.state_machines.snapshot_state(snapshot));
         if self.checks_enabled {
-            self.checks.wrote_snapshot(at, last_index, state);
-            if let Some(members) = Membership::from_bytes(self.states.attached(handle)) {
-                self.checks.wrote_snapshot_members(at, last_index, members);
+            self.checks.on_snapshot_write(at, last_index, state);
+            if let Some(members) = Membership::from_bytes(self.state_machines.attached_bytes(handle)) {
+                self.checks.on_snapshot_config(at, last_index, members);
             }
         }
-        if self.crash_survival == CrashMode::All {
+        if self.crash_mode == CrashMode::All {
             self.report_durable_without_sync(node, hard_state, Some(snapshot), suffix);
         }
-        self.absorb_record(node, hard_state, suffix);
-        self.digest.absorb(last_index << 8 | u64::from(node.0), last_term << 32 ^ handle.0);
-        let detail = Detail { term: last_term, a: last_index, b: state.applied, ..Detail::default() };
+        self.add_write_to_digest(node, hard_state, suffix);
+        self.digest.add_words(last_index << 8 | u64::from(node.0), last_term << 32 ^ handle.0);
+        let detail =
+            RecordDetail { term: last_term, a: last_index, b: state.applied, ..RecordDetail::default() };
         self.record(node, RecordKind::WroteSnapshot, detail);
-        if self.contents.is_enabled() {
+        if self.trace_contents.is_enabled() {
             self.record_written_content(hard_state, suffix);
         }
     }
 
-    pub(crate) fn restore(&mut self, node: NodeId, snapshot: Snapshot) {
-        let at = self.at(node);
-        let state = self.states.restore_snapshot(node, snapshot);
-        // A node that loads its own snapshot at startup is not installing one.
-        if !self.processes[node.slot()].starting {
-            self.mark(Marker::SnapshotInstalled);
+    pub(crate) fn restore_snapshot(&mut self, node: NodeId, snapshot: Snapshot) {
+        let at = self.current_step_of(node);
+        let state = self.state_machines.restore_snapshot(node, snapshot);
+        // Loading a node's own snapshot at startup does not count as a snapshot installation.
+        if !self.processes[node.slot()].is_starting {
+            self.count_coverage_marker(Marker::SnapshotInstalled);
         }
         if self.checks_enabled {
-            self.checks.restored(at, snapshot.last_index, state);
+            self.checks.on_snapshot_restore(at, snapshot.last_index, state);
         }
-        self.changed_aspects |= Aspects::NUMBERS;
-        self.digest.absorb(snapshot.last_index << 8 | u64::from(node.0), state.hash);
-        let (a, b) = (snapshot.last_index, state.applied);
-        self.record(node, RecordKind::Restored, Detail { a, b, ..Detail::default() });
+        self.changed_predicate_inputs |= StateDependencies::TERMS_AND_LOGS;
+        self.digest.add_words(snapshot.last_index << 8 | u64::from(node.0), state.hash);
+        let (last_index, applied_index) = (snapshot.last_index, state.applied);
+        self.record(
+            node,
+            RecordKind::Restored,
+            RecordDetail { a: last_index, b: applied_index, ..RecordDetail::default() },
+        );
     }
 
-    pub(crate) fn sync(&mut self, node: NodeId, token: Option<u64>) {
-        // Staged metadata reaches the disk only as part of a record, so write an empty one.
+    pub(crate) fn sync(&mut self, node: NodeId, sync_token: Option<u64>) {
+        // Staged metadata reaches the disk only as part of a disk record, so write an empty record.
         if self.processes[node.slot()].disk.has_staged_metadata() {
             self.write(node, None, None);
         }
-        // That write may have failed, which discards the rest of the step, including this sync.
+        // If the write above failed, the remaining effects of the step are discarded, including this fsync.
         if self.processes[node.slot()].disk_failed {
             return;
         }
@@ -169,28 +185,31 @@ impl Environment {
         if process.disk.condition == DiskCondition::Failing {
             return self.fail_disk_operation(node);
         }
-        let key = process.disk_key;
-        let finish_time = process.disk.sync(self.now, token, process.step, &self.sync_latency, key);
+        let rng_key = process.disk_rng_key;
+        let finish_time =
+            process.disk.sync(self.now, sync_token, process.current_step, &self.sync_latency, rng_key);
         // A sync without a token is synchronous: the node handles no events until it finishes.
-        process.blocked = token.is_none();
-        // The incarnation lets the completion be ignored if the node crashes in the meantime.
+        process.is_blocked_on_sync = sync_token.is_none();
+        // The event carries the incarnation (restart count), so that the completion is ignored if the node
+        // crashes before the fsync finishes.
         let incarnation = process.incarnation;
-        self.queue.push(finish_time, ScheduledEvent::Synced(node, incarnation).pack());
-        if token.is_none() {
-            self.record(node, RecordKind::Syncing, Detail::default());
+        self.queue.push(finish_time, ScheduledEvent::SyncCompleted(node, incarnation).pack());
+        if sync_token.is_none() {
+            self.record(node, RecordKind::Syncing, RecordDetail::default());
         } else {
-            self.checks.syncs_in_background(node);
+            self.checks.on_background_sync(node);
         }
     }
 
-    /// Notes that a write or a sync of `node` has failed. The remaining effects of the step do not happen.
+    /// Marks a write or fsync of `node` as failed. The remaining effects of the step are discarded.
     pub(crate) fn fail_disk_operation(&mut self, node: NodeId) {
         let process = &mut self.processes[node.slot()];
         process.disk_failed = true;
         process.disk.discard_staged_metadata();
     }
 
-    /// Tells the checks that the record just written is durable without a sync, because no crash can lose it.
+    /// Tells the checker that a write is durable immediately. Used with `CrashMode::All`, in which a
+    /// crash keeps even unsynced writes.
     #[cold]
     fn report_durable_without_sync(
         &mut self,
@@ -202,29 +221,30 @@ impl Environment {
         if !self.checks_enabled {
             return;
         }
-        let (at, hard_state) = (self.at(node), hard_state.map(|state| (state.term, state.vote)));
-        // Entries that come with a snapshot are reported together with it, below.
-        self.checks.durable(at, hard_state, suffix.filter(|_| snapshot.is_none()));
+        let (at, hard_state) =
+            (self.current_step_of(node), hard_state.map(|hard_state| (hard_state.term, hard_state.vote)));
+        // Entries written together with a snapshot are reported by `on_durable_snapshot` below.
+        self.checks.on_durable(at, hard_state, suffix.filter(|_| snapshot.is_none()));
         if let Some(Snapshot { last_index, last_term, .. }) = snapshot {
-            let tail = self.processes[node.slot()].disk.written_log();
-            self.checks.durable_snapshot(at, (last_index, last_term), suffix, &tail);
+            let written_log = self.processes[node.slot()].disk.log_including_unsynced();
+            self.checks.on_durable_snapshot(at, (last_index, last_term), suffix, &written_log);
         }
     }
 
-    /// Makes the oldest `records` written records of `node` durable.
-    pub(crate) fn make_durable(&mut self, node: NodeId, records: usize) {
-        let at = self.at(node);
+    /// Makes the oldest `record_count` unsynced disk records of `node` durable, and tells the checker.
+    pub(crate) fn make_durable(&mut self, node: NodeId, record_count: usize) {
+        let at = self.current_step_of(node);
         let disk = &mut self.processes[node.slot()].disk;
-        for _ in 0..records {
+        for _ in 0..record_count {
             let record = disk.persist_next_record();
             // With `CrashMode::All`, the checker was already told at write time.
-            if self.checks_enabled && self.crash_survival != CrashMode::All {
-                let hard_state = record.hard_state.map(|state| (state.term, state.vote));
-                let suffix = disk.replaced_by(&record);
-                self.checks.durable(at, hard_state, suffix.filter(|_| !record.has_snapshot));
+            if self.checks_enabled && self.crash_mode != CrashMode::All {
+                let hard_state = record.hard_state.map(|hard_state| (hard_state.term, hard_state.vote));
+                let suffix = disk.log_suffix_written_by(&record);
+                self.checks.on_durable(at, hard_state, suffix.filter(|_| !record.has_snapshot));
                 if record.has_snapshot {
                     let Snapshot { last_index, last_term, .. } = disk.snapshot();
-                    self.checks.durable_snapshot(at, (last_index, last_term), suffix, disk.log());
+                    self.checks.on_durable_snapshot(at, (last_index, last_term), suffix, disk.log());
                 }
             }
         }

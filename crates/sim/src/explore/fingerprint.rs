@@ -2,24 +2,26 @@
 
 use std::hash::{BuildHasherDefault, Hash, Hasher};
 
-/// A hasher whose results are the same in every process and on every machine of one word size.
+/// A hasher that gives the same results in every process and on all machines with the same word
+/// size.
 #[derive(Clone, Copy, Debug)]
-pub struct Fingerprint(u64);
+pub struct FingerprintHasher(u64);
 
-impl Default for Fingerprint {
+impl Default for FingerprintHasher {
     fn default() -> Self {
         Self(0x243f_6a88_85a3_08d3)
     }
 }
 
-impl Hasher for Fingerprint {
+impl Hasher for FingerprintHasher {
     fn finish(&self) -> u64 {
         folded_multiply(self.0, 0x9e37_79b9_7f4a_7c15)
     }
 
     fn write(&mut self, bytes: &[u8]) {
         for chunk in bytes.chunks(8) {
-            // Starting from the length distinguishes short chunks that differ only in leading zeros.
+            // Seed the fold with the chunk's length, so that short chunks that differ only in leading zero
+            // bytes hash differently.
             let word = chunk.iter().fold(chunk.len() as u64, |word, byte| word << 8 | u64::from(*byte));
             self.write_u64(word);
         }
@@ -53,7 +55,7 @@ impl Hasher for Fingerprint {
 
 /// A hash map keyed by fingerprint.
 #[expect(clippy::disallowed_types, reason = "values are looked up, and nothing depends on their order")]
-pub type Table<T> = std::collections::HashMap<u64, T, BuildHasherDefault<Fingerprint>>;
+pub type FingerprintMap<T> = std::collections::HashMap<u64, T, BuildHasherDefault<FingerprintHasher>>;
 
 /// Multiplies to 128 bits and XORs the high and low halves.
 #[inline]
@@ -62,11 +64,11 @@ fn folded_multiply(a: u64, b: u64) -> u64 {
     product as u64 ^ (product >> 64) as u64
 }
 
-/// Hashes a value deterministically. Use it to implement `Replica::fingerprint` and
+/// Hashes a value deterministically. Use this function to implement `Replica::fingerprint` and
 /// `Replica::fingerprint_of`.
 #[must_use]
 pub fn fingerprint(value: &impl Hash) -> u64 {
-    let mut hasher = Fingerprint::default();
+    let mut hasher = FingerprintHasher::default();
     value.hash(&mut hasher);
     hasher.finish()
 }
@@ -79,9 +81,9 @@ mod tests {
     #[test]
     fn similar_inputs_have_distinct_fingerprints() {
         let words = (0..64).map(|bit| 1_u64 << bit).chain([0, u64::MAX]);
-        let pairs: BTreeSet<u64> =
+        let pair_fingerprints: BTreeSet<u64> =
             words.clone().flat_map(|a| words.clone().map(move |b| fingerprint(&(a, b)))).collect();
-        assert_eq!(pairs.len(), 66 * 66);
+        assert_eq!(pair_fingerprints.len(), 66 * 66);
         assert_ne!(fingerprint(&[0_u8; 3]), fingerprint(&[0_u8; 4]));
         assert_ne!(fingerprint(&"ab"), fingerprint(&"ba"));
     }

@@ -1,12 +1,12 @@
 //! Systematic exploration of a small cluster: each event is an explicit choice, not a random draw.
 //!
 //! The cluster runs in the same simulator as any other run, with the same checks. All messages are
-//! held, timers fire only when chosen, and disks have no latency. The result of a step depends only
-//! on the node, the event, the time and the shared history, so each step is executed once in a real
-//! cluster and then cached. States that look the same to the checker are built and checked once.
+//! held back, timers fire only when chosen, and disks have no latency. The result of a step depends
+//! only on the node, the event, the time and the cluster-wide history, so each step is simulated
+//! once and then cached. States that the checker cannot tell apart are checked only once.
 //!
-//! An [`Explorer`] has a current state, lists the [`Choice`]s available in it, and moves on
-//! request. The caller decides which states to visit.
+//! An [`Explorer`] has a current state, lists the [`Choice`]s available in that state, and moves to
+//! another state on request. The caller decides which states to visit.
 //!
 //! | Subject | Module |
 //! |---|---|
@@ -30,11 +30,11 @@ mod state;
 mod step_cache;
 mod to_plan;
 
-pub use fingerprint::{Fingerprint, Table, fingerprint};
+pub use fingerprint::{FingerprintHasher, FingerprintMap, fingerprint};
 pub use sample::Sample;
 pub use shared_history::ScheduleProgress;
 
-use crate::explore::state::State;
+use crate::explore::state::ExplorerState;
 use crate::explore::step_cache::StepCache;
 use crate::replica::{System, Unsupported};
 use std::fmt;
@@ -61,14 +61,15 @@ pub struct Bounds {
     pub copies: Option<u8>,
 }
 
-/// What counts as one choice.
+/// Which events the explorer treats as separate choices.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Granularity {
-    /// Every event. This finds the shortest schedules.
+    /// Every event is a choice. This granularity finds the shortest schedules.
     Events,
-    /// Every event that changes a node. Messages that only elicit a reply are delivered automatically.
-    /// This gives the fewest states, but schedules may contain redundant events. It requires unlimited
-    /// duplicate deliveries; otherwise every event counts.
+    /// Only events that change a node's state are choices. Messages that only elicit a reply are
+    /// delivered automatically. This granularity gives the fewest states, but schedules may contain
+    /// redundant events. Unless duplicate deliveries are unlimited, the explorer falls back to
+    /// [`Granularity::Events`].
     Changes,
 }
 
@@ -81,8 +82,9 @@ pub enum ExploreEvent {
     Heartbeat(NodeId),
     /// A client sends a write to this node.
     Request(NodeId),
-    /// The message at this index, in send order, is delivered. If duplicates are unlimited, it stays
-    /// in flight; otherwise it is removed and later indexes shift down.
+    /// The in-flight message with the given index (in send order) is delivered. If duplicates are
+    /// unlimited, the message stays in flight. Otherwise the message is removed and later indexes shift
+    /// down.
     Arrives(u8),
     /// A duplicate of the message at this index is delivered, and the original stays in flight.
     CopyArrives(u8),
@@ -94,18 +96,18 @@ pub enum ExploreEvent {
 
 /// The node or message that an event refers to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum EventSubject {
+enum EventTarget {
     Node(NodeId),
     /// An index into the messages in flight.
     Message(usize),
 }
 
 impl ExploreEvent {
-    fn subject(self) -> EventSubject {
+    fn target(self) -> EventTarget {
         match self {
-            Self::Timeout(node) | Self::Heartbeat(node) | Self::Request(node) => EventSubject::Node(node),
-            Self::Crash(node) | Self::Restart(node) => EventSubject::Node(node),
-            Self::Arrives(index) | Self::CopyArrives(index) => EventSubject::Message(usize::from(index)),
+            Self::Timeout(node) | Self::Heartbeat(node) | Self::Request(node) => EventTarget::Node(node),
+            Self::Crash(node) | Self::Restart(node) => EventTarget::Node(node),
+            Self::Arrives(index) | Self::CopyArrives(index) => EventTarget::Message(usize::from(index)),
         }
     }
 }
@@ -113,20 +115,20 @@ impl ExploreEvent {
 /// One step of a schedule: an event and an optional crash point.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Choice {
-    /// The event.
+    /// The event that occurs in this step.
     pub happens: ExploreEvent,
-    /// The node that handles the event crashes after this many of its effects. 0 if it does not crash.
+    /// The number of effects that the node executes for the event before it crashes, or 0 for no crash.
     pub crash_after: u8,
 }
 
 /// The value of [`Choice::crash_after`] for a crash after the last effect.
-pub const LAST_EFFECT: u8 = u8::MAX;
+pub const AFTER_LAST_EFFECT: u8 = u8::MAX;
 
 impl Choice {
     /// Serializes the choice into three bytes.
     #[must_use]
     pub fn to_bytes(self) -> [u8; 3] {
-        let (kind, operand) = match self.happens {
+        let (event_tag, node_or_message_index) = match self.happens {
             ExploreEvent::Timeout(node) => (0, node.0),
             ExploreEvent::Heartbeat(node) => (1, node.0),
             ExploreEvent::Request(node) => (2, node.0),
@@ -135,20 +137,20 @@ impl Choice {
             ExploreEvent::Crash(node) => (5, node.0),
             ExploreEvent::Restart(node) => (6, node.0),
         };
-        [kind, operand, self.crash_after]
+        [event_tag, node_or_message_index, self.crash_after]
     }
 
     /// Reverses [`Choice::to_bytes`]. `None` if no choice has these bytes.
     #[must_use]
-    pub fn from_bytes([kind, operand, crash_after]: [u8; 3]) -> Option<Self> {
-        let event = match kind {
-            0 => ExploreEvent::Timeout(NodeId(operand)),
-            1 => ExploreEvent::Heartbeat(NodeId(operand)),
-            2 => ExploreEvent::Request(NodeId(operand)),
-            3 => ExploreEvent::Arrives(operand),
-            4 => ExploreEvent::CopyArrives(operand),
-            5 => ExploreEvent::Crash(NodeId(operand)),
-            6 => ExploreEvent::Restart(NodeId(operand)),
+    pub fn from_bytes([event_tag, node_or_message_index, crash_after]: [u8; 3]) -> Option<Self> {
+        let event = match event_tag {
+            0 => ExploreEvent::Timeout(NodeId(node_or_message_index)),
+            1 => ExploreEvent::Heartbeat(NodeId(node_or_message_index)),
+            2 => ExploreEvent::Request(NodeId(node_or_message_index)),
+            3 => ExploreEvent::Arrives(node_or_message_index),
+            4 => ExploreEvent::CopyArrives(node_or_message_index),
+            5 => ExploreEvent::Crash(NodeId(node_or_message_index)),
+            6 => ExploreEvent::Restart(NodeId(node_or_message_index)),
             _ => return None,
         };
         Some(Self { happens: event, crash_after })
@@ -156,7 +158,7 @@ impl Choice {
 }
 
 /// The maximum number of messages in flight, since a choice stores the index in one byte.
-const MAX_IN_FLIGHT: usize = u8::MAX as usize + 1;
+const MAX_MESSAGES_IN_FLIGHT: usize = u8::MAX as usize + 1;
 
 /// Navigates the state space of one cluster.
 pub trait Explorer {
@@ -167,11 +169,11 @@ pub trait Explorer {
     /// The fingerprint of the current state.
     fn fingerprint(&self) -> u64;
 
-    /// The fingerprint of the part of the current state that the checker sees. States with equal
-    /// values need to be checked only once.
+    /// The checker fingerprint: a hash of the part of the current state that the checker sees. States
+    /// with equal checker fingerprints need to be checked only once.
     fn judged_by(&self) -> u64;
 
-    /// Checks the current path by running it in a real cluster. Returns the first violation of a
+    /// Checks the current schedule by replaying it in the simulator. Returns the first violation of a
     /// safety property or of `log_order`, if any.
     ///
     /// # Errors
@@ -196,13 +198,14 @@ pub trait Explorer {
     /// The current schedule as a scripted scenario.
     fn scenario(&mut self) -> Plan;
 
-    /// The progress of the last schedule checked; `None` if this explorer does not track it.
+    /// The elections, commits and acknowledged writes of the last schedule checked. `None` if the
+    /// explorer does not count them.
     fn reached(&self) -> Option<ScheduleProgress> {
         None
     }
 
-    /// Runs one random schedule within the bounds in a real cluster, without changing the current
-    /// state. The default implementation runs an empty schedule.
+    /// Simulates one random schedule within the bounds, without changing the explorer's current state.
+    /// The default implementation runs an empty schedule.
     ///
     /// # Errors
     ///
@@ -213,27 +216,29 @@ pub trait Explorer {
         Ok(Sample::default())
     }
 
-    /// After an error: the violation, its schedule and the number of events in it, if the cause is that an
-    /// external program died, hung or broke the protocol. The explorer stops at the first such failure,
-    /// because each one costs a new process or a timeout.
+    /// Call after an error. If an external program exited, hung or violated the simulator's protocol,
+    /// returns the failure, the schedule that caused it, and the number of events in the schedule. The
+    /// explorer stops at the first such failure, because each failure costs a process restart or a
+    /// timeout.
     fn program_failure(&mut self) -> Option<(Finding, Plan, usize)> {
         None
     }
 }
 
-/// Explores a cluster of one system.
+/// The [`Explorer`] implementation for system under test `S`.
 pub(crate) struct Exploration<S: System> {
-    cache: StepCache<S>,
+    step_cache: StepCache<S>,
     granularity: Granularity,
-    /// The states along the current path, each with the number of events that lead to it.
-    states: Vec<(State, usize)>,
+    /// The states along the current schedule, each with the length of the prefix of `path` that leads
+    /// to the state.
+    path_states: Vec<(ExplorerState, usize)>,
     /// All events along the current path.
     path: Vec<Choice>,
     /// A reusable buffer for successor states.
-    scratch: State,
+    successor_buffer: ExplorerState,
     progress: ScheduleProgress,
-    /// The results of the steps of all samples.
-    sample_results: Table<u64>,
+    /// The result hash of every step of the random schedules run so far, by step cache key.
+    sampled_step_results: FingerprintMap<u64>,
 }
 
 impl<S: System> fmt::Debug for Exploration<S> {
@@ -248,42 +253,43 @@ impl<S: System> Exploration<S> {
         plan: &Plan,
         bounds: Bounds,
         granularity: Granularity,
-        waived: Vec<Property>,
+        waived_properties: Vec<Property>,
     ) -> Result<Self, Unsupported> {
-        let cache = StepCache::<S>::new(model::exploration_plan(plan), bounds, waived)?;
-        let initial = cache.initial_state(bounds);
-        // Automatic delivery is sound only if it does not consume the message.
-        let granularity = if cache.redelivers_messages() { granularity } else { Granularity::Events };
-        let (path, progress, sample_results) = Default::default();
+        let step_cache = StepCache::<S>::new(model::exploration_plan(plan), bounds, waived_properties)?;
+        let initial_state = step_cache.initial_state(bounds);
+        // Delivering reply-only messages automatically is sound only if delivered messages stay in flight.
+        let granularity = if step_cache.redelivers_messages() { granularity } else { Granularity::Events };
+        let (path, progress, sampled_step_results) = Default::default();
         Ok(Self {
-            cache,
+            step_cache,
             granularity,
-            scratch: initial.clone(),
-            states: vec![(initial, 0)],
+            successor_buffer: initial_state.clone(),
+            path_states: vec![(initial_state, 0)],
             path,
             progress,
-            sample_results,
+            sampled_step_results,
         })
     }
 
-    fn current_state(&self) -> &State {
-        &self.states.last().expect("the first state is never left").0
+    fn current_state(&self) -> &ExplorerState {
+        &self.path_states.last().expect("the first state is never left").0
     }
 }
 
 impl<S: System> Explorer for Exploration<S> {
     fn go(&mut self, prefix_len: usize, choices: &[Choice]) {
-        self.states.truncate(prefix_len + 1);
-        self.path.truncate(self.states[prefix_len].1);
+        self.path_states.truncate(prefix_len + 1);
+        self.path.truncate(self.path_states[prefix_len].1);
         for choice in choices {
             let mut state = self.current_state().clone();
-            if state.has_subject(choice.happens) {
-                self.cache.advance(&mut state, &mut self.path, *choice, self.granularity);
+            if state.event_target_exists(choice.happens) {
+                self.step_cache.advance(&mut state, &mut self.path, *choice, self.granularity);
             } else {
-                // The choice was enabled when it was listed, so the same path has led to another state.
-                self.cache.cluster.report_divergence();
+                // The choice was enabled when `look_ahead` listed it, so the same schedule has led to a different
+                // state this time.
+                self.step_cache.cluster.report_nondeterminism();
             }
-            self.states.push((state, self.path.len()));
+            self.path_states.push((state, self.path.len()));
         }
     }
 
@@ -296,43 +302,45 @@ impl<S: System> Explorer for Exploration<S> {
     }
 
     fn judge(&mut self) -> Result<Option<Finding>, Unsupported> {
-        let Self { cache, states, path, .. } = self;
-        let finding = cache.check_state(&states.last().expect("the first state is never left").0, path)?;
-        self.progress = cache.cluster.progress();
+        let Self { step_cache, path_states, path, .. } = self;
+        let finding =
+            step_cache.check_state(&path_states.last().expect("the first state is never left").0, path)?;
+        self.progress = step_cache.cluster.progress();
         Ok(finding)
     }
 
     fn repeats_messages(&self) -> bool {
-        self.cache.redelivers_messages()
+        self.step_cache.redelivers_messages()
     }
 
     fn look_ahead(&mut self, visit: &mut dyn FnMut(Choice, u64)) -> Result<(), Unsupported> {
-        let Self { cache, granularity, states, path, scratch, .. } = self;
-        let current = &states.last().expect("the first state is never left").0;
-        if current.in_flight.len() > MAX_IN_FLIGHT {
-            let reason =
-                format!("more than {MAX_IN_FLIGHT} messages are in flight at once; choose smaller bounds");
+        let Self { step_cache, granularity, path_states, path, successor_buffer, .. } = self;
+        let current_state = &path_states.last().expect("the first state is never left").0;
+        if current_state.in_flight.len() > MAX_MESSAGES_IN_FLIGHT {
+            let reason = format!(
+                "more than {MAX_MESSAGES_IN_FLIGHT} messages are in flight at once; choose smaller bounds"
+            );
             return Err(Unsupported(reason));
         }
         let path_len = path.len();
-        for event in current.enabled_events() {
-            cache.for_each_crash_variant(current, path, event, |cache, path, choice| {
-                if cache.is_no_op(current, path, choice) {
+        for event in current_state.enabled_events() {
+            step_cache.for_each_crash_point(current_state, path, event, |step_cache, path, choice| {
+                if step_cache.is_no_op(current_state, path, choice) {
                     return;
                 }
-                scratch.clone_from(current);
-                if cache.advance(scratch, path, choice, *granularity) {
-                    visit(choice, scratch.fingerprint());
+                successor_buffer.clone_from(current_state);
+                if step_cache.advance(successor_buffer, path, choice, *granularity) {
+                    visit(choice, successor_buffer.fingerprint());
                 }
                 path.truncate(path_len);
             });
         }
-        cache.cluster.check_error()
+        step_cache.cluster.check_error()
     }
 
     fn scenario(&mut self) -> Plan {
-        let reads_clock = self.current_state().shared.reads_clock;
-        to_plan::scenario(&mut self.cache.cluster, &self.path, reads_clock)
+        let reads_clock = self.current_state().shared_state.reads_clock;
+        to_plan::schedule_to_plan(&mut self.step_cache.cluster, &self.path, reads_clock)
     }
 
     fn reached(&self) -> Option<ScheduleProgress> {
@@ -340,15 +348,21 @@ impl<S: System> Explorer for Exploration<S> {
     }
 
     fn sample(&mut self, seed: u64) -> Result<Sample, Unsupported> {
-        sample::run(&mut self.cache.cluster, self.states[0].0.remaining, seed, &mut self.sample_results)
+        sample::run_random_schedule(
+            &mut self.step_cache.cluster,
+            self.path_states[0].0.remaining_budget,
+            seed,
+            &mut self.sampled_step_results,
+        )
     }
 
     fn program_failure(&mut self) -> Option<(Finding, Plan, usize)> {
-        let cluster = &mut self.cache.cluster;
+        let cluster = &mut self.step_cache.cluster;
         let (path, finding) = cluster.program_failure.take()?;
-        // Building the scenario replays steps, which a pending error would block.
+        // Building the scenario replays steps, and the cluster runs no steps while `error` is set, so clear
+        // the error temporarily.
         let error = cluster.error.take();
-        let plan = to_plan::scenario(cluster, &path, true);
+        let plan = to_plan::schedule_to_plan(cluster, &path, true);
         cluster.error = error;
         Some((finding, plan, path.len()))
     }

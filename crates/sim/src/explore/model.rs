@@ -1,4 +1,5 @@
-//! The environment model used for exploration, in which no event occurs unless it is chosen.
+//! The environment model used for exploration, in which only events that the explorer chooses
+//! occur.
 
 use crate::explore::ExploreEvent;
 use whitewater_check::types::Nanos;
@@ -8,11 +9,11 @@ use whitewater_scenario::plan::{
     ScriptedRequest, TimelineEntry, Timing, Trigger,
 };
 
-/// The time between two choices.
+/// One millisecond, which is the interval between two choices when a schedule becomes a scenario.
 pub(super) const MILLISECOND: Nanos = 1_000_000;
 
-/// Timeouts so long that no timer fires unless it is chosen.
-const FROZEN_TIMING: Timing = Timing {
+/// Timeouts so long that a timer fires only when the explorer chooses to fire it.
+const NEVER_FIRING_TIMING: Timing = Timing {
     election_timeout_min: 600_000 * MILLISECOND,
     election_timeout_max: 600_000 * MILLISECOND,
     heartbeat: 60_000 * MILLISECOND,
@@ -21,29 +22,32 @@ const FROZEN_TIMING: Timing = Timing {
 pub(super) const ALL_MESSAGES: MessageFilter =
     MessageFilter { kind: None, from: u64::MAX, to: u64::MAX, term: None, nth: None };
 
-/// The scripted client and its request. It follows no redirects, so a choice involves one node.
-pub(super) const CLIENT: u32 = 1;
-pub(super) const WRITE: ScriptedRequest = ScriptedRequest::Put(0);
+/// The scripted client that sends every write. The client ignores leader hints, so each request
+/// involves only one node.
+pub(super) const SCRIPTED_CLIENT_ID: u32 = 1;
+pub(super) const SCRIPTED_WRITE: ScriptedRequest = ScriptedRequest::Put(0);
 
-/// How far all clocks advance before an event: a timer fires only after its period. The margin keeps nodes
-/// off the exact deadline, where the milliseconds between the events of a capsule would matter.
+/// Returns how far all clocks advance before `event`, so that a timer's period has elapsed when the
+/// timer fires. The margin keeps clocks away from exact deadlines. Otherwise the millisecond
+/// between events in a replayed capsule (saved failing run) could change the outcome.
 pub(super) fn clock_advance_before(event: ExploreEvent) -> Option<Nanos> {
-    const MARGIN: Nanos = 1_000 * MILLISECOND;
+    const DEADLINE_MARGIN: Nanos = 1_000 * MILLISECOND;
     match event {
-        ExploreEvent::Timeout(_) => Some(FROZEN_TIMING.election_timeout_max + MARGIN),
-        ExploreEvent::Heartbeat(_) => Some(FROZEN_TIMING.heartbeat + MARGIN),
+        ExploreEvent::Timeout(_) => Some(NEVER_FIRING_TIMING.election_timeout_max + DEADLINE_MARGIN),
+        ExploreEvent::Heartbeat(_) => Some(NEVER_FIRING_TIMING.heartbeat + DEADLINE_MARGIN),
         ExploreEvent::Request(_) | ExploreEvent::Arrives(_) | ExploreEvent::CopyArrives(_) => None,
         ExploreEvent::Crash(_) | ExploreEvent::Restart(_) => None,
     }
 }
 
-/// Nodes start before the timeline can hold their messages. Slow links keep those messages in flight.
-pub(super) fn delay_first_messages(plan: &mut Plan) {
-    let slow_link = LinkPlan::reliable(Distribution::constant(FROZEN_TIMING.heartbeat));
-    plan.network.links = vec![(all_nodes(plan), all_nodes(plan), slow_link)];
+/// Slows down all links, so that messages sent at startup stay in flight. Nodes send those messages
+/// before the timeline's hold action takes effect.
+pub(super) fn delay_startup_messages(plan: &mut Plan) {
+    let slow_link = LinkPlan::reliable(Distribution::constant(NEVER_FIRING_TIMING.heartbeat));
+    plan.network.links = vec![(all_nodes_mask(plan), all_nodes_mask(plan), slow_link)];
 }
 
-pub(super) fn all_nodes(plan: &Plan) -> u64 {
+pub(super) fn all_nodes_mask(plan: &Plan) -> u64 {
     (1 << plan.nodes) - 1
 }
 
@@ -52,7 +56,7 @@ pub(super) fn all_nodes(plan: &Plan) -> u64 {
 pub(super) fn exploration_plan(plan: &Plan) -> Plan {
     let zero_latency = || Distribution::constant(0);
     Plan {
-        timing: FROZEN_TIMING,
+        timing: NEVER_FIRING_TIMING,
         network: NetworkPlan {
             all: LinkPlan::reliable(zero_latency()),
             links: Vec::new(),
@@ -66,7 +70,7 @@ pub(super) fn exploration_plan(plan: &Plan) -> Plan {
         chaos: Vec::new(),
         measures: Vec::new(),
         expect: Vec::new(),
-        timeline: vec![action(0, Action::Intercept(ALL_MESSAGES, Interference::Hold))],
+        timeline: vec![timeline_entry_at(0, Action::Intercept(ALL_MESSAGES, Interference::Hold))],
         run_for: MILLISECOND,
         free: false,
         drawn: Vec::new(),
@@ -74,6 +78,6 @@ pub(super) fn exploration_plan(plan: &Plan) -> Plan {
     }
 }
 
-pub(super) fn action(time: Nanos, action: Action) -> TimelineEntry {
+pub(super) fn timeline_entry_at(time: Nanos, action: Action) -> TimelineEntry {
     TimelineEntry { due: Trigger::At(time), act: action, lasts: None, standing: false, note: None }
 }

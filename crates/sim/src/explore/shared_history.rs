@@ -1,7 +1,9 @@
-//! The history that all nodes share: client operations, first commits and applications, and snapshots.
+//! The cluster-wide history: client operations, the first commit and first apply of each index, and
+//! snapshots.
 //!
-//! What a step does, and whether it violates a property, can depend on this history as well as on the node.
-//! So its fingerprint is part of every state, and of the key under which a step is cached.
+//! A step's result, and whether the step violates a property, can depend on this history as well as
+//! on the node's state. The history's fingerprint is therefore part of every explorer state and of
+//! every step cache key.
 
 use crate::environment::Environment;
 use crate::explore::fingerprint;
@@ -9,7 +11,8 @@ use crate::record::decoded::TraceEvent;
 use crate::record::trace::Record;
 use whitewater_check::observe::Role;
 
-/// The progress that schedules made. Each field is the maximum over individual schedules.
+/// Counts of elections, commits and acknowledged writes in a schedule. For several schedules, each
+/// field is the maximum over the schedules.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ScheduleProgress {
@@ -22,7 +25,7 @@ pub struct ScheduleProgress {
 }
 
 impl ScheduleProgress {
-    /// Raises each field to that of `other`.
+    /// Sets each field to the maximum of its values in `self` and `other`.
     pub fn merge(&mut self, other: Self) {
         self.elections = self.elections.max(other.elections);
         self.commits = self.commits.max(other.commits);
@@ -30,55 +33,67 @@ impl ScheduleProgress {
     }
 }
 
-/// The shared history of one schedule. It has one hash chain for each kind of event, so that the order of
-/// unrelated events does not count.
+/// The cluster-wide history of one schedule. Each kind of event is hashed separately, so that the
+/// order of unrelated events does not affect the fingerprint.
 #[derive(Debug, Default)]
 pub(super) struct SharedHistory {
     pub progress: ScheduleProgress,
-    /// Hash of all invocations and responses in order. They determine the next command and
-    /// linearizability.
-    client_hash: u64,
+    /// Hash of all client invocations and responses, in order. The next command's ID and the
+    /// linearizability check both depend on that sequence.
+    client_history_hash: u64,
     /// Hash of the term in which each index was first committed, which Leader Completeness depends on.
-    commit_hash: u64,
-    /// The step that captured each snapshot, for systems without fingerprints.
-    capture_steps: Vec<u64>,
+    commit_terms_hash: u64,
+    /// For each snapshot, the hash of the step that took the snapshot. Used only for systems without
+    /// fingerprints.
+    snapshot_step_hashes: Vec<u64>,
     pub fingerprint: u64,
 }
 
 impl SharedHistory {
-    /// Adds the step currently in the trace. `step_hash` identifies it if the system has no fingerprints.
-    pub(super) fn record(&mut self, environment: &Environment, step_hash: Option<u64>) {
-        let Environment { trace, checks, states, .. } = environment;
+    /// Adds the latest step to the history, reading the step's events from the trace. `step_hash`
+    /// identifies the step if the system has no fingerprints.
+    pub(super) fn record_step(&mut self, environment: &Environment, step_hash: Option<u64>) {
+        let Environment { trace, checks, state_machines, .. } = environment;
         for event in trace.records().iter().map(Record::event) {
             self.progress.elections +=
                 u64::from(matches!(event, TraceEvent::Became { role: Role::Leader, .. }));
             self.progress.acknowledged += u64::from(matches!(event, TraceEvent::Answered { .. }));
             if let TraceEvent::Asked { request } | TraceEvent::Answered { request } = event {
-                self.client_hash = fingerprint(&(self.client_hash, request));
+                self.client_history_hash = fingerprint(&(self.client_history_hash, request));
             } else if let TraceEvent::Committed { term, commit_index, .. } = event
                 && u64::from(commit_index) > self.progress.commits
             {
-                // A sum, so that committing two entries at once equals committing them one by one.
-                let weight = |index: u64| fingerprint(&(term, index));
-                let added = weight(u64::from(commit_index)).wrapping_sub(weight(self.progress.commits));
-                self.commit_hash = self.commit_hash.wrapping_add(added);
+                // The hash is a telescoping sum, so committing two entries at once gives the same hash as
+                // committing them one by one.
+                let commit_hash_at = |index: u64| fingerprint(&(term, index));
+                let hash_delta = commit_hash_at(u64::from(commit_index))
+                    .wrapping_sub(commit_hash_at(self.progress.commits));
+                self.commit_terms_hash = self.commit_terms_hash.wrapping_add(hash_delta);
                 self.progress.commits = u64::from(commit_index);
             }
         }
         let answers = checks.history().operations().filter_map(|operation| operation.answer);
-        let mut hash = answers.fold(self.client_hash, |hash, answer| fingerprint(&(hash, answer.result)));
-        for applied in (1..=checks.last_applied()).filter_map(|index| checks.first_applied(index)) {
-            hash = fingerprint(&(hash, applied.command, applied.result, applied.state_hash));
+        let mut hash =
+            answers.fold(self.client_history_hash, |hash, answer| fingerprint(&(hash, answer.result)));
+        for applied_entry in (1..=checks.last_applied()).filter_map(|index| checks.first_applied(index)) {
+            hash =
+                fingerprint(&(hash, applied_entry.command, applied_entry.result, applied_entry.state_hash));
         }
-        for (index, handle) in states.handles().enumerate() {
-            self.capture_steps.extend(step_hash.filter(|_| index == self.capture_steps.len()));
-            // A program attaches its own name for the snapshot, which may differ from run to run.
-            let content = self.capture_steps.get(index).copied();
-            let content = content.unwrap_or_else(|| fingerprint(&states.attached(handle)));
-            let state = states.captured_state(handle);
-            hash = fingerprint(&(hash, state.applied, state.hash, content));
+        for (snapshot_number, handle) in state_machines.state_handles().enumerate() {
+            self.snapshot_step_hashes
+                .extend(step_hash.filter(|_| snapshot_number == self.snapshot_step_hashes.len()));
+            // Prefer the hash of the step that took the snapshot: an external program attaches its own snapshot
+            // name, which may differ between runs.
+            let content_hash = self.snapshot_step_hashes.get(snapshot_number).copied();
+            let content_hash =
+                content_hash.unwrap_or_else(|| fingerprint(&state_machines.attached_bytes(handle)));
+            let state = state_machines.captured_state(handle);
+            hash = fingerprint(&(hash, state.applied, state.hash, content_hash));
         }
-        hash = states.ignoring_no_ops.iter().fold(hash, |hash, handle| fingerprint(&(hash, handle)));
-        self.fingerprint = fingerprint(&(hash, self.commit_hash));
+        hash = state_machines
+            .handles_ignoring_no_ops
+            .iter()
+            .fold(hash, |hash, handle| fingerprint(&(hash, handle)));
+        self.fingerprint = fingerprint(&(hash, self.commit_terms_hash));
     }
 }

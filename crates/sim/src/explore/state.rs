@@ -1,75 +1,77 @@
 //! Abstract cluster states: fingerprints of the nodes, the messages in flight and the history.
 
-use crate::explore::{Bounds, Choice, EventSubject, ExploreEvent, fingerprint};
+use crate::explore::{Bounds, Choice, EventTarget, ExploreEvent, fingerprint};
 use whitewater_check::types::NodeId;
 
 /// The explorer's view of one node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct NodeSummary {
-    /// The fingerprint of its state and its disk.
+    /// The fingerprint of the node's in-memory state and disk.
     pub fingerprint: u64,
-    /// The fingerprint of the part of it that the checks can see.
-    pub visible_fingerprint: u64,
+    /// The fingerprint of the part of the node's state that the checker can see.
+    pub checker_fingerprint: u64,
     pub is_up: bool,
     pub is_leader: bool,
-    /// Whether its election timer can fire.
+    /// Whether the node's election timer can fire.
     pub can_time_out: bool,
-    /// Whether its interval timer is set.
+    /// Whether the node's interval (heartbeat) timer is set.
     pub has_interval_timer: bool,
 }
 
-/// What a step may depend on besides its node, its event and the time.
+/// The cluster-wide state that a step's result may depend on, in addition to the node, the event
+/// and the time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct SharedState {
     /// The fingerprint of the shared history, and of whether a step has violated a property.
     pub fingerprint: u64,
-    /// Whether any node has read its clock. From then on, the passing of time is a change of state.
+    /// Whether any node has read its clock. Once a node has, advancing time counts as a state change.
     pub reads_clock: bool,
 }
 
 /// A message in flight.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) struct InFlight {
+pub(super) struct InFlightMessage {
     pub from: NodeId,
     pub to: NodeId,
-    /// The fingerprint of its content alone.
-    pub content: u64,
+    /// The fingerprint of the message's content, excluding sender and receiver.
+    pub content_hash: u64,
     /// The fingerprint of sender, receiver and content.
     pub fingerprint: u64,
 }
 
-impl InFlight {
-    pub(super) fn new(from: NodeId, to: NodeId, content: u64) -> Self {
-        Self { from, to, content, fingerprint: fingerprint(&(from, to, content)) }
+impl InFlightMessage {
+    pub(super) fn new(from: NodeId, to: NodeId, content_hash: u64) -> Self {
+        Self { from, to, content_hash, fingerprint: fingerprint(&(from, to, content_hash)) }
     }
 }
 
 /// A state of the cluster.
 #[derive(Debug)]
-pub(super) struct State {
+pub(super) struct ExplorerState {
     pub nodes: Vec<NodeSummary>,
-    pub shared: SharedState,
+    pub shared_state: SharedState,
     /// The messages in flight, in send order.
-    pub in_flight: Vec<InFlight>,
-    /// The unordered history, sorted: which node led each term, and which entries were held and committed.
-    pub facts: Vec<u64>,
+    pub in_flight: Vec<InFlightMessage>,
+    /// A sorted set of hashes, one for each (term, leader) pair and for each log entry that a node has
+    /// stored or committed.
+    pub history_hashes: Vec<u64>,
     /// The remaining budget for each kind of event.
-    pub remaining: Bounds,
-    /// Bitmask of the nodes that have taken no step and differ only in their IDs. It follows from the
-    /// path, and is used only for symmetry reduction.
+    pub remaining_budget: Bounds,
+    /// Bitmask of the nodes that have taken no step yet and differ only in their IDs. Used only for
+    /// symmetry reduction, and not part of the fingerprint.
     pub symmetric_nodes: u64,
 }
 
-impl Clone for State {
+impl Clone for ExplorerState {
     fn clone(&self) -> Self {
-        let Self { nodes, shared, in_flight, facts, remaining, symmetric_nodes } = self;
-        let (nodes, in_flight, facts) = (nodes.clone(), in_flight.clone(), facts.clone());
+        let Self { nodes, shared_state, in_flight, history_hashes, remaining_budget, symmetric_nodes } = self;
+        let (nodes, in_flight, history_hashes) = (nodes.clone(), in_flight.clone(), history_hashes.clone());
         Self {
             nodes,
-            shared: *shared,
+            shared_state: *shared_state,
             in_flight,
-            facts,
-            remaining: *remaining,
+            history_hashes,
+            remaining_budget: *remaining_budget,
             symmetric_nodes: *symmetric_nodes,
         }
     }
@@ -77,38 +79,40 @@ impl Clone for State {
     fn clone_from(&mut self, other: &Self) {
         self.nodes.clone_from(&other.nodes);
         self.in_flight.clone_from(&other.in_flight);
-        self.facts.clone_from(&other.facts);
-        (self.shared, self.remaining, self.symmetric_nodes) =
-            (other.shared, other.remaining, other.symmetric_nodes);
+        self.history_hashes.clone_from(&other.history_hashes);
+        (self.shared_state, self.remaining_budget, self.symmetric_nodes) =
+            (other.shared_state, other.remaining_budget, other.symmetric_nodes);
     }
 }
 
-impl State {
+impl ExplorerState {
     /// The fingerprint of the whole state.
     pub(super) fn fingerprint(&self) -> u64 {
         // Sums make the fingerprint independent of the order of the messages.
-        let in_flight =
-            self.in_flight.iter().fold(0_u64, |sum, in_flight| sum.wrapping_add(in_flight.fingerprint));
-        let nodes = self.nodes.iter().fold(0_u64, |sum, node| sum.wrapping_add(node.fingerprint));
-        fingerprint(&(self.checker_fingerprint(), nodes, in_flight, self.remaining))
+        let messages_hash =
+            self.in_flight.iter().fold(0_u64, |sum, message| sum.wrapping_add(message.fingerprint));
+        let nodes_hash = self.nodes.iter().fold(0_u64, |sum, node| sum.wrapping_add(node.fingerprint));
+        fingerprint(&(self.checker_fingerprint(), nodes_hash, messages_hash, self.remaining_budget))
     }
 
     /// The fingerprint of the part of the state that the checker sees.
     pub(super) fn checker_fingerprint(&self) -> u64 {
-        let nodes = self.nodes.iter().map(|node| node.visible_fingerprint);
-        nodes.chain(self.facts.iter().copied()).fold(self.shared.fingerprint, u64::wrapping_add)
+        let node_fingerprints = self.nodes.iter().map(|node| node.checker_fingerprint);
+        node_fingerprints
+            .chain(self.history_hashes.iter().copied())
+            .fold(self.shared_state.fingerprint, u64::wrapping_add)
     }
 
     /// The node that handles an event.
-    pub(super) fn actor(&self, event: ExploreEvent) -> NodeId {
-        match event.subject() {
-            EventSubject::Node(node) => node,
-            EventSubject::Message(index) => self.in_flight[index].to,
+    pub(super) fn handling_node(&self, event: ExploreEvent) -> NodeId {
+        match event.target() {
+            EventTarget::Node(node) => node,
+            EventTarget::Message(index) => self.in_flight[index].to,
         }
     }
 
-    /// Hashes everything that a choice's result depends on. The remaining timer budget implies the
-    /// time.
+    /// Hashes everything that the result of a choice depends on. The remaining timeout and heartbeat
+    /// budgets stand in for the time, because only timer events advance the clocks.
     #[inline]
     pub(super) fn cache_key(&self, Choice { happens: event, crash_after }: Choice) -> u64 {
         let event_hash = match event {
@@ -122,74 +126,89 @@ impl State {
             ExploreEvent::Crash(_) => 4,
             ExploreEvent::Restart(_) => 5,
         };
-        let context =
-            u32::from_le_bytes([0, crash_after, self.remaining.timeouts, self.remaining.heartbeats]);
-        let node = self.nodes[self.actor(event).slot()].fingerprint;
-        node.rotate_left(31) ^ self.shared.fingerprint.rotate_left(13) ^ event_hash ^ u64::from(context)
+        let crash_and_timer_budget = u32::from_le_bytes([
+            0,
+            crash_after,
+            self.remaining_budget.timeouts,
+            self.remaining_budget.heartbeats,
+        ]);
+        let node_fingerprint = self.nodes[self.handling_node(event).slot()].fingerprint;
+        node_fingerprint.rotate_left(31)
+            ^ self.shared_state.fingerprint.rotate_left(13)
+            ^ event_hash
+            ^ u64::from(crash_and_timer_budget)
     }
 
-    /// Returns true if the node or message of an event exists.
-    pub(super) fn has_subject(&self, event: ExploreEvent) -> bool {
-        match event.subject() {
-            EventSubject::Node(node) => node.slot() < self.nodes.len(),
-            EventSubject::Message(index) => index < self.in_flight.len(),
+    /// Returns true if the node or in-flight message that `event` refers to exists in this state.
+    pub(super) fn event_target_exists(&self, event: ExploreEvent) -> bool {
+        match event.target() {
+            EventTarget::Node(node) => node.slot() < self.nodes.len(),
+            EventTarget::Message(index) => index < self.in_flight.len(),
         }
     }
 
     /// Returns true if the node may crash while it handles this event.
-    pub(super) fn may_crash_in(&self, event: ExploreEvent) -> bool {
-        self.remaining.crashes > 0 && !matches!(event, ExploreEvent::Crash(_) | ExploreEvent::Restart(_))
+    pub(super) fn may_crash_during(&self, event: ExploreEvent) -> bool {
+        self.remaining_budget.crashes > 0
+            && !matches!(event, ExploreEvent::Crash(_) | ExploreEvent::Restart(_))
     }
 
-    pub(super) fn contains_message(&self, message: &InFlight) -> bool {
+    pub(super) fn contains_message(&self, message: &InFlightMessage) -> bool {
         self.in_flight.iter().any(|other| other.fingerprint == message.fingerprint)
     }
 
-    pub(super) fn has_fact(&self, fact: u64) -> bool {
-        self.facts.binary_search(&fact).is_ok()
+    pub(super) fn has_history_hash(&self, history_hash: u64) -> bool {
+        self.history_hashes.binary_search(&history_hash).is_ok()
     }
 
-    /// Adds facts. Returns true if any of them is new.
-    pub(super) fn add_facts(&mut self, facts: &[u64]) -> bool {
-        let before = self.facts.len();
-        for fact in facts {
-            if let Err(position) = self.facts.binary_search(fact) {
-                self.facts.insert(position, *fact);
+    /// Inserts hashes into the sorted set. Returns true if at least one hash was new.
+    pub(super) fn add_history_hashes(&mut self, history_hashes: &[u64]) -> bool {
+        let old_len = self.history_hashes.len();
+        for history_hash in history_hashes {
+            if let Err(position) = self.history_hashes.binary_search(history_hash) {
+                self.history_hashes.insert(position, *history_hash);
             }
         }
-        self.facts.len() > before
+        self.history_hashes.len() > old_len
     }
 
     /// All events enabled in this state, excluding mid-step crashes.
     pub(super) fn enabled_events(&self) -> Vec<ExploreEvent> {
-        let Bounds { timeouts, heartbeats, requests, crashes, copies } = self.remaining;
+        let Bounds { timeouts, heartbeats, requests, crashes, copies } = self.remaining_budget;
         let mut events = Vec::with_capacity(self.in_flight.len() + 4 * self.nodes.len());
         for (index, message) in (0..=u8::MAX).zip(&self.in_flight) {
-            // Delivery to a crashed node equals message loss, which needs no event of its own.
+            // Delivering to a crashed node is the same as losing the message, and loss is modelled by never
+            // choosing the delivery.
             if self.nodes[message.to.slot()].is_up {
                 events.push(ExploreEvent::Arrives(index));
-                events.extend(copies.filter(|count| *count > 0).map(|_| ExploreEvent::CopyArrives(index)));
+                events.extend(
+                    copies.filter(|copies_left| *copies_left > 0).map(|_| ExploreEvent::CopyArrives(index)),
+                );
             }
         }
         for (id, node) in (0..).map(NodeId).zip(&self.nodes) {
-            let mut add = |event, enabled| events.extend(Some(event).filter(|_| enabled));
-            add(ExploreEvent::Timeout(id), timeouts > 0 && node.is_up && node.can_time_out);
-            add(ExploreEvent::Heartbeat(id), heartbeats > 0 && node.is_up && node.has_interval_timer);
-            add(ExploreEvent::Request(id), requests > 0 && node.is_leader);
-            add(ExploreEvent::Crash(id), crashes > 0 && node.is_up);
-            add(ExploreEvent::Restart(id), !node.is_up);
+            let mut add_if_enabled = |event, enabled| events.extend(Some(event).filter(|_| enabled));
+            add_if_enabled(ExploreEvent::Timeout(id), timeouts > 0 && node.is_up && node.can_time_out);
+            add_if_enabled(
+                ExploreEvent::Heartbeat(id),
+                heartbeats > 0 && node.is_up && node.has_interval_timer,
+            );
+            add_if_enabled(ExploreEvent::Request(id), requests > 0 && node.is_leader);
+            add_if_enabled(ExploreEvent::Crash(id), crashes > 0 && node.is_up);
+            add_if_enabled(ExploreEvent::Restart(id), !node.is_up);
         }
-        events.retain(|event| !self.has_symmetric_twin(self.actor(*event)));
+        events.retain(|event| !self.has_lower_symmetric_node(self.handling_node(*event)));
         events
     }
 
     /// Returns true if `node` and a lower-numbered node have both taken no step and have the same
-    /// pending messages. Steps of `node` are then redundant: they mirror the other's, with IDs swapped.
-    fn has_symmetric_twin(&self, node: NodeId) -> bool {
+    /// pending messages. Exploring the steps of `node` is then redundant, because they equal the
+    /// lower-numbered node's steps with the IDs swapped.
+    fn has_lower_symmetric_node(&self, node: NodeId) -> bool {
         let inbox_of = |node: NodeId| {
-            let incoming = self.in_flight.iter().filter(|message| message.to == node);
+            let incoming_messages = self.in_flight.iter().filter(|message| message.to == node);
             let mut inbox: Vec<(NodeId, u64)> =
-                incoming.map(|message| (message.from, message.content)).collect();
+                incoming_messages.map(|message| (message.from, message.content_hash)).collect();
             inbox.sort_unstable();
             inbox
         };
@@ -201,12 +220,12 @@ impl State {
 
 impl Bounds {
     /// Deducts a choice from the remaining budget.
-    pub(super) fn consume(&mut self, Choice { happens: event, crash_after }: Choice) {
+    pub(super) fn deduct_choice(&mut self, Choice { happens: event, crash_after }: Choice) {
         match event {
             ExploreEvent::Timeout(_) => self.timeouts -= 1,
             ExploreEvent::Heartbeat(_) => self.heartbeats -= 1,
             ExploreEvent::Request(_) => self.requests -= 1,
-            ExploreEvent::CopyArrives(_) => self.copies = self.copies.map(|count| count - 1),
+            ExploreEvent::CopyArrives(_) => self.copies = self.copies.map(|copies_left| copies_left - 1),
             ExploreEvent::Crash(_) => self.crashes -= 1,
             ExploreEvent::Arrives(_) | ExploreEvent::Restart(_) => {}
         }

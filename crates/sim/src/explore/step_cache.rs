@@ -1,166 +1,183 @@
 //! A cache of step results, keyed by the node's state and the event that it handles.
 
-use crate::explore::cluster::{ReplayCluster, Step};
+use crate::explore::cluster::{ReplayCluster, StepResult};
 use crate::explore::model;
-use crate::explore::state::{InFlight, State};
-use crate::explore::{Bounds, Choice, ExploreEvent, Granularity, LAST_EFFECT, Table};
+use crate::explore::state::{ExplorerState, InFlightMessage};
+use crate::explore::{AFTER_LAST_EFFECT, Bounds, Choice, ExploreEvent, FingerprintMap, Granularity};
 use crate::replica::{System, Unsupported};
-use crate::world::systems::{Systems, unforceable_error};
+use crate::world::systems::{NodeSystems, unforceable_timer_error};
 use std::rc::Rc;
 use whitewater_check::finding::Finding;
 use whitewater_check::property::Property;
 use whitewater_check::types::NodeId;
 use whitewater_scenario::plan::{MEMBERS_OPTION, Plan};
 
-/// The maximum number of cached steps that have an effect, at about 300 bytes each. Three times as
-/// many no-op steps may be cached, at 20 bytes each.
+/// The maximum number of cached steps that change the state, at about 300 bytes each. Three times
+/// as many no-op steps may be cached, at 20 bytes each.
 const MAX_CACHED_STEPS: usize = 1 << 20;
 
-/// The index stored for a step that has no effect.
-const NO_OP_INDEX: u32 = u32::MAX;
+/// The sentinel that `step_indexes` stores for a step that changes nothing.
+const NO_OP_STEP_INDEX: u32 = u32::MAX;
 
-/// Cached step results, and a real cluster that executes steps on a cache miss.
+/// Cached step results, and a simulated cluster that executes steps on a cache miss.
 pub(super) struct StepCache<S: System> {
     pub cluster: ReplayCluster<S>,
     /// Bitmask of the nodes that differ only in their IDs.
     symmetric_nodes: u64,
     /// Whether delivered messages stay in flight, so that they can be delivered again.
-    redelivers: bool,
-    steps: Vec<Step>,
+    allows_redelivery: bool,
+    step_results: Vec<StepResult>,
     /// Maps a cache key to an index into `steps`.
-    step_indexes: Table<u32>,
-    /// For each event of a node, the effect counts after which a crash has a distinct outcome.
-    crash_point_cache: Table<Rc<[u8]>>,
+    step_indexes: FingerprintMap<u32>,
+    /// The crash points of each (node state, event) pair, by cache key. A crash point is a number of
+    /// effects after which crashing has a distinct outcome.
+    crash_point_cache: FingerprintMap<Rc<[u8]>>,
 }
 
 impl<S: System> StepCache<S> {
-    pub(super) fn new(plan: Plan, bounds: Bounds, waived: Vec<Property>) -> Result<Self, Unsupported> {
-        let systems = Systems::<S>::configure(&plan)?;
+    pub(super) fn new(
+        plan: Plan,
+        bounds: Bounds,
+        waived_properties: Vec<Property>,
+    ) -> Result<Self, Unsupported> {
+        let systems = NodeSystems::<S>::configure(&plan)?;
         (0..plan.nodes).try_for_each(|node| systems.for_node(NodeId(node)).explorable())?;
         if !systems.can_force_timeouts() {
-            return Err(unforceable_error(&plan, "`explore`"));
+            return Err(unforceable_timer_error(&plan, "`explore`"));
         }
         let member_count = plan.system.options.get(MEMBERS_OPTION);
         let has_non_members = member_count.is_some_and(|count| (1..u64::from(plan.nodes)).contains(count));
         // Symmetry reduction is sound only if all nodes start in the same state.
-        let is_symmetric = plan.stored.is_empty() && !has_non_members && systems.treat_nodes_alike();
-        let cluster = ReplayCluster::new(plan, bounds.copies.is_none(), waived)?;
+        let is_symmetric = plan.stored.is_empty() && !has_non_members && systems.is_symmetric_in_node_ids();
+        let cluster = ReplayCluster::new(plan, bounds.copies.is_none(), waived_properties)?;
         // Messages sent at startup already distinguish the nodes from each other.
-        let (redelivers, is_symmetric) = (cluster.redelivers, is_symmetric && cluster.envelopes().is_empty());
+        let (allows_redelivery, is_symmetric) =
+            (cluster.allows_redelivery, is_symmetric && cluster.envelopes().is_empty());
         Ok(Self {
             cluster,
             symmetric_nodes: if is_symmetric { u64::MAX } else { 0 },
-            redelivers,
-            steps: Vec::new(),
-            step_indexes: Table::default(),
-            crash_point_cache: Table::default(),
+            allows_redelivery,
+            step_results: Vec::new(),
+            step_indexes: FingerprintMap::default(),
+            crash_point_cache: FingerprintMap::default(),
         })
     }
 
     /// The state in which all nodes have just started.
-    pub(super) fn initial_state(&self, remaining: Bounds) -> State {
-        State { symmetric_nodes: self.symmetric_nodes, ..self.cluster.state(remaining) }
+    pub(super) fn initial_state(&self, remaining_budget: Bounds) -> ExplorerState {
+        ExplorerState { symmetric_nodes: self.symmetric_nodes, ..self.cluster.state(remaining_budget) }
     }
 
-    /// Returns true if delivered messages stay in flight, which makes a no-op delivery unobservable.
+    /// Returns true if delivered messages stay in flight and can be delivered again.
     pub(super) fn redelivers_messages(&self) -> bool {
-        self.redelivers
+        self.allows_redelivery
     }
 
-    /// The effect of `choice` on the node that handles it. `path` is the path to `state`. Returns `None`
-    /// for a no-op, the most common case, which needs no access to `steps`.
+    /// Returns the result of `choice` in `state`, executing the step on a cache miss. `path` is the
+    /// schedule that leads to `state`. Returns `None` if the step changes nothing, which is the most
+    /// common case.
     #[inline]
-    fn cached_step(&mut self, state: &State, path: &[Choice], choice: Choice) -> Option<&Step> {
-        let key = state.cache_key(choice);
-        let index = self.step_indexes.get(&key).copied();
-        let index = index.unwrap_or_else(|| self.execute_and_cache(key, state, path, choice));
-        self.steps.get(index as usize)
+    fn cached_step(&mut self, state: &ExplorerState, path: &[Choice], choice: Choice) -> Option<&StepResult> {
+        let cache_key = state.cache_key(choice);
+        let step_index = self.step_indexes.get(&cache_key).copied();
+        let step_index = step_index.unwrap_or_else(|| self.execute_and_cache(cache_key, state, path, choice));
+        self.step_results.get(step_index as usize)
     }
 
-    /// Executes `choice` and caches the result. Returns its index, or [`NO_OP_INDEX`] for a no-op.
+    /// Executes `choice` and caches the result. Returns the result's index in `steps`, or
+    /// [`NO_OP_STEP_INDEX`] if the step changes nothing.
     #[cold]
-    fn execute_and_cache(&mut self, key: u64, state: &State, path: &[Choice], choice: Choice) -> u32 {
-        // Bounds memory use. Evicted steps are executed again when they are next needed.
-        if self.steps.len() >= MAX_CACHED_STEPS || self.step_indexes.len() >= 4 * MAX_CACHED_STEPS {
-            self.steps.clear();
+    fn execute_and_cache(
+        &mut self,
+        cache_key: u64,
+        state: &ExplorerState,
+        path: &[Choice],
+        choice: Choice,
+    ) -> u32 {
+        // Clear a full cache to bound memory use. Evicted steps are executed again when needed.
+        if self.step_results.len() >= MAX_CACHED_STEPS || self.step_indexes.len() >= 4 * MAX_CACHED_STEPS {
+            self.step_results.clear();
             self.step_indexes.clear();
             self.crash_point_cache.clear();
         }
         self.cluster.replay(path);
-        // A result may be cached under `key` only if the replay really reached `state`.
-        self.cluster.expect_state(state);
-        let Some(step) = self.cluster.step(choice) else { return NO_OP_INDEX };
-        let is_no_op = step.node == state.nodes[state.actor(choice.happens).slot()]
-            && step.shared == state.shared
-            && step.sent.is_empty()
+        // A result may be cached under `cache_key` only if the replay really reached `state`.
+        self.cluster.verify_state(state);
+        let Some(step) = self.cluster.step(choice) else { return NO_OP_STEP_INDEX };
+        let is_no_op = step.node == state.nodes[state.handling_node(choice.happens).slot()]
+            && step.shared_state == state.shared_state
+            && step.sent_messages.is_empty()
             && !advances_clocks(choice, &step);
-        let index = if is_no_op { NO_OP_INDEX } else { self.steps.len() as u32 };
-        if index != NO_OP_INDEX {
-            self.steps.push(step);
+        let step_index = if is_no_op { NO_OP_STEP_INDEX } else { self.step_results.len() as u32 };
+        if step_index != NO_OP_STEP_INDEX {
+            self.step_results.push(step);
         }
-        self.step_indexes.insert(key, index);
-        index
+        self.step_indexes.insert(cache_key, step_index);
+        step_index
     }
 
-    /// Applies `choice` and appends the resulting events to `path`. Returns true if the state changed.
-    /// Merely consuming a message does not count, because any message may also be lost.
+    /// Applies `choice` to `state` and appends the resulting events to `path`. Returns true if the
+    /// state changed. Removing a message from the network does not count as a change, because any
+    /// message may be lost anyway.
     pub(super) fn advance(
         &mut self,
-        state: &mut State,
+        state: &mut ExplorerState,
         path: &mut Vec<Choice>,
         choice: Choice,
         granularity: Granularity,
     ) -> bool {
-        let old_len = state.in_flight.len();
-        let actor = state.actor(choice.happens);
-        let changed = self.apply_choice(state, path, choice);
-        if changed && granularity == Granularity::Changes {
-            // Only new messages, and those to the node that just changed, need to be reconsidered.
-            self.deliver_reply_only_messages(state, path, |index, message: &InFlight| {
-                index >= old_len || message.to == actor
+        let old_in_flight_count = state.in_flight.len();
+        let handling_node = state.handling_node(choice.happens);
+        let state_changed = self.apply_choice(state, path, choice);
+        if state_changed && granularity == Granularity::Changes {
+            // Only newly sent messages, and messages addressed to the node that just changed, can elicit a new
+            // reply.
+            self.deliver_reply_only_messages(state, path, |index, message: &InFlightMessage| {
+                index >= old_in_flight_count || message.to == handling_node
             });
         }
-        changed
+        state_changed
     }
 
     /// Returns true if `choice` has no effect other than consuming a message.
-    pub(super) fn is_no_op(&mut self, state: &State, path: &[Choice], choice: Choice) -> bool {
+    pub(super) fn is_no_op(&mut self, state: &ExplorerState, path: &[Choice], choice: Choice) -> bool {
         self.cached_step(state, path, choice).is_none()
     }
 
-    fn apply_choice(&mut self, state: &mut State, path: &mut Vec<Choice>, choice: Choice) -> bool {
-        let redelivers = self.redelivers;
+    fn apply_choice(&mut self, state: &mut ExplorerState, path: &mut Vec<Choice>, choice: Choice) -> bool {
+        let allows_redelivery = self.allows_redelivery;
         let Some(step) = self.cached_step(state, path, choice) else { return false };
         path.push(choice);
-        let actor = state.actor(choice.happens);
-        state.symmetric_nodes &= !actor.bit();
-        let node = actor.slot();
-        let mut changed =
-            state.nodes[node] != step.node || state.shared != step.shared || advances_clocks(choice, step);
-        (state.nodes[node], state.shared) = (step.node, step.shared);
-        state.remaining.consume(choice);
+        let handling_node = state.handling_node(choice.happens);
+        state.symmetric_nodes &= !handling_node.bit();
+        let node_index = handling_node.slot();
+        let mut state_changed = state.nodes[node_index] != step.node
+            || state.shared_state != step.shared_state
+            || advances_clocks(choice, step);
+        (state.nodes[node_index], state.shared_state) = (step.node, step.shared_state);
+        state.remaining_budget.deduct_choice(choice);
         if let ExploreEvent::Arrives(index) = choice.happens
-            && !redelivers
+            && !allows_redelivery
         {
             state.in_flight.remove(usize::from(index));
         }
-        for message in &step.sent {
+        for message in &step.sent_messages {
             // With unlimited redelivery, a second copy of a message enables no new schedule.
-            if !redelivers || !state.contains_message(message) {
+            if !allows_redelivery || !state.contains_message(message) {
                 state.in_flight.push(*message);
-                changed = true;
+                state_changed = true;
             }
         }
-        state.add_facts(&step.facts) || changed
+        state.add_history_hashes(&step.history_hashes) || state_changed
     }
 
     /// Delivers the messages that elicit a reply without changing their receiver. This is sound because
     /// more messages in flight only enable more schedules. `is_candidate` selects the messages to consider.
     fn deliver_reply_only_messages(
         &mut self,
-        state: &mut State,
+        state: &mut ExplorerState,
         path: &mut Vec<Choice>,
-        is_candidate: impl Fn(usize, &InFlight) -> bool,
+        is_candidate: impl Fn(usize, &InFlightMessage) -> bool,
     ) {
         let mut index = 0;
         while let Some(message) =
@@ -172,9 +189,12 @@ impl<S: System> StepCache<S> {
                 && is_candidate(index, &message)
                 && let Some(step) = self.cached_step(state, path, choice)
             {
-                let sends_new_message = || step.sent.iter().any(|sent| !state.contains_message(sent));
-                let is_unchanged = step.node == node && step.shared == state.shared;
-                if is_unchanged && sends_new_message() && step.facts.iter().all(|fact| state.has_fact(*fact))
+                let sends_new_message =
+                    || step.sent_messages.iter().any(|sent_message| !state.contains_message(sent_message));
+                let is_unchanged = step.node == node && step.shared_state == state.shared_state;
+                if is_unchanged
+                    && sends_new_message()
+                    && step.history_hashes.iter().all(|history_hash| state.has_history_hash(*history_hash))
                 {
                     self.apply_choice(state, path, choice);
                 }
@@ -183,82 +203,92 @@ impl<S: System> StepCache<S> {
         }
     }
 
-    /// Calls `visit` with the event alone, then with the event and each distinct mid-step crash point.
-    pub(super) fn for_each_crash_variant(
+    /// Calls `visit` once for `event` without a crash, then once for each distinct point at which the
+    /// node can crash while handling `event`.
+    pub(super) fn for_each_crash_point(
         &mut self,
-        state: &State,
+        state: &ExplorerState,
         path: &mut Vec<Choice>,
         event: ExploreEvent,
         mut visit: impl FnMut(&mut Self, &mut Vec<Choice>, Choice),
     ) {
         visit(self, path, Choice { happens: event, crash_after: 0 });
-        if !state.may_crash_in(event) {
+        if !state.may_crash_during(event) {
             return;
         }
-        let key = state.cache_key(Choice { happens: event, crash_after: 0 });
-        let points = self.crash_point_cache.get(&key).cloned().unwrap_or_else(|| {
-            let points: Rc<[u8]> = self.crash_points(state, path, event).into();
-            self.crash_point_cache.insert(key, Rc::clone(&points));
-            points
+        let cache_key = state.cache_key(Choice { happens: event, crash_after: 0 });
+        let crash_points = self.crash_point_cache.get(&cache_key).cloned().unwrap_or_else(|| {
+            let crash_points: Rc<[u8]> = self.find_crash_points(state, path, event).into();
+            self.crash_point_cache.insert(cache_key, Rc::clone(&crash_points));
+            crash_points
         });
-        points.iter().for_each(|&crash_after| visit(self, path, Choice { happens: event, crash_after }));
+        crash_points
+            .iter()
+            .for_each(|&crash_after| visit(self, path, Choice { happens: event, crash_after }));
     }
 
-    /// The effect counts after which a crash has a distinct outcome. Of two crashes that leave the same
-    /// disk, only the one that sent more messages is kept, because any message may also be lost.
-    fn crash_points(&mut self, state: &State, path: &[Choice], event: ExploreEvent) -> Vec<u8> {
-        let actor = state.actor(event);
-        let mut step_for = |event, crash_after| {
+    /// Returns the effect counts after which crashing during `event` has a distinct outcome. If two
+    /// crash points leave the same disk contents, only the point that sent more messages is kept,
+    /// because losing messages covers the other.
+    fn find_crash_points(&mut self, state: &ExplorerState, path: &[Choice], event: ExploreEvent) -> Vec<u8> {
+        let handling_node = state.handling_node(event);
+        let mut step_result_for = |event, crash_after| {
             self.cached_step(state, path, Choice { happens: event, crash_after }).cloned()
         };
-        let (Some(crash_before), Some(full_step)) =
-            (step_for(ExploreEvent::Crash(actor), 0), step_for(event, LAST_EFFECT))
-        else {
+        let (Some(crash_before_event), Some(crash_after_last_effect)) = (
+            step_result_for(ExploreEvent::Crash(handling_node), 0),
+            step_result_for(event, AFTER_LAST_EFFECT),
+        ) else {
             return Vec::new();
         };
-        let subsumes = |step: &Step, other: &Step| {
+        let subsumes = |step: &StepResult, other: &StepResult| {
             step.node == other.node
-                && step.shared == other.shared
-                && step.sent.starts_with(&other.sent)
-                && other.facts.iter().all(|fact| step.facts.contains(fact))
+                && step.shared_state == other.shared_state
+                && step.sent_messages.starts_with(&other.sent_messages)
+                && other.history_hashes.iter().all(|history_hash| step.history_hashes.contains(history_hash))
         };
-        // If the event advances the clocks, a crash before it subsumes no crash during it.
-        let is_timed = advances_clocks(Choice { happens: event, crash_after: 0 }, &full_step);
-        let (mut points, mut steps) = (Vec::new(), if is_timed { Vec::new() } else { vec![crash_before] });
-        // The crash after the last effect goes first, so that it can subsume earlier crash points.
-        for crash_after in [LAST_EFFECT].into_iter().chain(1..LAST_EFFECT) {
-            let Some(step) = step_for(event, crash_after) else { return points };
-            // The step's number of effects is unknown. Stop once a crash equals one after the last effect.
-            let is_last = crash_after != LAST_EFFECT && step == full_step;
-            if !steps.iter().any(|other| subsumes(other, &step)) {
-                points.push(crash_after);
-                steps.push(step);
+        // Crashing before the event can make a crash during the event redundant, but only if the event does
+        // not advance the clocks.
+        let event_advances_clocks =
+            advances_clocks(Choice { happens: event, crash_after: 0 }, &crash_after_last_effect);
+        let (mut crash_points, mut distinct_outcomes) =
+            (Vec::new(), if event_advances_clocks { Vec::new() } else { vec![crash_before_event] });
+        // Try the crash after the last effect first, because that crash can make earlier crash points
+        // redundant.
+        for crash_after in [AFTER_LAST_EFFECT].into_iter().chain(1..AFTER_LAST_EFFECT) {
+            let Some(step) = step_result_for(event, crash_after) else { return crash_points };
+            // The step's effect count is unknown, so stop once a crash gives the same result as crashing after
+            // the last effect.
+            let reached_last_effect = crash_after != AFTER_LAST_EFFECT && step == crash_after_last_effect;
+            if !distinct_outcomes.iter().any(|other| subsumes(other, &step)) {
+                crash_points.push(crash_after);
+                distinct_outcomes.push(step);
             }
-            if is_last {
-                return points;
+            if reached_last_effect {
+                return crash_points;
             }
         }
         self.cluster.set_error(format!(
-            "a step has {LAST_EFFECT} or more effects, too many to crash after each; use shorter logs, or \
+            "a step has {AFTER_LAST_EFFECT} or more effects, too many to crash after each; use shorter logs, or \
              --crashes 0"
         ));
-        points
+        crash_points
     }
 
-    /// Replays `path` in a real cluster and checks the resulting state for violations.
+    /// Replays `path` in the simulator and checks the resulting state for violations.
     pub(super) fn check_state(
         &mut self,
-        state: &State,
+        state: &ExplorerState,
         path: &[Choice],
     ) -> Result<Option<Finding>, Unsupported> {
         self.cluster.replay(path);
-        self.cluster.expect_state(state);
+        self.cluster.verify_state(state);
         self.cluster.run_final_checks();
         self.cluster.check_error().map(|()| self.cluster.violation().cloned())
     }
 }
 
 /// Returns true if a choice advances the clocks of a system that reads them.
-fn advances_clocks(choice: Choice, step: &Step) -> bool {
-    step.shared.reads_clock && model::clock_advance_before(choice.happens).is_some()
+fn advances_clocks(choice: Choice, step: &StepResult) -> bool {
+    step.shared_state.reads_clock && model::clock_advance_before(choice.happens).is_some()
 }

@@ -1,92 +1,109 @@
-//! Interceptions drop, hold, delay or duplicate exactly the messages that a scenario selects.
+//! Interceptions: scripted faults that drop, hold, delay or duplicate exactly the messages that a
+//! scenario selects.
 //!
-//! An action activates an interception, which then applies to every message sent. It selects
-//! messages by kind, sender, receiver and term, and affects all matches, only the n-th, or all from
-//! the n-th on. Overlapping interceptions all take effect: a message is dropped if any of them
-//! drops it, and a held message is released when its last holder ends. A clog also holds messages
-//! that were already in flight. Interceptions never affect other messages, because each message's
-//! outcome comes from an independent random draw.
+//! A scenario action activates an interception, which is then matched against every message sent.
+//! An interception selects messages by kind, sender, receiver and term. It affects all matches,
+//! only the n-th match, or all matches from the n-th on.
+//!
+//! Overlapping interceptions all take effect: a message is dropped if any interception drops it,
+//! and a held message is released when the last interception that holds it ends. A clog (a stalled
+//! link) also holds messages that were already in flight.
+//!
+//! Interceptions never affect unselected messages, because each message's outcome comes from an
+//! independent random draw.
 
-use crate::net::stragglers::Stragglers;
+use crate::net::late_messages::LateMessageFaults;
 use whitewater_check::observe::{Kind, MessageInfo};
 use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::plan::{Interference, MessageFilter};
 
-/// An active interception.
+/// An active rule that drops, holds, delays or duplicates the messages that match a filter.
 #[derive(Clone, Copy, Debug)]
 struct Interception {
     id: u32,
-    selector: MessageFilter,
+    filter: MessageFilter,
     interference: Interference,
-    /// Whether it also applies to all matches after the n-th.
-    includes_later: bool,
+    /// Whether the interception also applies to every match after the filter's n-th match.
+    applies_after_nth: bool,
     /// How many messages have matched so far.
     match_count: u32,
-    /// For each sender, a bitmask of the receivers whose messages it has intercepted.
+    /// For each sender, a bitmask of the receivers to which at least one message has been intercepted.
     intercepted_links: [u64; NodeId::MAX],
 }
 
-/// Decides which interceptions count as blocking a link.
+/// The criteria that decide whether the active interceptions make a link unusable for Raft.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct BlockingCriteria {
-    /// Delays block a link if they add up to at least this much per round trip.
+    /// A link counts as blocked if scripted delays add up to at least this much per round trip.
     pub max_round_trip: Nanos,
-    /// Whether interceptions of votes count. Replication needs no votes.
+    /// Whether intercepting RequestVote messages or their replies blocks a link. Log replication works
+    /// without votes.
     pub include_votes: bool,
-    /// Whether interceptions of core Raft messages count even before they have matched one.
-    pub predicted: bool,
+    /// Whether an interception of RequestVote or AppendEntries traffic blocks a link even before the
+    /// interception has matched a message.
+    pub assume_raft_messages_used: bool,
 }
 
 impl Interception {
-    fn new(id: u32, selector: MessageFilter, interference: Interference, includes_later: bool) -> Self {
+    fn new(id: u32, filter: MessageFilter, interference: Interference, applies_after_nth: bool) -> Self {
         Self {
             id,
-            selector,
+            filter,
             interference,
-            includes_later,
+            applies_after_nth,
             match_count: 0,
             intercepted_links: [0; NodeId::MAX],
         }
     }
 
-    /// Returns true if it intercepts all future messages of its kind on this link.
-    fn covers(&self, from: NodeId, to: NodeId) -> bool {
-        let is_between = self.selector.from & from.bit() != 0 && self.selector.to & to.bit() != 0;
-        is_between && self.selector.term.is_none() && self.applies_to_all_future()
+    /// Returns true if this interception applies to all future messages of its kind that node `from`
+    /// sends to node `to`.
+    fn covers_link(&self, from: NodeId, to: NodeId) -> bool {
+        let matches_link = self.filter.from & from.bit() != 0 && self.filter.to & to.bit() != 0;
+        matches_link && self.filter.term.is_none() && self.applies_to_all_future()
     }
 
-    /// Returns true if it covers a link, and the system uses its kind of message there. Any other leader
-    /// would need votes and entries too, so one such message is evidence for all links.
-    fn affects(&self, from: NodeId, to: NodeId, criteria: BlockingCriteria) -> bool {
-        let is_used = || criteria.predicted || self.intercepted_links.iter().any(|receivers| *receivers != 0);
-        self.covers(from, to)
-            && match self.selector.kind {
+    /// Returns true if this interception covers the link and selects a message kind that the system
+    /// needs there. Every leader needs RequestVote and AppendEntries, so for those kinds a match on any
+    /// link shows that the kind is needed on all links.
+    fn disrupts_link(&self, from: NodeId, to: NodeId, criteria: BlockingCriteria) -> bool {
+        let is_kind_in_use = || {
+            criteria.assume_raft_messages_used
+                || self.intercepted_links.iter().any(|receivers| *receivers != 0)
+        };
+        self.covers_link(from, to)
+            && match self.filter.kind {
                 None => true,
-                Some(Kind::RequestVote | Kind::RequestVoteReply) => criteria.include_votes && is_used(),
-                Some(Kind::AppendEntries | Kind::AppendEntriesReply) => is_used(),
-                // Systems differ in their use of other kinds, so require a match on this very link.
+                Some(Kind::RequestVote | Kind::RequestVoteReply) => {
+                    criteria.include_votes && is_kind_in_use()
+                }
+                Some(Kind::AppendEntries | Kind::AppendEntriesReply) => is_kind_in_use(),
+                // Systems differ in how they use other message kinds, so require that a message has matched on this
+                // particular link.
                 Some(_) => self.intercepted_links[from.slot()] & to.bit() != 0,
             }
     }
 
-    fn withholds(&self) -> bool {
+    fn drops_or_holds(&self) -> bool {
         matches!(self.interference, Interference::Drop | Interference::Hold)
     }
 
-    /// Returns true if it applies to the most recent matching message.
+    /// Returns true if this interception applies to the most recent matching message, given the
+    /// filter's `nth` setting.
     fn applies_to_last_match(&self) -> bool {
-        self.selector
+        self.filter
             .nth
-            .is_none_or(|nth| self.match_count == nth || self.includes_later && self.match_count > nth)
+            .is_none_or(|nth| self.match_count == nth || self.applies_after_nth && self.match_count > nth)
     }
 
-    /// Returns true if it applies to all future matching messages.
+    /// Returns true if this interception applies to all future matching messages.
     fn applies_to_all_future(&self) -> bool {
-        self.selector.nth.is_none_or(|nth| self.includes_later && nth <= self.match_count.saturating_add(1))
+        self.filter.nth.is_none_or(|nth| self.applies_after_nth && nth <= self.match_count.saturating_add(1))
     }
 }
 
-/// An active clog. It holds every message from the nodes in `from` to the nodes in `to`.
+/// A fault that stalls links: every message from a node in bitmask `from` to a node in bitmask `to`
+/// is held back until the fault ends.
 #[derive(Clone, Copy, Debug)]
 struct Clog {
     id: u32,
@@ -95,14 +112,14 @@ struct Clog {
 }
 
 impl Clog {
-    fn is_between(&self, from: NodeId, to: NodeId) -> bool {
+    fn covers_link(&self, from: NodeId, to: NodeId) -> bool {
         self.from & from.bit() != 0 && self.to & to.bit() != 0
     }
 }
 
 /// The combined effect of all interceptions on one message.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct InterceptEffect {
+pub(crate) struct InterceptionResult {
     pub dropped: bool,
     pub held: bool,
     /// Overrides the randomly drawn delay.
@@ -111,51 +128,53 @@ pub(crate) struct InterceptEffect {
     pub duplicate_delay: Option<Nanos>,
 }
 
-/// A message that is held.
+/// A message that an interception or a clogged link is holding back.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct HeldMessage {
-    holder_ids: Vec<u32>,
-    /// The slot of the message.
+    held_by_ids: Vec<u32>,
+    /// The slot of the message's envelope in the message slab.
     pub slot: u32,
-    /// How long it travels after its release, in nanoseconds.
+    /// The message's network delay after it is released, in nanoseconds.
     pub delay: Nanos,
 }
 
-/// All interceptions of a run.
+/// The active scripted message faults of a run, and the messages that those faults hold back.
 #[derive(Debug, Default)]
 pub(crate) struct Interceptor {
-    active: Vec<Interception>,
+    active_interceptions: Vec<Interception>,
     clogs: Vec<Clog>,
-    pub stragglers: Stragglers,
+    pub late_message_faults: LateMessageFaults,
     /// The IDs of the clogs and interceptions that hold the most recently intercepted message.
-    holders: Vec<u32>,
-    held: Vec<HeldMessage>,
-    /// Set when a link's first message is intercepted, which may make that link count as blocked.
-    pub links_changed: bool,
+    last_holder_ids: Vec<u32>,
+    held_messages: Vec<HeldMessage>,
+    /// Set when a message is intercepted on a link for the first time, because the link may then count
+    /// as blocked.
+    pub has_new_intercepted_link: bool,
 }
 
 impl Interceptor {
-    /// Removes everything, for another run.
+    /// Removes all interceptions and held messages, in preparation for another run.
     pub(crate) fn reset(&mut self) {
-        self.active.clear();
+        self.active_interceptions.clear();
         self.clogs.clear();
-        self.stragglers.reset();
-        self.held.clear();
-        self.links_changed = false;
+        self.late_message_faults.reset();
+        self.held_messages.clear();
+        self.has_new_intercepted_link = false;
     }
 
     /// Activates an interception.
-    pub(crate) fn begin(&mut self, id: u32, selector: MessageFilter, interference: Interference) {
-        self.active.push(Interception::new(id, selector, interference, false));
+    pub(crate) fn begin_interception(&mut self, id: u32, filter: MessageFilter, interference: Interference) {
+        self.active_interceptions.push(Interception::new(id, filter, interference, false));
     }
 
-    /// Activates an interception that applies to the n-th match and all later ones.
-    pub(crate) fn begin_from_nth(&mut self, id: u32, selector: MessageFilter, interference: Interference) {
-        self.active.push(Interception::new(id, selector, interference, true));
+    /// Activates an interception that applies to the n-th matching message and all later matches.
+    pub(crate) fn begin_from_nth(&mut self, id: u32, filter: MessageFilter, interference: Interference) {
+        self.active_interceptions.push(Interception::new(id, filter, interference, true));
     }
 
-    /// Holds messages from the nodes in `from` to those in `to`, including ones already in flight.
-    pub(crate) fn clog(&mut self, id: u32, from: u64, to: u64) {
+    /// Starts holding back messages from the nodes in `from` to the nodes in `to`, including messages
+    /// already in flight.
+    pub(crate) fn begin_clog(&mut self, id: u32, from: u64, to: u64) {
         self.clogs.push(Clog { id, from, to });
     }
 
@@ -163,161 +182,202 @@ impl Interceptor {
         self.clogs.is_empty()
     }
 
-    /// Returns true if no interception or clog is active.
+    /// Returns true if no interception is active and no link is clogged (stalled).
     pub(crate) fn is_idle(&self) -> bool {
-        self.active.is_empty() && self.clogs.is_empty()
+        self.active_interceptions.is_empty() && self.clogs.is_empty()
     }
 
     /// Returns true if messages can be sent without calling [`Self::intercept`].
-    pub(crate) fn can_be_skipped(&self) -> bool {
-        self.is_idle() && !self.stragglers.enabled
+    pub(crate) fn can_skip_interception(&self) -> bool {
+        self.is_idle() && !self.late_message_faults.enabled
     }
 
     /// Applies all active interceptions to an outgoing message and returns their combined effect.
-    pub(crate) fn intercept(&mut self, from: NodeId, to: NodeId, info: &MessageInfo) -> InterceptEffect {
-        let mut effect = InterceptEffect { held: self.is_clogged(from, to), ..InterceptEffect::default() };
-        for interception in self.active.iter_mut().filter(|rule| rule.selector.matches(from, to, info)) {
+    pub(crate) fn intercept(&mut self, from: NodeId, to: NodeId, info: &MessageInfo) -> InterceptionResult {
+        let mut effect =
+            InterceptionResult { held: self.is_clogged(from, to), ..InterceptionResult::default() };
+        for interception in self
+            .active_interceptions
+            .iter_mut()
+            .filter(|interception| interception.filter.matches(from, to, info))
+        {
             interception.match_count += 1;
             if !interception.applies_to_last_match() {
                 continue;
             }
-            self.links_changed |= interception.intercepted_links[from.slot()] & to.bit() == 0;
+            self.has_new_intercepted_link |= interception.intercepted_links[from.slot()] & to.bit() == 0;
             interception.intercepted_links[from.slot()] |= to.bit();
             match interception.interference {
                 Interference::Drop => effect.dropped = true,
                 Interference::Hold => {
                     effect.held = true;
-                    self.holders.push(interception.id);
+                    self.last_holder_ids.push(interception.id);
                 }
                 // If several interceptions set a delay, the oldest one wins.
                 Interference::Delay(delay) => _ = effect.delay.get_or_insert(delay),
                 Interference::Duplicate(delay) => _ = effect.duplicate_delay.get_or_insert(delay),
             }
         }
-        self.stragglers.record(info.kind);
-        for interference in
-            self.stragglers.active.iter_mut().filter_map(|straggler| straggler.intercept(from, to, info))
+        self.late_message_faults.record_sent_kind(info.kind);
+        for interference in self
+            .late_message_faults
+            .active_faults
+            .iter_mut()
+            .filter_map(|late_message_fault| late_message_fault.intercept(from, to, info))
         {
             effect.dropped |= interference == Interference::Drop;
             if let Interference::Delay(delay) = interference {
-                self.links_changed = true;
+                self.has_new_intercepted_link = true;
                 effect.delay.get_or_insert(delay);
             }
         }
         effect
     }
 
-    /// Holds the arriving message in `slot` if its link is clogged. Returns true if it was held.
+    /// Holds back the arriving message in `slot` if its link is clogged (stalled). Returns true if the
+    /// message was held.
     #[cold]
     pub(crate) fn hold_if_clogged(&mut self, from: NodeId, to: NodeId, slot: u32) -> bool {
-        let clogged = self.is_clogged(from, to);
-        if clogged {
+        let is_link_clogged = self.is_clogged(from, to);
+        if is_link_clogged {
             self.hold(slot, 0);
         }
-        clogged
+        is_link_clogged
     }
 
-    /// Returns true if the link is clogged, and stores the IDs of its clogs in `holders`.
+    /// Returns true if the link is clogged (stalled). Stores the IDs of the responsible faults in
+    /// `last_holder_ids`.
     fn is_clogged(&mut self, from: NodeId, to: NodeId) -> bool {
-        self.holders.clear();
-        self.holders.extend(self.clogs.iter().filter(|clog| clog.is_between(from, to)).map(|clog| clog.id));
-        !self.holders.is_empty()
+        self.last_holder_ids.clear();
+        self.last_holder_ids
+            .extend(self.clogs.iter().filter(|clog| clog.covers_link(from, to)).map(|clog| clog.id));
+        !self.last_holder_ids.is_empty()
     }
 
-    /// Returns true if one node cannot rely on messages to another: all of them, or all of a kind that the
-    /// system uses, are dropped, held or delayed for too long.
-    pub(crate) fn severs(&self, from: NodeId, to: NodeId, criteria: BlockingCriteria) -> bool {
-        self.blocks(from, to)
-            || self.active.iter().any(|rule| rule.withholds() && rule.affects(from, to, criteria))
-            || self
-                .stragglers
-                .active
-                .iter()
-                .any(|straggler| straggler.severs(from, to, criteria.include_votes))
-            || self.long_delay(from, to, criteria).is_some()
+    /// Returns true if the link between the two nodes is unusable for Raft: all messages, or all
+    /// messages of a kind that the system needs, are dropped, held or delayed for too long.
+    pub(crate) fn makes_link_unusable(&self, from: NodeId, to: NodeId, criteria: BlockingCriteria) -> bool {
+        self.blocks_all_messages(from, to)
+            || self.active_interceptions.iter().any(|interception| {
+                interception.drops_or_holds() && interception.disrupts_link(from, to, criteria)
+            })
+            || self.late_message_faults.active_faults.iter().any(|late_message_fault| {
+                late_message_fault.makes_link_unusable(from, to, criteria.include_votes)
+            })
+            || self.excessive_delay(from, to, criteria).is_some()
     }
 
-    /// The delay of messages from one node to another, if it makes their round trip too long.
-    pub(crate) fn long_delay(&self, from: NodeId, to: NodeId, criteria: BlockingCriteria) -> Option<Nanos> {
-        let delay = |from, to| {
-            let delays = self.active.iter().filter_map(|rule| match rule.interference {
-                Interference::Delay(delay) => rule.affects(from, to, criteria).then_some(delay),
-                Interference::Drop | Interference::Hold | Interference::Duplicate(_) => None,
-            });
+    /// Returns the scripted delay of messages from `from` to `to`, if the round trip reaches
+    /// `criteria.max_round_trip`.
+    pub(crate) fn excessive_delay(
+        &self,
+        from: NodeId,
+        to: NodeId,
+        criteria: BlockingCriteria,
+    ) -> Option<Nanos> {
+        let max_delay = |from, to| {
+            let delays =
+                self.active_interceptions.iter().filter_map(|interception| match interception.interference {
+                    Interference::Delay(delay) => {
+                        interception.disrupts_link(from, to, criteria).then_some(delay)
+                    }
+                    Interference::Drop | Interference::Hold | Interference::Duplicate(_) => None,
+                });
             delays.max()
         };
         // Timeouts depend on the whole round trip, so the delay of the reply counts too.
-        delay(from, to).filter(|outbound| {
-            outbound.saturating_add(delay(to, from).unwrap_or(0)) >= criteria.max_round_trip
+        max_delay(from, to).filter(|outbound_delay| {
+            outbound_delay.saturating_add(max_delay(to, from).unwrap_or(0)) >= criteria.max_round_trip
         })
     }
 
     /// Returns true if every message from `from` to `to` is dropped or held.
-    pub(crate) fn blocks(&self, from: NodeId, to: NodeId) -> bool {
-        self.clogs.iter().any(|clog| clog.is_between(from, to))
-            || self
-                .active
-                .iter()
-                .any(|rule| rule.withholds() && rule.selector.kind.is_none() && rule.covers(from, to))
+    pub(crate) fn blocks_all_messages(&self, from: NodeId, to: NodeId) -> bool {
+        self.clogs.iter().any(|clog| clog.covers_link(from, to))
+            || self.active_interceptions.iter().any(|interception| {
+                interception.drops_or_holds()
+                    && interception.filter.kind.is_none()
+                    && interception.covers_link(from, to)
+            })
     }
 
-    /// Holds the most recently intercepted message until all of its holders have ended.
+    /// Holds back the most recently intercepted message until all interceptions that hold the message
+    /// have ended.
     pub(crate) fn hold(&mut self, slot: u32, delay: Nanos) {
-        self.held.push(HeldMessage { holder_ids: self.holders.clone(), slot, delay });
+        self.held_messages.push(HeldMessage { held_by_ids: self.last_holder_ids.clone(), slot, delay });
     }
 
-    /// If an earlier message on the connection is held, holds this one under the same holders.
-    /// Returns true if it was held.
-    pub(crate) fn hold_behind(&mut self, slot: u32, is_before: impl Fn(u32) -> bool) -> bool {
-        let earlier = self.held.iter().rfind(|held| is_before(held.slot)).map(|held| held.holder_ids.clone());
-        self.held.extend(earlier.map(|holder_ids| HeldMessage { holder_ids, slot, delay: 0 }));
-        self.held.last().is_some_and(|held| held.slot == slot)
+    /// If an earlier message on the same connection is held, holds the message in `slot` until the same
+    /// interceptions end. Returns true if the message in `slot` was held.
+    pub(crate) fn hold_behind_predecessor(
+        &mut self,
+        slot: u32,
+        is_predecessor: impl Fn(u32) -> bool,
+    ) -> bool {
+        let predecessor_holder_ids = self
+            .held_messages
+            .iter()
+            .rfind(|held_message| is_predecessor(held_message.slot))
+            .map(|held_message| held_message.held_by_ids.clone());
+        self.held_messages.extend(predecessor_holder_ids.map(|held_by_ids| HeldMessage {
+            held_by_ids,
+            slot,
+            delay: 0,
+        }));
+        self.held_messages.last().is_some_and(|held_message| held_message.slot == slot)
     }
 
-    /// Releases the messages in `slots`, regardless of their holders. Returns how many were held.
+    /// Releases the messages in `slots`, even if their interceptions are still active. Returns how many
+    /// of the messages were being held.
     pub(crate) fn release_slots(&mut self, slots: &[u32]) -> usize {
-        let before = self.held.len();
-        self.held.retain(|held| !slots.contains(&held.slot));
-        before - self.held.len()
+        let old_len = self.held_messages.len();
+        self.held_messages.retain(|held_message| !slots.contains(&held_message.slot));
+        old_len - self.held_messages.len()
     }
 
-    /// Releases all messages but keeps the interceptions active. Returns the slots in hold order.
-    pub(crate) fn drain(&mut self) -> impl Iterator<Item = u32> {
-        self.held.drain(..).map(|held| held.slot)
+    /// Releases all held messages but keeps the interceptions active. Returns the messages' slots in
+    /// the order in which the messages were held.
+    pub(crate) fn drain_held_slots(&mut self) -> impl Iterator<Item = u32> {
+        self.held_messages.drain(..).map(|held_message| held_message.slot)
     }
 
-    /// The held messages.
-    pub(crate) fn held(&self) -> impl Iterator<Item = &HeldMessage> {
-        self.held.iter()
+    pub(crate) fn held_messages(&self) -> impl Iterator<Item = &HeldMessage> {
+        self.held_messages.iter()
     }
 
     /// Ends the interception `id`. Returns the messages that are released, in the order in which they were held.
-    pub(crate) fn end(&mut self, id: u32) -> Vec<HeldMessage> {
-        self.end_matching(|other| other == id)
+    pub(crate) fn end_interception(&mut self, id: u32) -> Vec<HeldMessage> {
+        self.end_matching(|other_id| other_id == id)
     }
 
-    /// Ends all interceptions except those in `permanent`. Returns the released messages.
-    pub(crate) fn end_all_but(&mut self, permanent: &[u32]) -> Vec<HeldMessage> {
-        self.end_matching(|id| !permanent.contains(&id))
+    /// Ends all interceptions except those in `permanent_ids`. Returns the released messages.
+    pub(crate) fn end_all_but(&mut self, permanent_ids: &[u32]) -> Vec<HeldMessage> {
+        self.end_matching(|id| !permanent_ids.contains(&id))
     }
 
     fn end_matching(&mut self, should_end: impl Fn(u32) -> bool) -> Vec<HeldMessage> {
-        self.active.retain(|rule| !should_end(rule.id));
-        self.stragglers.active.retain(|straggler| !should_end(straggler.id));
+        self.active_interceptions.retain(|interception| !should_end(interception.id));
+        self.late_message_faults
+            .active_faults
+            .retain(|late_message_fault| !should_end(late_message_fault.id));
         self.clogs.retain(|clog| !should_end(clog.id));
-        // A message is released only when its last holder ends.
-        self.held.iter_mut().for_each(|held| held.holder_ids.retain(|id| !should_end(*id)));
-        let (released, held) =
-            std::mem::take(&mut self.held).into_iter().partition(|held| held.holder_ids.is_empty());
-        self.held = held;
+        // A message is released only when the last interception that holds the message ends.
+        self.held_messages
+            .iter_mut()
+            .for_each(|held_message| held_message.held_by_ids.retain(|id| !should_end(*id)));
+        let (released, still_held) = std::mem::take(&mut self.held_messages)
+            .into_iter()
+            .partition(|held_message| held_message.held_by_ids.is_empty());
+        self.held_messages = still_held;
         released
     }
 
-    /// Ends all holds and clogs and returns their messages. Other interceptions stay active.
-    pub(crate) fn release(&mut self) -> Vec<HeldMessage> {
-        self.active.retain(|rule| rule.interference != Interference::Hold);
+    /// Ends all interceptions that hold messages and unclogs all links. Returns the released messages.
+    /// Drop, delay and duplicate interceptions stay active.
+    pub(crate) fn release_all_held(&mut self) -> Vec<HeldMessage> {
+        self.active_interceptions.retain(|interception| interception.interference != Interference::Hold);
         self.clogs.clear();
-        std::mem::take(&mut self.held)
+        std::mem::take(&mut self.held_messages)
     }
 }
 
@@ -325,66 +385,75 @@ impl Interceptor {
 mod tests {
     use super::*;
 
-    const ANY: MessageFilter =
+    const ANY_MESSAGE: MessageFilter =
         MessageFilter { kind: None, from: u64::MAX, to: u64::MAX, term: None, nth: None };
-    const OBSERVED: BlockingCriteria =
-        BlockingCriteria { max_round_trip: 100, include_votes: true, predicted: false };
+    const OBSERVED_TRAFFIC_CRITERIA: BlockingCriteria =
+        BlockingCriteria { max_round_trip: 100, include_votes: true, assume_raft_messages_used: false };
 
-    fn intercept(interceptor: &mut Interceptor, from: u8, to: u8, kind: Kind, term: u64) -> InterceptEffect {
+    fn intercept(
+        interceptor: &mut Interceptor,
+        from: u8,
+        to: u8,
+        kind: Kind,
+        term: u64,
+    ) -> InterceptionResult {
         interceptor.intercept(NodeId(from), NodeId(to), &MessageInfo { kind, term, ..MessageInfo::default() })
     }
 
-    fn slots(released: Vec<HeldMessage>) -> Vec<u32> {
-        released.iter().map(|held| held.slot).collect()
+    fn released_slots(released: Vec<HeldMessage>) -> Vec<u32> {
+        released.iter().map(|held_message| held_message.slot).collect()
     }
 
     #[test]
-    fn selector_filters_by_kind_sender_receiver_and_term() {
+    fn interception_matches_messages_by_kind_sender_receiver_and_term() {
         let cases = [
-            (ANY, true),
-            (MessageFilter { kind: Some(Kind::AppendEntries), ..ANY }, true),
-            (MessageFilter { kind: Some(Kind::RequestVote), ..ANY }, false),
-            (MessageFilter { from: 0b10, ..ANY }, true),
-            (MessageFilter { from: 0b01, ..ANY }, false),
-            (MessageFilter { to: 0b01, ..ANY }, true),
-            (MessageFilter { to: 0b10, ..ANY }, false),
-            (MessageFilter { term: Some(4), ..ANY }, true),
-            (MessageFilter { term: Some(5), ..ANY }, false),
+            (ANY_MESSAGE, true),
+            (MessageFilter { kind: Some(Kind::AppendEntries), ..ANY_MESSAGE }, true),
+            (MessageFilter { kind: Some(Kind::RequestVote), ..ANY_MESSAGE }, false),
+            (MessageFilter { from: 0b10, ..ANY_MESSAGE }, true),
+            (MessageFilter { from: 0b01, ..ANY_MESSAGE }, false),
+            (MessageFilter { to: 0b01, ..ANY_MESSAGE }, true),
+            (MessageFilter { to: 0b10, ..ANY_MESSAGE }, false),
+            (MessageFilter { term: Some(4), ..ANY_MESSAGE }, true),
+            (MessageFilter { term: Some(5), ..ANY_MESSAGE }, false),
         ];
-        for (selector, expected) in cases {
+        for (filter, expected) in cases {
             let mut interceptor = Interceptor::default();
-            interceptor.begin(1, selector, Interference::Drop);
+            interceptor.begin_interception(1, filter, Interference::Drop);
             assert_eq!(
                 intercept(&mut interceptor, 1, 0, Kind::AppendEntries, 4).dropped,
                 expected,
-                "{selector:?}"
+                "{filter:?}"
             );
         }
     }
 
     #[test]
-    fn dropping_vote_requests_does_not_sever_replication() {
+    fn dropping_vote_requests_leaves_link_usable_for_replication() {
         let mut interceptor = Interceptor::default();
-        interceptor.begin(
+        interceptor.begin_interception(
             1,
-            MessageFilter { kind: Some(Kind::RequestVote), from: 0b1, ..ANY },
+            MessageFilter { kind: Some(Kind::RequestVote), from: 0b1, ..ANY_MESSAGE },
             Interference::Drop,
         );
         intercept(&mut interceptor, 0, 1, Kind::RequestVote, 1);
-        let replication = BlockingCriteria { include_votes: false, ..OBSERVED };
-        let severed = |from, to| {
+        let replication_criteria = BlockingCriteria { include_votes: false, ..OBSERVED_TRAFFIC_CRITERIA };
+        let is_link_unusable = |from, to| {
             let (from, to) = (NodeId(from), NodeId(to));
-            (interceptor.severs(from, to, OBSERVED), interceptor.severs(from, to, replication))
+            (
+                interceptor.makes_link_unusable(from, to, OBSERVED_TRAFFIC_CRITERIA),
+                interceptor.makes_link_unusable(from, to, replication_criteria),
+            )
         };
-        assert_eq!((severed(0, 1), severed(1, 0)), ((true, false), (false, false)));
+        assert_eq!((is_link_unusable(0, 1), is_link_unusable(1, 0)), ((true, false), (false, false)));
     }
 
     #[test]
-    fn nth_counts_only_matching_messages() {
+    fn dropping_second_vote_request_ignores_other_message_kinds() {
         let mut interceptor = Interceptor::default();
-        interceptor.begin(
+        interceptor.begin_interception(
             1,
-            MessageFilter { kind: Some(Kind::RequestVote), nth: Some(2), ..ANY },
+            MessageFilter { kind: Some(Kind::RequestVote), nth: Some(2), ..ANY_MESSAGE },
             Interference::Drop,
         );
         let kinds = [Kind::RequestVote, Kind::AppendEntries, Kind::RequestVote, Kind::RequestVote];
@@ -393,68 +462,81 @@ mod tests {
     }
 
     #[test]
-    fn begin_from_nth_drops_nth_and_all_later_messages() {
-        let nth = |nth| MessageFilter { nth: Some(nth), ..ANY };
+    fn drop_starting_at_third_message_also_drops_all_later_messages() {
+        let nth_message_filter = |nth| MessageFilter { nth: Some(nth), ..ANY_MESSAGE };
         let mut interceptor = Interceptor::default();
-        interceptor.begin_from_nth(1, nth(3), Interference::Drop);
-        let mut send = || {
+        interceptor.begin_from_nth(1, nth_message_filter(3), Interference::Drop);
+        let mut send_one_message = || {
             let dropped = intercept(&mut interceptor, 0, 1, Kind::AppendEntries, 1).dropped;
-            (dropped, interceptor.blocks(NodeId(0), NodeId(1)))
+            (dropped, interceptor.blocks_all_messages(NodeId(0), NodeId(1)))
         };
-        assert_eq!([(); 4].map(|()| send()), [(false, false), (false, true), (true, true), (true, true)]);
-        assert!(interceptor.severs(NodeId(0), NodeId(1), OBSERVED));
+        assert_eq!(
+            [(); 4].map(|()| send_one_message()),
+            [(false, false), (false, true), (true, true), (true, true)]
+        );
+        assert!(interceptor.makes_link_unusable(NodeId(0), NodeId(1), OBSERVED_TRAFFIC_CRITERIA));
     }
 
     #[test]
     fn delay_and_duplicate_can_apply_to_the_same_message() {
-        let nth = |nth| MessageFilter { nth: Some(nth), ..ANY };
+        let nth_message_filter = |nth| MessageFilter { nth: Some(nth), ..ANY_MESSAGE };
         let mut interceptor = Interceptor::default();
-        interceptor.begin(1, nth(2), Interference::Delay(7));
-        interceptor.begin(2, nth(2), Interference::Duplicate(9));
-        interceptor.begin(3, nth(3), Interference::Duplicate(5));
+        interceptor.begin_interception(1, nth_message_filter(2), Interference::Delay(7));
+        interceptor.begin_interception(2, nth_message_filter(2), Interference::Duplicate(9));
+        interceptor.begin_interception(3, nth_message_filter(3), Interference::Duplicate(5));
         let effects = [(); 4].map(|()| intercept(&mut interceptor, 0, 1, Kind::AppendEntries, 0));
-        let times = effects.map(|effect| (effect.delay, effect.duplicate_delay));
-        assert_eq!(times, [(None, None), (Some(7), Some(9)), (None, Some(5)), (None, None)]);
-        assert!(!interceptor.severs(NodeId(0), NodeId(1), OBSERVED), "what is late still comes");
+        let delays = effects.map(|effect| (effect.delay, effect.duplicate_delay));
+        assert_eq!(delays, [(None, None), (Some(7), Some(9)), (None, Some(5)), (None, None)]);
+        assert!(
+            !interceptor.makes_link_unusable(NodeId(0), NodeId(1), OBSERVED_TRAFFIC_CRITERIA),
+            "what is late still comes"
+        );
     }
 
     #[test]
-    fn overlapping_interceptions_all_take_effect() {
+    fn overlapping_message_interceptions_all_apply_to_the_same_message() {
         let mut interceptor = Interceptor::default();
-        interceptor.begin(1, ANY, Interference::Delay(7));
-        interceptor.begin(2, ANY, Interference::Hold);
-        interceptor.begin(3, ANY, Interference::Hold);
+        interceptor.begin_interception(1, ANY_MESSAGE, Interference::Delay(7));
+        interceptor.begin_interception(2, ANY_MESSAGE, Interference::Hold);
+        interceptor.begin_interception(3, ANY_MESSAGE, Interference::Hold);
         let effects = intercept(&mut interceptor, 0, 1, Kind::Other, 0);
-        assert_eq!(effects, InterceptEffect { held: true, delay: Some(7), ..InterceptEffect::default() });
+        assert_eq!(
+            effects,
+            InterceptionResult { held: true, delay: Some(7), ..InterceptionResult::default() }
+        );
         interceptor.hold(10, 7);
-        assert_eq!(interceptor.end(2), [], "the other still holds it");
-        assert_eq!(slots(interceptor.end(3)), [10]);
-        interceptor.begin(4, ANY, Interference::Drop);
+        assert_eq!(interceptor.end_interception(2), [], "the other still holds it");
+        assert_eq!(released_slots(interceptor.end_interception(3)), [10]);
+        interceptor.begin_interception(4, ANY_MESSAGE, Interference::Drop);
         assert!(intercept(&mut interceptor, 0, 1, Kind::Other, 0).dropped, "and it was delayed, too");
     }
 
     #[test]
-    fn clog_holds_in_flight_messages_but_hold_does_not() {
+    fn clogged_link_holds_back_messages_that_were_already_in_flight() {
         let mut interceptor = Interceptor::default();
-        interceptor.begin(1, ANY, Interference::Hold);
-        interceptor.clog(2, u64::MAX, 0b10);
+        interceptor.begin_interception(1, ANY_MESSAGE, Interference::Hold);
+        interceptor.begin_clog(2, u64::MAX, 0b10);
         let mut is_held = |from, to, slot| interceptor.hold_if_clogged(NodeId(from), NodeId(to), slot);
         assert_eq!((is_held(1, 0, 10), is_held(0, 1, 11)), (false, true));
-        assert_eq!(slots(interceptor.end(2)), [11]);
+        assert_eq!(released_slots(interceptor.end_interception(2)), [11]);
     }
 
     #[test]
-    fn held_messages_are_released_by_end_or_release() {
+    fn held_messages_are_released_when_their_interception_ends() {
         let mut interceptor = Interceptor::default();
         for (id, slot) in [(1, 10), (3, 11)] {
-            interceptor.begin(id, MessageFilter { term: Some(id.into()), ..ANY }, Interference::Hold);
+            interceptor.begin_interception(
+                id,
+                MessageFilter { term: Some(id.into()), ..ANY_MESSAGE },
+                Interference::Hold,
+            );
             assert!(intercept(&mut interceptor, 0, 1, Kind::Other, id.into()).held);
             interceptor.hold(slot, 5);
         }
-        assert_eq!(slots(interceptor.end(1)), [10]);
-        assert_eq!(slots(interceptor.release()), [11]);
-        interceptor.begin(2, ANY, Interference::Drop);
-        assert_eq!(interceptor.release(), []);
+        assert_eq!(released_slots(interceptor.end_interception(1)), [10]);
+        assert_eq!(released_slots(interceptor.release_all_held()), [11]);
+        interceptor.begin_interception(2, ANY_MESSAGE, Interference::Drop);
+        assert_eq!(interceptor.release_all_held(), []);
         assert!(intercept(&mut interceptor, 0, 1, Kind::Other, 0).dropped, "drops stay in force");
         assert!(interceptor.end_all_but(&[]).is_empty() && interceptor.is_idle());
     }

@@ -1,6 +1,6 @@
 //! The simulated network.
 
 pub(crate) mod intercept;
+pub(crate) mod late_messages;
 pub(crate) mod network;
 pub(crate) mod payloads;
-pub(crate) mod stragglers;

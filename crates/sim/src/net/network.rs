@@ -1,33 +1,38 @@
 //! The network: which links are cut, and whether and when each message arrives.
 //!
-//! A message's outcome comes from one random draw, made before the message is copied and keyed by
-//! (link, kind, term, ordinal). Of its bits, 16 decide loss, 12 duplication, 12 reordering and 24
-//! the delay. A cut link loses every message that is sent or would arrive while it is cut. Messages
-//! on a link may be reordered, unless the scenario enables `environment::connection`.
+//! A message's outcome comes from one 64-bit random draw, made before the message is copied. The
+//! draw depends only on the link, the message's kind and term, and the message's ordinal among
+//! those of the same kind and term. Of the 64 bits, 16 decide loss, 12 duplication, 12 reordering
+//! and 24 the delay.
+//!
+//! While a link is cut, every message that is sent on the link or would arrive over the link is
+//! lost. Messages on a link may be reordered, unless the scenario enables in-order connections
+//! (`environment::connection`).
 
-use crate::ratio::scaled;
+use crate::ratio::scale_floor;
 use whitewater_check::observe::{Kind, MessageInfo};
 use whitewater_check::types::{Nanos, NodeId, Term};
-use whitewater_scenario::draws::{Chance, Key, Keys, between, mix};
+use whitewater_scenario::draws::{Chance, Key, KeyGenerator, mix, uniform_between};
 use whitewater_scenario::plan::{Direction, LinkPlan, NetworkPlan};
 
 /// A reordered message's delay is multiplied by this factor.
 const REORDER_DELAY_FACTOR: u64 = 4;
 
 /// A latency scale factor of 1, in parts per million.
-const UNIT_SCALE: u32 = 1_000_000;
+const LATENCY_SCALE_ONE_PPM: u32 = 1_000_000;
 
-/// The index of the random draw for a link's latency scale. No message uses this index.
-const SCALE_DRAW: u64 = u64::MAX;
+/// The index in a link's random stream that decides the link's latency scale. No message's draw
+/// uses the same index.
+const LATENCY_SCALE_DRAW_INDEX: u64 = u64::MAX;
 
 /// What the network does with a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SendOutcome {
-    /// It is lost because the link is cut.
+    /// The message is lost because the link is cut.
     Cut,
-    /// It is lost at random.
+    /// The message is lost at random.
     Lost,
-    /// It arrives after `delay`.
+    /// The message arrives after `delay`.
     Arrives {
         /// The network delay, in nanoseconds.
         delay: Nanos,
@@ -39,96 +44,108 @@ pub(crate) enum SendOutcome {
 /// The link from one node to another, in one direction.
 #[derive(Clone, Debug)]
 struct Link {
-    key: Key,
+    rng_key: Key,
     plan_index: u16,
-    /// The factor for its latency, in parts per million.
-    scale: u32,
-    /// For each message kind: the term of the last message, and how many were sent in that term.
+    /// The factor by which this link's latency is multiplied, in parts per million.
+    latency_scale_ppm: u32,
+    /// For each message kind: the term of the last message sent, and how many messages of the kind were
+    /// sent in that term.
     sent_in_term: [(Term, u32); Kind::COUNT],
     /// The sequence number of the last message sent, and the highest one that has arrived.
-    sequence: u32,
-    highest_delivered: u32,
+    last_sent_sequence: u32,
+    highest_delivered_sequence: u32,
 }
 
-/// An active cut: for each sender, a bitmask of the receivers that it cannot reach.
+/// An active partition fault. For each sender, holds a bitmask of the receivers that the sender
+/// cannot reach.
 #[derive(Clone, Debug)]
-struct Cut {
+struct LinkCut {
     id: u32,
-    blocked: [u64; 64],
+    blocked_receivers: [u64; 64],
 }
 
 /// All links of a cluster.
 #[derive(Debug, Default)]
 pub(crate) struct Network {
-    nodes: usize,
-    plans: Vec<LinkPlan>,
+    node_count: usize,
+    link_plans: Vec<LinkPlan>,
     links: Vec<Link>,
-    cuts: Vec<Cut>,
-    /// The union of all cuts: for each sender, a bitmask of the receivers that it cannot reach.
-    blocked: Vec<u64>,
+    cuts: Vec<LinkCut>,
+    /// The union of all active cuts: for each sender, a bitmask of the receivers that the sender cannot
+    /// reach.
+    blocked_receivers: Vec<u64>,
     /// Set during the recovery phase, which has no random loss, duplication or reordering.
     random_faults_stopped: bool,
 }
 
 impl Network {
     /// Resets to a healthy network of `nodes` nodes.
-    pub(crate) fn reset(&mut self, nodes: usize, plan: &NetworkPlan, keys: &Keys) {
-        self.nodes = nodes;
+    pub(crate) fn reset(&mut self, node_count: usize, plan: &NetworkPlan, keys: &KeyGenerator) {
+        self.node_count = node_count;
         self.random_faults_stopped = false;
-        self.plans.clear();
-        self.plans.push(plan.all.clone());
-        self.plans.extend(plan.links.iter().map(|(_, _, link)| link.clone()));
+        self.link_plans.clear();
+        self.link_plans.push(plan.all.clone());
+        self.link_plans.extend(plan.links.iter().map(|(_, _, link)| link.clone()));
         self.links.clear();
-        for from in 0..nodes {
-            for to in 0..nodes {
+        for from in 0..node_count {
+            for to in 0..node_count {
                 let (from, to) = (NodeId(from as u8), NodeId(to as u8));
                 // If several per-link overrides match, the last one wins.
-                let rule = plan.links.iter().rposition(|(a, b, _)| a & from.bit() != 0 && b & to.bit() != 0);
-                let key = keys.link(from, to);
+                let override_index = plan.links.iter().rposition(|(senders, receivers, _)| {
+                    senders & from.bit() != 0 && receivers & to.bit() != 0
+                });
+                let rng_key = keys.link_key(from, to);
                 self.links.push(Link {
-                    key,
-                    scale: draw_latency_scale(plan.asymmetry, key),
-                    plan_index: rule.map_or(0, |rule| rule as u16 + 1),
+                    rng_key,
+                    latency_scale_ppm: draw_latency_scale(plan.asymmetry, rng_key),
+                    plan_index: override_index.map_or(0, |override_index| override_index as u16 + 1),
                     sent_in_term: [(0, 0); Kind::COUNT],
-                    sequence: 0,
-                    highest_delivered: 0,
+                    last_sent_sequence: 0,
+                    highest_delivered_sequence: 0,
                 });
             }
         }
         self.cuts.clear();
-        self.merge_cuts();
+        self.rebuild_blocked_links();
     }
 
     /// The default link plan, followed by the per-link overrides.
-    pub(crate) fn plans(&self) -> impl Iterator<Item = &LinkPlan> {
-        self.plans.iter()
+    pub(crate) fn link_plans(&self) -> impl Iterator<Item = &LinkPlan> {
+        self.link_plans.iter()
     }
 
-    /// Decides a message's outcome. Returns it with the message's sequence number on the link.
+    /// Decides whether and when a message arrives. Also returns the message's sequence number on the
+    /// link.
     #[inline(always)]
     pub(crate) fn send(&mut self, from: NodeId, to: NodeId, info: &MessageInfo) -> (SendOutcome, u32) {
-        let link = &mut self.links[from.slot() * self.nodes + to.slot()];
-        link.sequence += 1;
-        let (term, count) = &mut link.sent_in_term[info.kind.row()];
-        // Count per kind and term, so that an extra message does not shift the draws of other kinds or
-        // later terms.
+        let link = &mut self.links[from.slot() * self.node_count + to.slot()];
+        link.last_sent_sequence += 1;
+        let (term, count) = &mut link.sent_in_term[info.kind.table_index()];
+        // Count messages per kind and term, so that sending one extra message does not change the random
+        // outcomes for other kinds or later terms.
         if *term != info.term {
             (*term, *count) = (info.term, 0);
         }
-        // Count before checking for a cut, so that a cut does not shift the draws of later messages.
+        // Count the message even if the link is cut, so that a partition does not change the random
+        // outcomes of later messages.
         *count += 1;
-        if self.blocked[from.slot()] & to.bit() != 0 {
-            return (SendOutcome::Cut, link.sequence);
+        if self.blocked_receivers[from.slot()] & to.bit() != 0 {
+            return (SendOutcome::Cut, link.last_sent_sequence);
         }
-        let draw_index = (info.term << 32 | u64::from(*count)) << 3 | info.kind.row() as u64;
-        let plan = &self.plans[usize::from(link.plan_index)];
-        let outcome = draw_outcome(link.key.draw(draw_index), plan, link.scale, self.random_faults_stopped);
-        (outcome, link.sequence)
+        let draw_index = (info.term << 32 | u64::from(*count)) << 3 | info.kind.table_index() as u64;
+        let plan = &self.link_plans[usize::from(link.plan_index)];
+        let outcome = draw_outcome(
+            link.rng_key.draw(draw_index),
+            plan,
+            link.latency_scale_ppm,
+            self.random_faults_stopped,
+        );
+        (outcome, link.last_sent_sequence)
     }
 
     /// Returns true if the link is cut now.
     pub(crate) fn is_cut(&self, from: NodeId, to: NodeId) -> bool {
-        self.blocked[from.slot()] & to.bit() != 0
+        self.blocked_receivers[from.slot()] & to.bit() != 0
     }
 
     /// Returns true if any link is cut now.
@@ -138,34 +155,35 @@ impl Network {
 
     /// Records the arrival of message `sequence` on a link. Returns true if it arrived out of order.
     pub(crate) fn record_arrival(&mut self, from: NodeId, to: NodeId, sequence: u32) -> bool {
-        let link = &mut self.links[from.slot() * self.nodes + to.slot()];
-        let overtaken = sequence < link.highest_delivered;
-        link.highest_delivered = link.highest_delivered.max(sequence);
-        overtaken
+        let link = &mut self.links[from.slot() * self.node_count + to.slot()];
+        let was_overtaken = sequence < link.highest_delivered_sequence;
+        link.highest_delivered_sequence = link.highest_delivered_sequence.max(sequence);
+        was_overtaken
     }
 
-    /// From now on only cuts lose messages, and no message is duplicated or reordered.
+    /// Stops random message loss, duplication and reordering. Cut links still lose messages.
     pub(crate) fn stop_random_faults(&mut self) {
         self.random_faults_stopped = true;
     }
 
-    /// Adds the cut `id`: each node reaches only the nodes `reaches(node)`. Returns true if this cuts any link.
-    pub(crate) fn cut(&mut self, id: u32, reaches: impl Fn(NodeId) -> u64) -> bool {
-        let all_nodes = node_set(self.nodes, |_| true);
-        let mut blocked = [0; 64];
-        for (node, blocked) in blocked.iter_mut().enumerate().take(self.nodes) {
+    /// Adds a partition fault with the given `id`, under which each node can send only to the nodes in
+    /// the bitmask `reaches(node)`. Returns true if the fault cuts at least one link.
+    pub(crate) fn add_cut(&mut self, id: u32, reachable_from: impl Fn(NodeId) -> u64) -> bool {
+        let all_nodes = node_mask_where(self.node_count, |_| true);
+        let mut blocked_receivers = [0; 64];
+        for (node, blocked_receivers) in blocked_receivers.iter_mut().enumerate().take(self.node_count) {
             let node = NodeId(node as u8);
             // A node can always reach itself.
-            *blocked = all_nodes & !(reaches(node) | node.bit());
+            *blocked_receivers = all_nodes & !(reachable_from(node) | node.bit());
         }
         // A cut that blocks no link must not make the network count as partitioned.
-        if blocked.iter().all(|&blocked| blocked == 0) {
+        if blocked_receivers.iter().all(|&blocked_receivers| blocked_receivers == 0) {
             return false;
         }
-        for (combined, blocked) in self.blocked.iter_mut().zip(blocked) {
-            *combined |= blocked;
+        for (all_blocked, blocked_receivers) in self.blocked_receivers.iter_mut().zip(blocked_receivers) {
+            *all_blocked |= blocked_receivers;
         }
-        self.cuts.push(Cut { id, blocked });
+        self.cuts.push(LinkCut { id, blocked_receivers });
         true
     }
 
@@ -174,19 +192,19 @@ impl Network {
         self.cuts.iter().map(|cut| cut.id)
     }
 
-    /// Removes the cut `id`. Returns true if it was active.
+    /// Removes the partition fault with the given `id`. Returns true if the fault was active.
     pub(crate) fn remove_cut(&mut self, id: u32) -> bool {
-        let before = self.cuts.len();
+        let old_len = self.cuts.len();
         self.cuts.retain(|cut| cut.id != id);
         // Cuts may overlap, so rebuild the union instead of clearing this cut's bits.
-        self.merge_cuts();
-        self.cuts.len() < before
+        self.rebuild_blocked_links();
+        self.cuts.len() < old_len
     }
 
-    /// Removes every cut except those in `permanent`.
-    pub(crate) fn heal(&mut self, permanent: &[u32]) {
-        self.cuts.retain(|cut| permanent.contains(&cut.id));
-        self.merge_cuts();
+    /// Removes every cut except those in `permanent_cut_ids`.
+    pub(crate) fn heal(&mut self, permanent_cut_ids: &[u32]) {
+        self.cuts.retain(|cut| permanent_cut_ids.contains(&cut.id));
+        self.rebuild_blocked_links();
     }
 
     /// Returns true if two nodes can send messages to each other.
@@ -194,47 +212,66 @@ impl Network {
         !self.is_cut(a, b) && !self.is_cut(b, a)
     }
 
-    /// The delay of a client request or response; `None` if it is lost. Clients are outside the
-    /// cluster, so cuts do not affect them.
-    pub(crate) fn client_latency(&self, draw: u64) -> Option<Nanos> {
-        let plan = &self.plans[0];
-        let lost = !self.random_faults_stopped && plan.loss.happens(draw, 16);
-        (!lost).then(|| plan.latency.sample((draw >> 32) as u32))
+    /// Returns the delay of a client request or response, or `None` if the message is lost. Clients are
+    /// outside the cluster, so partitions do not affect clients.
+    pub(crate) fn client_latency(&self, random_bits: u64) -> Option<Nanos> {
+        let plan = &self.link_plans[0];
+        let lost = !self.random_faults_stopped && plan.loss.happens(random_bits, 16);
+        (!lost).then(|| plan.latency.sample((random_bits >> 32) as u32))
     }
 
-    fn merge_cuts(&mut self) {
-        self.blocked.clear();
-        self.blocked.resize(self.nodes, 0);
+    fn rebuild_blocked_links(&mut self) {
+        self.blocked_receivers.clear();
+        self.blocked_receivers.resize(self.node_count, 0);
         for cut in &self.cuts {
-            for (combined, blocked) in self.blocked.iter_mut().zip(cut.blocked) {
-                *combined |= blocked;
+            for (all_blocked, blocked_receivers) in
+                self.blocked_receivers.iter_mut().zip(cut.blocked_receivers)
+            {
+                *all_blocked |= blocked_receivers;
             }
         }
     }
 }
 
 /// Draws a link's latency scale factor, in parts per million.
-fn draw_latency_scale(asymmetry: Chance, key: Key) -> u32 {
-    // The cap keeps the factor above zero.
-    let spread = (asymmetry.to_per_billion() / 1_000).min(u64::from(UNIT_SCALE) - 1);
-    between(key.draw(SCALE_DRAW), u64::from(UNIT_SCALE) - spread, u64::from(UNIT_SCALE) + spread) as u32
+fn draw_latency_scale(asymmetry: Chance, rng_key: Key) -> u32 {
+    // Cap the spread, so that the latency scale factor stays above zero.
+    let spread_ppm = (asymmetry.to_per_billion() / 1_000).min(u64::from(LATENCY_SCALE_ONE_PPM) - 1);
+    uniform_between(
+        rng_key.draw(LATENCY_SCALE_DRAW_INDEX),
+        u64::from(LATENCY_SCALE_ONE_PPM) - spread_ppm,
+        u64::from(LATENCY_SCALE_ONE_PPM) + spread_ppm,
+    ) as u32
 }
 
-fn draw_outcome(draw: u64, plan: &LinkPlan, scale: u32, reliable: bool) -> SendOutcome {
-    if !reliable && plan.loss.happens(draw, 16) {
-        return if plan.is_ordered() { retransmission(draw, plan, scale) } else { SendOutcome::Lost };
+fn draw_outcome(
+    random_bits: u64,
+    plan: &LinkPlan,
+    latency_scale_ppm: u32,
+    random_faults_stopped: bool,
+) -> SendOutcome {
+    if !random_faults_stopped && plan.loss.happens(random_bits, 16) {
+        return if plan.is_ordered() {
+            retransmission_outcome(random_bits, plan, latency_scale_ppm)
+        } else {
+            SendOutcome::Lost
+        };
     }
-    // The delay uses only the top 24 bits. The bits below them decide reordering.
-    let mut delay = scaled(plan.latency.sample((draw >> 32) as u32 & !0xff), scale, UNIT_SCALE);
+    // The delay uses only the top 24 random bits, because the next lower bits decide reordering.
+    let mut delay = scale_floor(
+        plan.latency.sample((random_bits >> 32) as u32 & !0xff),
+        latency_scale_ppm,
+        LATENCY_SCALE_ONE_PPM,
+    );
     let mut duplicate_delay = None;
-    if !reliable {
-        if plan.reorder.happens(draw >> 28, 12) {
+    if !random_faults_stopped {
+        if plan.reorder.happens(random_bits >> 28, 12) {
             delay = delay.saturating_mul(REORDER_DELAY_FACTOR);
         }
-        if plan.duplicate.happens(draw >> 16, 12) {
-            // All 64 bits of the draw are taken, so derive new ones for the duplicate's delay.
-            let latency = plan.latency.sample((mix(draw, 1) >> 32) as u32);
-            duplicate_delay = Some(scaled(latency, scale, UNIT_SCALE));
+        if plan.duplicate.happens(random_bits >> 16, 12) {
+            // All 64 random bits are already used, so derive fresh bits for the duplicate's delay.
+            let latency = plan.latency.sample((mix(random_bits, 1) >> 32) as u32);
+            duplicate_delay = Some(scale_floor(latency, latency_scale_ppm, LATENCY_SCALE_ONE_PPM));
         }
     }
     SendOutcome::Arrives { delay, duplicate_delay }
@@ -242,13 +279,17 @@ fn draw_outcome(draw: u64, plan: &LinkPlan, scale: u32, reliable: bool) -> SendO
 
 /// The outcome of a lost message that an ordered connection retransmits.
 #[cold]
-fn retransmission(draw: u64, plan: &LinkPlan, scale: u32) -> SendOutcome {
-    let delay = scaled(plan.latency.sample((mix(draw, 1) >> 32) as u32), scale, UNIT_SCALE);
+fn retransmission_outcome(random_bits: u64, plan: &LinkPlan, latency_scale_ppm: u32) -> SendOutcome {
+    let delay = scale_floor(
+        plan.latency.sample((mix(random_bits, 1) >> 32) as u32),
+        latency_scale_ppm,
+        LATENCY_SCALE_ONE_PPM,
+    );
     SendOutcome::Arrives { delay: delay.saturating_mul(REORDER_DELAY_FACTOR), duplicate_delay: None }
 }
 
 /// The reachability function for a cut that isolates each node in `isolated_nodes`.
-pub(crate) fn isolated(isolated_nodes: u64, direction: Direction) -> impl Fn(NodeId) -> u64 {
+pub(crate) fn isolation_reachability(isolated_nodes: u64, direction: Direction) -> impl Fn(NodeId) -> u64 {
     move |from| match direction {
         Direction::Both if isolated_nodes & from.bit() != 0 => 0,
         Direction::Out if isolated_nodes & from.bit() != 0 => 0,
@@ -258,47 +299,49 @@ pub(crate) fn isolated(isolated_nodes: u64, direction: Direction) -> impl Fn(Nod
 }
 
 /// The reachability function for a partition into `groups`. Unlisted nodes form one more group.
-pub(crate) fn grouped(groups: &[u64]) -> impl Fn(NodeId) -> u64 {
-    let grouped_nodes = groups.iter().fold(0, |combined, group| combined | group);
+pub(crate) fn partition_reachability(groups: &[u64]) -> impl Fn(NodeId) -> u64 {
+    let grouped_nodes = groups.iter().fold(0, |node_mask, group| node_mask | group);
     move |from| groups.iter().copied().find(|group| group & from.bit() != 0).unwrap_or(!grouped_nodes)
 }
 
 /// The reachability function for two halves that are connected only through `bridge`.
-pub(crate) fn bridged(bridge: NodeId, nodes: usize) -> impl Fn(NodeId) -> u64 {
+pub(crate) fn bridge_reachability(bridge: NodeId, node_count: usize) -> impl Fn(NodeId) -> u64 {
     let in_first_half = move |node: NodeId| {
-        let offset = (node.slot() + nodes - bridge.slot()) % nodes;
-        offset <= nodes / 2
+        let offset = (node.slot() + node_count - bridge.slot()) % node_count;
+        offset <= node_count / 2
     };
     move |from| {
-        let reaches = |to: NodeId| from == bridge || to == bridge || in_first_half(from) == in_first_half(to);
-        node_set(nodes, reaches)
+        let can_reach =
+            |to: NodeId| from == bridge || to == bridge || in_first_half(from) == in_first_half(to);
+        node_mask_where(node_count, can_reach)
     }
 }
 
-/// The nodes that each of `nodes` nodes reaches in a ring. Each node reaches a majority, made of its nearest
-/// neighbours, and no two nodes reach the same one. A ring of three is open: its ends do not reach each other.
-pub(crate) fn ring(nodes: usize) -> impl Fn(NodeId) -> u64 {
+/// The reachability function for a ring partition. Each node reaches the majority formed by its
+/// nearest neighbours, and no two nodes reach the same majority. With three nodes the ring is open:
+/// the first and last nodes cannot reach each other.
+pub(crate) fn ring_reachability(node_count: usize) -> impl Fn(NodeId) -> u64 {
     move |from| {
-        let reaches = |to: NodeId| {
-            let distance = (to.slot() + nodes - from.slot()) % nodes;
-            let are_endpoints = nodes == 3 && from.slot().abs_diff(to.slot()) == 2;
-            distance.min(nodes - distance) <= (nodes / 2).div_ceil(2) && !are_endpoints
+        let can_reach = |to: NodeId| {
+            let distance = (to.slot() + node_count - from.slot()) % node_count;
+            let are_ends_of_open_ring = node_count == 3 && from.slot().abs_diff(to.slot()) == 2;
+            distance.min(node_count - distance) <= (node_count / 2).div_ceil(2) && !are_ends_of_open_ring
         };
-        node_set(nodes, reaches)
+        node_mask_where(node_count, can_reach)
     }
 }
 
-fn node_set(nodes: usize, member: impl Fn(NodeId) -> bool) -> u64 {
-    (0..nodes as u8).map(NodeId).filter(|&node| member(node)).fold(0, |set, node| set | node.bit())
+fn node_mask_where(node_count: usize, is_member: impl Fn(NodeId) -> bool) -> u64 {
+    (0..node_count as u8).map(NodeId).filter(|&node| is_member(node)).fold(0, |mask, node| mask | node.bit())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use whitewater_scenario::distribution::Distribution;
-    use whitewater_scenario::draws::Purpose;
+    use whitewater_scenario::draws::KeyPurpose;
 
-    const APPEND: MessageInfo = MessageInfo {
+    const APPEND_ENTRIES_INFO: MessageInfo = MessageInfo {
         kind: Kind::AppendEntries,
         term: 3,
         granted: None,
@@ -308,48 +351,48 @@ mod tests {
         entries: 0,
     };
 
-    fn new_network(nodes: usize, plan: LinkPlan) -> Network {
+    fn new_network(node_count: usize, plan: LinkPlan) -> Network {
         let mut network = Network::default();
         network.reset(
-            nodes,
+            node_count,
             &NetworkPlan { all: plan, links: Vec::new(), asymmetry: Chance::NEVER },
-            &Keys::new(5),
+            &KeyGenerator::new(5),
         );
         network
     }
 
-    fn lossy(loss: u64) -> LinkPlan {
+    fn lossy_link_plan(loss_per_billion: u64) -> LinkPlan {
         LinkPlan {
-            loss: Chance::per_billion(loss),
+            loss: Chance::per_billion(loss_per_billion),
             ..LinkPlan::reliable(Distribution::uniform(1_000, 2_000))
         }
     }
 
     fn send_many(network: &mut Network, from: u8, to: u8, count: usize) -> Vec<SendOutcome> {
-        (0..count).map(|_| network.send(NodeId(from), NodeId(to), &APPEND).0).collect()
+        (0..count).map(|_| network.send(NodeId(from), NodeId(to), &APPEND_ENTRIES_INFO).0).collect()
     }
 
     #[test]
-    fn extra_messages_do_not_affect_other_links_or_kinds() {
-        let mut with_extra = new_network(3, lossy(200_000_000));
-        let mut baseline = new_network(3, lossy(200_000_000));
-        send_many(&mut with_extra, 0, 1, 17);
-        assert_eq!(send_many(&mut with_extra, 0, 2, 50), send_many(&mut baseline, 0, 2, 50));
-        let vote = MessageInfo { kind: Kind::RequestVote, ..APPEND };
-        with_extra.send(NodeId(2), NodeId(1), &vote);
+    fn extra_messages_do_not_change_loss_or_delay_on_other_links_or_kinds() {
+        let mut network_with_extra_messages = new_network(3, lossy_link_plan(200_000_000));
+        let mut baseline = new_network(3, lossy_link_plan(200_000_000));
+        send_many(&mut network_with_extra_messages, 0, 1, 17);
+        assert_eq!(send_many(&mut network_with_extra_messages, 0, 2, 50), send_many(&mut baseline, 0, 2, 50));
+        let vote_request = MessageInfo { kind: Kind::RequestVote, ..APPEND_ENTRIES_INFO };
+        network_with_extra_messages.send(NodeId(2), NodeId(1), &vote_request);
         assert_eq!(
-            send_many(&mut with_extra, 2, 1, 50),
+            send_many(&mut network_with_extra_messages, 2, 1, 50),
             send_many(&mut baseline, 2, 1, 50),
             "another kind, another address"
         );
     }
 
     #[test]
-    fn loss_rate_and_latency_match_the_plan() {
-        let mut net = new_network(2, lossy(100_000_000));
+    fn message_loss_rate_and_latency_match_link_configuration() {
+        let mut net = new_network(2, lossy_link_plan(100_000_000));
         let outcomes = send_many(&mut net, 0, 1, 20_000);
-        let lost = outcomes.iter().filter(|&&outcome| outcome == SendOutcome::Lost).count();
-        assert!((1_800..2_200).contains(&lost), "{lost}");
+        let lost_count = outcomes.iter().filter(|&&outcome| outcome == SendOutcome::Lost).count();
+        assert!((1_800..2_200).contains(&lost_count), "{lost_count}");
         assert!(outcomes.iter().all(|outcome| match outcome {
             SendOutcome::Arrives { delay, duplicate_delay } =>
                 (1_000..=2_000).contains(delay) && duplicate_delay.is_none(),
@@ -359,98 +402,105 @@ mod tests {
     }
 
     #[test]
-    fn duplicate_and_reorder_rates_match_the_plan() {
-        let tenth = Chance::per_billion(100_000_000);
-        let plan = LinkPlan { duplicate: tenth, reorder: tenth, ..lossy(0) };
+    fn duplicate_and_reorder_rates_match_link_configuration() {
+        let ten_percent = Chance::per_billion(100_000_000);
+        let plan = LinkPlan { duplicate: ten_percent, reorder: ten_percent, ..lossy_link_plan(0) };
         let mut net = new_network(2, plan);
         let outcomes = send_many(&mut net, 0, 1, 20_000);
-        let duplicates = outcomes
+        let duplicate_count = outcomes
             .iter()
             .filter(|outcome| matches!(outcome, SendOutcome::Arrives { duplicate_delay: Some(_), .. }))
             .count();
-        let reordered = outcomes
+        let reordered_count = outcomes
             .iter()
             .filter(|outcome| matches!(outcome, SendOutcome::Arrives { delay: 2_001.., .. }))
             .count();
         assert!(
-            (1_800..2_200).contains(&duplicates) && (1_800..2_200).contains(&reordered),
-            "{duplicates} {reordered}"
+            (1_800..2_200).contains(&duplicate_count) && (1_800..2_200).contains(&reordered_count),
+            "{duplicate_count} {reordered_count}"
         );
     }
 
     #[test]
-    fn only_cuts_lose_messages_after_random_faults_stop() {
-        let mut net = new_network(2, lossy(1_000_000_000));
+    fn only_partitions_lose_messages_after_random_faults_stop() {
+        let mut net = new_network(2, lossy_link_plan(1_000_000_000));
         assert_eq!(send_many(&mut net, 0, 1, 3), [SendOutcome::Lost; 3]);
         net.stop_random_faults();
         assert!(matches!(
             send_many(&mut net, 0, 1, 1)[..],
             [SendOutcome::Arrives { duplicate_delay: None, .. }]
         ));
-        net.cut(1, isolated(0b01, Direction::Both));
+        net.add_cut(1, isolation_reachability(0b01, Direction::Both));
         assert_eq!(send_many(&mut net, 0, 1, 1), [SendOutcome::Cut]);
     }
 
     #[test]
     fn last_matching_link_override_wins() {
-        let keys = Keys::new(5);
-        let links = vec![(0b001, 0b110, lossy(0)), (0b001, 0b100, lossy(1_000_000_000))];
+        let keys = KeyGenerator::new(5);
+        let links = vec![(0b001, 0b110, lossy_link_plan(0)), (0b001, 0b100, lossy_link_plan(1_000_000_000))];
         let mut net = Network::default();
-        net.reset(3, &NetworkPlan { all: lossy(1_000_000_000), links, asymmetry: Chance::NEVER }, &keys);
+        net.reset(
+            3,
+            &NetworkPlan { all: lossy_link_plan(1_000_000_000), links, asymmetry: Chance::NEVER },
+            &keys,
+        );
         assert!(matches!(send_many(&mut net, 0, 1, 1)[..], [SendOutcome::Arrives { .. }]));
         assert_eq!(send_many(&mut net, 0, 2, 1), [SendOutcome::Lost]);
         assert_eq!(send_many(&mut net, 1, 0, 1), [SendOutcome::Lost]);
     }
 
-    /// Which nodes reach each other, as rows of 0 and 1.
-    fn reachability(net: &Network) -> Vec<String> {
-        let digit = |from, to| if net.is_cut(NodeId(from), NodeId(to)) { '0' } else { '1' };
-        let nodes = net.nodes as u8;
-        (0..nodes).map(|from| (0..nodes).map(|to| digit(from, to)).collect()).collect()
+    /// Returns one string per sender, with `1` for each receiver that the sender can reach and `0`
+    /// otherwise.
+    fn reachability_matrix(net: &Network) -> Vec<String> {
+        let reachability_digit = |from, to| if net.is_cut(NodeId(from), NodeId(to)) { '0' } else { '1' };
+        let node_count = net.node_count as u8;
+        (0..node_count).map(|from| (0..node_count).map(|to| reachability_digit(from, to)).collect()).collect()
     }
 
     #[test]
     fn each_partition_shape_gives_expected_reachability() {
-        let mut net = new_network(5, lossy(0));
-        net.cut(1, isolated(0b00001, Direction::Both));
-        assert_eq!(reachability(&net), ["10000", "01111", "01111", "01111", "01111"]);
+        let mut net = new_network(5, lossy_link_plan(0));
+        net.add_cut(1, isolation_reachability(0b00001, Direction::Both));
+        assert_eq!(reachability_matrix(&net), ["10000", "01111", "01111", "01111", "01111"]);
         net.heal(&[]);
-        net.cut(2, isolated(0b00001, Direction::In));
-        assert_eq!(reachability(&net), ["11111", "01111", "01111", "01111", "01111"]);
+        net.add_cut(2, isolation_reachability(0b00001, Direction::In));
+        assert_eq!(reachability_matrix(&net), ["11111", "01111", "01111", "01111", "01111"]);
         net.heal(&[]);
-        net.cut(3, isolated(0b00001, Direction::Out));
-        assert_eq!(reachability(&net), ["10000", "11111", "11111", "11111", "11111"]);
+        net.add_cut(3, isolation_reachability(0b00001, Direction::Out));
+        assert_eq!(reachability_matrix(&net), ["10000", "11111", "11111", "11111", "11111"]);
         net.heal(&[]);
-        net.cut(4, grouped(&[0b00011]));
-        assert_eq!(reachability(&net), ["11000", "11000", "00111", "00111", "00111"]);
+        net.add_cut(4, partition_reachability(&[0b00011]));
+        assert_eq!(reachability_matrix(&net), ["11000", "11000", "00111", "00111", "00111"]);
         net.heal(&[]);
-        net.cut(5, bridged(NodeId(2), 5));
-        assert_eq!(reachability(&net), ["11100", "11100", "11111", "00111", "00111"]);
+        net.add_cut(5, bridge_reachability(NodeId(2), 5));
+        assert_eq!(reachability_matrix(&net), ["11100", "11100", "11111", "00111", "00111"]);
         net.heal(&[]);
-        net.cut(6, ring(5));
-        assert_eq!(reachability(&net), ["11001", "11100", "01110", "00111", "10011"]);
+        net.add_cut(6, ring_reachability(5));
+        assert_eq!(reachability_matrix(&net), ["11001", "11100", "01110", "00111", "10011"]);
     }
 
     #[test]
     fn partition_that_blocks_no_link_is_ignored() {
-        let mut pair = new_network(2, lossy(0));
+        let mut two_node_net = new_network(2, lossy_link_plan(0));
         assert!(
-            !pair.cut(1, ring(2)) && !pair.cut(2, bridged(NodeId(0), 2)) && !pair.cut(3, grouped(&[0b11]))
+            !two_node_net.add_cut(1, ring_reachability(2))
+                && !two_node_net.add_cut(2, bridge_reachability(NodeId(0), 2))
+                && !two_node_net.add_cut(3, partition_reachability(&[0b11]))
         );
-        assert!(!pair.is_partitioned());
-        let mut three = new_network(3, lossy(0));
-        assert!(three.cut(4, ring(3)));
-        assert_eq!(reachability(&three), ["110", "111", "011"]);
+        assert!(!two_node_net.is_partitioned());
+        let mut three_node_net = new_network(3, lossy_link_plan(0));
+        assert!(three_node_net.add_cut(4, ring_reachability(3)));
+        assert_eq!(reachability_matrix(&three_node_net), ["110", "111", "011"]);
     }
 
     #[test]
-    fn overlapping_cuts_combine_and_are_removed_independently() {
-        let mut net = new_network(3, lossy(0));
-        net.cut(1, isolated(0b001, Direction::Both));
-        net.cut(2, isolated(0b010, Direction::Both));
-        assert_eq!(reachability(&net), ["100", "010", "001"]);
+    fn healing_one_of_two_overlapping_partitions_leaves_the_other_active() {
+        let mut net = new_network(3, lossy_link_plan(0));
+        net.add_cut(1, isolation_reachability(0b001, Direction::Both));
+        net.add_cut(2, isolation_reachability(0b010, Direction::Both));
+        assert_eq!(reachability_matrix(&net), ["100", "010", "001"]);
         assert!(net.remove_cut(1));
-        assert_eq!(reachability(&net), ["101", "010", "101"]);
+        assert_eq!(reachability_matrix(&net), ["101", "010", "101"]);
         assert!(!net.remove_cut(1) && net.is_partitioned());
         net.heal(&[]);
         assert!(!net.is_partitioned());
@@ -458,16 +508,16 @@ mod tests {
 
     #[test]
     fn out_of_order_arrival_is_detected_per_direction() {
-        let mut net = new_network(2, lossy(0));
+        let mut net = new_network(2, lossy_link_plan(0));
         assert!(!net.record_arrival(NodeId(0), NodeId(1), 2));
         assert!(net.record_arrival(NodeId(0), NodeId(1), 1));
         assert!(!net.record_arrival(NodeId(1), NodeId(0), 1), "each direction by itself");
     }
 
     #[test]
-    fn each_link_direction_has_a_distinct_random_key() {
-        let keys = Keys::new(9);
-        assert_ne!(keys.link(NodeId(0), NodeId(1)), keys.link(NodeId(1), NodeId(0)));
-        assert_ne!(keys.link(NodeId(0), NodeId(1)), keys.key(Purpose::Disk, 1));
+    fn each_link_direction_has_its_own_random_stream() {
+        let keys = KeyGenerator::new(9);
+        assert_ne!(keys.link_key(NodeId(0), NodeId(1)), keys.link_key(NodeId(1), NodeId(0)));
+        assert_ne!(keys.link_key(NodeId(0), NodeId(1)), keys.key(KeyPurpose::Disk, 1));
     }
 }

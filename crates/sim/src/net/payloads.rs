@@ -1,38 +1,39 @@
-//! The contents of messages, in the types of the system under test.
+//! Stores the payloads of in-flight messages, in the message type of the system under test.
 //!
-//! The environment moves envelopes and knows only each message's `MessageInfo`. The message itself
-//! is stored here, under its envelope's slot, in reusable memory.
+//! The environment handles only envelopes and their `MessageInfo`. The payload is stored here under
+//! the slot number of its envelope, in memory that is reused for later messages.
 
 /// The payloads of one system's messages in flight.
 #[derive(Debug, Default)]
 pub(crate) struct Payloads<M> {
-    /// The messages by slot. A message stays after delivery so that its memory is reused. `None` while its receiver
-    /// handles it.
+    /// The payloads, indexed by envelope slot. A payload stays after delivery, so that its allocation
+    /// can be reused. An element is `None` while the receiver is handling the message.
     messages: Vec<Option<Box<M>>>,
 }
 
 impl<M: Clone + Default> Payloads<M> {
-    /// Writes a sent message into its slot, and into its duplicate's slot if it has one.
+    /// Writes a sent message's payload into the message's slot. If the network duplicated the message,
+    /// also copies the payload into the duplicate's slot.
     #[inline(always)]
-    pub(crate) fn store(&mut self, sent: SentSlots, write: impl FnOnce(&mut M)) {
-        write(self.slot_mut(sent.slot));
-        self.store_duplicate(sent);
+    pub(crate) fn store(&mut self, sent_slots: SentSlots, write_payload: impl FnOnce(&mut M)) {
+        write_payload(self.slot_mut(sent_slots.slot));
+        self.store_duplicate(sent_slots);
     }
 
-    /// Copies a stored message into its duplicate's slot, if it has one.
+    /// If the network duplicated a message, copies the stored payload into the duplicate's slot.
     #[inline]
-    pub(crate) fn store_duplicate(&mut self, SentSlots { slot, duplicate }: SentSlots) {
-        if let Some(duplicate) = duplicate {
-            self.copy(slot, duplicate);
+    pub(crate) fn store_duplicate(&mut self, SentSlots { slot, duplicate_slot }: SentSlots) {
+        if let Some(duplicate_slot) = duplicate_slot {
+            self.copy_payload(slot, duplicate_slot);
         }
     }
 
     #[inline(never)]
-    fn copy(&mut self, slot: u32, target_slot: u32) {
+    fn copy_payload(&mut self, slot: u32, target_slot: u32) {
         // Take the message out, because two slots cannot be borrowed at once.
         if let Some(message) = self.take(slot) {
             self.slot_mut(target_slot).clone_from(&message);
-            self.put_back(slot, message);
+            self.return_to_slot(slot, message);
         }
     }
 
@@ -47,22 +48,22 @@ impl<M: Clone + Default> Payloads<M> {
         self.messages.get_mut(slot as usize)?.take()
     }
 
-    /// Puts the message back into its slot, so that its memory is reused.
+    /// Returns a message obtained from `take` to its slot, so that the allocation is reused.
     #[inline]
-    pub(crate) fn put_back(&mut self, slot: u32, message: Box<M>) {
+    pub(crate) fn return_to_slot(&mut self, slot: u32, message: Box<M>) {
         self.messages[slot as usize] = Some(message);
     }
 
     #[inline]
     fn slot_mut(&mut self, slot: u32) -> &mut M {
         if slot as usize >= self.messages.len() {
-            self.grow(slot);
+            self.grow_to_include(slot);
         }
         self.messages[slot as usize].get_or_insert_default()
     }
 
     #[cold]
-    fn grow(&mut self, slot: u32) {
+    fn grow_to_include(&mut self, slot: u32) {
         self.messages.resize_with(slot as usize + 1, || None);
     }
 }
@@ -71,7 +72,7 @@ impl<M: Clone + Default> Payloads<M> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct SentSlots {
     pub slot: u32,
-    pub duplicate: Option<u32>,
+    pub duplicate_slot: Option<u32>,
 }
 
 #[cfg(test)]
@@ -81,14 +82,15 @@ mod tests {
     #[test]
     fn duplicate_has_the_same_payload_as_the_original() {
         let mut payloads = Payloads::<Vec<u8>>::default();
-        payloads.store(SentSlots { slot: 3, duplicate: Some(1) }, |message| *message = vec![1, 2]);
-        payloads.store(SentSlots { slot: 0, duplicate: None }, |message| message.push(7));
-        let read = |payloads: &mut Payloads<Vec<u8>>, slot| payloads.take(slot).map(|message| *message);
-        assert_eq!(read(&mut payloads, 3), Some(vec![1, 2]));
-        assert_eq!(read(&mut payloads, 1), Some(vec![1, 2]));
-        assert_eq!(read(&mut payloads, 0), Some(vec![7]));
+        payloads.store(SentSlots { slot: 3, duplicate_slot: Some(1) }, |message| *message = vec![1, 2]);
+        payloads.store(SentSlots { slot: 0, duplicate_slot: None }, |message| message.push(7));
+        let take_payload =
+            |payloads: &mut Payloads<Vec<u8>>, slot| payloads.take(slot).map(|message| *message);
+        assert_eq!(take_payload(&mut payloads, 3), Some(vec![1, 2]));
+        assert_eq!(take_payload(&mut payloads, 1), Some(vec![1, 2]));
+        assert_eq!(take_payload(&mut payloads, 0), Some(vec![7]));
         assert_eq!(
-            (read(&mut payloads, 0), read(&mut payloads, 2), read(&mut payloads, 9)),
+            (take_payload(&mut payloads, 0), take_payload(&mut payloads, 2), take_payload(&mut payloads, 9)),
             (None, None, None)
         );
     }

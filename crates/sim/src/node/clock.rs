@@ -1,57 +1,72 @@
-//! A node's clock, with a rate and an offset of its own.
+//! A node's local clock, which has its own rate and offset relative to virtual time.
 //!
-//! Timers run on it: a process that asks for 150 ms gets 150 ms of its own clock. A new rate applies only to timers
-//! that are set after the change.
+//! Timers run on the local clock: a 150 ms timer fires after 150 ms of local time. A rate change
+//! applies only to timers that are set after the change.
 
-use crate::ratio::{scaled, scaled_up};
+use crate::ratio::{scale_ceil, scale_floor};
 use whitewater_check::types::Nanos;
-use whitewater_scenario::draws::{Key, between};
+use whitewater_scenario::draws::{Key, uniform_between};
 use whitewater_scenario::plan::ClockPlan;
 
-/// The rate of virtual time itself, in parts per million.
-pub(crate) const NOMINAL_RATE: u32 = 1_000_000;
+/// The rate of a clock without drift, in parts per million.
+pub(crate) const NOMINAL_RATE_PPM: u32 = 1_000_000;
 
 /// The clock of one node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Clock {
-    /// The rate that was drawn for this clock, in parts per million.
-    base_rate: u32,
+    /// The rate that was randomly chosen for this clock at the start of the run, in parts per million.
+    initial_rate_ppm: u32,
     /// The current rate, in parts per million.
     rate: u32,
     /// The virtual time at which the current rate was set, and the clock's reading at that time.
     rate_set_at: Nanos,
-    base_reading: Nanos,
+    reading_at_rate_change: Nanos,
 }
 
 impl Default for Clock {
     fn default() -> Self {
-        Self { base_rate: NOMINAL_RATE, rate: NOMINAL_RATE, rate_set_at: 0, base_reading: 0 }
+        Self {
+            initial_rate_ppm: NOMINAL_RATE_PPM,
+            rate: NOMINAL_RATE_PPM,
+            rate_set_at: 0,
+            reading_at_rate_change: 0,
+        }
     }
 }
 
 impl Clock {
-    /// Draws the rate and the offset of the clock that `key` belongs to.
-    pub(crate) fn new(plan: &ClockPlan, key: Key) -> Self {
-        // The cap keeps the slowest clock from standing still.
-        let drift = plan.drift_ppm.min(NOMINAL_RATE - 1);
-        let (slowest, fastest) = (u64::from(NOMINAL_RATE - drift), u64::from(NOMINAL_RATE + drift));
-        let rate = between(key.draw(0), slowest, fastest) as u32;
-        Self { base_rate: rate, rate, rate_set_at: 0, base_reading: between(key.draw(1), 0, plan.offset_max) }
+    /// Creates a clock with a random rate and offset within the bounds of `plan`.
+    pub(crate) fn new(plan: &ClockPlan, rng_key: Key) -> Self {
+        // Cap the drift below 100 %, so that even the slowest clock advances.
+        let drift_ppm = plan.drift_ppm.min(NOMINAL_RATE_PPM - 1);
+        let (min_rate, max_rate) =
+            (u64::from(NOMINAL_RATE_PPM - drift_ppm), u64::from(NOMINAL_RATE_PPM + drift_ppm));
+        let rate = uniform_between(rng_key.draw(0), min_rate, max_rate) as u32;
+        Self {
+            initial_rate_ppm: rate,
+            rate,
+            rate_set_at: 0,
+            reading_at_rate_change: uniform_between(rng_key.draw(1), 0, plan.offset_max),
+        }
     }
 
     /// The clock's reading at virtual time `now`.
     pub(crate) fn read(&self, now: Nanos) -> Nanos {
-        self.base_reading.saturating_add(scaled(now - self.rate_set_at, self.rate, NOMINAL_RATE))
+        self.reading_at_rate_change.saturating_add(scale_floor(
+            now - self.rate_set_at,
+            self.rate,
+            NOMINAL_RATE_PPM,
+        ))
     }
 
-    /// The shortest virtual duration in which this clock advances by `duration`. Rounded up, so that a
-    /// system that compares its clock with the deadline when a timer fires sees it as expired.
+    /// Converts a duration on this clock to virtual time. The result is rounded up, so that a node that
+    /// reads its clock when a timer fires finds that the deadline has passed.
     pub(crate) fn to_virtual_duration(self, duration: Nanos) -> Nanos {
-        // Fast path: most clocks do not drift, which saves a division per timer.
-        if self.rate == NOMINAL_RATE {
+        // Fast path for the common case of a clock without drift, which needs no division.
+        if self.rate == NOMINAL_RATE_PPM {
             return duration;
         }
-        scaled_up(duration, NOMINAL_RATE, self.rate.max(1))
+        scale_ceil(duration, NOMINAL_RATE_PPM, self.rate.max(1))
     }
 
     /// The current rate, in parts per million of the nominal rate.
@@ -60,15 +75,16 @@ impl Clock {
     }
 
     /// Jumps the clock forward. Timers that are already set are not affected.
-    pub(crate) fn jump_forward(&mut self, delta: Nanos) {
-        self.base_reading = self.base_reading.saturating_add(delta);
+    pub(crate) fn jump_forward(&mut self, jump_size: Nanos) {
+        self.reading_at_rate_change = self.reading_at_rate_change.saturating_add(jump_size);
     }
 
-    /// Sets the rate; `None` restores the clock's own rate. Returns the new rate.
+    /// Sets the clock's rate, or restores the initial rate if `rate` is `None`. Returns the new rate.
     pub(crate) fn set_rate(&mut self, rate: Option<u32>, now: Nanos) -> u32 {
-        // Rebase first, so that the new rate does not apply to time that has already passed.
-        (self.base_reading, self.rate_set_at) = (self.read(now), now);
-        self.rate = rate.unwrap_or(self.base_rate).max(1);
+        // Record the current reading first, so that the new rate does not apply to time that has already
+        // passed.
+        (self.reading_at_rate_change, self.rate_set_at) = (self.read(now), now);
+        self.rate = rate.unwrap_or(self.initial_rate_ppm).max(1);
         self.rate
     }
 }
@@ -78,24 +94,24 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
     use proptest::test_runner::RngSeed;
-    use whitewater_scenario::draws::Purpose;
+    use whitewater_scenario::draws::KeyPurpose;
 
     const DAY: Nanos = 86_400_000_000_000;
 
-    fn key(node: u64) -> Key {
-        Key::new(1, Purpose::Clock, node)
+    fn clock_rng_key(node: u64) -> Key {
+        Key::new(1, KeyPurpose::Clock, node)
     }
 
     #[test]
     fn clock_without_drift_equals_virtual_time() {
-        let clock = Clock::new(&ClockPlan::default(), key(0));
+        let clock = Clock::new(&ClockPlan::default(), clock_rng_key(0));
         assert_eq!((clock, clock.read(77), clock.to_virtual_duration(150)), (Clock::default(), 77, 150));
     }
 
     #[test]
-    fn drawn_rates_and_offsets_stay_within_plan_bounds() {
+    fn random_clock_rates_and_offsets_stay_within_configured_bounds() {
         let plan = ClockPlan { drift_ppm: 100_000, offset_max: 50 };
-        let clocks: Vec<Clock> = (0..200).map(|node| Clock::new(&plan, key(node))).collect();
+        let clocks: Vec<Clock> = (0..200).map(|node| Clock::new(&plan, clock_rng_key(node))).collect();
         assert!(clocks.iter().all(|clock| (900_000..=1_100_000).contains(&clock.rate)));
         assert!(clocks.iter().any(|clock| clock.to_virtual_duration(1_000) < 950));
         assert!(clocks.iter().any(|clock| clock.to_virtual_duration(1_000) > 1_050));
@@ -109,7 +125,7 @@ mod tests {
         let mut clock = Clock::default();
         clock.set_rate(Some(500_000), 100);
         assert_eq!((clock.read(100), clock.read(200), clock.to_virtual_duration(50)), (100, 150, 100));
-        assert_eq!(clock.set_rate(None, 200), NOMINAL_RATE);
+        assert_eq!(clock.set_rate(None, 200), NOMINAL_RATE_PPM);
         assert_eq!((clock.read(200), clock.read(300)), (150, 250));
         clock.jump_forward(1_000);
         assert_eq!((clock.read(200), clock.read(300), clock.to_virtual_duration(50)), (1_150, 1_250, 50));
@@ -120,19 +136,19 @@ mod tests {
 
         #[test]
         fn timer_fires_as_soon_as_local_clock_has_advanced_by_delay(
-            rate in 1..=10 * NOMINAL_RATE,
+            rate in 1..=10 * NOMINAL_RATE_PPM,
             offset in 0..DAY,
-            set_at in 0..DAY,
-            later in 0..DAY,
+            rate_set_at in 0..DAY,
+            time_since_rate_change in 0..DAY,
             delay in 0..DAY,
-            shift in 0..47,
+            delay_shift_bits in 0..47,
         ) {
-            let (now, delay) = (set_at + later, delay >> shift);
-            let mut clock = Clock { base_reading: offset, ..Clock::default() };
-            clock.set_rate(Some(rate), set_at);
+            let (now, delay) = (rate_set_at + time_since_rate_change, delay >> delay_shift_bits);
+            let mut clock = Clock { reading_at_rate_change: offset, ..Clock::default() };
+            clock.set_rate(Some(rate), rate_set_at);
             let elapsed = clock.read(now + clock.to_virtual_duration(delay)) - clock.read(now);
             prop_assert!(elapsed >= delay, "{elapsed}");
-            let elapsed_just_before = clock.read(set_at + clock.to_virtual_duration(delay).saturating_sub(1)) - clock.read(set_at);
+            let elapsed_just_before = clock.read(rate_set_at + clock.to_virtual_duration(delay).saturating_sub(1)) - clock.read(rate_set_at);
             prop_assert!(delay == 0 || elapsed_just_before < delay, "it could fire sooner");
         }
     }

@@ -4,4 +4,4 @@ pub(crate) mod clock;
 pub(crate) mod disk;
 pub(crate) mod process;
 pub(crate) mod state_machine;
-pub(crate) mod states;
+pub(crate) mod state_machines;

@@ -1,5 +1,5 @@
-//! A node's process: everything but its replica and state machine. It has an inbox, timers, a clock
-//! and a disk, and tracks whether the node is running, paused or blocked on a sync.
+//! A node's process: all per-node simulator state except the replica and the state machine. A
+//! process has an inbox, timers, a clock and a disk, and is running, paused or blocked on an fsync.
 
 use crate::clients::Request;
 use crate::contract_types::{HardState, NotLeader, Snapshot, StateName, TimerId, Transferred};
@@ -7,75 +7,77 @@ use crate::node::clock::Clock;
 use crate::node::disk::Disk;
 use crate::node::disk::metadata::MetadataUpdate;
 use crate::queue::fifo::Fifo;
-use whitewater_check::checks::TransferClaim;
+use whitewater_check::checks::ReportedTransferOutcome;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Command, Entry, Index, Nanos, NodeId, Term};
-use whitewater_scenario::draws::{Key, Keys, Purpose, between};
+use whitewater_scenario::draws::{Key, KeyGenerator, KeyPurpose, uniform_between};
 use whitewater_scenario::plan::Timing;
 
-/// An event that waits in an inbox.
+/// An event that waits in a node's inbox until the node can handle it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Input {
-    /// A timer that expired at this time. Ignored if it has since been reset or cancelled.
+pub(crate) enum InboxEvent {
+    /// A timer expired at the given time. Ignored if the timer has since been reset or cancelled.
     Timer(TimerId, Nanos),
-    /// The message in this slot.
+    /// A message has arrived. Holds the slot of the message's envelope.
     Message(u32),
     /// A client's request.
     Request(Request),
-    /// The asynchronous sync with this token has finished. It was started in this step.
-    Durable(u64, u32),
+    /// An asynchronous fsync has finished. Holds the fsync's token and the number of the step that
+    /// started the fsync.
+    SyncCompleted(u64, u32),
     /// A write or a sync has failed.
     DiskFailed,
-    /// The connection to this peer has been re-established.
+    /// The connection to the given peer has been re-established.
     Connected(NodeId),
-    /// An admin request to transfer leadership to this node.
-    Transfer(NodeId),
-    /// An admin request to change to the membership encoded in this command.
-    Change(Command),
+    /// An admin request to transfer leadership to the given node.
+    TransferLeadership(NodeId),
+    /// An admin request to change the cluster membership. The command encodes the new membership.
+    ChangeMembership(Command),
     /// An admin request to take a snapshot.
-    Snapshot,
+    TakeSnapshot,
 }
 
 /// An effect deferred until a blocking sync earlier in the same step finishes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum DeferredEffect {
-    /// A write. It has its own copy of the entries, because the replica may have changed its log since.
+    /// Writes to disk. Holds a copy of the entries, because the replica may change its log before the
+    /// write executes.
     Write(Box<DeferredWrite>),
-    /// Captures the state machine's state under this handle.
-    Capture(StateName),
+    /// Saves a copy of the state machine's state under the given handle.
+    CaptureState(StateName),
     /// A write with a snapshot.
     WriteSnapshot(Box<(Snapshot, DeferredWrite)>),
     /// The state machine is restored from a snapshot.
-    Restore(Snapshot),
+    RestoreSnapshot(Snapshot),
     /// A sync that blocks the process.
     Sync,
     /// A sync that does not block the process.
     SyncAsync(u64),
-    /// The message in this slot is sent.
+    /// Sends the message whose envelope is in the given slot.
     Send(u32),
     /// The election timer is set.
-    ElectionTimer,
+    SetElectionTimer,
     /// A timer other than the election timer is set.
-    Timer(TimerId, Nanos),
+    SetTimer(TimerId, Nanos),
     /// A timer is cancelled.
-    Cancel(TimerId),
-    /// Stages these metadata changes for the next record.
-    Stage(Box<MetadataUpdate>),
-    /// A command is applied.
+    CancelTimer(TimerId),
+    /// Stages metadata changes, to be written with the next disk record.
+    StageMetadata(Box<MetadataUpdate>),
+    /// Applies the entry at the given index to the state machine.
     Apply(Index, Option<Command>),
     /// Applies a command without session deduplication.
-    ApplyAlways(Index, Command),
-    /// A client is answered.
+    ApplyWithoutDedup(Index, Command),
+    /// Replies to a client with the result of the command applied at the given index.
     Reply(Command, Index),
-    /// A client gets an answer that is read from the state machine.
-    Answer(Command),
+    /// Answers a client's read directly from the state machine.
+    AnswerRead(Command),
     /// A client's request is refused.
-    Refuse(Command, NotLeader),
+    RejectRequest(Command, NotLeader),
     /// The outcome of a transfer of leadership is reported.
-    Transferred(NodeId, Transferred, TransferClaim),
+    ReportTransfer(NodeId, Transferred, ReportedTransferOutcome),
     /// Reports the result of a membership change: the new membership, or `None` if rejected.
-    Changed(Option<Membership>),
+    ReportMembership(Option<Membership>),
     /// The process stops.
     Halt,
 }
@@ -83,15 +85,15 @@ pub(crate) enum DeferredEffect {
 /// The contents of a deferred write: the hard state and the log suffix.
 pub(crate) type DeferredWrite = (Option<HardState>, Option<(Index, Vec<Entry>)>);
 
-/// The state of one timer. At most one of its event queue entries is valid, and postponing the
-/// timer adds no new entry.
+/// The state of one timer. At most one of the timer's events in the event queue is valid, and
+/// postponing the timer queues no new event.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct TimerState {
     /// When the timer is due; `NEVER` if it is not set.
     pub deadline: Nanos,
-    /// When its entry in the queue is due; `NEVER` if it has none.
-    pub queued_at: Nanos,
-    /// The step that set it.
+    /// When the timer's event in the event queue is due; `NEVER` if no event is queued.
+    pub queued_deadline: Nanos,
+    /// The number of the step that last set the timer.
     pub set_in_step: u32,
 }
 
@@ -99,29 +101,30 @@ const NEVER: Nanos = Nanos::MAX;
 
 impl Default for TimerState {
     fn default() -> Self {
-        Self { deadline: NEVER, queued_at: NEVER, set_in_step: 0 }
+        Self { deadline: NEVER, queued_deadline: NEVER, set_in_step: 0 }
     }
 }
 
-/// The status of a timer when one of its queue entries is popped.
+/// The status of a timer when one of its events is popped from the event queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum TimerStatus {
     Expired,
-    /// The timer was set again and is due at this time.
+    /// The timer was reset after the event was queued, and is due at the given later time.
     Postponed(Nanos),
-    /// The entry is out of date, or the timer was cancelled.
+    /// The popped event was superseded by an earlier deadline, or the timer was cancelled.
     Stale,
 }
 
 impl TimerState {
-    /// Sets the timer. Returns true if it needs a new entry in the queue.
+    /// Sets the timer's deadline. Returns true if the caller must push a new timer event onto the event
+    /// queue.
     pub(crate) fn set(&mut self, deadline: Nanos, step: u32) -> bool {
         (self.deadline, self.set_in_step) = (deadline, step);
-        // A later deadline reuses the queued entry. Followers reset the election timer on every
-        // heartbeat, so this saves most timer events.
-        let is_earlier = deadline < self.queued_at;
+        // A later deadline reuses the event that is already queued. Followers reset the election timer on
+        // every heartbeat, so reuse avoids most timer events.
+        let is_earlier = deadline < self.queued_deadline;
         if is_earlier {
-            self.queued_at = deadline;
+            self.queued_deadline = deadline;
         }
         is_earlier
     }
@@ -136,18 +139,18 @@ impl TimerState {
         self.deadline = NEVER;
     }
 
-    /// Handles an entry of the timer in the queue, which is due at `now`.
+    /// Handles one of this timer's events, which was popped from the event queue at time `now`.
     pub(crate) fn on_queue_event(&mut self, now: Nanos) -> TimerStatus {
-        // This entry was superseded when the timer was set to an earlier deadline.
-        if self.queued_at != now {
+        // The popped event is stale if the timer was set to an earlier deadline after the event was queued.
+        if self.queued_deadline != now {
             return TimerStatus::Stale;
         }
-        self.queued_at = NEVER;
+        self.queued_deadline = NEVER;
         match self.deadline {
             NEVER => TimerStatus::Stale,
-            later if later > now => {
-                self.queued_at = later;
-                TimerStatus::Postponed(later)
+            later_deadline if later_deadline > now => {
+                self.queued_deadline = later_deadline;
+                TimerStatus::Postponed(later_deadline)
             }
             _ => TimerStatus::Expired,
         }
@@ -156,108 +159,113 @@ impl TimerState {
 
 /// How many election timeouts a node has drawn in one term and role.
 #[derive(Clone, Copy, Debug, Default)]
-struct ElectionDraws {
+struct ElectionTimeoutDraws {
     term: Term,
     role: Role,
     count: u32,
 }
 
-/// One process.
+/// The simulated operating system process that runs one node.
 #[derive(Debug)]
 pub(crate) struct Process {
-    pub up: bool,
-    /// Whether a fault has paused it.
-    pub paused: bool,
-    /// Whether it waits for a sync before it carries out the remaining effects of its step.
-    pub blocked: bool,
+    pub is_up: bool,
+    /// Whether a pause fault has suspended the process.
+    pub is_paused: bool,
+    /// Whether the process is waiting for a blocking fsync before it executes the remaining effects of
+    /// its step.
+    pub is_blocked_on_sync: bool,
     /// Whether the blocking sync finished while the process was paused.
     pub sync_done_while_paused: bool,
-    /// Whether its current step is the first one since its start.
-    pub starting: bool,
+    /// Whether the process is in its first step after starting.
+    pub is_starting: bool,
     /// How many times the process has started.
     pub incarnation: u32,
-    /// The current step, or the last one.
-    pub step: u32,
+    /// The number of the step that the process is executing, or executed last.
+    pub current_step: u32,
     /// The remaining effects of the step while the process is blocked.
     pub deferred_effects: Fifo<DeferredEffect>,
     /// Events waiting to be handled.
-    pub inbox: Fifo<Input>,
-    /// Its election timer and its interval timer.
-    pub timers: [TimerState; 2],
+    pub inbox: Fifo<InboxEvent>,
+    /// The election timer and the interval timer, indexed by `TimerId`.
+    pub builtin_timers: [TimerState; 2],
     /// Additional timers, indexed by their system-defined ID.
     pub custom_timers: Vec<TimerState>,
-    /// Whether the step has asked for the election timer. It is set at the end of the step.
+    /// Whether the current step has requested an election timer reset. The reset happens at the end of
+    /// the step.
     pub election_timer_requested: bool,
     /// How many more effects the process carries out before it crashes, if a crash is planned.
-    pub crash_after: Option<u32>,
-    /// Whether a write or a sync of the step has failed, so that the remaining effects do not happen.
+    pub effects_until_crash: Option<u32>,
+    /// Whether a write or fsync has failed in the current step. If so, the step's remaining effects are
+    /// discarded.
     pub disk_failed: bool,
     /// Whether the current step handles a disk failure event.
     pub handles_disk_failure: bool,
     /// Whether the process stops by itself at the end of the step.
-    pub halting: bool,
+    pub is_halting: bool,
     pub clock: Clock,
     pub disk: Disk,
-    /// The key for the random draws of its disk.
-    pub disk_key: Key,
-    election_key: Key,
-    election_draws: ElectionDraws,
+    /// The key of the random stream for this node's disk latencies and crash outcomes.
+    pub disk_rng_key: Key,
+    election_rng_key: Key,
+    election_timeout_draws: ElectionTimeoutDraws,
 }
 
 /// Bitmask of the nodes whose processes are running.
 pub(crate) fn running_nodes(processes: &[Process]) -> u64 {
-    let up = processes.iter().enumerate().filter(|(_, process)| process.up);
-    up.fold(0, |set, (slot, _)| set | 1 << slot)
+    let running = processes.iter().enumerate().filter(|(_, process)| process.is_up);
+    running.fold(0, |mask, (node_index, _)| mask | 1 << node_index)
 }
 
 impl Process {
     /// A process that has never run.
-    pub(crate) fn new(node: NodeId, keys: &Keys) -> Self {
+    pub(crate) fn new(node: NodeId, keys: &KeyGenerator) -> Self {
         Self {
-            up: false,
-            paused: false,
-            blocked: false,
+            is_up: false,
+            is_paused: false,
+            is_blocked_on_sync: false,
             sync_done_while_paused: false,
-            starting: false,
+            is_starting: false,
             incarnation: 0,
-            step: 0,
+            current_step: 0,
             deferred_effects: Fifo::default(),
             inbox: Fifo::default(),
-            timers: Default::default(),
+            builtin_timers: Default::default(),
             custom_timers: Vec::new(),
             election_timer_requested: false,
-            crash_after: None,
+            effects_until_crash: None,
             disk_failed: false,
             handles_disk_failure: false,
-            halting: false,
+            is_halting: false,
             clock: Clock::default(),
             disk: Disk::default(),
-            disk_key: keys.key(Purpose::Disk, u64::from(node.0)),
-            election_key: keys.key(Purpose::ElectionTimeout, u64::from(node.0)),
-            election_draws: ElectionDraws::default(),
+            disk_rng_key: keys.key(KeyPurpose::Disk, u64::from(node.0)),
+            election_rng_key: keys.key(KeyPurpose::ElectionTimeout, u64::from(node.0)),
+            election_timeout_draws: ElectionTimeoutDraws::default(),
         }
     }
 
-    /// Resets the process for another run. Keeps its memory.
-    pub(crate) fn reset(&mut self, node: NodeId, keys: &Keys) {
-        let mut old = std::mem::replace(self, Self::new(node, keys));
-        old.deferred_effects.clear();
-        old.inbox.clear();
-        old.disk.reset();
-        (self.deferred_effects, self.inbox, self.disk) = (old.deferred_effects, old.inbox, old.disk);
+    /// Resets the process for another run, reusing the existing allocations.
+    pub(crate) fn reset(&mut self, node: NodeId, keys: &KeyGenerator) {
+        let mut old_process = std::mem::replace(self, Self::new(node, keys));
+        old_process.deferred_effects.clear();
+        old_process.inbox.clear();
+        old_process.disk.reset();
+        (self.deferred_effects, self.inbox, self.disk) =
+            (old_process.deferred_effects, old_process.inbox, old_process.disk);
     }
 
-    /// Returns true if each effect happens at once, and the step ends with the last one.
+    /// Returns true if effects execute immediately: the process is not blocked or halting, no disk
+    /// operation has failed, and no crash is planned.
     #[inline]
     pub(crate) fn runs_effects_immediately(&self) -> bool {
-        !(self.blocked | self.disk_failed | self.halting) && self.crash_after.is_none()
+        !(self.is_blocked_on_sync | self.disk_failed | self.is_halting) && self.effects_until_crash.is_none()
     }
 
     /// The state of a timer.
     #[inline]
-    pub(crate) fn timer(&mut self, timer: TimerId) -> &mut TimerState {
+    pub(crate) fn timer_state_mut(&mut self, timer: TimerId) -> &mut TimerState {
         match timer.custom_id() {
-            None => &mut self.timers[usize::from(timer.0)],
+            None => &mut self.builtin_timers[usize::from(timer.0)],
             Some(id) => self.custom_timer(usize::from(id)),
         }
     }
@@ -272,43 +280,50 @@ impl Process {
 
     /// Returns true if the process can handle an event now.
     pub(crate) fn is_ready(&self) -> bool {
-        self.up && !self.paused && !self.blocked
+        self.is_up && !self.is_paused && !self.is_blocked_on_sync
     }
 
-    /// Draws the next election timeout. The draw is keyed by the term, the role and the number of
-    /// timeouts that this node has already drawn in them.
+    /// Returns the next randomized election timeout. The value depends only on the seed, the node, the
+    /// term, the role, and the number of timeouts already drawn for that term and role.
     pub(crate) fn draw_election_timeout(&mut self, term: Term, role: Role, timing: &Timing) -> Nanos {
-        // Restart the count, so that an extra reset in one term does not shift the timeouts of the next.
-        if (self.election_draws.term, self.election_draws.role) != (term, role) {
-            self.election_draws = ElectionDraws { term, role, count: 0 };
+        // Restart the count for each term and role, so that an extra timer reset in one term does not
+        // change the timeouts of later terms.
+        if (self.election_timeout_draws.term, self.election_timeout_draws.role) != (term, role) {
+            self.election_timeout_draws = ElectionTimeoutDraws { term, role, count: 0 };
         }
-        self.election_draws.count += 1;
-        let draw_index = (term << 24 | u64::from(self.election_draws.count)) << 2 | role as u64;
-        between(self.election_key.draw(draw_index), timing.election_timeout_min, timing.election_timeout_max)
+        self.election_timeout_draws.count += 1;
+        let draw_index = (term << 24 | u64::from(self.election_timeout_draws.count)) << 2 | role as u64;
+        uniform_between(
+            self.election_rng_key.draw(draw_index),
+            timing.election_timeout_min,
+            timing.election_timeout_max,
+        )
     }
 
     /// Clears all volatile state except the inbox and the deferred effects, whose message slots the
     /// caller must release.
     pub(crate) fn clear_volatile_state(&mut self) {
-        (self.up, self.paused, self.blocked, self.sync_done_while_paused) = (false, false, false, false);
-        (self.crash_after, self.disk_failed, self.halting) = (None, false, false);
+        (self.is_up, self.is_paused, self.is_blocked_on_sync, self.sync_done_while_paused) =
+            (false, false, false, false);
+        (self.effects_until_crash, self.disk_failed, self.is_halting) = (None, false, false);
         self.election_timer_requested = false;
-        for timer in self.timers.iter_mut().chain(&mut self.custom_timers) {
+        for timer in self.builtin_timers.iter_mut().chain(&mut self.custom_timers) {
             timer.cancel();
         }
     }
 
-    /// Counts an effect towards a planned crash. Returns true if the process carries it out.
-    pub(crate) fn admit_effect(&mut self) -> bool {
+    /// Returns true if the process may execute one more effect, and counts that effect toward a planned
+    /// mid-step crash.
+    pub(crate) fn try_count_effect(&mut self) -> bool {
         // A disk error or a halt discards the remaining effects of the step.
-        if self.disk_failed || self.halting {
+        if self.disk_failed || self.is_halting {
             return false;
         }
-        match &mut self.crash_after {
+        match &mut self.effects_until_crash {
             None => true,
             Some(0) => false,
-            Some(remaining) => {
-                *remaining -= 1;
+            Some(effects_left) => {
+                *effects_left -= 1;
                 true
             }
         }
@@ -320,7 +335,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn postponing_a_timer_reuses_its_queue_entry() {
+    fn postponing_a_timer_reuses_its_queued_event() {
         let mut timer = TimerState::default();
         assert!(timer.set(100, 1));
         assert!(!timer.set(250, 2));
@@ -329,7 +344,7 @@ mod tests {
     }
 
     #[test]
-    fn advancing_a_timer_makes_its_old_queue_entry_stale() {
+    fn setting_an_earlier_deadline_makes_the_queued_timer_event_stale() {
         let mut timer = TimerState::default();
         timer.set(100, 1);
         assert!(timer.set(50, 2));
@@ -349,19 +364,19 @@ mod tests {
     #[test]
     fn election_timeouts_vary_and_stay_within_bounds() {
         let timing = Timing { election_timeout_min: 150, election_timeout_max: 300, heartbeat: 50 };
-        let mut process = Process::new(NodeId(0), &Keys::new(3));
-        let mut draw = |term, role| process.draw_election_timeout(term, role, &timing);
-        let timeouts: Vec<Nanos> = (0..100).map(|_| draw(1, Role::Follower)).collect();
+        let mut process = Process::new(NodeId(0), &KeyGenerator::new(3));
+        let mut draw_timeout = |term, role| process.draw_election_timeout(term, role, &timing);
+        let timeouts: Vec<Nanos> = (0..100).map(|_| draw_timeout(1, Role::Follower)).collect();
         assert!(timeouts.iter().all(|timeout| (150..=300).contains(timeout)));
         assert!(timeouts.iter().collect::<std::collections::BTreeSet<_>>().len() > 50);
-        assert_ne!(draw(2, Role::Follower), draw(2, Role::Candidate));
+        assert_ne!(draw_timeout(2, Role::Follower), draw_timeout(2, Role::Candidate));
     }
 
     #[test]
-    fn crash_after_two_effects_admits_exactly_two() {
-        let mut process = Process::new(NodeId(0), &Keys::new(3));
-        process.crash_after = Some(2);
-        let admitted: Vec<bool> = (0..4).map(|_| process.admit_effect()).collect();
-        assert_eq!(admitted, [true, true, false, false]);
+    fn process_set_to_crash_after_two_effects_executes_exactly_two() {
+        let mut process = Process::new(NodeId(0), &KeyGenerator::new(3));
+        process.effects_until_crash = Some(2);
+        let executed: Vec<bool> = (0..4).map(|_| process.try_count_effect()).collect();
+        assert_eq!(executed, [true, true, false, false]);
     }
 }

@@ -1,116 +1,127 @@
 //! The state machine that the simulator provides to every system: a key-value store with sessions.
 //!
-//! A session has one open request at a time and numbers its requests from 1. The machine keeps the last request of each
-//! session with its result. So a retry that comes through the log a second time changes nothing and gets the same
-//! answer as the first (thesis §6.3). The state is in memory only: after a restart a node applies its log again, or
-//! restores a snapshot and applies the entries after it. A rolling hash identifies the state. It covers every command
-//! that took effect, and its result.
+//! A session has one pending request at a time and numbers its requests from 1. The state machine
+//! keeps each session's last request and result, so a retry that appears in the log a second time
+//! changes nothing and returns the original result (thesis §6.3).
+//!
+//! The state is held only in memory. After a restart, a node applies its log again, or restores a
+//! snapshot and applies the entries after the snapshot. A rolling hash over every executed command
+//! and result identifies the state.
 
 use std::cmp::Ordering;
-use whitewater_check::checks::State;
+use whitewater_check::checks::StateMachineState;
 use whitewater_check::operation::{Operation, Value};
 use whitewater_check::types::{Command, Index};
 use whitewater_scenario::draws::mix;
 
-/// One state machine.
+/// A key-value state machine with client sessions.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct StateMachine {
     /// The last applied index.
-    pub applied: Index,
-    /// The hash of the state at that index.
-    pub hash: u64,
+    pub last_applied: Index,
+    /// The rolling hash of the state at the last applied index.
+    pub state_hash: u64,
     /// The stored values, by key.
     values: Vec<Value>,
     /// The last request of each session that took effect.
-    sessions: Vec<AppliedRequest>,
+    last_request_by_session: Vec<AppliedRequest>,
 }
 
-/// A request that took effect.
+/// A client request that the state machine has executed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct AppliedRequest {
     serial: u64,
-    /// The index at which it took effect.
+    /// The log index at which the request was executed.
     pub index: Index,
-    /// Its result.
+    /// The value that the request returned.
     pub result: Value,
 }
 
 impl StateMachine {
-    /// Goes back to the initial state. Keeps the memory.
+    /// Resets to the initial state, reusing the existing allocations.
     pub(crate) fn reset(&mut self) {
-        (self.applied, self.hash) = (0, 0);
+        (self.last_applied, self.state_hash) = (0, 0);
         self.values.clear();
-        self.sessions.clear();
+        self.last_request_by_session.clear();
     }
 
-    /// Applies the entry at `index`, unless the session says that its command took effect before. An entry without a
-    /// client's command changes nothing. Returns the result. It is 0 for a retry of an older request than the session's
-    /// last one, because no client waits for that answer any more.
+    /// Applies the entry at `index` and returns the result. A command that the client's session has
+    /// already executed is not executed again, and an entry without a client command changes nothing.
+    /// Returns 0 for a retry of a request older than the session's last request, because no client is
+    /// waiting for that result.
     pub(crate) fn apply(&mut self, index: Index, request: Option<(Command, Operation)>) -> Value {
-        self.applied = index;
+        self.last_applied = index;
         let Some((command, operation)) = request else { return 0 };
-        let last = self.last_request(command.client());
-        match last.serial.cmp(&command.serial()) {
+        let last_request = self.last_request(command.client());
+        match last_request.serial.cmp(&command.serial()) {
             Ordering::Less => self.execute(index, command, operation),
             // A retry gets the cached result and is not executed again (thesis §6.3).
-            Ordering::Equal => last.result,
+            Ordering::Equal => last_request.result,
             Ordering::Greater => 0,
         }
     }
 
-    /// Applies the entry at `index`, even if the session says that its command took effect before. Returns the result.
-    pub(crate) fn apply_always(&mut self, index: Index, command: Command, operation: Operation) -> Value {
-        self.applied = index;
+    /// Applies the entry at `index` without session deduplication, so a retried command executes again.
+    /// Returns the result.
+    pub(crate) fn apply_without_dedup(
+        &mut self,
+        index: Index,
+        command: Command,
+        operation: Operation,
+    ) -> Value {
+        self.last_applied = index;
         self.execute(index, command, operation)
     }
 
-    /// What reading the key of `operation` returns now.
+    /// Returns the result that `operation` would have on the current state, without changing the state.
     pub(crate) fn read(&self, operation: Operation) -> Value {
         let value = self.values.get(operation.key() as usize).copied().unwrap_or(0);
         operation.apply(value).result
     }
 
     /// The index and result of `command`, if it is the last applied command of its session.
-    pub(crate) fn outcome(&self, command: Command) -> Option<AppliedRequest> {
-        Some(self.last_request(command.client())).filter(|last| last.serial == command.serial())
+    pub(crate) fn applied_request(&self, command: Command) -> Option<AppliedRequest> {
+        Some(self.last_request(command.client()))
+            .filter(|last_request| last_request.serial == command.serial())
     }
 
-    /// Returns true if `command`, or a later one of its session, took effect.
+    /// Returns true if `command`, or a later command from the same session, has been executed.
     pub(crate) fn has_applied(&self, command: Command) -> bool {
         self.last_request(command.client()).serial >= command.serial()
     }
 
     /// The last applied index, and the hash of the state.
-    pub(crate) fn state(&self) -> State {
-        State { applied: self.applied, hash: self.hash }
+    pub(crate) fn index_and_hash(&self) -> StateMachineState {
+        StateMachineState { applied: self.last_applied, hash: self.state_hash }
     }
 
     /// How many values and sessions the machine holds.
     #[cfg(test)]
-    pub(crate) fn size(&self) -> usize {
-        self.values.len() + self.sessions.len()
+    pub(crate) fn stored_item_count(&self) -> usize {
+        self.values.len() + self.last_request_by_session.len()
     }
 
-    fn last_request(&self, session: u32) -> AppliedRequest {
-        self.sessions.get(session as usize).copied().unwrap_or_default()
+    fn last_request(&self, session_id: u32) -> AppliedRequest {
+        self.last_request_by_session.get(session_id as usize).copied().unwrap_or_default()
     }
 
     #[inline]
     fn execute(&mut self, index: Index, command: Command, operation: Operation) -> Value {
-        let stored = get_or_grow(&mut self.values, operation.key());
-        let applied = operation.apply(*stored);
-        *stored = applied.stored;
-        let last = AppliedRequest { serial: command.serial(), index, result: applied.result };
-        *get_or_grow(&mut self.sessions, command.client()) = last;
+        let stored_value = get_or_grow(&mut self.values, operation.key());
+        let operation_outcome = operation.apply(*stored_value);
+        *stored_value = operation_outcome.stored;
+        let last_request =
+            AppliedRequest { serial: command.serial(), index, result: operation_outcome.result };
+        *get_or_grow(&mut self.last_request_by_session, command.client()) = last_request;
         // The index is not hashed, so no-ops and deduplicated retries leave the hash unchanged.
-        self.hash = mix(mix(self.hash, command.word()), applied.result);
-        applied.result
+        self.state_hash = mix(mix(self.state_hash, command.word()), operation_outcome.result);
+        operation_outcome.result
     }
 }
 
 impl PartialEq for StateMachine {
     fn eq(&self, other: &Self) -> bool {
-        (self.applied, self.hash) == (other.applied, other.hash)
+        (self.last_applied, self.state_hash) == (other.last_applied, other.state_hash)
     }
 }
 
@@ -136,33 +147,43 @@ mod tests {
     }
 
     #[test]
-    fn state_hash_depends_on_command_order_but_not_on_no_ops() {
-        let final_hash = |commands: &[(Command, Operation)], no_op_at: Option<usize>| {
+    fn state_hash_depends_on_command_order_and_ignores_no_op_entries() {
+        let final_hash = |commands: &[(Command, Operation)], no_op_position: Option<usize>| {
             let mut machine = StateMachine::default();
             for (i, &request) in commands.iter().enumerate() {
-                if no_op_at == Some(i) {
+                if no_op_position == Some(i) {
                     machine.apply(i as u64, None);
                 }
                 machine.apply(i as u64 + 1, Some(request));
             }
-            machine.hash
+            machine.state_hash
         };
-        let (a, b) = ((command(0, 1), PUT), (command(1, 1), APPEND));
-        assert_eq!(final_hash(&[a, b], None), final_hash(&[a, b], Some(1)), "a no-op changes nothing");
-        assert_ne!(final_hash(&[a, b], None), final_hash(&[b, a], None));
+        let (put_request, append_request) = ((command(0, 1), PUT), (command(1, 1), APPEND));
+        assert_eq!(
+            final_hash(&[put_request, append_request], None),
+            final_hash(&[put_request, append_request], Some(1)),
+            "a no-op changes nothing"
+        );
+        assert_ne!(
+            final_hash(&[put_request, append_request], None),
+            final_hash(&[append_request, put_request], None)
+        );
     }
 
     #[test]
     fn retry_is_deduplicated_and_returns_the_original_result() {
         let mut machine = StateMachine::default();
         machine.apply(1, Some((command(0, 1), PUT)));
-        let first = machine.apply(2, Some((command(1, 1), APPEND)));
-        let (hash, stored) = (machine.hash, machine.read(GET));
-        assert_eq!(machine.apply(3, Some((command(1, 1), APPEND))), first);
-        assert_eq!((machine.hash, machine.read(GET), machine.applied), (hash, stored, 3));
-        assert_eq!(machine.outcome(command(1, 1)).map(|last| last.index), Some(2));
-        machine.apply_always(4, command(1, 1), APPEND);
-        assert_ne!((machine.hash, machine.read(GET)), (hash, stored));
+        let first_result = machine.apply(2, Some((command(1, 1), APPEND)));
+        let (state_hash, stored_value) = (machine.state_hash, machine.read(GET));
+        assert_eq!(machine.apply(3, Some((command(1, 1), APPEND))), first_result);
+        assert_eq!(
+            (machine.state_hash, machine.read(GET), machine.last_applied),
+            (state_hash, stored_value, 3)
+        );
+        assert_eq!(machine.applied_request(command(1, 1)).map(|last_request| last_request.index), Some(2));
+        machine.apply_without_dedup(4, command(1, 1), APPEND);
+        assert_ne!((machine.state_hash, machine.read(GET)), (state_hash, stored_value));
     }
 
     #[test]
@@ -170,9 +191,12 @@ mod tests {
         let mut machine = StateMachine::default();
         machine.apply(1, Some((command(0, 1), PUT)));
         machine.apply(2, Some((command(0, 2), APPEND)));
-        let stored = machine.read(GET);
+        let stored_value = machine.read(GET);
         machine.apply(3, Some((command(0, 1), PUT)));
-        assert_eq!(machine.read(GET), stored);
-        assert_eq!((machine.outcome(command(0, 1)), machine.outcome(command(9, 1))), (None, None));
+        assert_eq!(machine.read(GET), stored_value);
+        assert_eq!(
+            (machine.applied_request(command(0, 1)), machine.applied_request(command(9, 1))),
+            (None, None)
+        );
     }
 }

@@ -1,79 +1,84 @@
-//! The events of the event queue, each packed into one word.
+//! The events that the simulator schedules. Each event is packed into a `u32` for the event queue.
 
 use crate::contract_types::TimerId;
 use whitewater_check::types::NodeId;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ScheduledEvent {
-    /// The message in this slot arrives.
-    Deliver(u32),
-    /// A timer of this node may be due.
+    /// A message between nodes arrives. Holds the slot of the message's envelope.
+    DeliverMessage(u32),
+    /// The given timer of the given node may be due. The timer may have been reset or cancelled since
+    /// the event was queued.
     Timer(NodeId, TimerId),
-    /// The oldest sync on this node's disk finishes, unless the node has restarted since.
-    Synced(NodeId, u32),
-    /// This client sends its next request.
-    ClientTick(u32),
-    /// The request in this slot arrives.
-    Request(u32),
+    /// The oldest pending fsync on a node's disk finishes. Holds the node's incarnation, so that the
+    /// event is ignored if the node has restarted since.
+    SyncCompleted(NodeId, u32),
+    /// The client with the given ID sends its next request.
+    NextClientRequest(u32),
+    /// A client request arrives at a node. Holds the request's slot in `Environment::requests`.
+    DeliverRequest(u32),
     /// The timeline action with this index is due.
-    Action(u32),
-    /// The follow-up of an action is due; see `FollowUp`.
-    FollowUp(u32),
-    /// The `chaos` entry with this index injects a fault.
-    Chaos(u32),
+    TimelineAction(u32),
+    /// The delayed second part of a scenario action, such as the end of a fault, is due; see
+    /// `ActionFollowUp`.
+    ActionFollowUp(u32),
+    /// The random fault generator at the given index in the plan's `chaos` list injects a fault.
+    InjectRandomFault(u32),
     /// The fault phase, or a stage of the recovery phase, ends.
     PhaseEnd,
-    /// The answer in this slot reaches its client.
-    Response(u32),
-    /// This session's request may have timed out.
+    /// A response reaches its client. Holds the response's slot in `Environment::responses`.
+    DeliverResponse(u32),
+    /// The pending request of the given client session may have timed out.
     ClientTimeout(u32),
     /// Two nodes whose connection is broken try to connect again.
-    Connect(NodeId, NodeId),
+    Reconnect(NodeId, NodeId),
 }
 
-const TAG_SHIFT: u32 = 28;
+const VARIANT_TAG_SHIFT: u32 = 28;
 const INCARNATION_BITS: u32 = 22;
 
 impl ScheduledEvent {
-    /// Packs the event into a word. Values are truncated to 28 bits, incarnations to 22 bits.
+    /// Packs the event into a `u32`: a 4-bit variant tag and a 28-bit operand. Larger operands are
+    /// truncated, and incarnations are truncated to 22 bits.
     #[inline(always)]
     pub(crate) fn pack(self) -> u32 {
-        let (tag, value) = match self {
-            Self::Deliver(slot) => (0, slot),
+        let (tag, operand) = match self {
+            Self::DeliverMessage(slab_slot) => (0, slab_slot),
             Self::Timer(node, timer) => (1, u32::from(timer.0) << 8 | u32::from(node.0)),
-            Self::Synced(node, incarnation) => {
+            Self::SyncCompleted(node, incarnation) => {
                 (3, u32::from(node.0) << INCARNATION_BITS | incarnation & ((1 << INCARNATION_BITS) - 1))
             }
-            Self::ClientTick(client) => (4, client),
-            Self::Request(slot) => (5, slot),
-            Self::Action(index) => (6, index),
-            Self::FollowUp(index) => (7, index),
-            Self::Chaos(chaos) => (8, chaos),
+            Self::NextClientRequest(client) => (4, client),
+            Self::DeliverRequest(slab_slot) => (5, slab_slot),
+            Self::TimelineAction(timeline_index) => (6, timeline_index),
+            Self::ActionFollowUp(follow_up_index) => (7, follow_up_index),
+            Self::InjectRandomFault(chaos_index) => (8, chaos_index),
             Self::PhaseEnd => (9, 0),
-            Self::Response(slot) => (10, slot),
+            Self::DeliverResponse(slab_slot) => (10, slab_slot),
             Self::ClientTimeout(session) => (11, session),
-            Self::Connect(a, b) => (2, u32::from(a.0) << 8 | u32::from(b.0)),
+            Self::Reconnect(a, b) => (2, u32::from(a.0) << 8 | u32::from(b.0)),
         };
-        tag << TAG_SHIFT | value & ((1 << TAG_SHIFT) - 1)
+        tag << VARIANT_TAG_SHIFT | operand & ((1 << VARIANT_TAG_SHIFT) - 1)
     }
 
-    /// Unpacks an event from a word.
-    pub(crate) fn unpack(word: u32) -> Self {
-        let value = word & ((1 << TAG_SHIFT) - 1);
-        match word >> TAG_SHIFT {
-            0 => Self::Deliver(value),
-            1 => Self::Timer(NodeId(value as u8), TimerId((value >> 8) as u16)),
-            2 => Self::Connect(NodeId((value >> 8) as u8), NodeId(value as u8)),
-            3 => {
-                Self::Synced(NodeId((value >> INCARNATION_BITS) as u8), value & ((1 << INCARNATION_BITS) - 1))
-            }
-            4 => Self::ClientTick(value),
-            5 => Self::Request(value),
-            6 => Self::Action(value),
-            7 => Self::FollowUp(value),
-            8 => Self::Chaos(value),
-            10 => Self::Response(value),
-            11 => Self::ClientTimeout(value),
+    /// Decodes an event that [`Self::pack`] encoded.
+    pub(crate) fn unpack(packed_event: u32) -> Self {
+        let operand = packed_event & ((1 << VARIANT_TAG_SHIFT) - 1);
+        match packed_event >> VARIANT_TAG_SHIFT {
+            0 => Self::DeliverMessage(operand),
+            1 => Self::Timer(NodeId(operand as u8), TimerId((operand >> 8) as u16)),
+            2 => Self::Reconnect(NodeId((operand >> 8) as u8), NodeId(operand as u8)),
+            3 => Self::SyncCompleted(
+                NodeId((operand >> INCARNATION_BITS) as u8),
+                operand & ((1 << INCARNATION_BITS) - 1),
+            ),
+            4 => Self::NextClientRequest(operand),
+            5 => Self::DeliverRequest(operand),
+            6 => Self::TimelineAction(operand),
+            7 => Self::ActionFollowUp(operand),
+            8 => Self::InjectRandomFault(operand),
+            10 => Self::DeliverResponse(operand),
+            11 => Self::ClientTimeout(operand),
             _ => Self::PhaseEnd,
         }
     }
@@ -84,22 +89,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_event_round_trips_through_packing() {
+    fn every_scheduled_event_round_trips_through_its_packed_form() {
         let node = NodeId(62);
         for event in [
-            ScheduledEvent::Deliver((1 << 28) - 1),
+            ScheduledEvent::DeliverMessage((1 << 28) - 1),
             ScheduledEvent::Timer(node, TimerId::ELECTION),
             ScheduledEvent::Timer(node, TimerId::INTERVAL),
             ScheduledEvent::Timer(node, TimerId::custom(u8::MAX)),
-            ScheduledEvent::Synced(node, (1 << 22) - 1),
-            ScheduledEvent::ClientTick(9),
-            ScheduledEvent::Request(8),
-            ScheduledEvent::Action(7),
-            ScheduledEvent::FollowUp(6),
-            ScheduledEvent::Response(4),
+            ScheduledEvent::SyncCompleted(node, (1 << 22) - 1),
+            ScheduledEvent::NextClientRequest(9),
+            ScheduledEvent::DeliverRequest(8),
+            ScheduledEvent::TimelineAction(7),
+            ScheduledEvent::ActionFollowUp(6),
+            ScheduledEvent::DeliverResponse(4),
             ScheduledEvent::ClientTimeout(3),
-            ScheduledEvent::Connect(node, NodeId(1)),
-            ScheduledEvent::Chaos(5),
+            ScheduledEvent::Reconnect(node, NodeId(1)),
+            ScheduledEvent::InjectRandomFault(5),
             ScheduledEvent::PhaseEnd,
         ] {
             assert_eq!(ScheduledEvent::unpack(event.pack()), event);

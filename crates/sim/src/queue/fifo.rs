@@ -1,12 +1,12 @@
 //! A first-in, first-out queue that touches as little memory as possible.
 //!
-//! A plain `VecDeque` moves through its whole capacity even when it is short. After one long stall, each new entry
-//! would be far away in memory from the one before, and none would be in the processor's cache. This queue goes back to
-//! the beginning of its memory whenever it is empty.
+//! A plain `VecDeque` cycles through its whole buffer even when it holds few items. Once a long
+//! stall has enlarged the buffer, nearly every push would miss the CPU cache. `Fifo` avoids those
+//! misses by returning to the start of the buffer whenever the queue becomes empty.
 
 use std::collections::VecDeque;
 
-/// A queue that keeps its memory.
+/// A FIFO queue that reuses the start of its buffer whenever it becomes empty.
 #[derive(Clone, Debug)]
 pub(crate) struct Fifo<T>(VecDeque<T>);
 
@@ -17,66 +17,66 @@ impl<T> Default for Fifo<T> {
 }
 
 impl<T> Fifo<T> {
-    /// Adds an entry at the end.
+    /// Adds an item at the back of the queue.
     #[inline]
-    pub(crate) fn push(&mut self, entry: T) {
-        self.0.push_back(entry);
+    pub(crate) fn push(&mut self, item: T) {
+        self.0.push_back(item);
     }
 
-    /// Puts an entry before all others.
-    pub(crate) fn push_front(&mut self, entry: T) {
-        self.0.push_front(entry);
+    /// Adds an item at the front of the queue.
+    pub(crate) fn push_front(&mut self, item: T) {
+        self.0.push_front(item);
     }
 
-    /// Removes the first entry and returns it.
+    /// Removes and returns the item at the front of the queue.
     #[inline]
     pub(crate) fn pop(&mut self) -> Option<T> {
-        let first = self.0.pop_front();
+        let front_item = self.0.pop_front();
         if self.0.is_empty() {
-            // This makes the `VecDeque` begin again at the start of its memory.
+            // Clearing an empty `VecDeque` moves its head back to the start of the buffer.
             self.0.clear();
         }
-        first
+        front_item
     }
 
-    /// The first entry.
+    /// The item at the front of the queue.
     pub(crate) fn first(&self) -> Option<&T> {
         self.0.front()
     }
 
-    /// How many entries there are.
+    /// The number of items in the queue.
     #[inline]
     pub(crate) fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// Returns true if there is no entry.
+    /// Returns true if the queue holds no items.
     #[inline]
     pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// All entries, first to last.
+    /// Iterates over the items, front to back.
     pub(crate) fn iter(&self) -> impl Iterator<Item = &T> {
         self.0.iter()
     }
 
-    /// Removes all entries and returns them, first to last.
+    /// Removes and returns all items, front to back.
     pub(crate) fn drain(&mut self) -> impl Iterator<Item = T> {
         self.0.drain(..)
     }
 
-    /// Removes all entries.
+    /// Removes all items.
     pub(crate) fn clear(&mut self) {
         self.0.clear();
     }
 }
 
 impl<T: Copy> Fifo<T> {
-    /// Adds entries at the end.
+    /// Adds items at the back of the queue.
     #[inline]
-    pub(crate) fn extend(&mut self, entries: &[T]) {
-        self.0.extend(entries);
+    pub(crate) fn extend(&mut self, items: &[T]) {
+        self.0.extend(items);
     }
 }
 
@@ -91,18 +91,18 @@ mod tests {
 
         /// Compares the queue with a plain `VecDeque`.
         #[test]
-        fn fifo_matches_vec_deque_under_random_operations(steps in prop::collection::vec(prop::option::of(0_u8..9), 0..60)) {
+        fn fifo_matches_vec_deque_under_random_operations(operations in prop::collection::vec(prop::option::of(0_u8..9), 0..60)) {
             let (mut fifo, mut model) = (Fifo::default(), VecDeque::new());
-            for step in steps {
-                match step {
+            for operation in operations {
+                match operation {
                     None => prop_assert_eq!(fifo.pop(), model.pop_front()),
                     Some(0) => {
                         fifo.push_front(0);
                         model.push_front(0);
                     }
-                    Some(entry) => {
-                        fifo.extend(&[entry, entry + 1]);
-                        model.extend([entry, entry + 1]);
+                    Some(item) => {
+                        fifo.extend(&[item, item + 1]);
+                        model.extend([item, item + 1]);
                     }
                 }
                 prop_assert_eq!((fifo.first(), fifo.len()), (model.front(), model.len()));
@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn drained_fifo_reuses_the_start_of_its_buffer() {
+    fn emptied_fifo_reuses_the_start_of_its_buffer() {
         let mut fifo = Fifo::default();
         (0..100).for_each(|n| fifo.push(n));
         while fifo.pop().is_some() {}
@@ -123,7 +123,7 @@ mod tests {
             fifo.pop();
             address
         });
-        let first = addresses.next();
-        assert!(addresses.all(|address| Some(address) == first));
+        let first_address = addresses.next();
+        assert!(addresses.all(|address| Some(address) == first_address));
     }
 }

@@ -1,15 +1,18 @@
-//! The event queue. It returns events by due time, and events of equal time in the order in which they were scheduled.
+//! The event queue. Events are popped in order of due time, and events with the same due time in
+//! the order in which they were scheduled.
 //!
 //! Ties are broken by a sequence number rather than by position in memory, so omitting one event
-//! never reorders two others. Time, sequence number and event word form one 128-bit sort key.
+//! never reorders two others. The time, the sequence number and the packed event form one 128-bit
+//! sort key.
 //!
-//! Most events are due within half a second. They are kept unsorted on a timing wheel: insertion
-//! needs no comparison, and a bitmap finds the next occupied slot. When time reaches a slot, its
-//! events move into a usually small heap that sorts them. Events beyond the wheel's horizon wait in
-//! an overflow heap. The worst-case cost per event is logarithmic.
+//! Most events are due within half a second. Those events are kept unsorted in the buckets of a
+//! timing wheel: insertion needs no comparison, and a bitmap finds the next occupied bucket. When
+//! time reaches a bucket, the bucket's events move into a heap, usually small, that sorts them.
+//! Events beyond the wheel's horizon wait in an overflow heap. The worst-case cost per event is
+//! logarithmic.
 //!
-//! The queue prefetches each event one call ahead, so that the cache misses of finding it overlap
-//! with the processing of the previous event.
+//! Each `pop` also looks up the following event, so that the cache misses of the lookup overlap
+//! with the processing of the popped event.
 
 pub(crate) mod event;
 pub(crate) mod fifo;
@@ -20,268 +23,293 @@ use std::collections::BinaryHeap;
 use std::iter;
 use whitewater_check::types::Nanos;
 
-/// The length of a slot of the wheel, as a power of two in nanoseconds: 131 us.
-const SLOT_BITS: u32 = 17;
+/// Each bucket of the timing wheel spans 2^17 ns (131 us).
+const BUCKET_WIDTH_BITS: u32 = 17;
 
-/// The number of wheel slots (half a second in total), and of words in their occupancy bitmap.
-const SLOTS: usize = BITMAP_WORDS * 64;
-const BITMAP_WORDS: usize = 64;
+/// The number of buckets in the timing wheel (half a second in total), and the number of 64-bit
+/// words in the bitmap of occupied buckets.
+const WHEEL_BUCKETS: usize = OCCUPANCY_BITMAP_WORDS * 64;
+const OCCUPANCY_BITMAP_WORDS: usize = 64;
 
 /// The null index that ends a linked list.
-const NIL: u32 = u32::MAX;
+const END_OF_LIST: u32 = u32::MAX;
 
-/// A due time, a sequence number and an event word, packed into one sort key.
-type Entry = u128;
+/// An event's due time, sequence number and packed `ScheduledEvent`, combined into one sort key.
+type QueuedEvent = u128;
 
-/// A sentinel that sorts after all real entries.
-const NO_ENTRY: Entry = Entry::MAX;
+/// A sentinel that sorts after all real events.
+const NO_EVENT: QueuedEvent = QueuedEvent::MAX;
 
-/// A linked list node, either in a wheel slot or in the free list.
+/// A linked list node, which is either in a bucket of the timing wheel or in the free list.
 #[derive(Clone, Copy, Debug)]
-struct WheelNode {
-    entry: Entry,
+struct BucketListNode {
+    event: QueuedEvent,
     next: u32,
 }
 
-/// A queue of words, each with its due time.
+/// A priority queue of packed `ScheduledEvent`s, ordered by due time.
 #[derive(Debug)]
 pub(crate) struct EventQueue {
-    /// The earliest event, or [`NO_ENTRY`] if it has not been looked up yet.
-    prefetched: Entry,
-    /// The events in the current slot.
-    current_heap: BinaryHeap<Reverse<Entry>>,
-    /// The number of the current slot, counted from time 0.
-    current_slot: u64,
-    /// The list heads of the next `SLOTS - 1` slots.
-    wheel: Box<[u32; SLOTS]>,
-    /// One bit per slot, set if the slot has entries. In a busy cluster, the next occupied slot is
-    /// nearly always in the same word as the current one.
-    occupied: [u64; BITMAP_WORDS],
-    wheel_nodes: Vec<WheelNode>,
-    free_list: u32,
-    /// The events beyond the end of the wheel, and the slot of the first of them.
-    overflow: BinaryHeap<Reverse<Entry>>,
-    overflow_slot: u64,
-    sequence: u32,
+    /// The earliest event in the queue, or [`NO_EVENT`] if the earliest event has not been looked up
+    /// yet.
+    prefetched_event: QueuedEvent,
+    /// The events in the timing wheel's current bucket.
+    current_bucket_heap: BinaryHeap<Reverse<QueuedEvent>>,
+    /// The number of the timing wheel's current bucket, counted from time 0.
+    current_bucket: u64,
+    /// The timing wheel: the head of a linked list of events for each of the next `SLOTS - 1` buckets.
+    bucket_heads: Box<[u32; WHEEL_BUCKETS]>,
+    /// One bit per bucket, set if the bucket holds events. In a busy cluster, the next occupied bucket
+    /// is nearly always in the same bitmap word as the current bucket.
+    occupied_buckets: [u64; OCCUPANCY_BITMAP_WORDS],
+    list_nodes: Vec<BucketListNode>,
+    free_list_head: u32,
+    /// The events that are due beyond the timing wheel's horizon, and the bucket number of the earliest
+    /// such event.
+    overflow_heap: BinaryHeap<Reverse<QueuedEvent>>,
+    first_overflow_bucket: u64,
+    last_sequence: u32,
 }
 
 impl Default for EventQueue {
     fn default() -> Self {
         Self {
-            prefetched: NO_ENTRY,
-            current_heap: BinaryHeap::new(),
-            current_slot: 0,
-            wheel: Box::new([NIL; SLOTS]),
-            occupied: [0; BITMAP_WORDS],
-            wheel_nodes: Vec::new(),
-            free_list: NIL,
-            overflow: BinaryHeap::new(),
-            overflow_slot: u64::MAX,
-            sequence: 0,
+            prefetched_event: NO_EVENT,
+            current_bucket_heap: BinaryHeap::new(),
+            current_bucket: 0,
+            bucket_heads: Box::new([END_OF_LIST; WHEEL_BUCKETS]),
+            occupied_buckets: [0; OCCUPANCY_BITMAP_WORDS],
+            list_nodes: Vec::new(),
+            free_list_head: END_OF_LIST,
+            overflow_heap: BinaryHeap::new(),
+            first_overflow_bucket: u64::MAX,
+            last_sequence: 0,
         }
     }
 }
 
 impl EventQueue {
-    /// Removes all events. Keeps the memory.
+    /// Removes all events, keeping the allocations.
     pub(crate) fn reset(&mut self) {
-        self.current_heap.clear();
-        self.overflow.clear();
-        // Skip refilling the wheel if it has not been used since the last reset.
-        if !self.wheel_nodes.is_empty() {
-            self.wheel_nodes.clear();
-            self.wheel.fill(NIL);
-            self.occupied.fill(0);
+        self.current_bucket_heap.clear();
+        self.overflow_heap.clear();
+        // The timing wheel needs clearing only if an event has been inserted since the last reset.
+        if !self.list_nodes.is_empty() {
+            self.list_nodes.clear();
+            self.bucket_heads.fill(END_OF_LIST);
+            self.occupied_buckets.fill(0);
         }
-        (self.current_slot, self.overflow_slot, self.free_list, self.sequence) = (0, u64::MAX, NIL, 0);
-        self.prefetched = NO_ENTRY;
+        (self.current_bucket, self.first_overflow_bucket, self.free_list_head, self.last_sequence) =
+            (0, u64::MAX, END_OF_LIST, 0);
+        self.prefetched_event = NO_EVENT;
     }
 
-    /// Schedules `word` for `time`, which must not be before the event that was taken out last.
+    /// Schedules a packed event for `time`, which must not be earlier than the last event popped.
     ///
     /// # Panics
     ///
-    /// After 2^32 events in one run. The limit on events ends a run long before.
+    /// After 2^32 pushes in one run. A run's event limit ends the run long before that.
     #[inline]
-    pub(crate) fn push(&mut self, time: Nanos, word: u32) {
-        self.sequence = self.sequence.checked_add(1).expect("a run ends before 2^32 events");
-        self.insert(u128::from(time) << 64 | u128::from(self.sequence) << 32 | u128::from(word));
+    pub(crate) fn push(&mut self, time: Nanos, packed_event: u32) {
+        self.last_sequence = self.last_sequence.checked_add(1).expect("a run ends before 2^32 events");
+        self.insert(u128::from(time) << 64 | u128::from(self.last_sequence) << 32 | u128::from(packed_event));
     }
 
     #[inline(always)]
-    fn insert(&mut self, entry: Entry) {
-        // Wraps for a slot before the current one, which prefetching may already have passed.
-        let ahead = slot_of(entry).wrapping_sub(self.current_slot);
-        if (1..SLOTS as u64).contains(&ahead) {
-            self.insert_into_wheel(entry, slot_of(entry) as usize % SLOTS);
+    fn insert(&mut self, event: QueuedEvent) {
+        // Prefetching may have advanced `current_bucket` past this event's bucket. The subtraction then
+        // wraps, and the event goes to a heap.
+        let buckets_ahead = bucket_of(event).wrapping_sub(self.current_bucket);
+        if (1..WHEEL_BUCKETS as u64).contains(&buckets_ahead) {
+            self.insert_into_wheel(event, bucket_of(event) as usize % WHEEL_BUCKETS);
         } else {
-            self.insert_into_heap(entry);
+            self.insert_into_heap(event);
         }
     }
 
-    /// Takes out the next event. Returns its time and word.
+    /// Removes the earliest event. Returns the due time and the packed event.
     #[inline(always)]
     pub(crate) fn pop(&mut self) -> Option<(Nanos, u32)> {
-        let entry = if self.prefetched == NO_ENTRY { self.pop_next()? } else { self.prefetched };
-        self.prefetched = self.pop_next().unwrap_or(NO_ENTRY);
-        Some(((entry >> 64) as Nanos, entry as u32))
-    }
-
-    /// Takes out the next event if it is due at `now` or before. Returns its word.
-    pub(crate) fn pop_due(&mut self, now: Nanos) -> Option<u32> {
-        if self.prefetched == NO_ENTRY {
-            self.prefetched = self.pop_next()?;
-        }
-        let is_due = (self.prefetched >> 64) as Nanos <= now;
-        is_due.then(|| self.pop()).flatten().map(|(_, word)| word)
-    }
-
-    /// Removes the first event after `prefetched`.
-    #[inline(always)]
-    fn pop_next(&mut self) -> Option<Entry> {
-        if self.current_heap.is_empty() {
-            self.advance()
+        let event = if self.prefetched_event == NO_EVENT {
+            self.pop_after_prefetched()?
         } else {
-            self.current_heap.pop().map(|Reverse(entry)| entry)
+            self.prefetched_event
+        };
+        self.prefetched_event = self.pop_after_prefetched().unwrap_or(NO_EVENT);
+        Some(((event >> 64) as Nanos, event as u32))
+    }
+
+    /// Removes and returns the earliest event, if that event is due at or before `now`.
+    pub(crate) fn pop_due(&mut self, now: Nanos) -> Option<u32> {
+        if self.prefetched_event == NO_EVENT {
+            self.prefetched_event = self.pop_after_prefetched()?;
+        }
+        let is_due = (self.prefetched_event >> 64) as Nanos <= now;
+        is_due.then(|| self.pop()).flatten().map(|(_, packed_event)| packed_event)
+    }
+
+    /// Removes the first event after `prefetched_event`.
+    #[inline(always)]
+    fn pop_after_prefetched(&mut self) -> Option<QueuedEvent> {
+        if self.current_bucket_heap.is_empty() {
+            self.advance_bucket()
+        } else {
+            self.current_bucket_heap.pop().map(|Reverse(event)| event)
         }
     }
 
-    /// Removes the events for which `is_cancelled` returns true. The others keep their order.
+    /// Removes the events for which `is_cancelled` returns true. The remaining events keep their order.
     pub(crate) fn cancel(&mut self, is_cancelled: impl Fn(u32) -> bool) {
-        let remaining: Vec<Entry> = self.entries().filter(|entry| !is_cancelled(*entry as u32)).collect();
+        let remaining_events: Vec<QueuedEvent> =
+            self.queued_events().filter(|event| !is_cancelled(*event as u32)).collect();
         // Keep the sequence counter, so that later events still sort after the remaining ones.
-        let (current_slot, sequence) = (self.current_slot, self.sequence);
+        let (current_bucket, last_sequence) = (self.current_bucket, self.last_sequence);
         self.reset();
-        (self.current_slot, self.sequence) = (current_slot, sequence);
-        remaining.into_iter().for_each(|entry| self.insert(entry));
+        (self.current_bucket, self.last_sequence) = (current_bucket, last_sequence);
+        remaining_events.into_iter().for_each(|event| self.insert(event));
     }
 
     /// All scheduled events, in no particular order.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (Nanos, u32)> {
-        self.entries().map(|entry| ((entry >> 64) as Nanos, entry as u32))
+        self.queued_events().map(|event| ((event >> 64) as Nanos, event as u32))
     }
 
-    fn entries(&self) -> impl Iterator<Item = Entry> {
-        let lists = self.wheel.iter().flat_map(|&first| {
-            let node_at = |index: u32| self.wheel_nodes.get(index as usize);
-            iter::successors(node_at(first), move |node| node_at(node.next)).map(|node| node.entry)
+    fn queued_events(&self) -> impl Iterator<Item = QueuedEvent> {
+        let wheel_events = self.bucket_heads.iter().flat_map(|&list_head| {
+            let list_node_at = |index: u32| self.list_nodes.get(index as usize);
+            iter::successors(list_node_at(list_head), move |node| list_node_at(node.next))
+                .map(|node| node.event)
         });
-        let heaps = self.current_heap.iter().chain(&self.overflow).map(|Reverse(entry)| *entry);
-        let prefetched = Some(self.prefetched).filter(|&prefetched| prefetched != NO_ENTRY);
-        heaps.chain(lists).chain(prefetched)
+        let heap_events =
+            self.current_bucket_heap.iter().chain(&self.overflow_heap).map(|Reverse(event)| *event);
+        let prefetched_event =
+            Some(self.prefetched_event).filter(|&prefetched_event| prefetched_event != NO_EVENT);
+        heap_events.chain(wheel_events).chain(prefetched_event)
     }
 
     #[inline]
-    fn insert_into_wheel(&mut self, entry: Entry, slot: usize) {
-        let node = WheelNode { entry, next: self.wheel[slot] };
-        self.occupied[slot / 64] |= 1 << (slot % 64);
-        if let Some(free) = self.wheel_nodes.get_mut(self.free_list as usize) {
-            self.wheel[slot] = self.free_list;
-            self.free_list = std::mem::replace(free, node).next;
+    fn insert_into_wheel(&mut self, event: QueuedEvent, bucket: usize) {
+        let node = BucketListNode { event, next: self.bucket_heads[bucket] };
+        self.occupied_buckets[bucket / 64] |= 1 << (bucket % 64);
+        if let Some(free_node) = self.list_nodes.get_mut(self.free_list_head as usize) {
+            self.bucket_heads[bucket] = self.free_list_head;
+            self.free_list_head = std::mem::replace(free_node, node).next;
         } else {
-            self.wheel[slot] = self.wheel_nodes.len() as u32;
-            self.wheel_nodes.push(node);
+            self.bucket_heads[bucket] = self.list_nodes.len() as u32;
+            self.list_nodes.push(node);
         }
     }
 
-    /// Adds an entry that has no slot on the wheel.
+    /// Inserts an event that is outside the timing wheel's range: either in or before the current
+    /// bucket, or beyond the horizon.
     #[inline(never)]
-    fn insert_into_heap(&mut self, mut entry: Entry) {
-        if slot_of(entry) <= self.current_slot {
-            // The prefetched entry must remain the earliest one.
-            if entry < self.prefetched && self.prefetched != NO_ENTRY {
-                std::mem::swap(&mut entry, &mut self.prefetched);
+    fn insert_into_heap(&mut self, mut event: QueuedEvent) {
+        if bucket_of(event) <= self.current_bucket {
+            // Keep the invariant that `prefetched_event` is the earliest event in the queue.
+            if event < self.prefetched_event && self.prefetched_event != NO_EVENT {
+                std::mem::swap(&mut event, &mut self.prefetched_event);
             }
-            self.current_heap.push(Reverse(entry));
+            self.current_bucket_heap.push(Reverse(event));
         } else {
-            self.overflow.push(Reverse(entry));
-            self.overflow_slot = self.overflow_slot.min(slot_of(entry));
+            self.overflow_heap.push(Reverse(event));
+            self.first_overflow_bucket = self.first_overflow_bucket.min(bucket_of(event));
         }
     }
 
-    /// Advances to the next occupied slot when `current_heap` is empty. Returns its earliest entry.
+    /// Advances to the next occupied bucket, and removes and returns that bucket's earliest event.
+    /// `current_bucket_heap` must be empty.
     #[inline(always)]
-    fn advance(&mut self) -> Option<Entry> {
-        let next_slot = self.next_occupied_slot();
-        if next_slot >= self.overflow_slot {
-            return self.advance_to_overflow(next_slot);
+    fn advance_bucket(&mut self) -> Option<QueuedEvent> {
+        let next_bucket = self.next_occupied_bucket();
+        if next_bucket >= self.first_overflow_bucket {
+            return self.advance_to_overflow(next_bucket);
         }
-        self.current_slot = next_slot;
-        self.drain_slot(next_slot as usize % SLOTS)
+        self.current_bucket = next_bucket;
+        self.drain_bucket(next_bucket as usize % WHEEL_BUCKETS)
     }
 
-    /// The slow path of `advance`: the next event is in `overflow`, or the queue is empty.
+    /// The slow path of `advance_bucket`: the next event is in `overflow`, or the queue is empty.
     #[inline(never)]
-    fn advance_to_overflow(&mut self, next_slot: u64) -> Option<Entry> {
-        let Reverse(first) = self.overflow.pop()?;
-        self.current_slot = slot_of(first);
-        while let Some(entry) =
-            self.overflow.peek().filter(|Reverse(entry)| slot_of(*entry) == self.current_slot).copied()
+    fn advance_to_overflow(&mut self, next_bucket: u64) -> Option<QueuedEvent> {
+        let Reverse(earliest_event) = self.overflow_heap.pop()?;
+        self.current_bucket = bucket_of(earliest_event);
+        while let Some(event) = self
+            .overflow_heap
+            .peek()
+            .filter(|Reverse(event)| bucket_of(*event) == self.current_bucket)
+            .copied()
         {
-            self.overflow.pop();
-            self.current_heap.push(entry);
+            self.overflow_heap.pop();
+            self.current_bucket_heap.push(event);
         }
-        self.overflow_slot = self.overflow.peek().map_or(u64::MAX, |Reverse(entry)| slot_of(*entry));
-        // Events scheduled later for the same slot went onto the wheel, and must be merged in.
-        if next_slot == self.current_slot {
-            let entry = self.drain_slot(next_slot as usize % SLOTS);
-            self.current_heap.extend(entry.map(Reverse));
+        self.first_overflow_bucket =
+            self.overflow_heap.peek().map_or(u64::MAX, |Reverse(event)| bucket_of(*event));
+        // Events pushed after this bucket came within the horizon are on the timing wheel. Merge them with
+        // the events from the overflow heap.
+        if next_bucket == self.current_bucket {
+            let event = self.drain_bucket(next_bucket as usize % WHEEL_BUCKETS);
+            self.current_bucket_heap.extend(event.map(Reverse));
         }
-        self.current_heap.push(Reverse(first));
-        self.current_heap.pop().map(|Reverse(entry)| entry)
+        self.current_bucket_heap.push(Reverse(earliest_event));
+        self.current_bucket_heap.pop().map(|Reverse(event)| event)
     }
 
-    /// Empties a slot of the wheel. Returns its earliest entry and moves the others to `current_heap`.
+    /// Empties a bucket of the timing wheel. Returns the bucket's earliest event and moves the other
+    /// events to `current_bucket_heap`.
     #[inline]
-    fn drain_slot(&mut self, slot: usize) -> Option<Entry> {
-        self.occupied[slot / 64] &= !(1 << (slot % 64));
-        let index = std::mem::replace(&mut self.wheel[slot], NIL);
-        let first = self.wheel_nodes.get_mut(index as usize)?;
-        let next = std::mem::replace(&mut first.next, self.free_list);
-        let entry = first.entry;
-        self.free_list = index;
-        // A slot with a single entry needs no sorting, so it bypasses the heap.
-        if next == NIL { Some(entry) } else { self.drain_slot_rest(entry, next) }
+    fn drain_bucket(&mut self, bucket: usize) -> Option<QueuedEvent> {
+        self.occupied_buckets[bucket / 64] &= !(1 << (bucket % 64));
+        let index = std::mem::replace(&mut self.bucket_heads[bucket], END_OF_LIST);
+        let head_node = self.list_nodes.get_mut(index as usize)?;
+        let next = std::mem::replace(&mut head_node.next, self.free_list_head);
+        let event = head_node.event;
+        self.free_list_head = index;
+        // A bucket with a single event needs no sorting, so the event bypasses the heap.
+        if next == END_OF_LIST { Some(event) } else { self.drain_rest_of_bucket(event, next) }
     }
 
     #[inline(never)]
-    fn drain_slot_rest(&mut self, first: Entry, mut next: u32) -> Option<Entry> {
-        self.current_heap.push(Reverse(first));
-        while let Some(node) = self.wheel_nodes.get_mut(next as usize) {
-            self.current_heap.push(Reverse(node.entry));
-            let index = std::mem::replace(&mut next, std::mem::replace(&mut node.next, self.free_list));
-            self.free_list = index;
+    fn drain_rest_of_bucket(&mut self, first_event: QueuedEvent, mut next: u32) -> Option<QueuedEvent> {
+        self.current_bucket_heap.push(Reverse(first_event));
+        while let Some(node) = self.list_nodes.get_mut(next as usize) {
+            self.current_bucket_heap.push(Reverse(node.event));
+            let index = std::mem::replace(&mut next, std::mem::replace(&mut node.next, self.free_list_head));
+            self.free_list_head = index;
         }
-        self.current_heap.pop().map(|Reverse(entry)| entry)
+        self.current_bucket_heap.pop().map(|Reverse(event)| event)
     }
 
-    /// The next occupied slot after the current one; `u64::MAX` if there is none.
+    /// The number of the first occupied bucket after the current bucket; `u64::MAX` if there is none.
     #[inline]
-    fn next_occupied_slot(&self) -> u64 {
-        let first = (self.current_slot + 1) as usize % SLOTS;
-        let (word, bit) = (first / 64, first % 64);
-        let bits_ahead = self.occupied[word] >> bit;
+    fn next_occupied_bucket(&self) -> u64 {
+        let start_bucket = (self.current_bucket + 1) as usize % WHEEL_BUCKETS;
+        let (word_index, bit) = (start_bucket / 64, start_bucket % 64);
+        let bits_ahead = self.occupied_buckets[word_index] >> bit;
         if bits_ahead != 0 {
-            return self.current_slot + 1 + u64::from(bits_ahead.trailing_zeros());
+            return self.current_bucket + 1 + u64::from(bits_ahead.trailing_zeros());
         }
-        self.scan_occupied_slots(first)
+        self.scan_occupied_buckets(start_bucket)
     }
 
-    /// The slow path of `next_occupied_slot`: scans the bitmap beyond the word that contains `first`.
+    /// The slow path of `next_occupied_bucket`: scans the bitmap beyond the word that contains `start_bucket`.
     #[inline(never)]
-    fn scan_occupied_slots(&self, first: usize) -> u64 {
-        // The word of `first` is also the last to be searched, for the slots before `first`.
-        let mut words = (1..=BITMAP_WORDS).map(|ahead| (first / 64 + ahead) % BITMAP_WORDS);
-        let Some(word) = words.find(|&word| self.occupied[word] != 0) else { return u64::MAX };
-        let slot = word * 64 + self.occupied[word].trailing_zeros() as usize;
-        self.current_slot + 1 + (slot.wrapping_sub(first) % SLOTS) as u64
+    fn scan_occupied_buckets(&self, start_bucket: usize) -> u64 {
+        // The scan wraps around and ends with the bitmap word that contains `start_bucket`, to cover the buckets
+        // before `start_bucket`.
+        let mut word_indexes = (1..=OCCUPANCY_BITMAP_WORDS)
+            .map(|words_ahead| (start_bucket / 64 + words_ahead) % OCCUPANCY_BITMAP_WORDS);
+        let Some(word_index) = word_indexes.find(|&word_index| self.occupied_buckets[word_index] != 0) else {
+            return u64::MAX;
+        };
+        let bucket = word_index * 64 + self.occupied_buckets[word_index].trailing_zeros() as usize;
+        self.current_bucket + 1 + (bucket.wrapping_sub(start_bucket) % WHEEL_BUCKETS) as u64
     }
 }
 
-/// The slot in which an entry is due, counted from time 0.
+/// The number of the timing wheel bucket in which an event is due, counted from time 0.
 #[inline]
-fn slot_of(entry: Entry) -> u64 {
-    (entry >> 64) as u64 >> SLOT_BITS
+fn bucket_of(event: QueuedEvent) -> u64 {
+    (event >> 64) as u64 >> BUCKET_WIDTH_BITS
 }
 
 #[cfg(test)]
@@ -296,10 +324,10 @@ mod tests {
         #[test]
         fn events_pop_by_time_then_by_insertion_order(times in prop::collection::vec(0_u64..5, 0..50)) {
             let mut queue = EventQueue::default();
-            for (word, &time) in times.iter().enumerate() {
-                queue.push(time, word as u32);
+            for (event_id, &time) in times.iter().enumerate() {
+                queue.push(time, event_id as u32);
             }
-            let mut expected: Vec<(u64, u32)> = times.iter().enumerate().map(|(i, &t)| (t, i as u32)).collect();
+            let mut expected: Vec<(u64, u32)> = times.iter().enumerate().map(|(i, &time)| (time, i as u32)).collect();
             expected.sort_by_key(|&(time, _)| time);
             let popped: Vec<(u64, u32)> = iter::from_fn(|| queue.pop()).collect();
             prop_assert_eq!(popped, expected);
@@ -309,19 +337,19 @@ mod tests {
     proptest! {
         #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
-        /// Compares the queue with an unsorted list that is searched for its minimum, as time advances.
+        /// Interleaves pushes and pops, and compares each popped event with the minimum of a plain list.
         #[test]
-        fn wheel_and_overflow_events_pop_in_time_order(
-            steps in prop::collection::vec((prop::bool::weighted(0.6), 0_u32..36, any::<u32>()), 0..400),
+        fn near_and_far_future_events_pop_in_time_order(
+            operations in prop::collection::vec((prop::bool::weighted(0.6), 0_u32..36, any::<u32>()), 0..400),
         ) {
             let (mut queue, mut model) = (EventQueue::default(), Vec::new());
-            let (mut now, mut word) = (0, 0);
-            for (pushes, bits, low) in steps {
-                if pushes {
-                    let time = now + (u64::from(low) << 4 >> (36 - bits));
-                    word += 1;
-                    queue.push(time, word);
-                    model.push((time, word));
+            let (mut now, mut event_id) = (0, 0);
+            for (is_push, delay_bits, random_bits) in operations {
+                if is_push {
+                    let time = now + (u64::from(random_bits) << 4 >> (36 - delay_bits));
+                    event_id += 1;
+                    queue.push(time, event_id);
+                    model.push((time, event_id));
                     continue;
                 }
                 let earliest = model.iter().copied().min();
@@ -330,9 +358,9 @@ mod tests {
                 now = earliest.map_or(now, |(time, _)| time);
             }
             model.sort_unstable();
-            let mut scheduled: Vec<(u64, u32)> = queue.iter().collect();
-            scheduled.sort_unstable();
-            prop_assert_eq!(&scheduled, &model);
+            let mut scheduled_events: Vec<(u64, u32)> = queue.iter().collect();
+            scheduled_events.sort_unstable();
+            prop_assert_eq!(&scheduled_events, &model);
             prop_assert_eq!(iter::from_fn(|| queue.pop()).collect::<Vec<_>>(), model);
         }
     }
@@ -341,28 +369,28 @@ mod tests {
         #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
         #[test]
-        fn cancel_removes_events_and_preserves_order_of_the_rest(
+        fn cancelling_events_preserves_the_order_of_remaining_events(
             near_times in prop::collection::vec(0_u64..1 << 22, 0..60),
             far_times in prop::collection::vec(0_u64..1 << 34, 0..20),
-            pops in 0_usize..40,
+            pop_count in 0_usize..40,
         ) {
             let mut queue = EventQueue::default();
-            for (word, time) in near_times.iter().chain(&far_times).enumerate() {
-                queue.push(*time, word as u32);
+            for (event_id, time) in near_times.iter().chain(&far_times).enumerate() {
+                queue.push(*time, event_id as u32);
             }
-            (0..pops).for_each(|_| _ = queue.pop());
-            let mut remaining: Vec<(u64, u32)> = queue.iter().filter(|(_, word)| word % 3 != 0).collect();
-            queue.cancel(|word| word % 3 == 0);
-            let last = remaining.iter().map(|(time, _)| *time).max().unwrap_or(1 << 34);
-            queue.push(last, 1_000);
-            remaining.push((last, 1_000));
-            remaining.sort_unstable();
-            prop_assert_eq!(iter::from_fn(|| queue.pop()).collect::<Vec<_>>(), remaining);
+            (0..pop_count).for_each(|_| _ = queue.pop());
+            let mut remaining_events: Vec<(u64, u32)> = queue.iter().filter(|(_, event_id)| event_id % 3 != 0).collect();
+            queue.cancel(|event_id| event_id % 3 == 0);
+            let latest_time = remaining_events.iter().map(|(time, _)| *time).max().unwrap_or(1 << 34);
+            queue.push(latest_time, 1_000);
+            remaining_events.push((latest_time, 1_000));
+            remaining_events.sort_unstable();
+            prop_assert_eq!(iter::from_fn(|| queue.pop()).collect::<Vec<_>>(), remaining_events);
         }
     }
 
     #[test]
-    fn reset_queue_is_empty_and_reusable() {
+    fn event_queue_is_empty_and_reusable_after_reset() {
         let mut queue = EventQueue::default();
         for time in [5, 1 << 20, 1 << 40] {
             queue.push(time, 1);
@@ -375,7 +403,7 @@ mod tests {
     }
 
     #[test]
-    fn maximum_time_round_trips_through_the_queue() {
+    fn event_at_maximum_time_is_popped_with_its_time_intact() {
         let mut queue = EventQueue::default();
         queue.push(u64::MAX, u32::MAX);
         queue.push(u64::MAX - 1, 0);

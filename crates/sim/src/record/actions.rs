@@ -1,10 +1,13 @@
 //! The action log: a run written as timeline actions that reproduce it without random draws.
 //!
-//! Shrinking needs it, because a smaller run cannot reuse the random draws of a seed. Nemesis faults
-//! are recorded with the nodes they hit, swizzles and flaps as the clogs and cuts they caused, and
-//! the recovery phase as the faults it ended and the nodes it restarted. The log also has election
-//! timeouts, client requests and the outcome of every message. It omits sync latencies, the records
-//! that survived crashes, and clock rates. It is recorded only if the run's settings enable it.
+//! Shrinking needs the action log, because a smaller run cannot reuse the random draws of the
+//! original seed. The log records each random fault with the nodes that the fault hit. Compound
+//! faults (`swizzle`, `flap`) are recorded as the link stalls and partitions they caused, and the
+//! recovery phase as the faults it ended and the nodes it restarted. The log also holds election
+//! timeouts, client requests and the outcome of every message.
+//!
+//! The log omits fsync latencies, clock rates, and which disk records survived a crash. The log is
+//! recorded only if the run's settings enable it.
 
 use crate::net::network::SendOutcome;
 use std::collections::BTreeMap;
@@ -21,33 +24,33 @@ pub use crate::compat::actions::*;
 /// The actions that reproduce a run without random draws.
 #[derive(Clone, Debug, Default)]
 pub struct ActionLog {
-    /// The actions applied to the cluster, in order.
+    /// The faults and other actions applied to the cluster, in order.
     pub acts: Vec<TimelineEntry>,
     /// The election timers that fired.
     pub timeouts: Vec<TimelineEntry>,
     /// The client requests that reached a node.
     pub requests: Vec<TimelineEntry>,
-    /// The delay, random loss or duplication of each message. Each action selects its message by
-    /// ordinal, so all of them are due at time 0.
+    /// The delay, random loss or duplication of each message, as interception actions. Each action
+    /// selects its message by ordinal, so every action can be due at time 0.
     pub messages: Vec<TimelineEntry>,
-    /// How many messages there were for each kind, sender, receiver and term.
-    sent_counts: BTreeMap<(Kind, NodeId, NodeId, Term), u32>,
-    /// The serial of the last command of each session.
+    /// The number of messages sent so far, by kind, sender, receiver and term.
+    sent_message_counts: BTreeMap<(Kind, NodeId, NodeId, Term), u32>,
+    /// The serial number of the last command of each client session.
     last_serials: BTreeMap<u32, u64>,
 }
 
 impl ActionLog {
     /// Records an action applied to the cluster.
     pub(crate) fn record_action(&mut self, now: Nanos, action: Action, duration: Option<Nanos>) {
-        self.acts.push(TimelineEntry { lasts: duration, ..action_at(now, action) });
+        self.acts.push(TimelineEntry { lasts: duration, ..timeline_entry_at(now, action) });
     }
 
-    /// Adds an election timer that was due at `due` and that its process handles now.
-    pub(crate) fn record_timeout(&mut self, due: Nanos, node: NodeId) {
-        self.timeouts.push(action_at(due, Action::Timeout(Target::node(node))));
+    /// Records that `node` handles an election timeout that was due at time `due_time`.
+    pub(crate) fn record_timeout(&mut self, due_time: Nanos, node: NodeId) {
+        self.timeouts.push(timeline_entry_at(due_time, Action::Timeout(Target::node(node))));
     }
 
-    /// Adds a request that reaches a process.
+    /// Records that a client request has reached `node`.
     pub(crate) fn record_request(
         &mut self,
         now: Nanos,
@@ -55,15 +58,17 @@ impl ActionLog {
         command: Command,
         operation: Operation,
     ) {
-        let last = self.last_serials.insert(command.client(), command.serial());
-        let request = match last {
+        let previous_serial = self.last_serials.insert(command.client(), command.serial());
+        let request = match previous_serial {
             Some(serial) if serial == command.serial() => ScriptedRequest::Again,
-            // A delayed copy of an older request cannot be scripted: only the latest can be retried.
+            // Skip a delayed copy of an older request, because a scenario can retry only a client's latest
+            // request.
             Some(serial) if serial > command.serial() => return,
             Some(_) | None => ScriptedRequest::from_operation(operation),
         };
         // Sessions are numbered from 0, scripted clients from 1.
-        self.requests.push(action_at(now, Action::Ask(Target::node(node), command.client() + 1, request)));
+        self.requests
+            .push(timeline_entry_at(now, Action::Ask(Target::node(node), command.client() + 1, request)));
     }
 
     /// Records the network's outcome for a sent message.
@@ -74,52 +79,52 @@ impl ActionLog {
         to: NodeId,
         info: &MessageInfo,
         outcome: SendOutcome,
-        intercepted: bool,
+        is_intercepted: bool,
     ) {
-        let nth = self.sent_counts.entry((info.kind, from, to, info.term)).or_insert(0);
-        *nth += 1;
-        let selector = MessageFilter {
+        let message_ordinal = self.sent_message_counts.entry((info.kind, from, to, info.term)).or_insert(0);
+        *message_ordinal += 1;
+        let filter = MessageFilter {
             kind: Some(info.kind),
             from: from.bit(),
             to: to.bit(),
             term: Some(info.term),
-            nth: Some(*nth),
+            nth: Some(*message_ordinal),
         };
-        // An intercepted message is already covered by its own action, and a scenario cannot select
-        // unnamed kinds or term 0.
-        if intercepted || info.kind == Kind::Other || info.term == 0 {
+        // Skip a message that a scenario action intercepted, because that action is already logged. Also
+        // skip messages that a scenario cannot select: those of `Kind::Other` or term 0.
+        if is_intercepted || info.kind == Kind::Other || info.term == 0 {
             return;
         }
-        let mut add =
-            |interference| self.messages.push(action_at(0, Action::Intercept(selector, interference)));
+        let mut add_interception =
+            |interference| self.messages.push(timeline_entry_at(0, Action::Intercept(filter, interference)));
         match outcome {
-            // The action that cut the link reproduces this loss.
+            // No action is needed: the logged partition that cut the link reproduces the loss.
             SendOutcome::Cut => {}
-            SendOutcome::Lost => add(Interference::Drop),
+            SendOutcome::Lost => add_interception(Interference::Drop),
             SendOutcome::Arrives { delay, duplicate_delay } => {
-                add(Interference::Delay(delay));
+                add_interception(Interference::Delay(delay));
                 duplicate_delay
                     .into_iter()
-                    .for_each(|duplicate_delay| add(Interference::Duplicate(duplicate_delay)));
+                    .for_each(|duplicate_delay| add_interception(Interference::Duplicate(duplicate_delay)));
             }
         }
     }
 
-    /// Ends all active faults at `now`, when the recovery phase begins. Crashes are left open, because
-    /// restarts are recorded as separate actions.
+    /// Sets the duration of every active fault so that the fault ends at `now`, when the recovery phase
+    /// begins. Crashes get no duration, because restarts are recorded as separate actions.
     pub(crate) fn end_active_faults(&mut self, now: Nanos) {
-        for action in self.acts.iter_mut().filter(|action| !action.standing) {
-            let Trigger::At(time) = action.due else { continue };
-            // This fault has already ended by itself.
-            if action.lasts.is_some_and(|duration| time.saturating_add(duration) <= now) {
+        for timeline_entry in self.acts.iter_mut().filter(|timeline_entry| !timeline_entry.standing) {
+            let Trigger::At(time) = timeline_entry.due else { continue };
+            // Skip a fault whose own duration has already elapsed.
+            if timeline_entry.lasts.is_some_and(|duration| time.saturating_add(duration) <= now) {
                 continue;
             }
-            let is_crash = matches!(action.act, Action::Crash(_) | Action::CrashAfterEffects(..));
-            action.lasts = (action.act.can_end() && !is_crash).then(|| (now - time).max(1));
+            let is_crash = matches!(timeline_entry.act, Action::Crash(_) | Action::CrashAfterEffects(..));
+            timeline_entry.lasts = (timeline_entry.act.can_end() && !is_crash).then(|| (now - time).max(1));
         }
     }
 }
 
-fn action_at(time: Nanos, action: Action) -> TimelineEntry {
+fn timeline_entry_at(time: Nanos, action: Action) -> TimelineEntry {
     TimelineEntry { due: Trigger::At(time), act: action, lasts: None, standing: false, note: None }
 }

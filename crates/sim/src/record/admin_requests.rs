@@ -1,7 +1,8 @@
 //! Trace records and counters for admin requests and their outcomes.
 //!
-//! Like clients, the administrator is outside the cluster. The trace has one record for each request
-//! that a node handles and one for each outcome it reports, encoded as specially named messages.
+//! Like clients, the administrator is outside the cluster. The trace has one record for each admin
+//! request that a node handles, and one for each outcome that a node reports. Both are encoded as
+//! messages with special names.
 
 use crate::contract_types::Transferred;
 use crate::record::trace::{Record, RecordKind};
@@ -14,11 +15,13 @@ pub use crate::compat::admin_requests::*;
 /// An admin request or its outcome, as recorded in the trace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AdminEvent {
-    /// The node is asked to hand leadership over to its `peer`.
+    /// The node is asked to transfer leadership. The record's `peer` is the transfer target.
     TransferAsked,
-    /// The node reports how the transfer to its `peer` has ended.
+    /// The node reports the outcome of a leadership transfer. The record's `peer` is the transfer
+    /// target.
     TransferEnded(Transferred),
-    /// The node receives a membership change request; [`AdminEvent::members`] gives the target.
+    /// The node receives a membership change request. [`AdminEvent::members`] returns the requested
+    /// membership.
     ChangeAsked,
     /// The node reports that the new membership is committed.
     Changed,
@@ -29,7 +32,7 @@ pub enum AdminEvent {
 }
 
 impl AdminEvent {
-    const ALL: [Self; 8] = [
+    const ALL_EVENTS: [Self; 8] = [
         Self::TransferAsked,
         Self::TransferEnded(Transferred::Done),
         Self::TransferEnded(Transferred::GaveUp),
@@ -40,17 +43,18 @@ impl AdminEvent {
         Self::SnapshotAsked,
     ];
 
-    /// Decodes a trace record; `None` if it is not an admin event.
+    /// Decodes an admin event from a trace record. Returns `None` for any other record.
     #[must_use]
-    pub fn of(record: &Record) -> Option<Self> {
-        // A real message with the same name has a nonzero cause: the step that sent it.
+    pub fn from_record(record: &Record) -> Option<Self> {
+        // Admin events have `cause` 0. A real message that happens to have the same name has a nonzero
+        // `cause`: the step that sent the message.
         let (RecordKind::Received(Kind::Named(name)) | RecordKind::Sent(Kind::Named(name))) = record.what
         else {
             return None;
         };
-        let mut events = Self::ALL.into_iter();
+        let mut events = Self::ALL_EVENTS.into_iter();
         events
-            .find(|event| event.name() == name.text() && event.record_kind() == record.what)
+            .find(|event| event.message_name() == name.text() && event.record_kind() == record.what)
             .filter(|_| record.cause == 0)
     }
 
@@ -62,7 +66,7 @@ impl AdminEvent {
 
     /// The kind of trace record that encodes this event.
     pub(crate) fn record_kind(self) -> RecordKind {
-        let kind = MessageName::new(self.name()).map_or(Kind::Other, Kind::Named);
+        let kind = MessageName::new(self.message_name()).map_or(Kind::Other, Kind::Named);
         if matches!(self, Self::TransferAsked | Self::ChangeAsked | Self::SnapshotAsked) {
             RecordKind::Received(kind)
         } else {
@@ -70,7 +74,7 @@ impl AdminEvent {
         }
     }
 
-    fn name(self) -> &'static str {
+    fn message_name(self) -> &'static str {
         match self {
             Self::TransferAsked => "TransferLeadership",
             Self::TransferEnded(Transferred::Done) => "TransferDone",
@@ -110,7 +114,7 @@ impl AdminOutcomes {
 /// Counts of admin requests, for one run or many.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct AdminCounts {
-    /// Leadership transfers. One counts as done when another node has taken over.
+    /// Leadership transfer requests. A transfer counts as done when another node has become leader.
     pub transfers: AdminOutcomes,
     /// Membership changes.
     pub changes: AdminOutcomes,
@@ -118,7 +122,7 @@ pub struct AdminCounts {
 
 impl AdminCounts {
     /// Counts a request or an outcome.
-    pub(crate) fn add(&mut self, event: AdminEvent) {
+    pub(crate) fn count_event(&mut self, event: AdminEvent) {
         *match event {
             AdminEvent::TransferAsked => &mut self.transfers.asked,
             AdminEvent::TransferEnded(Transferred::Done) => &mut self.transfers.done,
@@ -127,7 +131,8 @@ impl AdminCounts {
             AdminEvent::ChangeAsked => &mut self.changes.asked,
             AdminEvent::Changed => &mut self.changes.done,
             AdminEvent::ChangeRefused => &mut self.changes.refused,
-            // Not counted: its result appears in the trace like any other snapshot.
+            // Snapshot requests are not counted. The resulting snapshot appears in the trace like any other
+            // snapshot.
             AdminEvent::SnapshotAsked => return,
         } += 1;
     }

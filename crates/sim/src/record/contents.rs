@@ -1,14 +1,17 @@
 //! The full data behind trace records: persisted votes and entries, and message contents.
 //!
-//! A trace record holds only numbers. Few observers need more, and copying entries is slow, so a run
-//! keeps contents only if its observer requests them.
+//! A trace record holds only numbers. Few observers need more, and copying log entries is slow, so
+//! a run keeps the full data only if the run's observer requests it.
 
 use crate::contract_types::HardState;
 use whitewater_check::types::{Entry, Index};
 
-/// The content of one record of the trace.
+#[doc(hidden)]
+pub use crate::compat::contents::*;
+
+/// The data that belongs to one trace record but does not fit in the record.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Content {
+pub struct RecordContent {
     /// The position of the record in the trace.
     pub record: usize,
     /// The term and the vote that were written, or that a starting process found on its disk.
@@ -17,15 +20,16 @@ pub struct Content {
     pub suffix: Option<(Index, Vec<Entry>)>,
     /// The commit index in a message, if it has one.
     pub commit_index: Option<Index>,
-    /// The entries in a message. `None` if it was lost, or if the system does not expose them.
+    /// The log entries that a message carries. `None` if the message was lost, or if the system under
+    /// test does not expose the entries.
     pub carries: Option<Vec<Entry>>,
 }
 
-/// The contents recorded so far; `None` unless an observer requested them.
+/// The full data behind the trace records so far; `None` unless a run observer requested the data.
 #[derive(Debug, Default)]
-pub(crate) struct Contents(Option<Vec<Content>>);
+pub(crate) struct RecordContentStore(Option<Vec<RecordContent>>);
 
-impl Contents {
+impl RecordContentStore {
     /// Clears the contents, and enables or disables recording.
     pub(crate) fn reset(&mut self, enabled: bool) {
         self.0 = enabled.then(Vec::new);
@@ -37,21 +41,21 @@ impl Contents {
     }
 
     #[cold]
-    pub(crate) fn add(&mut self, content: Content) {
+    pub(crate) fn add(&mut self, content: RecordContent) {
         if let Some(contents) = &mut self.0 {
             contents.push(content);
         }
     }
 
-    /// Attaches a message's entries to the most recent content.
+    /// Stores a message's log entries in the most recently added `RecordContent`.
     #[cold]
     pub(crate) fn attach_entries(&mut self, entries: Option<Vec<Entry>>) {
-        if let Some(last) = self.0.as_mut().and_then(|contents| contents.last_mut()) {
-            last.carries = entries;
+        if let Some(latest_content) = self.0.as_mut().and_then(|contents| contents.last_mut()) {
+            latest_content.carries = entries;
         }
     }
 
-    pub(crate) fn all(&self) -> &[Content] {
+    pub(crate) fn as_slice(&self) -> &[RecordContent] {
         self.0.as_deref().unwrap_or_default()
     }
 }

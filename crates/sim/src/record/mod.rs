@@ -1,4 +1,5 @@
-//! What is recorded about a run.
+//! Everything recorded about a run: the trace, the digest, metrics, the action log and the nodes'
+//! log output.
 
 pub mod actions;
 pub mod admin_requests;

@@ -1,29 +1,30 @@
-//! The diagnostic lines that nodes log. They are kept beside the trace and are not part of the digest.
+//! The diagnostic log lines that nodes print. The lines are stored beside the trace and do not
+//! affect the run's digest.
 
 use std::collections::VecDeque;
 use whitewater_check::types::At;
 use whitewater_scenario::scenario::is_terminal_control;
 
-/// Longer lines are truncated.
+/// A log line with more characters than this is truncated.
 const MAX_LINE_CHARS: usize = 2_000;
 
-/// A step that logs more loses its oldest lines.
-const MAX_STEP_LINES: usize = 200;
+/// If a step logs more lines than this, the step's oldest lines are discarded.
+const MAX_LINES_PER_STEP: usize = 200;
 
-/// A run that logs more loses its oldest lines.
-const MAX_RUN_BYTES: usize = 32 << 20;
+/// If a run logs more bytes than this, the run's oldest lines are discarded.
+const MAX_LOG_BYTES_PER_RUN: usize = 32 << 20;
 
-/// What a line counts towards [`MAX_RUN_BYTES`] in addition to its text.
-const LINE_OVERHEAD: usize = 64;
+/// The bytes that each line counts toward [`MAX_LOG_BYTES_PER_RUN`], in addition to the length of the text.
+const LINE_OVERHEAD_BYTES: usize = 64;
 
-/// The prefix of a line that follows discarded ones.
-const OMITTED: &str = "[earlier lines omitted] ";
+/// The prefix added to the first line that remains after discarded lines.
+const OMITTED_LINES_PREFIX: &str = "[earlier lines omitted] ";
 
 /// One line passed to [`Effects::log`](crate::effects::Effects::log).
 #[non_exhaustive]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogLine {
-    /// The time, step and node.
+    /// The time, step and node at which the line was logged.
     pub at: At,
     /// The position of the trace record that this line follows.
     pub record: usize,
@@ -31,11 +32,11 @@ pub struct LogLine {
     pub text: String,
 }
 
-/// The log lines of all nodes in one run. Its size is bounded: the newest lines are kept.
+/// The log lines of all nodes in one run. The total size is bounded by discarding the oldest lines.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NodeLog {
     lines: VecDeque<LogLine>,
-    bytes: usize,
+    total_bytes: usize,
 }
 
 impl NodeLog {
@@ -45,34 +46,38 @@ impl NodeLog {
     }
 
     /// The lines that directly follow the trace record at this position.
-    pub fn after(&self, record: usize) -> impl Iterator<Item = &LogLine> {
-        let first = self.lines.partition_point(|line| line.record < record);
-        self.lines.range(first..).take_while(move |line| line.record == record)
+    pub fn lines_after_record(&self, record_position: usize) -> impl Iterator<Item = &LogLine> {
+        let first_line_index = self.lines.partition_point(|line| line.record < record_position);
+        self.lines.range(first_line_index..).take_while(move |line| line.record == record_position)
     }
 
     /// Adds each non-blank line of `text`.
     #[cold]
-    pub(crate) fn add(&mut self, at: At, record: usize, text: &str) {
+    pub(crate) fn add_lines(&mut self, at: At, record_position: usize, text: &str) {
         for text in text.lines().map(str::trim_end).filter(|line| !line.is_empty()).map(sanitize) {
-            self.bytes += text.len() + LINE_OVERHEAD;
-            self.lines.push_back(LogLine { at, record, text });
-            // A step over its limit loses its own oldest line, not those of other steps.
-            if let Some(oldest) = self.lines.len().checked_sub(MAX_STEP_LINES + 1)
-                && self.lines[oldest].at.step == at.step
+            self.total_bytes += text.len() + LINE_OVERHEAD_BYTES;
+            self.lines.push_back(LogLine { at, record: record_position, text });
+            // If this step has exceeded its line limit, discard the step's oldest line and keep the lines of
+            // other steps.
+            if let Some(oldest_line_index) = self.lines.len().checked_sub(MAX_LINES_PER_STEP + 1)
+                && self.lines[oldest_line_index].at.step == at.step
             {
-                self.discard(oldest);
+                self.discard_line(oldest_line_index);
             }
-            while self.bytes > MAX_RUN_BYTES {
-                self.discard(0);
+            while self.total_bytes > MAX_LOG_BYTES_PER_RUN {
+                self.discard_line(0);
             }
         }
     }
 
-    fn discard(&mut self, position: usize) {
-        self.bytes -= self.lines.remove(position).map_or(0, |line| line.text.len() + LINE_OVERHEAD);
-        if let Some(next) = self.lines.get_mut(position).filter(|next| !next.text.starts_with(OMITTED)) {
-            next.text.insert_str(0, OMITTED);
-            self.bytes += OMITTED.len();
+    fn discard_line(&mut self, position: usize) {
+        self.total_bytes -=
+            self.lines.remove(position).map_or(0, |line| line.text.len() + LINE_OVERHEAD_BYTES);
+        if let Some(next_line) =
+            self.lines.get_mut(position).filter(|next_line| !next_line.text.starts_with(OMITTED_LINES_PREFIX))
+        {
+            next_line.text.insert_str(0, OMITTED_LINES_PREFIX);
+            self.total_bytes += OMITTED_LINES_PREFIX.len();
         }
     }
 }
@@ -93,37 +98,41 @@ fn sanitize(line: &str) -> String {
 mod tests {
     use super::*;
 
-    fn add(log: &mut NodeLog, step: u32, text: &str) {
-        log.add(At { step, ..At::default() }, step as usize, text);
+    fn log_in_step(log: &mut NodeLog, step: u32, text: &str) {
+        log.add_lines(At { step, ..At::default() }, step as usize, text);
     }
 
-    fn texts(log: &NodeLog, record: usize) -> Vec<&str> {
-        log.after(record).map(|line| line.text.as_str()).collect()
+    fn texts_after_record(log: &NodeLog, record_position: usize) -> Vec<&str> {
+        log.lines_after_record(record_position).map(|line| line.text.as_str()).collect()
     }
 
     #[test]
-    fn lines_are_split_truncated_and_sanitized() {
+    fn node_log_text_is_stored_as_bounded_printable_lines() {
         let mut log = NodeLog::default();
-        add(&mut log, 1, "a\tb\r\n\n\x1b[2J\u{202e}c");
-        add(&mut log, 2, &"é".repeat(MAX_LINE_CHARS + 1));
-        assert_eq!(texts(&log, 1), ["a b", "\u{fffd}[2J\u{fffd}c"]);
-        assert_eq!(texts(&log, 2), ["é".repeat(MAX_LINE_CHARS) + "…"]);
+        log_in_step(&mut log, 1, "a\tb\r\n\n\x1b[2J\u{202e}c");
+        log_in_step(&mut log, 2, &"é".repeat(MAX_LINE_CHARS + 1));
+        assert_eq!(texts_after_record(&log, 1), ["a b", "\u{fffd}[2J\u{fffd}c"]);
+        assert_eq!(texts_after_record(&log, 2), ["é".repeat(MAX_LINE_CHARS) + "…"]);
     }
 
     #[test]
-    fn step_over_line_limit_drops_only_its_own_oldest_lines() {
+    fn step_that_logs_too_many_lines_loses_only_its_own_oldest_lines() {
         let mut log = NodeLog::default();
-        add(&mut log, 1, "quiet");
-        (1..=500).for_each(|line| add(&mut log, 2, &line.to_string()));
-        let kept = texts(&log, 2);
-        assert_eq!((kept.len(), kept[0], kept[199]), (200, "[earlier lines omitted] 301", "500"));
-        assert_eq!(texts(&log, 1), ["quiet"]);
+        log_in_step(&mut log, 1, "quiet");
+        (1..=500).for_each(|line| log_in_step(&mut log, 2, &line.to_string()));
+        let kept_lines = texts_after_record(&log, 2);
+        assert_eq!(
+            (kept_lines.len(), kept_lines[0], kept_lines[199]),
+            (200, "[earlier lines omitted] 301", "500")
+        );
+        assert_eq!(texts_after_record(&log, 1), ["quiet"]);
     }
 
     #[test]
-    fn log_over_byte_limit_drops_oldest_lines() {
-        let mut log = NodeLog { bytes: MAX_RUN_BYTES - 3 * LINE_OVERHEAD, ..NodeLog::default() };
-        (1..=9).for_each(|step| add(&mut log, step, &step.to_string()));
+    fn node_log_over_its_byte_limit_drops_oldest_lines() {
+        let mut log =
+            NodeLog { total_bytes: MAX_LOG_BYTES_PER_RUN - 3 * LINE_OVERHEAD_BYTES, ..NodeLog::default() };
+        (1..=9).for_each(|step| log_in_step(&mut log, step, &step.to_string()));
         assert!(log.lines().map(|line| &line.text).eq(["[earlier lines omitted] 8", "9"]), "{log:?}");
     }
 }

@@ -1,7 +1,8 @@
 //! The trace: what happened in a run, in records of 32 bytes.
 //!
-//! A run keeps records only if its settings ask for them, and they become text only when they are shown. To see what
-//! led to a failure, run the same seed again with a trace: equal seeds give equal runs.
+//! A run keeps trace records only if the run's settings request a trace, and records are formatted
+//! as text only when they are shown. To see what led to a failure, run the same seed again with
+//! tracing enabled: the same seed gives the same run.
 
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::{At, Index, NodeId, Term};
@@ -21,62 +22,63 @@ pub enum RecordKind {
     ElectionTimeout,
     /// The interval timer fired.
     Interval,
-    /// A message of `kind` arrived from `peer`.
+    /// A message of the given kind arrived from `peer`.
     Received(Kind),
     /// Request `b` of client `a` arrived.
     Requested,
     /// An asynchronous sync finished.
     Durable,
-    /// A message of `kind` was sent to `peer` and will arrive.
+    /// A message of the given kind was sent to `peer`, and the network scheduled its delivery.
     Sent(Kind),
     /// A message to `peer` was lost at random.
     Lost(Kind),
     /// A message to `peer` was lost because the link was cut.
     Cut(Kind),
-    /// A message from `peer` was lost because the link was cut when it arrived.
+    /// A message from `peer` was lost because the link was cut at the message's arrival time.
     Severed(Kind),
     /// A message to `peer` was dropped by a scenario action.
     Dropped(Kind),
-    /// A message to `peer` was held by a scenario action.
+    /// A message to `peer` was held back by a scenario action.
     Held(Kind),
-    /// A message from `peer` was lost because the process was down when it arrived.
+    /// A message from `peer` was lost because the receiving process was down.
     Missed(Kind),
-    /// `b` entries from index `a` on were written to the disk. They are not durable yet.
+    /// The node wrote `b` entries to disk, starting at index `a`. The entries are not durable yet.
     Wrote,
-    /// A snapshot of the log up to index `a` was written to the disk. It is not durable yet. The term is that of the
-    /// entry at `a`, and the state includes everything up to index `b`.
+    /// The node wrote a snapshot of the log up to index `a` to disk. The snapshot is not durable yet.
+    /// `term` is the term of the entry at `a`, and `b` is the applied index of the snapshot's state.
     WroteSnapshot,
     /// The state machine was restored from a snapshot of the log up to index `a`. The state includes everything up to
     /// index `b`.
     Restored,
     /// A blocking sync started.
     Syncing,
-    /// `a` records became durable.
+    /// An fsync made `a` disk records durable.
     Synced,
-    /// The entry at the index in `term` was applied: request `b` of client `a`. Both are 0 for an entry without a
-    /// request.
+    /// The node applied the entry whose log index is stored in `term`. The entry holds request `b` of
+    /// client `a`; `a` and `b` are 0 for an entry without a client request.
     Applied,
-    /// Request `b` of client `a` was answered. `term` is the index at which it was committed, or up to which a read
-    /// without the log saw the state.
+    /// The node answered request `b` of client `a`. `term` holds the log index at which the request was
+    /// committed or, for a read that bypassed the log, the node's applied index.
     Replied,
     /// Request `b` of client `a` was refused.
     Refused,
-    /// The role or the term changed. This is the role now.
+    /// The node's role or term changed. Holds the new role.
     Became(Role),
     /// The commit index rose from `a` to `b`.
     Committed,
-    /// The log was truncated after index `a`. It had `b` entries.
+    /// The log, which ended at index `b`, was truncated after index `a`.
     Truncated,
-    /// The process crashed. Of its unsynced records `a` survived and `b` were lost.
+    /// The process crashed. Of the unsynced disk records, `a` survived and `b` were lost.
     Crashed,
     /// A fault paused the process.
     Paused,
     /// The process continued after a pause.
     Resumed,
-    /// Links were cut in this shape. `a` and `b` are the nodes that the shape names, as the low and the high bits.
-    /// `term` and `peer` encode the groups and the size of the cluster.
-    Partitioned(Shape),
-    /// Active partition `b`, counted from 1, ended, or all of them if `b` is 0. `a` remain active.
+    /// A partition of the given shape began. `a` and `b` are the low and high halves of the bitmask of
+    /// the nodes that define the shape. `term` encodes the groups, and `peer` encodes the cluster size.
+    Partitioned(PartitionShape),
+    /// The `b`th active partition (counted from 1) ended, or all partitions ended if `b` is 0. `a` is
+    /// the number of partitions that remain active.
     Healed,
     /// `a` held messages were released.
     Released,
@@ -84,7 +86,8 @@ pub enum RecordKind {
     Act,
     /// The recovery phase began. `a` partitions remain active.
     Settling,
-    /// The crash tore a record: `a` of its `b` entries can be read, the last one only in part.
+    /// A crash left a disk record of `b` entries incomplete. The first `a` entries are readable, the
+    /// last of them only in part.
     Torn,
     /// A write or a sync returned an error.
     Failed,
@@ -94,11 +97,11 @@ pub enum RecordKind {
     DidNotStart,
     /// The disk of the node changed to this state.
     Disk(DiskState),
-    /// Messages of the node are held in this direction.
+    /// The node's links are stalled: messages in the given direction are held back.
     Clogged(Direction),
-    /// The node's messages are no longer held.
+    /// The node's links are no longer stalled.
     Unclogged,
-    /// From now on the clock runs at `a` parts per million of virtual time.
+    /// The node's clock rate was set to `a` parts per million of virtual time.
     ClockRate,
     /// Client `a` sent its request `b` to the node for the first time.
     Asked,
@@ -133,30 +136,30 @@ impl RecordKind {
 pub enum DiskState {
     /// The disk is healthy.
     Works,
-    /// It is stalled: no sync finishes.
+    /// The disk is stalled, so no fsync finishes.
     Stalled,
     /// Writes and syncs fail.
     Failing,
-    /// It is full: writes fail.
+    /// The disk is full, so writes fail.
     Full,
     /// Synced records are damaged.
     Damaged,
-    /// It was emptied.
+    /// All data on the disk was erased.
     Wiped,
 }
 
 /// The shape of a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Shape {
-    /// Each of these nodes is cut off from all other nodes.
+pub enum PartitionShape {
+    /// Each listed node is cut off from all other nodes.
     Isolated,
-    /// These nodes receive nothing from other nodes.
+    /// The listed nodes can send, but receive nothing from other nodes.
     Deaf,
-    /// Other nodes receive nothing from these nodes.
+    /// The listed nodes can receive, but their messages reach no other node.
     Mute,
-    /// These nodes are in groups. Only nodes of the same group reach each other.
+    /// The nodes are split into groups. Only nodes in the same group reach each other.
     Groups,
-    /// Two halves of the cluster are connected only through this node.
+    /// Two halves of the cluster are connected only through the listed node.
     Bridge,
     /// Each node reaches only its neighbours.
     Ring,
@@ -167,17 +170,18 @@ pub enum Shape {
 pub struct Record {
     /// Virtual time in nanoseconds.
     pub time: u64,
-    /// The step in which it happened, or the last step before it.
+    /// The step in which the event happened. For an event between steps, the preceding step.
     pub step: u32,
-    /// The step that caused it, such as the one that sent the message or set the timer. 0 if there is none.
+    /// The step that caused the event, such as the step that sent the message or set the timer. 0 if
+    /// there is no such step.
     pub cause: u32,
     /// The term of the message or of the node, unless [`RecordKind`] says otherwise.
     pub term: u32,
-    /// A first detail; see [`RecordKind`].
+    /// The first operand. Each variant of [`RecordKind`] documents what the operand means.
     pub a: u32,
-    /// A second detail; see [`RecordKind`].
+    /// The second operand. Each variant of [`RecordKind`] documents what the operand means.
     pub b: u32,
-    /// The node to which it happened.
+    /// The node at which the event happened.
     pub node: NodeId,
     /// The other node, if the record is about a message.
     pub peer: NodeId,
@@ -185,47 +189,48 @@ pub struct Record {
     pub what: RecordKind,
 }
 
-/// The value of `b` in a reply whose system does not report success or failure. Otherwise `b` is 1
-/// for success and 0 for failure.
-pub(crate) const GRANTED_UNKNOWN: u64 = 2;
+/// The value of `Record::b` for a reply if the system under test does not report success or
+/// failure. Otherwise `b` is 1 for success and 0 for failure.
+pub(crate) const REPLY_RESULT_UNKNOWN: u64 = 2;
 
 impl Record {
-    /// Whether a reply grants the vote or accepts the entries. `None` if the system does not report
-    /// it, or if the record is not a reply.
+    /// Whether a reply grants the vote or accepts the entries. `None` if the record is not about a
+    /// reply, or if the system under test does not report the result.
     #[must_use]
     pub fn granted(&self) -> Option<bool> {
         let is_reply = matches!(self.what.message(), Some(Kind::RequestVoteReply | Kind::AppendEntriesReply));
-        (is_reply && u64::from(self.b) != GRANTED_UNKNOWN).then_some(self.b == 1)
+        (is_reply && u64::from(self.b) != REPLY_RESULT_UNKNOWN).then_some(self.b == 1)
     }
 }
 
 /// How much of the trace is kept.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Keep {
-    /// Nothing.
+pub enum TraceRetention {
+    /// Keep no trace records.
     #[default]
     Nothing,
-    /// Everything.
+    /// Keep all trace records.
     All,
 }
 
 /// The trace of one run.
 #[derive(Debug, Default)]
 pub(crate) struct Trace {
-    retention: Keep,
+    retention: TraceRetention,
     records: Vec<Record>,
 }
 
 impl Trace {
     /// Clears the records, keeping their allocation, and sets the retention for the next run.
-    pub(crate) fn reset(&mut self, retention: Keep) {
+    pub(crate) fn reset(&mut self, retention: TraceRetention) {
         self.retention = retention;
         self.records.clear();
     }
 
-    /// Changes the retention and returns the previous one. `Keep::Nothing` also clears the records.
-    pub(crate) fn set_retention(&mut self, retention: Keep) -> Keep {
-        if retention == Keep::Nothing {
+    /// Sets how much of the trace is kept, and returns the previous setting. `TraceRetention::Nothing` also
+    /// clears the existing records.
+    pub(crate) fn set_retention(&mut self, retention: TraceRetention) -> TraceRetention {
+        if retention == TraceRetention::Nothing {
             self.records.clear();
         }
         std::mem::replace(&mut self.retention, retention)
@@ -233,20 +238,21 @@ impl Trace {
 
     /// Returns true if records are kept.
     pub(crate) fn is_enabled(&self) -> bool {
-        self.retention != Keep::Nothing
+        self.retention != TraceRetention::Nothing
     }
 
-    /// Adds a record of something that happened at `at`.
+    /// Appends a record for an event at the time, step and node given by `at`. Does nothing if tracing
+    /// is disabled.
     #[inline(always)]
-    pub(crate) fn record(&mut self, at: At, kind: RecordKind, detail: Detail) {
-        if self.retention == Keep::Nothing {
+    pub(crate) fn record(&mut self, at: At, kind: RecordKind, detail: RecordDetail) {
+        if self.retention == TraceRetention::Nothing {
             return;
         }
-        let Detail { cause, peer, term, a, b } = detail;
+        let RecordDetail { cause_step, peer, term, a, b } = detail;
         self.records.push(Record {
             time: at.time,
             step: at.step,
-            cause,
+            cause: cause_step,
             term: saturate_to_u32(term),
             a: saturate_to_u32(a),
             b: saturate_to_u32(b),
@@ -262,10 +268,10 @@ impl Trace {
     }
 }
 
-/// The details of a record. Most kinds leave some of them empty.
+/// The kind-specific fields of a trace record. Most kinds leave some of the fields at 0.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Detail {
-    pub cause: u32,
+pub(crate) struct RecordDetail {
+    pub cause_step: u32,
     pub peer: NodeId,
     pub term: Term,
     pub a: Index,
@@ -281,18 +287,19 @@ mod tests {
     use super::*;
 
     fn add_record(trace: &mut Trace, step: u32) {
-        trace.record(At { time: 0, step, node: NodeId(0) }, RecordKind::Applied, Detail::default());
+        trace.record(At { time: 0, step, node: NodeId(0) }, RecordKind::Applied, RecordDetail::default());
     }
 
     #[test]
-    fn a_record_is_32_bytes() {
+    fn trace_record_occupies_32_bytes() {
         assert_eq!(size_of::<Record>(), 32);
     }
 
     #[test]
     fn trace_keeps_records_only_when_enabled() {
         let mut trace = Trace::default();
-        for (retention, expected) in [(Keep::All, vec![1, 2, 3]), (Keep::Nothing, vec![])] {
+        for (retention, expected) in [(TraceRetention::All, vec![1, 2, 3]), (TraceRetention::Nothing, vec![])]
+        {
             trace.reset(retention);
             (1..=3).for_each(|step| add_record(&mut trace, step));
             assert_eq!(trace.records().iter().map(|record| record.step).collect::<Vec<_>>(), expected);

@@ -3,11 +3,13 @@
 //! See [`Effects`] for the ordering rules.
 
 mod metadata;
-mod reports;
+mod reported_outcomes;
 
-use crate::contract_types::{HardState, NotLeader, Snapshot, StateName, Timer, TimerId, contract_violation};
+use crate::contract_types::{
+    HardState, NotLeader, Snapshot, StateName, Timer, TimerId, raise_contract_violation,
+};
 use crate::environment::Environment;
-use crate::environment::MAX_ENTRIES;
+use crate::environment::MAX_STORED_LOG_ENTRIES;
 use crate::net::payloads::Payloads;
 use crate::net::payloads::SentSlots;
 use crate::node::process::DeferredEffect;
@@ -17,8 +19,8 @@ use std::{fmt, iter};
 use whitewater_check::observe::{Kind, MessageInfo, MessageName};
 use whitewater_check::types::{Command, Entry, Index, Nanos, NodeId};
 
-/// The maximum number of effects that one step may defer behind a sync.
-const MAX_DEFERRED_EFFECTS: usize = MAX_ENTRIES as usize;
+/// The maximum number of effects that one step may queue while waiting for a blocking fsync.
+const MAX_DEFERRED_EFFECTS: usize = MAX_STORED_LOG_ENTRIES as usize;
 
 /// A node's interface to its simulated disk, network, timers, state machine and clients.
 ///
@@ -64,7 +66,8 @@ impl<'w, R: Replica> Effects<'w, R> {
     /// Writes one atomic record: the hard state, a log suffix, or both. The suffix `(from, entries)` replaces
     /// all entries at index `from` and above.
     ///
-    /// A crash may lose the record until it is synced. Sync before sending a message that depends on it.
+    /// A crash may lose the record until a sync has finished. Sync before sending any message that
+    /// depends on the record.
     ///
     /// # Panics
     ///
@@ -80,34 +83,36 @@ impl<'w, R: Replica> Effects<'w, R> {
         }
     }
 
-    /// Attaches metadata, such as the cluster configuration, to a state from [`Effects::capture`]. Any node
-    /// that has the handle can read it with [`Effects::attached`]. Needs no write or sync of its own.
+    /// Attaches metadata, such as the cluster configuration, to a state from [`Effects::capture`]. Any
+    /// node that has the state's handle can read the metadata with [`Effects::attached`]. Attaching
+    /// needs no write or sync of its own.
     ///
     /// # Panics
     ///
     /// If `state` did not come from [`Effects::capture`].
     pub fn attach(&mut self, state: StateName, bytes: &[u8]) {
-        self.environment.states.attach(state, bytes);
+        self.environment.state_machines.attach_bytes(state, bytes);
     }
 
     /// Returns the metadata attached to `state`, or an empty slice.
     ///
-    /// At startup, first check that the snapshot's `last_index` is not 0: without a snapshot, its `state` is a
-    /// default that may name another node's capture.
+    /// At startup, first check that the snapshot's `last_index` is not 0. Without a snapshot,
+    /// `Snapshot::state` is a default handle, which may refer to a state that another node captured.
     #[must_use]
     pub fn attached(&self, state: StateName) -> &[u8] {
-        self.environment.states.attached(state)
+        self.environment.state_machines.attached_bytes(state)
     }
 
     /// Captures the state machine and returns a handle that any node can [`restore`](Self::restore).
     ///
     /// Writes nothing to disk: persist the handle with [`Effects::write_snapshot`] and a sync.
     pub fn capture(&mut self) -> StateName {
-        // The handle is needed now, even if the capture itself is deferred or never happens.
-        let handle = self.environment.states.new_handle();
+        // Allocate the handle immediately, because the caller needs a handle even if the capture is
+        // deferred or a crash prevents it.
+        let handle = self.environment.state_machines.new_handle();
         match self.effect_timing() {
-            EffectTiming::Now => self.environment.capture(self.node, handle),
-            EffectTiming::Later => self.defer(DeferredEffect::Capture(handle)),
+            EffectTiming::Now => self.environment.capture_state(self.node, handle),
+            EffectTiming::Later => self.defer(DeferredEffect::CaptureState(handle)),
             EffectTiming::Never => {}
         }
         handle
@@ -117,11 +122,12 @@ impl<'w, R: Replica> Effects<'w, R> {
     /// `last_index` may be below the last applied index, provided that no later entry changed the state.
     pub fn capture_ignoring_no_ops(&mut self) -> StateName {
         let handle = self.capture();
-        self.environment.states.ignoring_no_ops.insert(handle);
+        self.environment.state_machines.handles_ignoring_no_ops.insert(handle);
         handle
     }
 
-    /// Like [`Effects::write`], but the record also contains a snapshot. Sync before acknowledging it.
+    /// Like [`Effects::write`], but the record also contains a snapshot. Sync before acknowledging the
+    /// snapshot.
     ///
     /// The snapshot replaces the previous one and the log up to `last_index`. Later entries are kept unless
     /// `suffix` replaces them, so truncate conflicting entries in this same record. If the log ends before
@@ -141,7 +147,7 @@ impl<'w, R: Replica> Effects<'w, R> {
         match self.effect_timing() {
             EffectTiming::Now => self.environment.write_snapshot(self.node, hard_state, snapshot, suffix),
             EffectTiming::Later => {
-                let suffix = suffix.map(|(from, entries)| (from, entries.to_vec()));
+                let suffix = suffix.map(|(first_index, entries)| (first_index, entries.to_vec()));
                 self.defer(DeferredEffect::WriteSnapshot(Box::new((snapshot, (hard_state, suffix)))));
             }
             EffectTiming::Never => {}
@@ -150,16 +156,16 @@ impl<'w, R: Replica> Effects<'w, R> {
 
     /// Restores the state machine from a snapshot. The next entry to apply is `last_index + 1`.
     ///
-    /// The state machine is volatile: persist the snapshot with [`Effects::write_snapshot`], and restore it
-    /// again after every restart.
+    /// The state machine is volatile: persist the snapshot with [`Effects::write_snapshot`], and
+    /// restore the snapshot again after every restart.
     ///
     /// # Panics
     ///
     /// If the snapshot's state was never captured.
     pub fn restore(&mut self, snapshot: Snapshot) {
         match self.effect_timing() {
-            EffectTiming::Now => self.environment.restore(self.node, snapshot),
-            EffectTiming::Later => self.defer(DeferredEffect::Restore(snapshot)),
+            EffectTiming::Now => self.environment.restore_snapshot(self.node, snapshot),
+            EffectTiming::Later => self.defer(DeferredEffect::RestoreSnapshot(snapshot)),
             EffectTiming::Never => {}
         }
     }
@@ -176,11 +182,11 @@ impl<'w, R: Replica> Effects<'w, R> {
         }
     }
 
-    /// A non-blocking fsync of all earlier writes. The node receives `Event::Durable(token)` when it
-    /// completes. Completions arrive in call order.
+    /// A non-blocking fsync of all earlier writes. The node receives `Event::Durable(token)` when the
+    /// fsync completes. Completions arrive in call order.
     ///
-    /// Later effects do not wait, so hold back votes and acknowledgements until that event. Writes issued
-    /// after this call are not covered.
+    /// Later effects do not wait for the fsync, so do not send votes or acknowledgements until the
+    /// event arrives. Writes issued after this call are not covered.
     pub fn sync_async(&mut self, token: u64) {
         match self.effect_timing() {
             EffectTiming::Now => self.environment.sync(self.node, Some(token)),
@@ -208,34 +214,34 @@ impl<'w, R: Replica> Effects<'w, R> {
     /// Like [`Effects::send`], with the same durability rules, but builds the message in place to avoid a
     /// copy.
     ///
-    /// `write` receives a recycled or default message and must overwrite all of it. It may not be called if
-    /// the message is dropped. `info` is what [`Replica::describe`] would return. [`Replica::called`] is not
-    /// consulted, so use [`Kind::Named`] for a custom message type.
+    /// `fill_message` receives a recycled or default message and must overwrite every field. The closure may
+    /// not be called if the network drops the message. `info` is what [`Replica::describe`] would
+    /// return. [`Replica::called`] is not consulted, so use [`Kind::Named`] for a custom message type.
     ///
     /// # Panics
     ///
     /// If `to` is the sender or is not in the cluster.
-    pub fn send_with(&mut self, to: NodeId, info: &MessageInfo, write: impl FnOnce(&mut R::Message)) {
-        let nodes = self.environment.processes.len();
-        if to.slot() >= nodes || to == self.node {
-            contract_violation(format_args!("cannot send to {to}: not one of its peers"));
+    pub fn send_with(&mut self, to: NodeId, info: &MessageInfo, fill_message: impl FnOnce(&mut R::Message)) {
+        let node_count = self.environment.processes.len();
+        if to.slot() >= node_count || to == self.node {
+            raise_contract_violation(format_args!("cannot send to {to}: not one of its peers"));
         }
         match self.effect_timing() {
             EffectTiming::Now => {
-                if let Some(sent) = self.environment.send(self.node, to, info, None) {
-                    self.payloads.store(sent, write);
-                    if self.environment.contents.is_enabled() {
+                if let Some(sent_slots) = self.environment.send(self.node, to, info, None) {
+                    self.payloads.store(sent_slots, fill_message);
+                    if self.environment.trace_contents.is_enabled() {
                         self.environment
-                            .contents
-                            .attach_entries(self.payloads.get(sent.slot).and_then(R::entries));
+                            .trace_contents
+                            .attach_entries(self.payloads.get(sent_slots.slot).and_then(R::entries));
                     }
                 }
             }
             EffectTiming::Later => {
                 // Store the payload now, because the replica may change before the sync finishes.
-                let slot = self.environment.create_envelope(self.node, to, info);
-                self.payloads.store(SentSlots { slot, duplicate: None }, write);
-                self.defer(DeferredEffect::Send(slot));
+                let message_slot = self.environment.create_envelope(self.node, to, info);
+                self.payloads.store(SentSlots { slot: message_slot, duplicate_slot: None }, fill_message);
+                self.defer(DeferredEffect::Send(message_slot));
             }
             EffectTiming::Never => {}
         }
@@ -246,7 +252,7 @@ impl<'w, R: Replica> Effects<'w, R> {
     pub fn set_election_timer(&mut self) {
         match self.effect_timing() {
             EffectTiming::Now => self.environment.request_election_timer(self.node),
-            EffectTiming::Later => self.defer(DeferredEffect::ElectionTimer),
+            EffectTiming::Later => self.defer(DeferredEffect::SetElectionTimer),
             EffectTiming::Never => {}
         }
     }
@@ -256,24 +262,24 @@ impl<'w, R: Replica> Effects<'w, R> {
     pub fn set_interval_timer(&mut self, delay: Nanos) {
         match self.effect_timing() {
             EffectTiming::Now => self.environment.set_timer(self.node, TimerId::INTERVAL, delay),
-            EffectTiming::Later => self.defer(DeferredEffect::Timer(TimerId::INTERVAL, delay)),
+            EffectTiming::Later => self.defer(DeferredEffect::SetTimer(TimerId::INTERVAL, delay)),
             EffectTiming::Never => {}
         }
     }
 
-    /// Starts or resets the additional timer `id`. It fires once, after `delay` nanoseconds on the node's
+    /// Starts or resets the additional timer `timer_id`. It fires once, after `delay` nanoseconds on the node's
     /// clock, and calls [`Replica::timer`].
-    pub fn set_timer(&mut self, id: u8, delay: Nanos) {
+    pub fn set_timer(&mut self, timer_id: u8, delay: Nanos) {
         match self.effect_timing() {
-            EffectTiming::Now => self.environment.set_timer(self.node, TimerId::custom(id), delay),
-            EffectTiming::Later => self.defer(DeferredEffect::Timer(TimerId::custom(id), delay)),
+            EffectTiming::Now => self.environment.set_timer(self.node, TimerId::custom(timer_id), delay),
+            EffectTiming::Later => self.defer(DeferredEffect::SetTimer(TimerId::custom(timer_id), delay)),
             EffectTiming::Never => {}
         }
     }
 
     /// Cancels a timer that was set with [`Effects::set_timer`].
-    pub fn stop_timer(&mut self, id: u8) {
-        self.cancel(TimerId::custom(id));
+    pub fn stop_timer(&mut self, timer_id: u8) {
+        self.cancel(TimerId::custom(timer_id));
     }
 
     /// Cancels the election timer or the interval timer.
@@ -284,7 +290,7 @@ impl<'w, R: Replica> Effects<'w, R> {
     fn cancel(&mut self, timer: TimerId) {
         match self.effect_timing() {
             EffectTiming::Now => self.environment.cancel_timer(self.node, timer),
-            EffectTiming::Later => self.defer(DeferredEffect::Cancel(timer)),
+            EffectTiming::Later => self.defer(DeferredEffect::CancelTimer(timer)),
             EffectTiming::Never => {}
         }
     }
@@ -302,14 +308,14 @@ impl<'w, R: Replica> Effects<'w, R> {
         }
     }
 
-    /// Applies consecutive committed entries starting at index `first`. Equivalent to calling
+    /// Applies consecutive committed entries starting at index `first_index`. Equivalent to calling
     /// [`Effects::apply`] for each, but faster.
-    pub fn apply_all(&mut self, first: Index, commands: impl IntoIterator<Item = Option<Command>>) {
-        let commands = (first..=Index::MAX).zip(commands);
+    pub fn apply_all(&mut self, first_index: Index, commands: impl IntoIterator<Item = Option<Command>>) {
+        let commands = (first_index..=Index::MAX).zip(commands);
         if self.environment.processes[self.node.slot()].runs_effects_immediately() {
             return self.environment.apply(self.node, commands);
         }
-        // A pending sync or crash applies to each effect separately, so apply the entries one by one.
+        // A blocking sync or a planned crash can interrupt the batch, so apply the entries one by one.
         commands.for_each(|(index, command)| self.apply(index, command));
     }
 
@@ -319,8 +325,8 @@ impl<'w, R: Replica> Effects<'w, R> {
     /// a system's own sessions.
     pub fn apply_always(&mut self, index: Index, command: Command) {
         match self.effect_timing() {
-            EffectTiming::Now => self.environment.apply_always(self.node, index, command),
-            EffectTiming::Later => self.defer(DeferredEffect::ApplyAlways(index, command)),
+            EffectTiming::Now => self.environment.apply_without_dedup(self.node, index, command),
+            EffectTiming::Later => self.defer(DeferredEffect::ApplyWithoutDedup(index, command)),
             EffectTiming::Never => {}
         }
     }
@@ -346,7 +352,7 @@ impl<'w, R: Replica> Effects<'w, R> {
     pub fn answer(&mut self, command: Command) {
         match self.effect_timing() {
             EffectTiming::Now => self.environment.answer_read(self.node, command),
-            EffectTiming::Later => self.defer(DeferredEffect::Answer(command)),
+            EffectTiming::Later => self.defer(DeferredEffect::AnswerRead(command)),
             EffectTiming::Never => {}
         }
     }
@@ -364,35 +370,36 @@ impl<'w, R: Replica> Effects<'w, R> {
     /// Reads the node's local clock, in nanoseconds. Clocks are not synchronized between nodes.
     #[must_use]
     pub fn clock(&self) -> Nanos {
-        // Tells `explore` that this system depends on time.
-        self.environment.clock_read.store(true, Ordering::Relaxed);
+        // The flag tells the state-space explorer that the system's behaviour depends on time.
+        self.environment.was_clock_read.store(true, Ordering::Relaxed);
         self.environment.processes[self.node.slot()].clock.read(self.environment.now)
     }
 
-    /// The number of the current step.
+    /// The sequence number of the current simulation step. A step is one node handling one event.
     #[must_use]
     pub fn step(&self) -> u32 {
-        self.environment.processes[self.node.slot()].step
+        self.environment.processes[self.node.slot()].current_step
     }
 
-    /// Logs a diagnostic line, shown at this step in traces, the debugger and the web page. It does not
-    /// affect the run, and is kept even if the step later panics or the node crashes.
+    /// Logs a diagnostic line, shown at the current step in traces, the debugger and the web page.
+    /// Logging does not affect the run. The line is kept even if the step panics or the node crashes.
     ///
     /// `line` is formatted only when a run is displayed: `effects.log(format_args!("term {term}"))`.
     pub fn log(&mut self, line: impl fmt::Display) {
         if self.is_logging() {
-            self.environment.record_log(self.node, &line.to_string());
+            self.environment.record_node_log_line(self.node, &line.to_string());
         }
     }
 
-    /// Returns true if [`Effects::log`] records lines in this run. A node's behaviour must not depend on it.
+    /// Returns true if [`Effects::log`] records lines in this run. A node's behaviour must not depend
+    /// on the result.
     #[must_use]
     pub fn is_logging(&self) -> bool {
-        self.environment.log.is_some()
+        self.environment.node_log.is_some()
     }
 
-    /// Marks this step as affected by a planted bug. Used to test that explanations blame the right step.
-    /// Does not affect the run.
+    /// Marks the current step as affected by a deliberately injected bug. Tests use the mark to check
+    /// that a failure explanation blames the right step. Does not affect the run.
     pub fn mark_bug_triggered(&mut self) {
         self.environment.mark_bug_triggered(self.node);
     }
@@ -400,8 +407,8 @@ impl<'w, R: Replica> Effects<'w, R> {
     /// Rejects `command` because this node is not the leader, optionally with a leader hint.
     pub fn refuse(&mut self, command: Command, reason: NotLeader) {
         match self.effect_timing() {
-            EffectTiming::Now => self.environment.refuse(self.node, command, reason.hint),
-            EffectTiming::Later => self.defer(DeferredEffect::Refuse(command, reason)),
+            EffectTiming::Now => self.environment.reject_request(self.node, command, reason.hint),
+            EffectTiming::Later => self.defer(DeferredEffect::RejectRequest(command, reason)),
             EffectTiming::Never => {}
         }
     }
@@ -410,10 +417,11 @@ impl<'w, R: Replica> Effects<'w, R> {
         let process = &mut self.environment.processes[self.node.slot()];
         if process.runs_effects_immediately() {
             EffectTiming::Now
-        } else if process.blocked {
-            // A deferred effect counts toward a planned crash only when it is executed.
+        } else if process.is_blocked_on_sync {
+            // A planned crash happens after a given number of effects. A deferred effect is counted
+            // when it is executed, not when it is queued.
             EffectTiming::Later
-        } else if process.admit_effect() {
+        } else if process.try_count_effect() {
             EffectTiming::Now
         } else {
             EffectTiming::Never
@@ -421,11 +429,11 @@ impl<'w, R: Replica> Effects<'w, R> {
     }
 
     fn defer(&mut self, effect: DeferredEffect) {
-        let deferred = &mut self.environment.processes[self.node.slot()].deferred_effects;
-        if deferred.len() >= MAX_DEFERRED_EFFECTS {
+        let deferred_effects = &mut self.environment.processes[self.node.slot()].deferred_effects;
+        if deferred_effects.len() >= MAX_DEFERRED_EFFECTS {
             reject_too_many_effects();
         }
-        deferred.push(effect);
+        deferred_effects.push(effect);
     }
 }
 
@@ -434,7 +442,10 @@ fn kind_for_name(name: &str) -> Kind {
     MessageName::new(name).map_or_else(
         || {
             if !MessageName::is_valid(name) {
-                contract_violation(format_args!("invalid message name `{name}`: use {}", MessageName::FORM));
+                raise_contract_violation(format_args!(
+                    "invalid message name `{name}`: use {}",
+                    MessageName::VALID_NAME_DESCRIPTION
+                ));
             }
             Kind::Other
         },
@@ -445,15 +456,17 @@ fn kind_for_name(name: &str) -> Kind {
 /// Fails a runaway step that keeps queueing effects.
 #[cold]
 fn reject_too_many_effects() -> ! {
-    contract_violation(format_args!("one step queued more than {MAX_DEFERRED_EFFECTS} effects behind a sync"))
+    raise_contract_violation(format_args!(
+        "one step queued more than {MAX_DEFERRED_EFFECTS} effects behind a sync"
+    ))
 }
 
-/// When an effect takes place.
+/// When the simulator executes an effect that a node requests.
 enum EffectTiming {
-    /// At once.
+    /// The effect is executed immediately.
     Now,
-    /// After the sync that blocks the process.
+    /// The effect is deferred until the process's blocking sync completes.
     Later,
-    /// Never, because the process has crashed, halted, or hit a disk error.
+    /// The effect is discarded, because the process has crashed, halted, or hit a disk error.
     Never,
 }

@@ -3,8 +3,9 @@
 //! The simulator delivers one [`Event`] at a time to a [`Replica`], which responds by calling [`Effects`].
 //! The simulator guarantees the following.
 //!
-//! - **Steps.** A step is one node handling one event. The checkers observe the node only after its last
-//!   effect. A crash in mid-step discards its memory and remaining effects, but not messages already sent.
+//! - **Steps.** A step is one node handling one event. The checkers observe the node only after the
+//!   step's last effect. A crash in mid-step discards the node's memory and remaining effects, but
+//!   not messages already sent.
 //! - **Writes.** A write is one atomic record with any of: hard state, a log suffix, a snapshot. It is not
 //!   durable until synced. By default, a crash keeps a random prefix of the unsynced records.
 //! - **Blocking sync.** `sync` makes earlier writes durable and blocks the node like a single-threaded
@@ -86,30 +87,32 @@ pub trait System: Sized {
         Ok(())
     }
 
-    /// The name to show in verdicts and capsules instead of the one in the scenario: for example, the command
-    /// line of an external program.
+    /// The system name to show in results and capsules (saved failing runs), overriding the name in the
+    /// scenario: for example, the command line of an external program.
     fn title(&self) -> Option<String> {
         None
     }
 
-    /// The optional features that this system supports, which may depend on its options. A scenario is
-    /// rejected if it needs an ability that none of its nodes has.
+    /// The optional Raft features that the system supports, which may depend on its options. A scenario
+    /// is rejected if it needs a feature that no node in the cluster supports.
     fn abilities(&self) -> &[Ability] {
         &[]
     }
 
-    /// How many voters elect a leader and commit an entry, if not a majority. The checks and the recovery check
-    /// use these sizes. All nodes of a cluster must declare the same.
+    /// How many voters are needed to elect a leader and to commit an entry; a majority by default. The
+    /// safety and liveness checks use these sizes. All nodes of a cluster must declare the same sizes.
     fn quorum_sizes(&self) -> QuorumSizes {
         QuorumSizes::default()
     }
 
-    /// How the nodes time their elections. This decides what the `timeout` action does.
+    /// How the nodes implement their election timer, which determines how a scenario's `timeout` action
+    /// forces an election timeout.
     fn election_timer(&self) -> ElectionTimer {
         ElectionTimer::Simulated
     }
 
-    /// For a system outside this process: a way to wait for it in several runs at once. Campaigns use it.
+    /// For a system that runs in an external process: a scheduler that lets a campaign work on other
+    /// runs while one run waits for that process.
     fn interleaver() -> Option<&'static dyn crate::interleave::Interleaver> {
         None
     }
@@ -121,11 +124,12 @@ pub trait System: Sized {
 pub enum ElectionTimer {
     /// Nodes call [`Effects::set_election_timer`], or count ticks of another timer.
     Simulated,
-    /// Nodes keep their own deadline. A forced timeout delivers [`Timer::Election`] to any running node that
-    /// is not a leader, which must then make its deadline expire.
+    /// Nodes keep their own election deadline. A forced timeout delivers [`Timer::Election`] to any
+    /// running non-leader, and that node must then treat its deadline as expired.
     Own,
-    /// Nodes keep a deadline that the adapter cannot move. `explore` and scripted scenarios with a `timeout`
-    /// are refused. In a scenario with `chaos`, the trace marks each `timeout` as having no effect.
+    /// Nodes keep an election deadline that the adapter cannot change. State-space exploration and
+    /// scripted scenarios with a `timeout` action are rejected. In a scenario with random faults
+    /// (`chaos`), the trace marks each `timeout` action as having no effect.
     Unforceable,
 }
 
@@ -152,14 +156,15 @@ pub(crate) type Message<S> = <<S as System>::Replica as Replica>::Message;
 /// derive randomness only from [`StartState::luck`]. Do not depend on threads or on hash map iteration order.
 /// The [`replica`](crate::replica) module lists what the simulator guarantees.
 pub trait Replica: Observe + Sized {
-    /// The message type exchanged between nodes. Sending clones it; implement `clone_from` to reuse
-    /// allocations.
+    /// The message type exchanged between nodes. Sending clones the message; implement `clone_from` to
+    /// reuse allocations.
     type Message: Clone + Default;
 
     /// Handles one event. See [`Effects`] for what must be durable before each effect.
     fn handle(&mut self, event: Event<'_, Self::Message>, effects: &mut Effects<'_, Self>);
 
-    /// Describes a message to the checkers and the trace. The more fields are set, the more can be checked.
+    /// Summarizes a message for the checkers and the trace. Each optional field of [`MessageInfo`] that
+    /// is filled in enables more checks.
     fn describe(message: &Self::Message) -> MessageInfo;
 
     /// Names a custom message type, such as `PreVote`, for traces, reports and scenario filters. Called only
@@ -186,16 +191,16 @@ pub trait Replica: Observe + Sized {
         None
     }
 
-    /// A fingerprint of the whole content of a message. Without one, two messages count as equal only if the
-    /// same step sent them.
+    /// A hash of a message's full content, for state-space exploration. With `None`, two messages count
+    /// as equal only if the same step sent them.
     fn fingerprint_of(message: &Self::Message) -> Option<u64> {
         let _ = message;
         None
     }
 
     /// Called when a timer started with [`Effects::set_timer`] fires.
-    fn timer(&mut self, id: u8, effects: &mut Effects<'_, Self>) {
-        _ = (id, effects);
+    fn timer(&mut self, timer_id: u8, effects: &mut Effects<'_, Self>) {
+        _ = (timer_id, effects);
     }
 
     /// Called on both nodes when the connection to `peer` is re-established. Earlier messages in either
@@ -213,9 +218,9 @@ pub trait Replica: Observe + Sized {
 
     /// Handles a scenario's request to change the configuration to `target`, which is never joint.
     ///
-    /// Start the change, or its first stage if the algorithm changes one node at a time. Call
-    /// [`Effects::members_changed`] once `target` is committed, or reject the request immediately with
-    /// [`Effects::change_refused`]. The simulator retries until the change is complete.
+    /// Start the membership change, or its first stage if the algorithm changes one node at a time.
+    /// Call [`Effects::members_changed`] once `target` is committed, or reject the request immediately
+    /// with [`Effects::change_refused`]. The simulator retries until the change is complete.
     ///
     /// Requires [`Ability::Members`] and [`Observe::membership`].
     fn change_members(&mut self, target: Membership, effects: &mut Effects<'_, Self>) {
@@ -223,8 +228,8 @@ pub trait Replica: Observe + Sized {
         effects.change_refused();
     }
 
-    /// Handles a scenario's request to take a snapshot now. Do nothing if no entries were applied since the
-    /// last one. Requires [`Ability::Snapshots`].
+    /// Handles a scenario's request to take a snapshot now. Do nothing if no entries were applied since
+    /// the last snapshot. Requires [`Ability::Snapshots`].
     fn take_snapshot(&mut self, effects: &mut Effects<'_, Self>) {
         let _ = effects;
     }
@@ -237,24 +242,25 @@ pub enum Event<'a, M> {
     Timer(Timer),
     /// A message has arrived.
     Message {
-        /// The node that sent it.
+        /// The sender of the message.
         from: NodeId,
-        /// The message.
+        /// The message payload.
         message: &'a M,
     },
     /// A client request has arrived.
     Request {
-        /// The command.
+        /// The client's state machine command.
         command: Command,
-        /// Whether the command is a read. A leader can append it like any other command, or confirm its
-        /// leadership and serve it with [`Effects::answer`].
+        /// Whether the command is a read. A leader can append a read to the log like any other command, or
+        /// confirm its leadership and serve the read with [`Effects::answer`].
         read_only: bool,
     },
     /// Everything written before the [`Effects::sync_async`] with this token is durable. Messages that depend
     /// on those writes can now be sent.
     Durable(u64),
-    /// A write or fsync failed. The rest of that step's effects were discarded, and pending syncs will never
-    /// complete. The disk contents are now unknown, so a correct node calls [`Effects::halt`].
+    /// A write or fsync failed. The remaining effects of the step that issued it were discarded, and
+    /// pending syncs will never complete. The disk contents are unknown, so a correct node calls
+    /// [`Effects::halt`].
     DiskFailed,
 }
 
@@ -263,16 +269,16 @@ pub enum Event<'a, M> {
 pub struct StartState<'a> {
     /// This node's ID.
     pub node: NodeId,
-    /// The number of nodes. IDs start at `NodeId(0)`. All are voters, unless the `members` option sets a
-    /// smaller initial configuration.
+    /// The number of nodes in the cluster. IDs start at `NodeId(0)`. All nodes are voters, unless the
+    /// `members` option sets a smaller initial configuration.
     pub voters: u8,
     /// The heartbeat interval, in nanoseconds.
     pub heartbeat: Nanos,
     /// The min and max election timeout, in nanoseconds. Only tick-based systems need them:
     /// [`Effects::set_election_timer`] picks its own timeout.
     pub election_timeout: (Nanos, Nanos),
-    /// This node's random seed, and the only source of randomness it may use. It depends on the run's seed
-    /// and is unchanged by restarts. Derive more values with `chance::mix`.
+    /// The node's random seed, and the only source of randomness that the node may use. The value
+    /// depends on the run's seed and is unchanged by restarts. Derive more values with `chance_to_json::mix`.
     pub luck: u64,
     /// The persisted term and vote, or the default on an empty disk.
     pub hard_state: HardState,
@@ -281,8 +287,9 @@ pub struct StartState<'a> {
     pub snapshot: Snapshot,
     /// The persisted log, starting after the snapshot, or at index 1 without one.
     pub log: &'a [Entry],
-    /// The readable part of a final record torn by a crash. It failed its checksum and is already excluded
-    /// from `hard_state`, `snapshot` and `log`. A correct node ignores it.
+    /// The readable part of a last disk record that a crash left partially written. The record failed
+    /// its checksum and is already excluded from `hard_state`, `snapshot` and `log`. A correct node
+    /// ignores this field.
     pub torn: Option<TornRecord<'a>>,
 }
 

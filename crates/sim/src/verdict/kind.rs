@@ -1,25 +1,27 @@
 //! Converts between the key of an expectation, [`ExpectationResult::what`], and its kind.
 //!
-//! Capsules, campaign folders and known failures store the keys, so their text never changes.
-//! [`ExpectationKind::of`] is the only function that interprets that text.
+//! Saved failing runs, campaign results and known-failure lists store the keys, so the text of a
+//! key never changes. [`ExpectationKind::from_key`] is the only function that parses that text.
 
-use crate::verdict::{ExpectationResult, JUDGE_DECIDES, PROBE_OMITTED, SETTLES, SETTLES_IF_IT_CAN};
+use crate::verdict::{
+    ExpectationResult, PROBE_OMITTED_KEY, RECOVERY_EXPECTATION_KEY, RECOVERY_SKIPPED_KEY, SEARCH_FINISHES_KEY,
+};
 use std::fmt;
 use whitewater_scenario::measure::Measure;
 use whitewater_scenario::plan::Quantifier;
 
-const TIMELINE_RUNS: &str = "every act of the timeline comes due";
-const TERMINATES: &str = "comes to an end";
+const TIMELINE_RUNS_KEY: &str = "every act of the timeline comes due";
+const TERMINATION_KEY: &str = "comes to an end";
 
 const VIOLATES_PREFIX: &str = "violates ";
-const LEADER_WITHIN: &str = "leader within ";
-const COMMITTED_AT_LEAST: &str = "committed at least ";
+const LEADER_WITHIN_PREFIX: &str = "leader within ";
+const COMMITTED_AT_LEAST_PREFIX: &str = "committed at least ";
 
 const QUANTIFIERS: [Quantifier; 4] =
     [Quantifier::Finally, Quantifier::Sometimes, Quantifier::Never, Quantifier::BeforeRecovery];
 
-/// What an expectation is about. Parameters keep the text that they have in the key, and the
-/// [`fmt::Display`] implementation writes the key.
+/// The parsed form of an expectation's key. Parameters are slices of the key's text, and the
+/// [`fmt::Display`] implementation formats the key again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ExpectationKind<'a> {
     /// The property with this name is violated.
@@ -28,19 +30,23 @@ pub enum ExpectationKind<'a> {
     LeaderWithin(&'a str),
     /// At least this many client commands are committed.
     CommittedAtLeast(&'a str),
-    /// This condition holds when the quantifier says so.
+    /// The condition holds at the times that the quantifier specifies: finally, sometimes, never, or
+    /// before recovery.
     Condition(Quantifier, &'a str),
-    /// A percentile of a measure is within a bound. The text begins with the percentile: `99 at most 1s`.
+    /// A percentile of a metric is within a bound. The text has the percentile and then the bound, as
+    /// in `99 at most 1s`.
     Percentile(Measure, &'a str),
     /// The cluster recovers after faults end.
     Recovery,
-    /// The liveness check was skipped, because an injected fault prevents recovery. This counts as met.
+    /// The liveness check was skipped because an injected fault prevents recovery. The expectation
+    /// counts as met.
     RecoverySkipped,
-    /// A liveness probe could not run. This counts as met.
+    /// A liveness probe (a retry of an unfinished request) could not run. The expectation counts as
+    /// met.
     ProbeOmitted,
     /// The linearizability search finishes.
     SearchFinishes,
-    /// Every action of the timeline runs.
+    /// Every scripted action in the scenario's timeline runs.
     TimelineRuns,
     /// The run terminates.
     Termination,
@@ -51,30 +57,30 @@ pub enum ExpectationKind<'a> {
 impl<'a> ExpectationKind<'a> {
     /// Decodes the key of an expectation, without allocating.
     #[must_use]
-    pub fn of(key: &'a str) -> Self {
-        let condition = |quantifier: Quantifier| {
+    pub fn from_key(key: &'a str) -> Self {
+        let parse_condition = |quantifier: Quantifier| {
             Some(Self::Condition(quantifier, key.strip_prefix(quantifier.name())?.strip_prefix(' ')?))
         };
-        let percentile = |measure: Measure| {
-            // A key has spaces where the name of the measure has underscores.
-            let mut words = measure.name().split('_');
-            let rest = words.try_fold(key, |rest, word| rest.strip_prefix(word)?.strip_prefix(' '))?;
+        let parse_percentile = |measure: Measure| {
+            // Underscores in the metric's name appear as spaces in the key.
+            let mut name_words = measure.name().split('_');
+            let rest = name_words.try_fold(key, |rest, word| rest.strip_prefix(word)?.strip_prefix(' '))?;
             Some(Self::Percentile(measure, rest.strip_prefix('p')?))
         };
         match key {
-            SETTLES => Self::Recovery,
-            SETTLES_IF_IT_CAN => Self::RecoverySkipped,
-            PROBE_OMITTED => Self::ProbeOmitted,
-            JUDGE_DECIDES => Self::SearchFinishes,
-            TIMELINE_RUNS => Self::TimelineRuns,
-            TERMINATES => Self::Termination,
+            RECOVERY_EXPECTATION_KEY => Self::Recovery,
+            RECOVERY_SKIPPED_KEY => Self::RecoverySkipped,
+            PROBE_OMITTED_KEY => Self::ProbeOmitted,
+            SEARCH_FINISHES_KEY => Self::SearchFinishes,
+            TIMELINE_RUNS_KEY => Self::TimelineRuns,
+            TERMINATION_KEY => Self::Termination,
             _ => key
                 .strip_prefix(VIOLATES_PREFIX)
                 .map(Self::Violation)
-                .or_else(|| key.strip_prefix(LEADER_WITHIN).map(Self::LeaderWithin))
-                .or_else(|| key.strip_prefix(COMMITTED_AT_LEAST).map(Self::CommittedAtLeast))
-                .or_else(|| QUANTIFIERS.into_iter().find_map(condition))
-                .or_else(|| Measure::ALL.into_iter().find_map(percentile))
+                .or_else(|| key.strip_prefix(LEADER_WITHIN_PREFIX).map(Self::LeaderWithin))
+                .or_else(|| key.strip_prefix(COMMITTED_AT_LEAST_PREFIX).map(Self::CommittedAtLeast))
+                .or_else(|| QUANTIFIERS.into_iter().find_map(parse_condition))
+                .or_else(|| Measure::ALL.into_iter().find_map(parse_percentile))
                 .unwrap_or(Self::Other(key)),
         }
     }
@@ -84,30 +90,30 @@ impl fmt::Display for ExpectationKind<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Violation(property) => write!(f, "{VIOLATES_PREFIX}{property}"),
-            Self::LeaderWithin(limit) => write!(f, "{LEADER_WITHIN}{limit}"),
-            Self::CommittedAtLeast(min) => write!(f, "{COMMITTED_AT_LEAST}{min}"),
+            Self::LeaderWithin(time_limit) => write!(f, "{LEADER_WITHIN_PREFIX}{time_limit}"),
+            Self::CommittedAtLeast(min_commits) => write!(f, "{COMMITTED_AT_LEAST_PREFIX}{min_commits}"),
             Self::Condition(quantifier, condition) => write!(f, "{} {condition}", quantifier.name()),
             Self::Percentile(measure, bound) => write!(f, "{measure} p{bound}"),
-            Self::Recovery => f.write_str(SETTLES),
-            Self::RecoverySkipped => f.write_str(SETTLES_IF_IT_CAN),
-            Self::ProbeOmitted => f.write_str(PROBE_OMITTED),
-            Self::SearchFinishes => f.write_str(JUDGE_DECIDES),
-            Self::TimelineRuns => f.write_str(TIMELINE_RUNS),
-            Self::Termination => f.write_str(TERMINATES),
+            Self::Recovery => f.write_str(RECOVERY_EXPECTATION_KEY),
+            Self::RecoverySkipped => f.write_str(RECOVERY_SKIPPED_KEY),
+            Self::ProbeOmitted => f.write_str(PROBE_OMITTED_KEY),
+            Self::SearchFinishes => f.write_str(SEARCH_FINISHES_KEY),
+            Self::TimelineRuns => f.write_str(TIMELINE_RUNS_KEY),
+            Self::Termination => f.write_str(TERMINATION_KEY),
             Self::Other(key) => f.write_str(key),
         }
     }
 }
 
-/// Gives the result of an expectation its [`ExpectationKind`].
+/// An extension trait that parses the key of an [`ExpectationResult`] into an [`ExpectationKind`].
 pub trait HasExpectationKind {
-    /// What the expectation is about.
+    /// The kind of the expectation, parsed from its key.
     fn kind(&self) -> ExpectationKind<'_>;
 }
 
 impl HasExpectationKind for ExpectationResult {
     fn kind(&self) -> ExpectationKind<'_> {
-        ExpectationKind::of(&self.what)
+        ExpectationKind::from_key(&self.what)
     }
 }
 
@@ -117,12 +123,12 @@ mod tests {
     use super::*;
 
     fn assert_round_trip(key: &str, kind: Kind<'_>) {
-        assert_eq!(Kind::of(key), kind);
+        assert_eq!(Kind::from_key(key), kind);
         assert_eq!(kind.to_string(), key);
     }
 
     #[test]
-    fn stored_keys_decode_and_encode_unchanged() {
+    fn persisted_expectation_keys_round_trip() {
         for (key, kind) in [
             ("violates election_safety", Kind::Violation("election_safety")),
             ("leader within 1.000s", Kind::LeaderWithin("1.000s")),
@@ -147,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn percentile_key_decodes_for_every_measure() {
+    fn percentile_expectation_key_round_trips_for_every_metric() {
         for measure in Measure::ALL {
             assert_round_trip(
                 &format!("{measure} p50 at least 1"),
@@ -157,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn similar_but_unknown_key_is_other() {
+    fn near_miss_of_a_known_expectation_key_decodes_as_unknown() {
         for key in
             ["", "violates", "nevertheless", "probe omitted twice", "election time", "election_time p50"]
         {

@@ -6,7 +6,7 @@ use whitewater_check::types::{Command, Nanos, NodeId};
 use whitewater_scenario::plan::{Action, Target};
 
 impl<S: System> World<S> {
-    /// Logs an action that is applied to nodes now.
+    /// Appends a scenario action to the action log, at the current virtual time.
     pub(crate) fn log_action(&mut self, action: Action, duration: Option<Nanos>) {
         let now = self.environment.now;
         // Skip actions that had no effect: those without target nodes, and timeouts that cannot be forced.
@@ -18,8 +18,8 @@ impl<S: System> World<S> {
         }
     }
 
-    /// Logs a client request that reaches a process now.
-    pub(crate) fn log_request(&mut self, node: NodeId, command: Command) {
+    /// Appends a client request to the action log, at the time that the request reaches `node`.
+    pub(crate) fn log_client_request(&mut self, node: NodeId, command: Command) {
         let environment = &mut self.environment;
         if let Some(action_log) = &mut environment.action_log
             && let Some(operation) = environment.checks.operation(command)
@@ -28,15 +28,16 @@ impl<S: System> World<S> {
         }
     }
 
-    /// Logs the start of recovery, at which the nodes in `restarting` restart and those in `crashing` crash.
-    pub(crate) fn log_recovery_start(&mut self, restarting: u64, crashing: u64) {
+    /// Logs the start of the recovery phase. `nodes_to_restart` and `nodes_to_crash` are bitmasks of the nodes that
+    /// the simulator restarts and crashes at that point.
+    pub(crate) fn log_recovery_start(&mut self, nodes_to_restart: u64, nodes_to_crash: u64) {
         let now = self.environment.now;
         if let Some(action_log) = &mut self.environment.action_log {
             action_log.end_active_faults(now);
         }
         // Log only real changes: crashes of running nodes and restarts of stopped ones.
-        let stopped = self.node_set(|node| !self.environment.processes[node.slot()].up);
-        self.log_action(Action::Crash(Target::Nodes(crashing & !stopped)), None);
-        self.log_action(Action::Restart(Target::Nodes(restarting & stopped)), None);
+        let stopped_nodes = self.nodes_where(|node| !self.environment.processes[node.slot()].is_up);
+        self.log_action(Action::Crash(Target::Nodes(nodes_to_crash & !stopped_nodes)), None);
+        self.log_action(Action::Restart(Target::Nodes(nodes_to_restart & stopped_nodes)), None);
     }
 }

@@ -1,15 +1,16 @@
-//! Sends the scenario's admin requests to nodes.
+//! Sends the scenario's admin requests to nodes: leadership transfers, membership changes, disk
+//! replacements and snapshots.
 //!
-//! A membership change addressed to the leader is retried until it completes, because the leader may change.
-//! Several changes may be pending at once.
+//! A membership change addressed to the leader is retried until it completes, because the leader
+//! may change. Several membership changes may be pending at once.
 
 use crate::node::disk::DiskCondition;
-use crate::node::process::Input;
+use crate::node::process::InboxEvent;
 use crate::replica::System;
 use crate::world::World;
 use crate::world::faults::FollowUp;
-use crate::world::faults::targets::draw_nodes;
-use crate::world::requests::{ChangeRequest, Replacement, ReplacementStage};
+use crate::world::faults::targets::pick_random_nodes;
+use crate::world::request_outcomes::{DiskReplacement, DiskReplacementWait, MembershipChangeRequest};
 use crate::world::scene::ClusterState;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::Role;
@@ -19,26 +20,27 @@ use whitewater_scenario::family::Family;
 use whitewater_scenario::plan::{Action, AdminRequest, MembershipChange, Target};
 use whitewater_scenario::text::nodes_in_mask;
 
-/// A membership change that the administrator retries until it commits.
+/// A membership change that the simulator, acting as administrator, retries until it commits.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct PendingChange {
+pub(crate) struct PendingMembershipChange {
     change: MembershipChange,
-    /// The position of the change in `AdminRequestLog::changes`.
+    /// The position of the change in `AdminRequestLog::membership_changes`.
     change_id: u32,
-    /// For the removal that starts a disk replacement, its position in `AdminRequestLog::replacements`.
-    replacement: Option<usize>,
+    /// If the change removes a node for a disk replacement, the position of that replacement in
+    /// `AdminRequestLog::disk_replacements`.
+    replacement_index: Option<usize>,
 }
 
-impl PendingChange {
+impl PendingMembershipChange {
     /// Returns true if the committed membership `members` already reflects the change.
-    fn is_done(&self, members: Option<Membership>) -> bool {
+    fn is_reflected_in(&self, members: Option<Membership>) -> bool {
         members.is_some_and(|members| self.change.apply_to(members) == members)
     }
 }
 
 impl<S: System> World<S> {
-    /// Sends an admin request to `nodes`. `recipient` is the target as written in the action. Returns
-    /// `None` if the request cannot be made now.
+    /// Sends an admin request to the nodes in the bitmask `nodes`. `recipient` is the unresolved target
+    /// from the scenario, such as "the leader". Returns `None` if the request cannot be made yet.
     #[expect(clippy::wildcard_enum_match_arm, reason = "the plan of a world has no annotations")]
     pub(crate) fn perform_admin_request(
         &mut self,
@@ -48,28 +50,29 @@ impl<S: System> World<S> {
         key: Key,
     ) -> Option<FollowUp> {
         match request {
-            AdminRequest::Transfer(to) => self.start_transfers(nodes, *to, key)?,
+            AdminRequest::Transfer(target) => self.start_transfers(nodes, *target, key)?,
             AdminRequest::Members(change) => {
                 let change =
                     change.map_targets(|target| self.select_nodes(target, key).map(Target::Nodes))?;
-                // A change addressed to the leader is retried across elections. Other targets get one attempt.
+                // A membership change addressed to the leader is retried across elections. One addressed
+                // to any other node is sent only once.
                 let change_id = match recipient == Target::Leader {
-                    true => self.add_pending_change(change, None)?,
-                    false => self.add_change(change, false),
+                    true => self.add_retried_change(change, None)?,
+                    false => self.record_membership_change(change, false),
                 };
-                self.for_each_node(nodes, |world, node| world.send_change(node, change_id));
+                self.for_each_node(nodes, |world, node| world.send_membership_change(node, change_id));
             }
             AdminRequest::ReplaceDisk => self.replace_disks(nodes)?,
             AdminRequest::SwapDisk => self.for_each_node(nodes, |world, node| {
                 // Wiping a node whose vote may still count would break even a correct Raft.
-                if world.wipe_obstacle(node).is_none() {
-                    world.install_disk(node);
+                if world.reason_wipe_is_unsafe(node).is_none() {
+                    world.restart_with_empty_disk(node);
                 }
             }),
             AdminRequest::Snapshot => self.for_each_node(nodes, |world, node| {
-                if world.environment.processes[node.slot()].up {
+                if world.environment.processes[node.slot()].is_up {
                     world.log_action(Action::Administer(Target::node(node), AdminRequest::Snapshot), None);
-                    world.receive(node, Input::Snapshot);
+                    world.receive(node, InboxEvent::TakeSnapshot);
                 }
             }),
             _ => return None,
@@ -77,28 +80,31 @@ impl<S: System> World<S> {
         Some(FollowUp::Nothing)
     }
 
-    /// Asks each of `nodes` to transfer leadership to a random node matching `to`.
-    fn start_transfers(&mut self, nodes: u64, to: Target, key: Key) -> Option<()> {
-        let (targets, _) = self.candidates_for(to);
+    /// Asks each of `nodes` to transfer leadership to a random node matching `target_selector`.
+    fn start_transfers(&mut self, nodes: u64, target_selector: Target, key: Key) -> Option<()> {
+        let (candidate_nodes, _) = self.matching_nodes_and_count(target_selector);
         self.for_each_node(nodes, |world, node| {
             // A node is never its own transfer target.
-            let chosen = draw_nodes(targets & !node.bit(), 1, key.subkey(u64::from(node.0)));
-            if chosen != 0 && world.environment.processes[node.slot()].up {
-                let target = NodeId(chosen.trailing_zeros() as u8);
-                // Attribute earlier responses first, so that they are not mistaken for responses to this request.
+            let target_mask =
+                pick_random_nodes(candidate_nodes & !node.bit(), 1, key.subkey(u64::from(node.0)));
+            if target_mask != 0 && world.environment.processes[node.slot()].is_up {
+                let target = NodeId(target_mask.trailing_zeros() as u8);
+                // Match earlier responses to their requests first, so that none is counted for this one.
                 world.record_admin_responses();
-                world.requests.add_transfer(node, target, world.environment.now);
-                // Only a transfer from a leader to a live voter could succeed, so only that one is probed later.
+                world.admin_requests.add_transfer(node, target, world.environment.now);
+                // Only a transfer from a leader to a live voter can succeed. Remember such a transfer, so
+                // that the liveness check can retry it if it does not complete.
                 if let Some(term) = world.term_led_by(node)
-                    && chosen & world.live_nodes() & world.membership.committed.members().voters != 0
+                    && target_mask & world.live_nodes() & world.membership.committed_configs.members().voters
+                        != 0
                 {
-                    world.requests.unfinished_transfer = Some((target, term));
+                    world.admin_requests.unfinished_transfer = Some((target, term));
                 }
                 world.request_transfer(node, target);
                 world.record_admin_responses();
             }
         });
-        (targets != 0).then_some(())
+        (candidate_nodes != 0).then_some(())
     }
 
     pub(crate) fn request_transfer(&mut self, node: NodeId, target: NodeId) {
@@ -106,7 +112,7 @@ impl<S: System> World<S> {
             Action::Administer(Target::node(node), AdminRequest::Transfer(Target::node(target))),
             None,
         );
-        self.receive(node, Input::Transfer(target));
+        self.receive(node, InboxEvent::TransferLeadership(target));
     }
 
     fn term_led_by(&self, node: NodeId) -> Option<Term> {
@@ -114,49 +120,50 @@ impl<S: System> World<S> {
         (observation.role == Role::Leader).then_some(observation.term)
     }
 
-    /// Records a requested change, and returns its number.
-    fn add_change(&mut self, change: MembershipChange, is_retried: bool) -> u32 {
-        let committed = self.membership.committed.members();
-        // A change that is already in effect needs no new configuration entry.
-        let completed = change.apply_to(committed) == committed;
-        self.requests.changes.push(ChangeRequest {
+    /// Records a requested membership change in the request log, and returns the change's ID.
+    fn record_membership_change(&mut self, change: MembershipChange, is_retried: bool) -> u32 {
+        let committed_members = self.membership.committed_configs.members();
+        // A membership change that is already in effect needs no new configuration entry.
+        let is_in_effect = change.apply_to(committed_members) == committed_members;
+        self.admin_requests.membership_changes.push(MembershipChangeRequest {
             change,
             is_retried,
-            term: None,
-            completed,
-            awaiting_nodes: 0,
+            last_leader_term: None,
+            completed: is_in_effect,
+            nodes_yet_to_refuse: 0,
             refused: false,
         });
-        self.requests.changes.len() as u32 - 1
+        self.admin_requests.membership_changes.len() as u32 - 1
     }
 
-    fn send_change(&mut self, node: NodeId, change_id: u32) {
+    fn send_membership_change(&mut self, node: NodeId, change_id: u32) {
         self.record_admin_responses();
-        self.requests.await_response(node, change_id as usize);
+        self.admin_requests.record_change_sent(node, change_id as usize);
         let term = self.term_led_by(node);
-        let request = &mut self.requests.changes[change_id as usize];
-        request.term = term.or(request.term);
+        let request = &mut self.admin_requests.membership_changes[change_id as usize];
+        request.last_leader_term = term.or(request.last_leader_term);
         let change = request.change;
-        self.request_change(node, change);
+        self.request_membership_change(node, change);
         self.record_admin_responses();
     }
 
-    /// Attributes new refusals and aborts to the node of the last step. Called around each request, and after
-    /// every step while a request with an ID is pending.
+    /// Matches newly reported refusals and aborts to the admin requests sent to the node that took the
+    /// last step. Called before and after each request, and after every step while a timeline action
+    /// with an ID is pending.
     pub(crate) fn record_admin_responses(&mut self) {
-        self.requests.attribute_responses(
+        self.admin_requests.attribute_responses(
             self.current_node,
-            self.environment.counters.admin_counts,
+            self.environment.counters.admin_request_counts,
             self.environment.now,
         );
     }
 
-    /// Why an admin action could not run just now. `None` for other actions.
-    pub(crate) fn admin_obstacle(&self, action: &Action, key: Key) -> Option<&'static str> {
+    /// Explains why an admin request could not be sent. Returns `None` if `action` is of another kind.
+    pub(crate) fn admin_request_blocker(&self, action: &Action, key: Key) -> Option<&'static str> {
         let Action::Administer(recipient, request) = action else { return None };
         Some(match self.select_nodes(*recipient, key) {
             None => "no node could take the request",
-            Some(_) if !self.has_admin_targets(action) => "no node matched the role that it names",
+            Some(_) if !self.admin_targets_exist(action) => "no node matched the role that it names",
             Some(nodes) if *request == AdminRequest::ReplaceDisk && self.includes_sole_voter(nodes) => {
                 "the node was once the only voter and could elect itself with an empty disk; use `replace`"
             }
@@ -165,18 +172,22 @@ impl<S: System> World<S> {
     }
 
     fn includes_sole_voter(&self, nodes: u64) -> bool {
-        nodes_in_mask(nodes).any(|node| self.membership.committed.was_sole_voter(node))
+        nodes_in_mask(nodes).any(|node| self.membership.committed_configs.was_sole_voter(node))
     }
 
-    /// Requests a change from the leader, now or as soon as there is one.
-    fn request_from_leader(&mut self, change: MembershipChange, replacement: Option<usize>) -> Option<()> {
-        let change_id = self.add_pending_change(change, replacement)?;
-        self.leader().into_iter().for_each(|leader| self.send_change(leader, change_id));
+    /// Sends a membership change to the leader, now or as soon as a leader is elected.
+    fn request_change_from_leader(
+        &mut self,
+        change: MembershipChange,
+        replacement_index: Option<usize>,
+    ) -> Option<()> {
+        let change_id = self.add_retried_change(change, replacement_index)?;
+        self.leader().into_iter().for_each(|leader| self.send_membership_change(leader, change_id));
         Some(())
     }
 
-    /// Starts to replace the disks of `nodes`: each is removed, wiped, restarted and added again in its
-    /// former role. Returns `None` if no voter would remain, or an empty node could elect itself.
+    /// Starts to replace the disks of `nodes`: each node is removed, wiped, restarted and added again
+    /// in its former role. Returns `None` if no voter would remain, or a wiped node could elect itself.
     fn replace_disks(&mut self, nodes: u64) -> Option<()> {
         let members = self.current_members();
         if members.voters & !nodes == 0 || self.includes_sole_voter(nodes) {
@@ -184,155 +195,180 @@ impl<S: System> World<S> {
         }
         for node in nodes_in_mask(nodes) {
             let target = Target::node(node);
-            let rejoin = match (members.voters & node.bit(), members.learners & node.bit()) {
+            let rejoin_change = match (members.voters & node.bit(), members.learners & node.bit()) {
                 (0, 0) => MembershipChange::Remove(target),
                 (0, _) => MembershipChange::Learn(target),
                 _ => MembershipChange::Add(target),
             };
-            let position = self.requests.replacements.len();
-            self.requests.replacements.push(Replacement {
+            let replacement_index = self.admin_requests.disk_replacements.len();
+            self.admin_requests.disk_replacements.push(DiskReplacement {
                 node,
-                rejoin,
-                stage: ReplacementStage::Removing,
+                rejoin_change,
+                stage: DiskReplacementWait::Removal,
                 completed: false,
             });
-            self.request_from_leader(MembershipChange::Remove(target), Some(position))?;
+            self.request_change_from_leader(MembershipChange::Remove(target), Some(replacement_index))?;
         }
         Some(())
     }
 
-    /// The reason why wiping `node` is not yet safe, if any.
-    fn wipe_obstacle(&self, node: NodeId) -> Option<ReplacementStage> {
-        let committed = &self.membership.committed;
-        let includes = |members: Membership| members.all_nodes() & node.bit() != 0;
-        let lags = |member: &NodeId| {
-            self.environment.observations[member.slot()].last_applied < committed.members_index()
-                || includes(self.membership_at(*member))
+    /// What the disk replacement must wait for before `node` can be wiped. `None` if the wipe is safe.
+    fn reason_wipe_is_unsafe(&self, node: NodeId) -> Option<DiskReplacementWait> {
+        let committed_configs = &self.membership.committed_configs;
+        let includes_node = |members: Membership| members.all_nodes() & node.bit() != 0;
+        let has_not_applied_removal = |member: &NodeId| {
+            self.environment.observations[member.slot()].last_applied < committed_configs.config_entry_index()
+                || includes_node(self.membership_of_node(*member))
         };
         // Until its removal is committed, the node may be part of a quorum.
-        if includes(committed.members()) {
-            Some(ReplacementStage::Removing)
-        } else if let Some(member) = nodes_in_mask(committed.members().all_nodes()).find(lags) {
-            Some(ReplacementStage::AwaitingMember(member))
-        } else if self.wipe_revives_old_quorum(node) {
-            Some(ReplacementStage::AwaitingOldQuorum)
+        if includes_node(committed_configs.members()) {
+            Some(DiskReplacementWait::Removal)
+        } else if let Some(member) =
+            nodes_in_mask(committed_configs.members().all_nodes()).find(has_not_applied_removal)
+        {
+            Some(DiskReplacementWait::LaggingMember(member))
+        } else if self.wipe_enables_stale_quorum(node) {
+            Some(DiskReplacementWait::StaleQuorumCatchUp)
         } else {
-            // A leader would credit a late acknowledgement from the old disk to the empty one.
-            self.view()
+            // Wait for the node's in-flight messages. A leader would take a delayed acknowledgement as
+            // proof that the wiped node still has the entries.
+            self.cluster_view()
                 .flights()
                 .iter()
                 .any(|message| message.from == node)
-                .then_some(ReplacementStage::Draining)
+                .then_some(DiskReplacementWait::InFlightMessages)
         }
     }
 
-    /// Updates the stage of a replacement. Returns true if the disk can be swapped now.
-    fn prepare_swap(&mut self, position: usize) -> bool {
-        let node = self.requests.replacements[position].node;
-        let Some(stage) = self.wipe_obstacle(node) else { return true };
-        self.requests.replacements[position].stage = stage;
-        // Stop the node, or it could keep sending and its messages would never drain.
-        if stage == ReplacementStage::Draining && self.environment.processes[node.slot()].up {
+    /// Updates the stage of a disk replacement. Returns true if the disk can be swapped now.
+    fn prepare_disk_swap(&mut self, replacement_index: usize) -> bool {
+        let node = self.admin_requests.disk_replacements[replacement_index].node;
+        let Some(stage) = self.reason_wipe_is_unsafe(node) else { return true };
+        self.admin_requests.disk_replacements[replacement_index].stage = stage;
+        // Crash the node, so that it stops sending and its in-flight messages can drain.
+        if stage == DiskReplacementWait::InFlightMessages && self.environment.processes[node.slot()].is_up {
             self.log_action(Action::Crash(Target::node(node)), None);
             self.crash(node);
         }
         false
     }
 
-    /// Restarts a node with an empty, working disk. It is recorded as a guarded action, so that shrinking
-    /// cannot turn it into the wipe of a member, which breaks a correct Raft too.
-    fn install_disk(&mut self, node: NodeId) {
+    /// Restarts a node with an empty, working disk. The action log records `SwapDisk`, which rechecks
+    /// safety on replay, instead of a plain wipe. Otherwise shrinking could produce a scenario that
+    /// wipes a current member, and even a correct Raft fails that scenario.
+    fn restart_with_empty_disk(&mut self, node: NodeId) {
         self.log_action(Action::Administer(Target::node(node), AdminRequest::SwapDisk), None);
-        self.wipe(node);
-        self.environment.processes[node.slot()].disk.damaged = false;
+        self.wipe_disk(node);
+        self.environment.processes[node.slot()].disk.is_corrupted = false;
         self.set_disk_condition(node, DiskCondition::Healthy);
         self.unstall_disk(node);
-        self.environment.counters.faults += 1;
+        self.environment.counters.fault_count += 1;
         self.environment.counters.faults_by_kind[Family::Wipe as usize] += 1;
         self.restart(node.bit());
     }
 
-    /// Gives a removed node a new disk, and requests its former role.
-    fn swap_disk(&mut self, position: usize) {
-        let Replacement { node, rejoin, .. } = self.requests.replacements[position];
-        self.install_disk(node);
-        self.requests.replacements[position].stage = ReplacementStage::Rejoining;
-        // A node that was not a member has no role to regain, so it may be complete already.
-        self.requests.on_config_committed(self.membership.committed.members());
-        if !self.requests.replacements[position].completed {
-            self.request_from_leader(rejoin, None);
+    /// Gives a removed node an empty disk, and asks the leader to add the node back in its former role.
+    fn swap_disk_and_rejoin(&mut self, replacement_index: usize) {
+        let DiskReplacement { node, rejoin_change: rejoin, .. } =
+            self.admin_requests.disk_replacements[replacement_index];
+        self.restart_with_empty_disk(node);
+        self.admin_requests.disk_replacements[replacement_index].stage = DiskReplacementWait::Rejoin;
+        // A node that was not a member need not rejoin, so its replacement may already be complete.
+        self.admin_requests.on_config_committed(self.membership.committed_configs.members());
+        if !self.admin_requests.disk_replacements[replacement_index].completed {
+            self.request_change_from_leader(rejoin, None);
         }
     }
 
-    /// Registers a change to retry until it commits. Returns `None` if it would leave no voters.
-    fn add_pending_change(&mut self, change: MembershipChange, replacement: Option<usize>) -> Option<u32> {
+    /// Registers a membership change that is retried until it commits. Returns the change's ID, or
+    /// `None` if the change would leave no voters.
+    fn add_retried_change(
+        &mut self,
+        change: MembershipChange,
+        replacement_index: Option<usize>,
+    ) -> Option<u32> {
         if change.apply_to(self.current_members()).voters == 0 {
             return None;
         }
-        // A report from before this request must not complete it, so it is used once and cleared.
-        let committed = self.environment.committed_membership.take();
+        // Consume the last configuration that a node reported as committed. That report may complete
+        // earlier changes, but must not complete the new one.
+        let reported_members = self.environment.committed_membership.take();
         self.membership
             .pending_changes
-            .retain(|pending| pending.replacement.is_some() || !pending.is_done(committed));
-        let change_id = self.add_change(change, true);
-        self.membership.pending_changes.push(PendingChange { change, change_id, replacement });
+            .retain(|change| change.replacement_index.is_some() || !change.is_reflected_in(reported_members));
+        let change_id = self.record_membership_change(change, true);
+        self.membership.pending_changes.push(PendingMembershipChange {
+            change,
+            change_id,
+            replacement_index,
+        });
         self.schedule_change_retry(change_id);
         Some(change_id)
     }
 
-    /// Requests from `node` the membership that results from applying `change` to its current one.
-    pub(crate) fn request_change(&mut self, node: NodeId, change: MembershipChange) {
-        let desired = change.apply_to(self.membership_at(node));
-        let Some(command) = desired.to_command().filter(|_| self.environment.processes[node.slot()].up)
+    /// Asks `node` to switch to the configuration that results from applying `change` to the node's
+    /// current configuration.
+    pub(crate) fn request_membership_change(&mut self, node: NodeId, change: MembershipChange) {
+        let target_members = change.apply_to(self.membership_of_node(node));
+        let Some(command) =
+            target_members.to_command().filter(|_| self.environment.processes[node.slot()].is_up)
         else {
             return;
         };
-        let request = AdminRequest::Members(MembershipChange::Set(desired.voters, desired.learners));
+        let request =
+            AdminRequest::Members(MembershipChange::Set(target_members.voters, target_members.learners));
         self.log_action(Action::Administer(Target::node(node), request), None);
-        self.receive(node, Input::Change(command));
+        self.receive(node, InboxEvent::ChangeMembership(command));
     }
 
     fn schedule_change_retry(&mut self, change_id: u32) {
-        self.schedule_follow_up(self.plan.timing.election_timeout_max, FollowUp::RetryChange(change_id));
+        self.schedule_follow_up(
+            self.plan.timing.election_timeout_max,
+            FollowUp::RetryMembershipChange(change_id),
+        );
     }
 
-    /// Retries a pending change at the current leader, or completes it if it is done.
-    pub(crate) fn retry_change(&mut self, change_id: u32) {
-        let Some(index) =
-            self.membership.pending_changes.iter().position(|pending| pending.change_id == change_id)
+    /// Resends a pending membership change to the current leader, or stops retrying if it has
+    /// committed.
+    pub(crate) fn retry_membership_change(&mut self, change_id: u32) {
+        let Some(pending_index) =
+            self.membership.pending_changes.iter().position(|change| change.change_id == change_id)
         else {
             return;
         };
-        let pending = self.membership.pending_changes[index];
-        let is_done = match pending.replacement {
-            Some(position) => self.recovery.is_none() && self.prepare_swap(position),
-            None => pending.is_done(self.environment.committed_membership),
+        let pending_change = self.membership.pending_changes[pending_index];
+        let is_complete = match pending_change.replacement_index {
+            Some(replacement_index) => self.recovery.is_none() && self.prepare_disk_swap(replacement_index),
+            None => pending_change.is_reflected_in(self.environment.committed_membership),
         };
-        // The administrator stops when recovery begins. A probe retries unfinished changes later.
-        if is_done || self.recovery.is_some() {
-            self.membership.pending_changes.remove(index);
-            if let Some(position) = pending.replacement.filter(|_| self.recovery.is_none()) {
-                self.swap_disk(position);
+        // Retries stop when the recovery phase begins. A liveness probe retries unfinished changes later.
+        if is_complete || self.recovery.is_some() {
+            self.membership.pending_changes.remove(pending_index);
+            if let Some(replacement_index) =
+                pending_change.replacement_index.filter(|_| self.recovery.is_none())
+            {
+                self.swap_disk_and_rejoin(replacement_index);
             }
             return;
         }
-        // Once the removal is committed, a replacement only waits until the wipe is safe.
-        let awaits_propagation =
-            pending.replacement.is_some() && pending.is_done(Some(self.membership.committed.members()));
-        if let Some(leader) = self.leader().filter(|_| !awaits_propagation) {
-            self.send_change(leader, change_id);
+        // Once the node's removal is committed, a disk replacement only waits until the wipe is safe.
+        let is_removal_committed = pending_change.replacement_index.is_some()
+            && pending_change.is_reflected_in(Some(self.membership.committed_configs.members()));
+        if let Some(leader) = self.leader().filter(|_| !is_removal_committed) {
+            self.send_membership_change(leader, change_id);
         }
         self.schedule_change_retry(change_id);
     }
 
-    /// Returns false if `action` is an admin request that names a role which no node has yet.
-    pub(crate) fn has_admin_targets(&self, action: &Action) -> bool {
+    /// Returns false if `action` is an admin request that targets a role, such as learner, that no node
+    /// currently has.
+    pub(crate) fn admin_targets_exist(&self, action: &Action) -> bool {
         let Action::Administer(_, request) = action else { return true };
         let targets = match request {
-            AdminRequest::Transfer(to) => vec![*to],
+            AdminRequest::Transfer(target) => vec![*target],
             AdminRequest::Members(change) => change.targets(),
             AdminRequest::Snapshot | _ => Vec::new(),
         };
-        targets.into_iter().all(|target| self.candidates_for(target).0 != 0)
+        targets.into_iter().all(|target| self.matching_nodes_and_count(target).0 != 0)
     }
 }

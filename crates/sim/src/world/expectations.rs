@@ -1,6 +1,6 @@
 //! Evaluates each expectation at the end of a run.
 
-pub use crate::verdict::{JUDGE_DECIDES, SETTLES, SETTLES_IF_IT_CAN};
+pub use crate::verdict::{RECOVERY_EXPECTATION_KEY, RECOVERY_SKIPPED_KEY, SEARCH_FINISHES_KEY};
 pub use whitewater_scenario::text::format_duration;
 
 use crate::replica::System;
@@ -17,106 +17,123 @@ use whitewater_scenario::plan::{Bound, Expect, Quantifier};
 pub use crate::compat::expectations::*;
 
 impl<S: System> World<S> {
-    /// Evaluates the plan's expectations and the built-in ones: that every timeline action ran, if the
-    /// run ended normally, and that the cluster recovered. `finally` is skipped if the cluster stalled.
-    pub(crate) fn evaluate_expectations(&self, has_ended: bool) -> Vec<ExpectationResult> {
-        let violated = self.violated_property();
-        let stalled = self.stall_finding();
+    /// Evaluates the plan's expectations and two built-in ones: that every timeline action ran (only if
+    /// the run ended normally), and that the cluster recovered. End-of-run (`finally`) expectations are
+    /// skipped if the cluster stalled.
+    pub(crate) fn evaluate_expectations(&self, ended_normally: bool) -> Vec<ExpectationResult> {
+        let violated_property = self.violated_safety_property();
+        let stall = self.stall_finding();
         let is_applicable = |expectation: &&WatchedExpectation| match expectation.quantifier {
-            Quantifier::Finally => stalled.is_none() && has_ended,
-            Quantifier::BeforeRecovery => expectation.before_recovery.is_some(),
+            Quantifier::Finally => stall.is_none() && ended_normally,
+            Quantifier::BeforeRecovery => expectation.result_before_recovery.is_some(),
             Quantifier::Sometimes | Quantifier::Never | _ => true,
         };
-        let conditions = self.watch.expectations.iter().filter(is_applicable);
-        let mut indexed: Vec<_> =
-            conditions.map(|expectation| (expectation.index, self.condition_result(expectation))).collect();
-        let others = self.plan.expect.iter().enumerate();
-        indexed.extend(others.filter_map(|(index, expect)| Some((index, self.evaluate_metric(expect)?))));
-        // Restore the scenario's order, which evaluating the two groups separately has lost.
-        indexed.sort_by_key(|(index, _)| *index);
-        let mut results: Vec<ExpectationResult> = indexed.into_iter().map(|(_, result)| result).collect();
-        results.extend(self.skip_reason().map(|reason| ExpectationResult {
+        let applicable_conditions = self.expectation_watcher.expectations.iter().filter(is_applicable);
+        let mut indexed_results: Vec<_> = applicable_conditions
+            .map(|expectation| (expectation.expectation_index, self.condition_result(expectation)))
+            .collect();
+        let plan_expectations = self.plan.expect.iter().enumerate();
+        indexed_results.extend(
+            plan_expectations
+                .filter_map(|(index, expectation)| Some((index, self.evaluate_non_condition(expectation)?))),
+        );
+        // Conditions and other expectations were evaluated separately, so restore the scenario's order.
+        indexed_results.sort_by_key(|(index, _)| *index);
+        let mut results: Vec<ExpectationResult> =
+            indexed_results.into_iter().map(|(_, result)| result).collect();
+        results.extend(self.liveness_skip_reason().map(|reason| ExpectationResult {
             held: true,
-            ..unmet_builtin(ExpectationKind::RecoverySkipped, reason)
+            ..unmet_expectation(ExpectationKind::RecoverySkipped, reason)
         }));
-        let omitted = self.probes.omitted.map(str::to_owned);
-        results.extend(omitted.map(|reason| ExpectationResult {
+        let omitted_reason = self.probes.omitted_reason.map(str::to_owned);
+        results.extend(omitted_reason.map(|reason| ExpectationResult {
             held: true,
-            ..unmet_builtin(ExpectationKind::ProbeOmitted, reason)
+            ..unmet_expectation(ExpectationKind::ProbeOmitted, reason)
         }));
         // A violation ends the run early, so the timeline and recovery had no chance to complete.
-        if violated.is_some() || expects_violation(&self.plan) {
+        if violated_property.is_some() || expects_violation(&self.plan) {
             return results;
         }
-        let unexecuted = self.timeline.describe_unexecuted(&self.plan);
-        // A run that was cut off at a limit is reported for that, not for its remaining actions.
-        if has_ended && !unexecuted.is_empty() {
-            results.push(unmet_builtin(ExpectationKind::TimelineRuns, unexecuted.join("; ")));
+        let unexecuted_actions = self.timeline.describe_unexecuted(&self.plan);
+        // If the run hit a resource limit, report only the limit, not the actions that never ran.
+        if ended_normally && !unexecuted_actions.is_empty() {
+            results.push(unmet_expectation(ExpectationKind::TimelineRuns, unexecuted_actions.join("; ")));
         }
-        if let Some(stalled) = stalled {
+        if let Some(stall) = stall {
             results.extend(
-                stalled.facts.into_iter().map(|fact| unmet_builtin(ExpectationKind::Recovery, fact.text)),
+                stall
+                    .facts
+                    .into_iter()
+                    .map(|detail| unmet_expectation(ExpectationKind::Recovery, detail.text)),
             );
         }
         results
     }
 
-    /// The measures that the plan asks for, with their values.
-    pub(crate) fn measures(&self) -> Vec<(Measure, Histogram)> {
-        let values = |&measure: &Measure| (measure, self.environment.gauges.histogram(measure).clone());
-        self.plan.measures.iter().map(values).collect()
+    /// The metrics that the plan requests, each with a histogram of its samples.
+    pub(crate) fn requested_metrics(&self) -> Vec<(Measure, Histogram)> {
+        let with_histogram =
+            |&measure: &Measure| (measure, self.environment.gauges.histogram(measure).clone());
+        self.plan.measures.iter().map(with_histogram).collect()
     }
 
     /// The safety property whose violation ended the run.
-    pub(crate) fn violated_property(&self) -> Option<Property> {
-        self.environment.checks.findings().outcome().map(|finding| finding.property)
+    pub(crate) fn violated_safety_property(&self) -> Option<Property> {
+        self.environment.checks.findings().safety_violation().map(|finding| finding.property)
     }
 
     /// Every violated property, most severe first: safety, then liveness, then protocol invariants.
     fn violated_properties(&self) -> Vec<Property> {
-        let invariants =
-            self.environment.checks.findings().early().iter().map(|violation| violation.finding.property);
-        let stalled = self.stall_finding().map(|stalled| stalled.property);
-        self.violated_property().into_iter().chain(stalled).chain(invariants).collect()
+        let violated_invariants = self
+            .environment
+            .checks
+            .findings()
+            .invariant_violations()
+            .iter()
+            .map(|violation| violation.finding.property);
+        let stall_property = self.stall_finding().map(|stall| stall.property);
+        self.violated_safety_property().into_iter().chain(stall_property).chain(violated_invariants).collect()
     }
 
-    /// Evaluates an expectation; `None` for those that are based on a condition.
-    fn evaluate_metric(&self, expect: &Expect) -> Option<ExpectationResult> {
+    /// Evaluates an expectation on a violation, a counter or a metric. Returns `None` for an
+    /// expectation on a cluster condition, which `condition_result` evaluates.
+    fn evaluate_non_condition(&self, expectation: &Expect) -> Option<ExpectationResult> {
         let counters = &self.environment.counters;
-        let run_result = |passed: bool, kind: ExpectationKind<'_>, measured: String| ExpectationResult {
+        let make_result = |passed: bool, kind: ExpectationKind<'_>, measured: String| ExpectationResult {
             what: kind.to_string(),
             measured,
             held: passed,
             over_seeds: false,
         };
-        Some(match expect {
+        Some(match expectation {
             Expect::Violates(property) => {
-                let violated = self.violated_properties();
-                let passed = violated.contains(property);
-                let measured = if passed { Some(property) } else { violated.first() };
+                let violated_properties = self.violated_properties();
+                let passed = violated_properties.contains(property);
+                let shown_property = if passed { Some(property) } else { violated_properties.first() };
                 let measured = match S::waives().contains(property) {
                     true => "the system waives it",
-                    false => measured.map_or("no property was violated", |property| property.name()),
+                    false => shown_property.map_or("no property was violated", |property| property.name()),
                 };
-                run_result(passed, ExpectationKind::Violation(property.name()), measured.to_owned())
+                make_result(passed, ExpectationKind::Violation(property.name()), measured.to_owned())
             }
-            Expect::LeaderWithin(limit) => {
-                let passed = counters.first_election_at.is_some_and(|time| time <= *limit);
+            Expect::LeaderWithin(time_limit) => {
+                let passed = counters.first_election_at.is_some_and(|time| time <= *time_limit);
                 let measured = counters.first_election_at.map_or("no leader".to_owned(), format_duration);
-                run_result(passed, ExpectationKind::LeaderWithin(&format_duration(*limit)), measured)
+                make_result(passed, ExpectationKind::LeaderWithin(&format_duration(*time_limit)), measured)
             }
-            Expect::CommittedAtLeast(min) => {
-                // Commands issued during recovery, such as probe writes, do not count toward the scenario's goal.
+            Expect::CommittedAtLeast(min_commits) => {
+                // The expected minimum excludes commands issued during the recovery phase, such as the
+                // liveness check's own writes.
                 let commits = counters.commits.saturating_sub(self.commits_during_recovery());
-                run_result(
-                    commits >= *min,
-                    ExpectationKind::CommittedAtLeast(&min.to_string()),
+                make_result(
+                    commits >= *min_commits,
+                    ExpectationKind::CommittedAtLeast(&min_commits.to_string()),
                     commits.to_string(),
                 )
             }
             Expect::Measured { measure, percent, bound } => {
-                let values = self.environment.gauges.histogram(*measure);
-                check_bound(*measure, *percent, *bound, values, self.plan.free)
+                let histogram = self.environment.gauges.histogram(*measure);
+                check_bound(*measure, *percent, *bound, histogram, self.plan.free)
             }
             Expect::Finally(_) | Expect::Sometimes(_) | Expect::Never(_) => return None,
         })
@@ -124,41 +141,45 @@ impl<S: System> World<S> {
 
     /// Evaluates the end-of-run conditions before the recovery phase changes the cluster.
     pub(crate) fn evaluate_before_recovery(&mut self) {
-        for position in 0..self.watch.expectations.len() {
-            let expected = &self.watch.expectations[position];
-            if matches!(expected.quantifier, Quantifier::Finally | Quantifier::BeforeRecovery) {
-                self.watch.expectations[position].before_recovery = Some(self.evaluate(expected));
+        for position in 0..self.expectation_watcher.expectations.len() {
+            let expectation = &self.expectation_watcher.expectations[position];
+            if matches!(expectation.quantifier, Quantifier::Finally | Quantifier::BeforeRecovery) {
+                self.expectation_watcher.expectations[position].result_before_recovery =
+                    Some(self.evaluate_condition(expectation));
             }
         }
     }
 
-    pub(crate) fn condition_result(&self, expected: &WatchedExpectation) -> ExpectationResult {
-        let before = expected.before_recovery.as_ref();
-        let frozen = before.filter(|_| expected.quantifier == Quantifier::BeforeRecovery);
-        // Prefer results taken earlier, because recovery and probes have changed the cluster since.
-        if let Some(measured) = frozen.or(self.probes.result_before_probes(expected.index)) {
-            return measured.clone();
-        }
-        let mut result = self.evaluate(expected);
-        // If only the recovery check made the condition false, the scenario is probably at fault.
-        if let Some(recovery) =
-            self.recovery.filter(|_| !result.held && before.is_some_and(|before| before.held))
+    pub(crate) fn condition_result(&self, expectation: &WatchedExpectation) -> ExpectationResult {
+        let before_recovery = expectation.result_before_recovery.as_ref();
+        let saved_result = before_recovery.filter(|_| expectation.quantifier == Quantifier::BeforeRecovery);
+        // Prefer a saved result, because the recovery phase and its probes have changed the cluster.
+        if let Some(result) = saved_result.or(self.probes.result_before_probes(expectation.expectation_index))
         {
-            let actual = result.measured.strip_prefix("no: ").unwrap_or("it was false");
-            let crash = recovery
+            return result.clone();
+        }
+        let mut result = self.evaluate_condition(expectation);
+        // If the condition held until the recovery phase, the scenario probably checks it at the wrong
+        // time. Add a hint to the result.
+        if let Some(recovery) = self
+            .recovery
+            .filter(|_| !result.held && before_recovery.is_some_and(|earlier_result| earlier_result.held))
+        {
+            let actual_values = result.measured.strip_prefix("no: ").unwrap_or("it was false");
+            let crash_text = recovery
                 .crashed_leader
                 .map(|(node, time)| format!(", which crashed leader {node} at {}", format_duration(time)));
             result.measured = format!(
-                "no: {actual}. It was true before the recovery check{}. To check that state, use `before_recovery` in \
+                "no: {actual_values}. It was true before the recovery check{}. To check that state, use `before_recovery` in \
                  place of `finally`",
-                crash.unwrap_or_default()
+                crash_text.unwrap_or_default()
             );
         }
         result
     }
 
-    fn evaluate(&self, expected: &WatchedExpectation) -> ExpectationResult {
-        let WatchedExpectation { quantifier, condition, first_seen, .. } = expected;
+    fn evaluate_condition(&self, expectation: &WatchedExpectation) -> ExpectationResult {
+        let WatchedExpectation { quantifier, condition, first_true_at: first_seen, .. } = expectation;
         let first_seen_text = |prefix: &str| {
             first_seen.map_or("never".to_owned(), |time| format!("{prefix} {}", format_duration(time)))
         };
@@ -166,47 +187,48 @@ impl<S: System> World<S> {
             (first_seen.is_some(), first_seen_text("first at"))
         } else if *quantifier == Quantifier::Never {
             (first_seen.is_none(), first_seen_text("at"))
-        } else if condition.holds(&self.view()) {
+        } else if condition.holds(&self.cluster_view()) {
             (true, "yes".to_owned())
         } else if condition.as_predicate().is_some() {
             (false, "no".to_owned())
         } else {
-            (false, format!("no: {}", condition.describe_values(&self.view()).join(", ")))
+            (false, format!("no: {}", condition.describe_values(&self.cluster_view()).join(", ")))
         };
-        // In a randomized scenario, `sometimes` has to hold for one seed only, so the campaign decides.
+        // In a randomized scenario, a `sometimes` condition needs to hold for only one seed, so it is
+        // evaluated over the whole campaign.
         let over_seeds = self.plan.free && *quantifier == Quantifier::Sometimes;
         let key = ExpectationKind::Condition(*quantifier, &condition.to_string()).to_string();
         ExpectationResult { what: key, measured, held: passed, over_seeds }
     }
 }
 
-/// Compares a quantile of the measured values with a bound. Without samples the expectation fails,
-/// so that it cannot pass vacuously.
+/// Compares a percentile of a metric's samples with a bound. The expectation fails if there are no
+/// samples, so that it cannot pass vacuously.
 #[must_use]
 pub fn check_bound(
     measure: Measure,
-    percent: u8,
+    percentile: u8,
     bound: Bound,
-    values: &Histogram,
+    histogram: &Histogram,
     over_seeds: bool,
 ) -> ExpectationResult {
-    let format = |value: u64| format_measure(measure, value);
-    let (passed, limit) = match (bound, values.quantile(percent)) {
+    let format_value = |value: u64| format_measure(measure, value);
+    let (passed, bound_text) = match (bound, histogram.quantile(percentile)) {
         (Bound::AtMost(max), value) => {
-            (value.is_some_and(|value| value <= max), format!("at most {}", format(max)))
+            (value.is_some_and(|value| value <= max), format!("at most {}", format_value(max)))
         }
         (Bound::AtLeast(min), value) => {
-            (value.is_some_and(|value| value >= min), format!("at least {}", format(min)))
+            (value.is_some_and(|value| value >= min), format!("at least {}", format_value(min)))
         }
     };
-    let measured = values
-        .quantile(percent)
-        .map_or("no samples".to_owned(), |value| format!("{} (samples: {})", format(value), values.count()));
-    let key = ExpectationKind::Percentile(measure, &format!("{percent} {limit}")).to_string();
+    let measured = histogram.quantile(percentile).map_or("no samples".to_owned(), |value| {
+        format!("{} (samples: {})", format_value(value), histogram.count())
+    });
+    let key = ExpectationKind::Percentile(measure, &format!("{percentile} {bound_text}")).to_string();
     ExpectationResult { what: key, measured, held: passed, over_seeds }
 }
 
-/// Formats a value in the unit of its measure.
+/// Formats a metric's value in the metric's unit.
 #[must_use]
 pub fn format_measure(measure: Measure, value: u64) -> String {
     match measure.unit() {
@@ -215,11 +237,11 @@ pub fn format_measure(measure: Measure, value: u64) -> String {
     }
 }
 
-/// The failed expectation that the run terminates, with `reason` as its measured text.
-pub(crate) fn unmet_termination(reason: String) -> ExpectationResult {
-    unmet_builtin(ExpectationKind::Termination, reason)
+/// Builds the result for a run that did not terminate, with `reason` as the measured text.
+pub(crate) fn unmet_termination_expectation(reason: String) -> ExpectationResult {
+    unmet_expectation(ExpectationKind::Termination, reason)
 }
 
-fn unmet_builtin(kind: ExpectationKind<'_>, measured: String) -> ExpectationResult {
+fn unmet_expectation(kind: ExpectationKind<'_>, measured: String) -> ExpectationResult {
     ExpectationResult { what: kind.to_string(), measured, held: false, over_seeds: false }
 }

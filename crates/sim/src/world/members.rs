@@ -1,12 +1,12 @@
-//! Tracks cluster membership. A node that is not a member is running but knows no peers.
+//! Tracks cluster membership. A node that is not a member still runs, but knows no peers.
 //!
-//! Nodes may use different configurations during a membership change. The simulator asks the
-//! replicas, never the checker, so that a run is identical with checks disabled. Without membership
-//! changes, every node is a member.
+//! Nodes may use different configurations during a membership change. The simulator reads them from
+//! the replicas, never from the checker, so that a run is identical with checks disabled. Without
+//! membership changes, every node is a member.
 
 use crate::replica::System;
 use crate::world::World;
-use crate::world::admin_requests::PendingChange;
+use crate::world::admin_requests::PendingMembershipChange;
 use crate::world::liveness::configurations::CommittedConfigs;
 use whitewater_check::membership::{Membership, QuorumSizes};
 use whitewater_check::observe::Observe;
@@ -19,30 +19,37 @@ pub(crate) struct MembershipTracker {
     /// The initial configuration; `None` if the run has no membership changes.
     pub(crate) initial_members: Option<Membership>,
     /// The quorum sizes that the system declares.
-    pub(crate) sizes: QuorumSizes,
+    pub(crate) quorum_sizes: QuorumSizes,
     /// The configurations in the committed log, which the liveness check uses.
-    pub(crate) committed: CommittedConfigs,
+    pub(crate) committed_configs: CommittedConfigs,
     /// The configuration that each node last reported. Used only to choose the targets of actions.
-    reported: Vec<Membership>,
-    /// The membership changes that the administrator is still retrying.
-    pub(crate) pending_changes: Vec<PendingChange>,
+    reported_configs: Vec<Membership>,
+    /// The membership changes that the simulator is still retrying on behalf of the scenario.
+    pub(crate) pending_changes: Vec<PendingMembershipChange>,
 }
 
 impl MembershipTracker {
-    pub(crate) fn new(plan: &Plan, sizes: QuorumSizes) -> Self {
-        let reported = vec![Membership::default(); usize::from(plan.nodes)];
+    pub(crate) fn new(plan: &Plan, quorum_sizes: QuorumSizes) -> Self {
+        let reported_configs = vec![Membership::default(); usize::from(plan.nodes)];
         let initial_members = plan.initial_members();
-        let committed =
-            CommittedConfigs::new(initial_members.unwrap_or(Membership::of_first(u32::from(plan.nodes))));
-        Self { initial_members, sizes, committed, reported, pending_changes: Vec::new() }
+        let committed_configs = CommittedConfigs::new(
+            initial_members.unwrap_or(Membership::with_first_voters(u32::from(plan.nodes))),
+        );
+        Self {
+            initial_members,
+            quorum_sizes,
+            committed_configs,
+            reported_configs,
+            pending_changes: Vec::new(),
+        }
     }
 
     /// Records the configuration that a node reports.
     #[inline]
-    pub(crate) fn record_reported(&mut self, node: NodeId, members: Option<Membership>) {
-        // An empty configuration means that the node has not learned one yet.
+    pub(crate) fn record_reported_config(&mut self, node: NodeId, members: Option<Membership>) {
+        // A node reports an empty configuration until it learns one. Ignore such reports.
         if let Some(members) = members.filter(|members| members.voters != 0) {
-            self.reported[node.slot()] = members;
+            self.reported_configs[node.slot()] = members;
         }
     }
 }
@@ -50,11 +57,12 @@ impl MembershipTracker {
 impl<S: System> World<S> {
     /// The configuration of a cluster without membership changes: every node is a voter.
     fn static_membership(&self) -> Membership {
-        Membership::of_first(u32::from(self.plan.nodes))
+        Membership::with_first_voters(u32::from(self.plan.nodes))
     }
 
-    /// The configuration that a node uses; an empty one if its process is down.
-    pub(crate) fn membership_at(&self, node: NodeId) -> Membership {
+    /// The configuration that `node` currently uses. With membership changes, the configuration of a
+    /// stopped node is empty.
+    pub(crate) fn membership_of_node(&self, node: NodeId) -> Membership {
         let replica = self.replicas[node.slot()].as_ref();
         match self.membership.initial_members {
             None => self.static_membership(),
@@ -62,25 +70,27 @@ impl<S: System> World<S> {
         }
     }
 
-    /// The current configuration: the leader's, or else that of the voter with the most up-to-date
-    /// log, or the initial one if no voter is up.
+    /// The cluster's current configuration. Uses the leader's configuration if there is a leader, then
+    /// that of the live voter with the most up-to-date log, and finally the initial configuration.
     pub(crate) fn current_members(&self) -> Membership {
         let Some(initial_members) = self.membership.initial_members else { return self.static_membership() };
-        let most_up_to_date = || self.live_voters().max_by_key(|node| self.last_entry(*node));
-        self.leader().or_else(most_up_to_date).map_or(initial_members, |node| self.membership_at(node))
+        let most_up_to_date_voter = || self.live_voters().max_by_key(|node| self.last_term_and_index(*node));
+        self.leader()
+            .or_else(most_up_to_date_voter)
+            .map_or(initial_members, |node| self.membership_of_node(node))
     }
 
-    /// The live nodes that vote in the configuration that they use.
+    /// The live nodes that are voters according to their own configuration.
     fn live_voters(&self) -> impl Iterator<Item = NodeId> {
         self.nodes().filter(|node| {
-            let members = self.membership.reported[node.slot()];
-            self.environment.processes[node.slot()].up
+            let members = self.membership.reported_configs[node.slot()];
+            self.environment.processes[node.slot()].is_up
                 && (members.voters | members.outgoing) & node.bit() != 0
         })
     }
 
     /// The term and the index of the last entry in a node's log. The node may be in the middle of a step.
-    fn last_entry(&self, node: NodeId) -> Option<(Option<Term>, Index)> {
+    fn last_term_and_index(&self, node: NodeId) -> Option<(Option<Term>, Index)> {
         let replica = self.replicas[node.slot()].as_ref()?;
         let last_index = replica.look().last_index;
         Some((replica.term(last_index), last_index))

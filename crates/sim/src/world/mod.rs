@@ -1,11 +1,11 @@
 //! The simulator's main loop: pops the next event, passes it to a replica, and checks the result.
 //!
-//! Every step takes the same path: event, replica, effects, observation, checks, digest. This file
-//! contains only that path. Faults, the timeline and the end of a run have their own modules.
+//! Every step takes the same path: the replica handles an event, its effects run, and its new state
+//! is observed, checked and hashed into the run's digest. This file contains only that path.
+//! Faults, the scenario's timeline and the end of a run have their own modules.
 
 pub(crate) mod action_logging;
 pub(crate) mod admin_requests;
-pub(crate) mod calls;
 pub mod expectations;
 pub(crate) mod failures;
 pub(crate) mod faults;
@@ -13,7 +13,8 @@ pub(crate) mod linearizability;
 pub(crate) mod liveness;
 pub(crate) mod members;
 pub mod panic;
-pub(crate) mod requests;
+pub(crate) mod replica_calls;
+pub(crate) mod request_outcomes;
 pub mod scene;
 pub(crate) mod start;
 pub(crate) mod systems;
@@ -25,34 +26,35 @@ use crate::environment::Environment;
 use crate::environment::node_messages::Envelope;
 use crate::net::payloads::Payloads;
 use crate::node::disk::DiskCondition;
-use crate::node::process::{Input, TimerStatus};
+use crate::node::process::{InboxEvent, TimerStatus};
 use crate::queue::event::ScheduledEvent;
-use crate::record::trace::{Detail, RecordKind};
+use crate::record::trace::{RecordDetail, RecordKind};
 use crate::replica::effects::Effects;
 use crate::replica::{Event, Message, Replica, System};
 use crate::verdict::StepDigest;
 use crate::world::faults::nemesis::Nemesis;
 use crate::world::faults::timeline::Timeline;
-use crate::world::liveness::exchanges::DeliveryTimes;
+use crate::world::liveness::delivery_times::DeliveryTimes;
 use crate::world::liveness::livelock::LivelockDetector;
 use crate::world::liveness::passive_stages::PassiveStageState;
-use crate::world::liveness::probes::Probes;
+use crate::world::liveness::probes::LivenessProbeState;
 use crate::world::liveness::recovery::RecoveryState;
 use crate::world::liveness::step_down::StepDownMonitor;
 use crate::world::members::MembershipTracker;
-use crate::world::requests::AdminRequestLog;
+use crate::world::request_outcomes::AdminRequestLog;
 use crate::world::scene::RunObserver;
-use crate::world::systems::Systems;
+use crate::world::systems::NodeSystems;
 use crate::world::watch::ExpectationWatcher;
 use whitewater_check::markers::Marker;
 use whitewater_check::observe::{Observe, Role};
 use whitewater_check::types::{At, NodeId};
 use whitewater_scenario::plan::Plan;
-use whitewater_scenario::predicate::Aspects;
+use whitewater_scenario::predicate::StateDependencies;
 
-/// A simulated cluster of one system, with its environment.
+/// The whole simulation state: the cluster's replicas, their simulated environment, and the fault
+/// injectors and monitors.
 pub(crate) struct World<S: System> {
-    pub systems: Systems<S>,
+    pub systems: NodeSystems<S>,
     pub plan: Plan,
     pub replicas: Vec<Option<S::Replica>>,
     pub environment: Environment,
@@ -60,22 +62,23 @@ pub(crate) struct World<S: System> {
     pub payloads: Payloads<Message<S>>,
     pub timeline: Timeline,
     pub nemesis: Nemesis,
-    pub watch: ExpectationWatcher,
-    pub step_down: StepDownMonitor,
+    pub expectation_watcher: ExpectationWatcher,
+    pub step_down_monitor: StepDownMonitor,
     pub recovery: Option<RecoveryState>,
     pub passive_stages: PassiveStageState,
-    pub deliveries: DeliveryTimes,
-    pub probes: Probes,
-    pub requests: AdminRequestLog,
+    pub delivery_times: DeliveryTimes,
+    pub probes: LivenessProbeState,
+    pub admin_requests: AdminRequestLog,
     pub membership: MembershipTracker,
-    pub livelock: LivelockDetector,
-    /// Whether the fault phase is over, in a run without a recovery phase.
+    pub livelock_detector: LivelockDetector,
+    /// Whether the fault phase is over. Set only in a run without a recovery phase, where that ends the
+    /// run.
     pub faults_ended: bool,
-    /// Whether the code of the system under test is running.
-    pub in_system: bool,
+    /// Whether code of the system under test is executing, so that a panic is attributed to the node.
+    pub is_in_system_code: bool,
     /// The node that handles the current step.
     pub current_node: NodeId,
-    /// The digest after each step, if the settings ask for it.
+    /// The run's digest (a hash of its events so far) after each step, if the settings request these.
     pub step_digests: Option<Vec<StepDigest>>,
     pub observer: Option<Box<dyn RunObserver>>,
     /// Whether the observer has stopped the run.
@@ -85,16 +88,16 @@ pub(crate) struct World<S: System> {
 impl<S: System> World<S> {
     /// Creates a cluster that has not started, reusing an earlier run's allocations if given.
     pub(crate) fn new(
-        systems: Systems<S>,
+        systems: NodeSystems<S>,
         plan: Plan,
-        allocations: Option<(Environment, Payloads<Message<S>>)>,
+        reusable_buffers: Option<(Environment, Payloads<Message<S>>)>,
     ) -> Self {
         let (mut environment, payloads) =
-            allocations.unwrap_or_else(|| (Environment::new(), Payloads::default()));
+            reusable_buffers.unwrap_or_else(|| (Environment::new(), Payloads::default()));
         environment.reset(&plan);
-        // All nodes declare the same sizes, which `Systems::configure` has verified.
-        let sizes = systems.for_node(NodeId(0)).quorum_sizes();
-        environment.checks.use_quorum_sizes(&sizes);
+        // All nodes declare the same sizes, which `NodeSystems::configure` has verified.
+        let quorum_sizes = systems.for_node(NodeId(0)).quorum_sizes();
+        environment.checks.use_quorum_sizes(&quorum_sizes);
         let mut replicas = Vec::new();
         replicas.resize_with(usize::from(plan.nodes), || None);
         Self {
@@ -102,22 +105,22 @@ impl<S: System> World<S> {
             replicas,
             timeline: Timeline::new(&plan, &environment.keys),
             nemesis: Nemesis::new(&plan, &environment.keys),
-            watch: ExpectationWatcher::new(&plan),
-            step_down: StepDownMonitor::default(),
+            expectation_watcher: ExpectationWatcher::new(&plan),
+            step_down_monitor: StepDownMonitor::default(),
             recovery: None,
             passive_stages: PassiveStageState::default(),
-            deliveries: DeliveryTimes::default(),
-            probes: Probes::default(),
-            requests: AdminRequestLog::default(),
-            membership: MembershipTracker::new(&plan, sizes),
-            livelock: LivelockDetector::default(),
+            delivery_times: DeliveryTimes::default(),
+            probes: LivenessProbeState::default(),
+            admin_requests: AdminRequestLog::default(),
+            membership: MembershipTracker::new(&plan, quorum_sizes),
+            livelock_detector: LivelockDetector::default(),
             faults_ended: false,
-            in_system: false,
+            is_in_system_code: false,
             current_node: NodeId(0),
             step_digests: None,
             observer: None,
             stop_requested: false,
-            // Stripped last, because the fields above read the annotations.
+            // Remove the plan's annotations last, because the initializers above read them.
             plan: plan.without_annotations(),
             environment,
             payloads,
@@ -129,13 +132,13 @@ impl<S: System> World<S> {
         (0..self.plan.nodes).map(NodeId)
     }
 
-    /// Takes the next event from the queue and handles it. Returns false if there is none.
+    /// Takes the next event from the queue and handles it. Returns false if the queue is empty.
     #[inline(always)]
-    pub(crate) fn advance(&mut self) -> bool {
-        let Some((time, word)) = self.environment.queue.pop() else { return false };
+    pub(crate) fn handle_next_event(&mut self) -> bool {
+        let Some((time, packed_event)) = self.environment.queue.pop() else { return false };
         self.environment.now = time;
-        self.environment.counters.events += 1;
-        self.dispatch(ScheduledEvent::unpack(word));
+        self.environment.counters.event_count += 1;
+        self.dispatch(ScheduledEvent::unpack(packed_event));
         true
     }
 
@@ -143,56 +146,57 @@ impl<S: System> World<S> {
     #[inline(always)]
     pub(crate) fn dispatch(&mut self, event: ScheduledEvent) {
         match event {
-            ScheduledEvent::Deliver(slot) => self.deliver(slot),
+            ScheduledEvent::DeliverMessage(message_slot) => self.deliver_unless_clogged(message_slot),
             ScheduledEvent::Timer(node, timer) => self.on_timer(node, timer),
-            ScheduledEvent::Synced(node, incarnation) => self.on_sync_done(node, incarnation),
-            ScheduledEvent::ClientTick(client) => self.on_client_tick(client),
-            ScheduledEvent::Request(slot) => self.on_request(slot),
-            ScheduledEvent::Action(index) => self.run_timeline_action(index),
-            ScheduledEvent::FollowUp(index) => self.run_follow_up(index),
-            ScheduledEvent::Chaos(chaos) => self.inject_chaos(chaos),
-            ScheduledEvent::PhaseEnd => self.end_of_phase(),
-            ScheduledEvent::Response(slot) => self.on_response(slot),
+            ScheduledEvent::SyncCompleted(node, incarnation) => self.on_sync_done(node, incarnation),
+            ScheduledEvent::NextClientRequest(client) => self.on_client_tick(client),
+            ScheduledEvent::DeliverRequest(request_slot) => self.on_request(request_slot),
+            ScheduledEvent::TimelineAction(action_index) => self.run_timeline_action(action_index),
+            ScheduledEvent::ActionFollowUp(follow_up_index) => self.run_follow_up(follow_up_index),
+            ScheduledEvent::InjectRandomFault(rule_index) => self.inject_chaos(rule_index),
+            ScheduledEvent::PhaseEnd => self.on_phase_timer(),
+            ScheduledEvent::DeliverResponse(response_slot) => self.on_response(response_slot),
             ScheduledEvent::ClientTimeout(session) => self.environment.handle_client_timeout(session),
-            ScheduledEvent::Connect(a, b) => self.reconnect(a, b),
+            ScheduledEvent::Reconnect(a, b) => self.reconnect(a, b),
         }
     }
 
-    fn deliver(&mut self, slot: u32) {
-        // A clog also holds messages that were already in flight when it began.
-        if self.environment.interceptor.has_no_clogs() || !self.environment.hold_if_clogged(slot) {
-            self.deliver_now(slot);
+    fn deliver_unless_clogged(&mut self, message_slot: u32) {
+        // A clog (a fault that holds back a link's messages) also holds messages already in flight.
+        if self.environment.interceptor.has_no_clogs() || !self.environment.hold_if_link_clogged(message_slot)
+        {
+            self.deliver_now(message_slot);
         }
     }
 
-    /// Delivers a message, bypassing any clog on its link.
+    /// Delivers a message, even if a clog is holding back the other messages on its link.
     #[inline(always)]
-    pub(crate) fn deliver_now(&mut self, slot: u32) {
+    pub(crate) fn deliver_now(&mut self, message_slot: u32) {
         let environment = &mut self.environment;
-        let Envelope { from, to, is_duplicate, sequence, .. } = environment.messages[slot];
-        // Checked again on arrival, because a cut or a crash may have happened in flight.
-        if environment.is_severed(slot) || !environment.processes[to.slot()].up {
-            return environment.drop_undeliverable(slot);
+        let Envelope { from, to, is_duplicate, sequence, .. } = environment.messages[message_slot];
+        // Check the link again on arrival, because a partition or crash may have happened since the send.
+        if environment.is_undeliverable(message_slot) || !environment.processes[to.slot()].is_up {
+            return environment.drop_undeliverable(message_slot);
         }
-        // A message that is ahead of its predecessors has been requeued or held behind them.
-        if environment.connections.are_enabled() && !environment.arrives_in_order(slot) {
+        // On an in-order connection, `arrives_in_order` has requeued or held a message that came too early.
+        if environment.connections.are_enabled() && !environment.arrives_in_order(message_slot) {
             return;
         }
         if environment.network.record_arrival(from, to, sequence) {
-            environment.mark(Marker::Overtaken);
+            environment.count_coverage_marker(Marker::Overtaken);
         }
         if is_duplicate {
-            environment.mark(Marker::Duplicate);
+            environment.count_coverage_marker(Marker::Duplicate);
         }
-        self.receive(to, Input::Message(slot));
+        self.receive(to, InboxEvent::Message(message_slot));
     }
 
     fn on_timer(&mut self, node: NodeId, timer: TimerId) {
         let now = self.environment.now;
-        match self.environment.processes[node.slot()].timer(timer).on_queue_event(now) {
-            TimerStatus::Expired => self.receive(node, Input::Timer(timer, now)),
+        match self.environment.processes[node.slot()].timer_state_mut(timer).on_queue_event(now) {
+            TimerStatus::Expired => self.receive(node, InboxEvent::Timer(timer, now)),
             TimerStatus::Postponed(time) => {
-                // Resetting a timer to a later time queues no event, so requeue it now.
+                // Resetting a timer to a later deadline does not queue a new event, so queue one now.
                 self.environment.queue.push(time, ScheduledEvent::Timer(node, timer).pack())
             }
             TimerStatus::Stale => {}
@@ -202,75 +206,84 @@ impl<S: System> World<S> {
     pub(crate) fn on_sync_done(&mut self, node: NodeId, incarnation: u32) {
         let process = &mut self.environment.processes[node.slot()];
         // Ignore a sync that was started before the last crash.
-        if !process.up
-            || ScheduledEvent::Synced(node, process.incarnation) != ScheduledEvent::Synced(node, incarnation)
+        if !process.is_up
+            || ScheduledEvent::SyncCompleted(node, process.incarnation)
+                != ScheduledEvent::SyncCompleted(node, incarnation)
         {
             return;
         }
-        // The completion is replayed when the stall ends.
-        if process.disk.stalled {
-            process.disk.stalled_syncs += 1;
+        // The disk is stalled. Count the sync, so that it completes when the stall ends.
+        if process.disk.is_stalled {
+            process.disk.stalled_sync_count += 1;
             return;
         }
-        let Some(synced) = process.disk.finish_sync() else { return };
+        let Some(completed_sync) = process.disk.finish_sync() else { return };
         // The disk began to fail while the sync was running, so its records do not become durable.
         if process.disk.condition == DiskCondition::Failing {
             return self.deliver_disk_failure(node);
         }
-        let detail = Detail { a: synced.records as u64, cause: synced.step, ..Detail::default() };
+        let detail = RecordDetail {
+            a: completed_sync.record_count as u64,
+            cause_step: completed_sync.requested_in_step,
+            ..RecordDetail::default()
+        };
         self.environment.record(node, RecordKind::Synced, detail);
-        self.environment.make_durable(node, synced.records);
-        // An asynchronous sync completes as a new event. A blocking one resumes its step.
-        match synced.token {
-            Some(token) => self.receive(node, Input::Durable(token, synced.step)),
-            None => self.unblock(node),
+        self.environment.make_durable(node, completed_sync.record_count);
+        // An asynchronous sync completes with a `Durable` event. A blocking sync resumes the blocked step.
+        match completed_sync.sync_token {
+            Some(token) => {
+                self.receive(node, InboxEvent::SyncCompleted(token, completed_sync.requested_in_step))
+            }
+            None => self.resume_after_sync(node),
         }
     }
 
     fn on_client_tick(&mut self, client: u32) {
         let environment = &mut self.environment;
-        if let Some(operation) = environment.clients.tick(client, environment.now) {
-            environment.invoke(&operation);
+        if let Some(operation) = environment.clients.start_next_operation(client, environment.now) {
+            environment.record_invocation(&operation);
             environment.send_request(operation.request);
-            // Only open-loop clients. A closed-loop client is scheduled when its operation ends.
-            if let Some(delay) = operation.next_delay {
-                environment.schedule(delay, ScheduledEvent::ClientTick(client));
+            // Schedule an open-loop client's next request now. A closed-loop client's next request is
+            // scheduled when its current operation ends.
+            if let Some(delay) = operation.next_request_delay {
+                environment.schedule(delay, ScheduledEvent::NextClientRequest(client));
             }
-            self.monitor_lag();
+            self.sample_follower_lag_if_due();
         }
     }
 
-    fn on_response(&mut self, slot: u32) {
-        let response = self.environment.responses[slot].take();
-        self.environment.responses.release(slot);
+    fn on_response(&mut self, response_slot: u32) {
+        let response = self.environment.responses[response_slot].take();
+        self.environment.responses.release(response_slot);
         if let Some(response) = response {
             self.environment.deliver_response(response);
             self.after_response(response.command);
         }
     }
 
-    fn on_request(&mut self, slot: u32) {
-        let request = self.environment.requests[slot].take();
-        self.environment.requests.release(slot);
-        // A request to a crashed node is lost without notice. The client's timeout retries it.
-        if let Some(request) = request.filter(|request| self.environment.processes[request.to.slot()].up) {
-            self.log_request(request.to, request.command);
+    fn on_request(&mut self, request_slot: u32) {
+        let request = self.environment.requests[request_slot].take();
+        self.environment.requests.release(request_slot);
+        // A request to a crashed node is silently lost. The client retries after its timeout.
+        if let Some(request) = request.filter(|request| self.environment.processes[request.to.slot()].is_up) {
+            self.log_client_request(request.to, request.command);
             if self.recovery.is_some() {
-                self.record_load(request);
+                self.record_recovery_request(request);
             }
-            self.receive(request.to, Input::Request(request));
+            self.receive(request.to, InboxEvent::Request(request));
         }
     }
 
-    /// Hands an event to a process, or puts it into the inbox if the process cannot handle it now.
+    /// Passes an event to a node, or queues the event in the node's inbox if the node is paused or
+    /// blocked.
     #[inline(always)]
-    pub(crate) fn receive(&mut self, node: NodeId, input: Input) {
+    pub(crate) fn receive(&mut self, node: NodeId, input: InboxEvent) {
         let process = &mut self.environment.processes[node.slot()];
         if process.is_ready() {
-            self.step(node, input);
+            self.run_step(node, input);
             self.drain_inbox(node);
-        } else if process.up {
-            // A paused or blocked process keeps its events. A crashed one loses them.
+        } else if process.is_up {
+            // Queue the event for a paused or blocked process. An event for a crashed process is lost.
             process.inbox.push(input);
         }
     }
@@ -285,46 +298,47 @@ impl<S: System> World<S> {
 
     #[inline(never)]
     fn drain_inbox_slow(&mut self, node: NodeId) {
-        // Checked before every event, because any step may block, halt or crash the process.
+        // Check readiness before every event, because any step may block, halt or crash the process.
         while self.environment.processes[node.slot()].is_ready() {
             let Some(input) = self.environment.processes[node.slot()].inbox.pop() else { return };
-            self.step(node, input);
+            self.run_step(node, input);
         }
     }
 
     /// Executes a step's deferred effects after its blocking sync has finished.
-    pub(crate) fn unblock(&mut self, node: NodeId) {
+    pub(crate) fn resume_after_sync(&mut self, node: NodeId) {
         let process = &mut self.environment.processes[node.slot()];
         // A paused process executes no effects, so the step continues when it is resumed.
-        if process.paused {
+        if process.is_paused {
             process.sync_done_while_paused = true;
             return;
         }
-        process.blocked = false;
-        self.environment.changed_aspects |= Aspects::NUMBERS;
+        process.is_blocked_on_sync = false;
+        self.environment.changed_predicate_inputs |= StateDependencies::TERMS_AND_LOGS;
         self.current_node = node;
         loop {
             let process = &mut self.environment.processes[node.slot()];
-            // A deferred effect was another blocking sync. The rest of the step waits for that one.
-            if process.blocked {
+            // The previous effect was another blocking sync, so the rest of the step waits for that sync.
+            if process.is_blocked_on_sync {
                 return;
             }
             let Some(effect) = process.deferred_effects.pop() else { break };
-            if process.admit_effect() {
-                // A panic in the disk here means that the system requested an invalid effect.
-                self.in_system = true;
-                if let Some(sent) = self.environment.execute_effect(node, effect) {
-                    // The payload was stored when the send was deferred, but its duplicate is decided only now.
-                    self.payloads.store_duplicate(sent);
-                    if self.environment.contents.is_enabled() {
-                        let message = self.payloads.get(sent.slot);
-                        self.environment.contents.attach_entries(message.and_then(S::Replica::entries));
+            if process.try_count_effect() {
+                // Attribute a panic here to the node, because it means that the node requested an invalid effect.
+                self.is_in_system_code = true;
+                if let Some(sent_slots) = self.environment.execute_effect(node, effect) {
+                    // The payload was stored when the send was deferred. The network decides only now whether
+                    // to duplicate the message, so store the duplicate's payload too.
+                    self.payloads.store_duplicate(sent_slots);
+                    if self.environment.trace_contents.is_enabled() {
+                        let message = self.payloads.get(sent_slots.slot);
+                        self.environment.trace_contents.attach_entries(message.and_then(S::Replica::entries));
                     }
                 }
-                self.in_system = false;
-            } else if let crate::node::process::DeferredEffect::Send(slot) = effect {
-                // The message is never sent, so free the slot that was reserved for it.
-                self.environment.messages.release(slot);
+                self.is_in_system_code = false;
+            } else if let crate::node::process::DeferredEffect::Send(message_slot) = effect {
+                // The message will never be sent, so free its slot in the message pool.
+                self.environment.messages.release(message_slot);
             }
         }
         self.finish_step(node);
@@ -332,44 +346,49 @@ impl<S: System> World<S> {
     }
 
     /// Runs one step: one replica handles one event.
-    fn step(&mut self, node: NodeId, input: Input) {
+    fn run_step(&mut self, node: NodeId, input: InboxEvent) {
         // The timer may have been reset or cancelled while this event waited in the inbox.
-        if let Input::Timer(timer, due) = input
-            && !self.environment.expire_timer(node, timer, due)
+        if let InboxEvent::Timer(timer, deadline) = input
+            && !self.environment.expire_timer(node, timer, deadline)
         {
             return;
         }
         self.current_node = node;
-        let at = self.environment.begin_step(node, matches!(input, Input::DiskFailed));
-        self.handle(at, input);
+        let at = self.environment.begin_step(node, matches!(input, InboxEvent::DiskFailed));
+        self.pass_input_to_replica(at, input);
         self.finish_step(node);
     }
 
     /// Records the step's input and passes the event to the replica.
     #[inline(always)]
-    fn handle(&mut self, at: At, input: Input) {
+    fn pass_input_to_replica(&mut self, at: At, input: InboxEvent) {
         let (environment, payloads) = (&mut self.environment, &mut self.payloads);
         let Some(replica) = self.replicas[at.node.slot()].as_mut() else { return };
         let mut borrowed_message = None;
         let event = match input {
-            Input::Message(slot) => {
-                let from = environment.record_received(at, slot);
-                self.deliveries.record_if_enabled(from, at.node, &environment.messages[slot].info, at.time);
-                if self.step_down.is_tracking(at.node) {
-                    self.step_down.on_message(at, from, environment.messages[slot].info.term);
+            InboxEvent::Message(message_slot) => {
+                let from = environment.record_message_received(at, message_slot);
+                self.delivery_times.record_if_enabled(
+                    from,
+                    at.node,
+                    &environment.messages[message_slot].info,
+                    at.time,
+                );
+                if self.step_down_monitor.is_tracking(at.node) {
+                    self.step_down_monitor.on_message(at, from, environment.messages[message_slot].info.term);
                 }
-                // Taken out of its slot, because the replica may send messages while it reads this one.
-                borrowed_message = payloads.take(slot).map(|message| (slot, message));
+                // Take the message out of the pool, because the replica may send others while reading it.
+                borrowed_message = payloads.take(message_slot).map(|message| (message_slot, message));
                 let Some((_, message)) = &borrowed_message else { return };
-                if environment.contents.is_enabled() {
-                    environment.contents.attach_entries(S::Replica::entries(message));
+                if environment.trace_contents.is_enabled() {
+                    environment.trace_contents.attach_entries(S::Replica::entries(message));
                 }
                 Event::Message { from, message: &**message }
             }
-            Input::Timer(timer, _) => {
+            InboxEvent::Timer(timer, _) => {
                 environment.record_timer(at, timer);
-                if self.step_down.is_tracking(at.node) {
-                    self.step_down.on_timer(at);
+                if self.step_down_monitor.is_tracking(at.node) {
+                    self.step_down_monitor.on_timer(at);
                 }
                 match timer.custom_id() {
                     None if timer == TimerId::ELECTION => {
@@ -377,65 +396,69 @@ impl<S: System> World<S> {
                         Event::Timer(Timer::Election)
                     }
                     None => Event::Timer(Timer::Interval),
-                    Some(id) => {
-                        return self.call_replica(at.node, |replica, effects| replica.timer(id, effects));
+                    Some(timer_id) => {
+                        return self
+                            .call_replica(at.node, |replica, effects| replica.timer(timer_id, effects));
                     }
                 }
             }
-            Input::Connected(peer) => return self.call_reconnected(at, peer),
-            Input::Transfer(to) => return self.call_transfer(at, to),
-            Input::Change(command) => return self.call_change_members(at, command),
-            Input::Snapshot => return self.call_take_snapshot(at),
-            Input::Request(Request { command, read_only, .. }) => {
+            InboxEvent::Connected(peer) => return self.call_reconnected(at, peer),
+            InboxEvent::TransferLeadership(to) => return self.call_transfer(at, to),
+            InboxEvent::ChangeMembership(command) => return self.call_change_members(at, command),
+            InboxEvent::TakeSnapshot => return self.call_take_snapshot(at),
+            InboxEvent::Request(Request { command, read_only, .. }) => {
                 environment.record_request(at, command);
                 let observation = &environment.observations[at.node.slot()];
-                // The recovery phase probes nodes that left their last read unanswered.
+                // Track the read, so that the recovery phase can retry at a node that never responds.
                 if read_only {
-                    environment.clients.reads.record_received(at.node, command, observation);
+                    environment.clients.read_tracker.record_read_received(at.node, command, observation);
                 }
                 if observation.role != Role::Leader {
-                    return self.handle_at_follower(at.node, Event::Request { command, read_only });
+                    return self.handle_request_at_non_leader(at.node, Event::Request { command, read_only });
                 }
                 Event::Request { command, read_only }
             }
-            Input::Durable(token, cause) => {
-                environment.record_durable(at, token, cause);
+            InboxEvent::SyncCompleted(token, sync_step) => {
+                environment.record_sync_completed(at, token, sync_step);
                 Event::Durable(token)
             }
-            Input::DiskFailed => {
+            InboxEvent::DiskFailed => {
                 environment.record_disk_failure(at);
                 Event::DiskFailed
             }
         };
-        // While this is set, a panic is attributed to the node instead of the simulator.
-        self.in_system = true;
+        // While `is_in_system_code` is set, a panic is attributed to the node instead of the simulator.
+        self.is_in_system_code = true;
         replica.handle(event, &mut Effects::new(environment, payloads, at.node));
-        self.in_system = false;
-        // Released only now, so that no message sent in this step could reuse the slot.
-        if let Some((slot, message)) = borrowed_message {
-            payloads.put_back(slot, message);
-            environment.messages.release(slot);
+        self.is_in_system_code = false;
+        // Free the message's slot only after the step, so that no message sent in the step reuses it.
+        if let Some((message_slot, message)) = borrowed_message {
+            payloads.return_to_slot(message_slot, message);
+            environment.messages.release(message_slot);
         }
     }
 
-    /// Delivers a client request to a non-leader, and records whether it responds or forwards it.
+    /// Delivers a client request to a non-leader, and records whether the node responds to the request
+    /// or forwards it.
     #[inline(never)]
-    fn handle_at_follower(&mut self, node: NodeId, request: Event<'_, Message<S>>) {
-        let in_flight =
-            |environment: &Environment| environment.messages.in_use() + environment.responses.in_use();
-        let before = in_flight(&self.environment);
+    fn handle_request_at_non_leader(&mut self, node: NodeId, request: Event<'_, Message<S>>) {
+        let count_in_flight = |environment: &Environment| {
+            environment.messages.used_slot_count() + environment.responses.used_slot_count()
+        };
+        let in_flight_before = count_in_flight(&self.environment);
         self.call_replica(node, |replica, effects| replica.handle(request, effects));
-        // A node that forwards or rejects requests is expected to respond to reads as well.
-        if in_flight(&self.environment) > before {
-            self.environment.clients.reads.mark_responsive(node);
+        // If the node forwards or rejects any request, the liveness check expects it to handle reads too.
+        if count_in_flight(&self.environment) > in_flight_before {
+            self.environment.clients.read_tracker.mark_responsive(node);
         }
     }
 
-    /// Ends a step after its effects. It may instead wait for a sync, or end in a crash.
+    /// Finishes a step once the replica's handler has returned. The step may instead block on a sync or
+    /// end in a crash.
     #[inline(always)]
     fn finish_step(&mut self, node: NodeId) {
         if self.environment.processes[node.slot()].runs_effects_immediately() {
-            self.observe(node);
+            self.observe_replica(node);
         } else {
             self.finish_interrupted_step(node);
         }
@@ -447,63 +470,70 @@ impl<S: System> World<S> {
         // configurations the node has adopted.
         if let Some(replica) = self.replicas[node.slot()].as_ref().filter(|_| self.environment.checks_enabled)
         {
-            self.environment.checks.on_suspend(self.environment.at(node), replica);
+            self.environment.checks.on_suspend(self.environment.current_step_of(node), replica);
         }
         let process = &self.environment.processes[node.slot()];
-        let crashes = match process.crash_after {
-            // A planned crash happens after its last allowed effect, or at the end of a shorter step.
-            Some(remaining) => remaining == 0 || !process.blocked,
-            None => process.halting,
+        let should_crash = match process.effects_until_crash {
+            // A planned crash happens once the allowed number of effects has run, or at the end of the step
+            // if the step has fewer effects.
+            Some(effects_left) => effects_left == 0 || !process.is_blocked_on_sync,
+            None => process.is_halting,
         };
-        if crashes {
+        if should_crash {
             self.crash(node);
             self.after_event();
         } else if process.disk_failed && !process.handles_disk_failure {
-            // A failure while handling a failure is not reported again, which would loop forever.
+            // Deliver the disk failure, unless the node was already handling one, which could loop forever.
             self.deliver_disk_failure(node);
-        } else if !process.blocked {
-            // Nothing is left to wait for, so the step ends normally.
-            self.observe(node);
-        } else if self.step_down.is_tracking(node) {
+        } else if !process.is_blocked_on_sync {
+            // The process is not waiting for a sync, so the step ends normally.
+            self.observe_replica(node);
+        } else if self.step_down_monitor.is_tracking(node) {
             // Time blocked on the disk does not count toward the leader's step-down timeout.
-            self.step_down.on_block(node, self.environment.now);
+            self.step_down_monitor.on_disk_wait_start(node, self.environment.now);
         }
     }
 
-    /// Observes the replica at the end of a step, for the checker and all other observers.
+    /// Reads the replica's state at the end of a step, and passes that state to the checker and
+    /// monitors.
     #[inline(always)]
-    fn observe(&mut self, node: NodeId) {
+    fn observe_replica(&mut self, node: NodeId) {
         let Some(replica) = self.replicas[node.slot()].as_mut() else { return };
         let observation = replica.look();
         let environment = &mut self.environment;
         let process = &mut environment.processes[node.slot()];
-        let at = At { time: environment.now, step: process.step, node };
+        let at = At { time: environment.now, step: process.current_step, node };
         process.disk_failed = false;
-        let starting = std::mem::take(&mut process.starting);
-        // Armed only now, because the random timeout is keyed by the term and role after the step.
+        let is_first_step = std::mem::take(&mut process.is_starting);
+        // Start the election timer only after the step, because the random timeout depends on the node's
+        // final term and role.
         if process.election_timer_requested {
             environment.arm_election_timer(node, &observation);
         }
         if environment.checks_enabled {
-            match starting {
-                true => environment.checks.started(at, replica),
-                false => environment.checks.stepped(at, replica),
+            match is_first_step {
+                true => environment.checks.on_start(at, replica),
+                false => environment.checks.on_step(at, replica),
             }
         }
-        // Resets the replica's change tracking, so it must come after the checker has read the changes.
+        // `seen` clears the replica's record of log changes, so call it after the checker has read them.
         replica.seen();
         // Without membership changes, there is no need to scan committed entries for configurations.
         if self.membership.initial_members.is_some() {
-            self.membership.record_reported(node, replica.membership());
-            if self.membership.committed.advance(replica, &observation, &environment.processes) {
-                self.requests.on_config_committed(self.membership.committed.members());
+            self.membership.record_reported_config(node, replica.membership());
+            if self.membership.committed_configs.read_newly_committed(
+                replica,
+                &observation,
+                &environment.processes,
+            ) {
+                self.admin_requests.on_config_committed(self.membership.committed_configs.members());
             }
         }
         let role_or_term_changed = environment.record_observation(node, &observation);
-        // Most steps change neither role nor term, and skip this block after a single branch.
-        if role_or_term_changed | self.step_down.is_tracking(node) {
+        // Most steps skip this block. The non-short-circuiting `|` makes that a single branch.
+        if role_or_term_changed | self.step_down_monitor.is_tracking(node) {
             if role_or_term_changed && observation.role == Role::Leader {
-                self.requests.on_leader_elected(node);
+                self.admin_requests.on_leader_elected(node);
             }
             self.check_step_down(at, &observation);
         }

@@ -1,20 +1,21 @@
 //! A read-only view of the whole cluster at the end of a step, for external observers.
 //!
-//! A [`RunObserver`] can learn more about a run than the verdict and the trace contain. It sees the
-//! cluster after every step and every action, and may stop the run. It cannot otherwise affect it:
-//! the digest is the same with and without an observer. Runs without one pay nothing.
+//! A [`RunObserver`] can learn more about a run than the verdict and the trace contain. An observer
+//! sees the cluster after every step and every scenario action, and may stop the run. Observing has
+//! no other effect: the run's digest is the same with and without an observer. A run without an
+//! observer has no overhead.
 
 use crate::contract_types::HardState;
-pub use crate::contract_types::Leases;
+pub use crate::contract_types::LeaseStatus;
 use crate::environment::Environment;
 use crate::node::disk::{Disk, DiskCondition};
 use crate::node::process::{Process, TimerState};
 use crate::queue::event::ScheduledEvent;
-use crate::record::contents::Content;
+use crate::record::contents::RecordContent;
 use crate::record::trace::{DiskState, NodeLog};
 use crate::replica::{Replica, System};
 use crate::world::World;
-use crate::world::watch::View;
+use crate::world::watch::LiveClusterView;
 use std::fmt;
 use std::ops::ControlFlow;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -30,12 +31,13 @@ pub use crate::compat::scene::*;
 /// A generous bound on how many entries an unfinished step may have appended to a log.
 const MAX_ENTRIES_PER_STEP: u64 = 1 << 16;
 
-/// An observer of a run.
+/// A callback that inspects the cluster state as a run progresses.
 pub trait RunObserver {
     /// Called with the cluster state after each step and each action. `Break` stops the run.
     fn sees(&mut self, cluster: &dyn ClusterState) -> ControlFlow<()>;
 
-    /// Returns true to record the full contents behind trace records; see [`ClusterState::contents`].
+    /// Returns true if the simulator should record the log entries and hard state of each traced
+    /// message and write; see [`ClusterState::contents`].
     fn wants_contents(&self) -> bool {
         false
     }
@@ -45,7 +47,8 @@ pub trait RunObserver {
         false
     }
 
-    /// A step, and a function that the simulator calls just before a node handles that step.
+    /// Returns a step number and a callback. The simulator invokes the callback just before that step,
+    /// so that a debugger can stop there.
     fn breakpoint(&self) -> Option<(u32, fn(At))> {
         None
     }
@@ -62,9 +65,9 @@ impl<F: FnMut(&dyn ClusterState) -> ControlFlow<()>> RunObserver for F {
     }
 }
 
-/// The cluster at one moment.
+/// A read-only view of the cluster at one point in a run.
 pub trait ClusterState {
-    /// How many steps there were. The last one may still wait for its disk.
+    /// The number of steps started so far. The last step may still be blocked on a disk sync.
     fn step(&self) -> u32;
 
     /// The number of trace records so far.
@@ -76,21 +79,23 @@ pub trait ClusterState {
     /// How many nodes there are.
     fn nodes(&self) -> u8;
 
-    /// The observation of a node after its last step; the default value for a node that is down.
+    /// A node's Raft state (role, term and log indexes) after its last step. Returns the default value
+    /// for a node that is down.
     fn look(&self, node: NodeId) -> Observation;
 
-    /// An entry of the log of a live node, even in the middle of a step. `None` beyond the end of the log, and for a
-    /// node that is down. If a snapshot covers the index, this is the entry that was there, provided that the checks
-    /// have seen it.
+    /// The entry at `index` in a live node's log, even in the middle of a step. Returns `None` if the
+    /// index is beyond the end of the log or the node is down. A compacted entry is returned if the
+    /// checkers saw the entry before it was compacted.
     fn entry(&self, node: NodeId, index: Index) -> Option<Entry>;
 
     /// The last index of a live node's snapshot; 0 if it has none.
     fn covered(&self, node: NodeId) -> Index;
 
-    /// The configuration that a node uses. All nodes vote in a cluster that never changes its members.
+    /// The membership configuration that a node uses. Without membership changes, every node is a
+    /// voter.
     fn membership(&self, node: NodeId) -> Membership {
         let _ = node;
-        Membership::of_first(u32::from(self.nodes()))
+        Membership::with_first_voters(u32::from(self.nodes()))
     }
 
     /// The quorum sizes that the system declares.
@@ -107,16 +112,16 @@ pub trait ClusterState {
     /// The contents of a node's disk.
     fn stored(&self, node: NodeId) -> DiskContents<'_>;
 
-    /// An entry of the log on the disk of a node; `None` beyond the end of the log. If a snapshot covers the index,
-    /// this is the entry that was there, provided that the checks have seen it.
+    /// The entry at `index` in a node's durable log, or `None` beyond the end of the log. A compacted
+    /// entry is returned if the checkers saw the entry before it was compacted.
     fn stored_entry(&self, node: NodeId, index: Index) -> Option<Entry>;
 
-    /// The bytes attached to the durable snapshot of a node. Empty if there are none.
+    /// The metadata attached to a node's durable snapshot, or an empty slice.
     fn snapshot_metadata(&self, _node: NodeId) -> &[u8] {
         &[]
     }
 
-    /// The messages that are in flight or held, in send order on each link.
+    /// The messages that are in flight or held back by a fault, in send order on each link.
     fn flights(&self) -> Vec<MessageInFlight>;
 
     /// Returns true if messages from one node reach another now.
@@ -125,7 +130,8 @@ pub trait ClusterState {
     /// Returns true if a predicate holds now.
     fn holds(&self, predicate: &Predicate) -> bool;
 
-    /// Like [`ClusterState::holds`], for any condition. By default, one that is not a [`Predicate`] is false.
+    /// Like [`ClusterState::holds`], but accepts any scenario condition. The default implementation
+    /// returns false for a condition that is not a plain [`Predicate`].
     fn satisfies(&self, condition: &predicate::Condition) -> bool {
         condition.as_predicate().is_some_and(|predicate| self.holds(predicate))
     }
@@ -135,19 +141,21 @@ pub trait ClusterState {
         None
     }
 
-    /// Whether leaders may answer reads during a lease.
-    fn leases(&self) -> Leases {
-        Leases::Off
+    /// Whether the system serves lease reads and, if so, whether clock drift has stayed within the
+    /// bound that leases assume.
+    fn leases(&self) -> LeaseStatus {
+        LeaseStatus::Off
     }
 
-    /// The steps in which a planted bug changed behavior, if the system reports them.
+    /// The steps in which a deliberately injected bug changed the system's behaviour, if the system
+    /// reports such steps.
     fn mistakes(&self) -> &[At] {
         &[]
     }
 
-    /// The full contents behind trace records, in trace order. Empty unless the observer requests them
-    /// and the run keeps a trace.
-    fn contents(&self) -> &[Content] {
+    /// The log entries and hard state of each traced message and write, in trace order. Empty unless
+    /// the observer requests them and the run keeps a trace.
+    fn contents(&self) -> &[RecordContent] {
         &[]
     }
 
@@ -160,25 +168,25 @@ pub trait ClusterState {
 /// The state of a node's process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ProcessState {
-    /// Whether the process runs.
+    /// Whether the process is up, as opposed to crashed or halted.
     pub up: bool,
-    /// Whether a fault has paused it.
+    /// Whether a fault has paused the process.
     pub paused: bool,
-    /// Whether it waits for its disk in the middle of a step.
+    /// Whether the process is blocked on a disk sync in the middle of a step.
     pub blocked: bool,
     /// The incarnation number: how many times the process has started.
     pub life: u32,
-    /// The current step, or the last one.
+    /// The number of the step that the process is executing, or last executed.
     pub step: u32,
-    /// How many events are in its inbox.
+    /// The number of events queued in the process's inbox.
     pub inbox: usize,
-    /// When its election timer fires, if it is set.
+    /// The deadline of the node's election timer, if the timer is set.
     pub election: Option<Nanos>,
-    /// When its interval timer or its earliest custom timer fires, if one is set.
+    /// The earliest deadline among the node's interval timer and custom timers, if any of them is set.
     pub interval: Option<Nanos>,
-    /// The reading of its local clock.
+    /// The current time on the node's local clock.
     pub clock: Nanos,
-    /// The hash of the state of its state machine. Equal states have equal hashes.
+    /// A hash of the node's state machine. Equal states have equal hashes.
     pub state: u64,
 }
 
@@ -189,30 +197,30 @@ pub struct DiskContents<'a> {
     pub hard_state: HardState,
     /// The last index that the durable snapshot covers; 0 if there is none.
     pub covered: Index,
-    /// The durable log after that index.
+    /// The durable log entries that follow the snapshot.
     pub log: &'a [Entry],
-    /// How many records are written and not durable.
+    /// The number of records that are written but not yet synced.
     pub unsynced: usize,
-    /// The state of the disk.
+    /// Whether the disk is working, or else which fault affects the disk.
     pub state: DiskState,
 }
 
-/// A message that is in flight or held.
+/// A message that is in flight or held back by a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MessageInFlight {
-    /// The node that sent it.
+    /// The sender of the message.
     pub from: NodeId,
-    /// The node that it is sent to.
+    /// The receiver of the message.
     pub to: NodeId,
-    /// The sequence number on its link, counted from 1.
+    /// The message's sequence number on its link, counted from 1.
     pub number: u32,
     /// The message summary: kind, term and log indexes.
     pub brief: MessageInfo,
-    /// The step that sent it.
+    /// The number of the step in which the message was sent.
     pub sent_in: u32,
-    /// Whether it is the second copy of a duplicated message.
+    /// Whether the message is a duplicate that the network created.
     pub copy: bool,
-    /// When it arrives; `None` while it is held.
+    /// The message's arrival time. `None` while a fault holds the message back.
     pub due: Option<Nanos>,
 }
 
@@ -220,23 +228,23 @@ impl<S: System> World<S> {
     /// Passes the current cluster state to the observer, if there is one.
     #[cold]
     pub(crate) fn notify_observer(&mut self) {
-        // Taken out, because the view borrows the whole simulator.
+        // Move the observer out temporarily, because the cluster view borrows the whole simulator.
         let Some(mut observer) = self.observer.take() else { return };
-        self.stop_requested = observer.sees(&self.view()).is_break();
+        self.stop_requested = observer.sees(&self.cluster_view()).is_break();
         self.observer = Some(observer);
     }
 
     /// Passes the final cluster state to the observer, if there is one.
     pub(crate) fn notify_observer_of_end(&mut self) {
         if let Some(mut observer) = self.observer.take() {
-            observer.ends(&self.view());
+            observer.ends(&self.cluster_view());
         }
     }
 }
 
-impl<R: Replica> ClusterState for View<'_, R> {
+impl<R: Replica> ClusterState for LiveClusterView<'_, R> {
     fn step(&self) -> u32 {
-        self.environment.steps
+        self.environment.step_count
     }
 
     fn noted(&self) -> usize {
@@ -262,8 +270,8 @@ impl<R: Replica> ClusterState for View<'_, R> {
         if index <= snapshot_index {
             return self.environment.checks.entry_in_memory(node, index);
         }
-        // A buggy replica may report a last index beyond its log, and panic when that is read.
-        (index <= self.max_trusted_index(node, snapshot_index).min(replica.look().last_index))
+        // A buggy replica may report a last index beyond its log, and panic when such an entry is read.
+        (index <= self.max_plausible_last_index(node, snapshot_index).min(replica.look().last_index))
             .then(|| replica.entry(index))
     }
 
@@ -272,8 +280,8 @@ impl<R: Replica> ClusterState for View<'_, R> {
     }
 
     fn membership(&self, node: NodeId) -> Membership {
-        let reported = self.replicas[node.slot()].as_ref().and_then(Observe::membership);
-        reported.unwrap_or_else(|| Membership::of_first(self.replicas.len() as u32))
+        let reported_config = self.replicas[node.slot()].as_ref().and_then(Observe::membership);
+        reported_config.unwrap_or_else(|| Membership::with_first_voters(self.replicas.len() as u32))
     }
 
     fn quorum_sizes(&self) -> QuorumSizes {
@@ -282,7 +290,8 @@ impl<R: Replica> ClusterState for View<'_, R> {
 
     fn progress(&self, node: NodeId, peer: NodeId) -> Option<Progress> {
         let replica = self.replicas[node.slot()].as_ref()?;
-        // The checks ask only about some peers. A panic over another one must not change an observed run.
+        // The checkers query only some peers, so the replica might panic for this peer. Catch the panic,
+        // so that observing a run does not change its result.
         catch_unwind(AssertUnwindSafe(|| replica.progress(peer))).ok()?
     }
 
@@ -296,7 +305,7 @@ impl<R: Replica> ClusterState for View<'_, R> {
             hard_state: disk.hard_state(),
             covered: disk.snapshot().last_index,
             log: disk.log(),
-            unsynced: disk.unsynced(),
+            unsynced: disk.unsynced_record_count(),
             state: disk_state(disk),
         }
     }
@@ -312,8 +321,13 @@ impl<R: Replica> ClusterState for View<'_, R> {
 
     fn snapshot_metadata(&self, node: NodeId) -> &[u8] {
         let snapshot = self.environment.processes[node.slot()].disk.snapshot();
-        // Without a snapshot, the handle is a default that may name another node's capture.
-        if snapshot.last_index == 0 { &[] } else { self.environment.states.attached(snapshot.state) }
+        // Without a snapshot, the state handle has its default value, which may refer to another node's
+        // snapshot.
+        if snapshot.last_index == 0 {
+            &[]
+        } else {
+            self.environment.state_machines.attached_bytes(snapshot.state)
+        }
     }
 
     fn flights(&self) -> Vec<MessageInFlight> {
@@ -336,30 +350,30 @@ impl<R: Replica> ClusterState for View<'_, R> {
         Some(self.environment.checks.findings())
     }
 
-    fn leases(&self) -> Leases {
-        self.environment.leases
+    fn leases(&self) -> LeaseStatus {
+        self.environment.lease_status
     }
 
     fn mistakes(&self) -> &[At] {
-        &self.environment.bug_steps
+        &self.environment.bug_trigger_steps
     }
 
-    fn contents(&self) -> &[Content] {
-        self.environment.contents.all()
+    fn contents(&self) -> &[RecordContent] {
+        self.environment.trace_contents.as_slice()
     }
 
     fn log(&self) -> Option<&NodeLog> {
-        self.environment.log.as_deref()
+        self.environment.node_log.as_deref()
     }
 }
 
-impl<R: Replica> View<'_, R> {
+impl<R: Replica> LiveClusterView<'_, R> {
     /// An upper bound on the last log index that a replica can plausibly report. The checker knows the
-    /// log's length at the end of each step, but it may be longer in mid-step. With checks disabled,
-    /// the bound is based on the log on disk.
-    fn max_trusted_index(&self, node: NodeId, snapshot_index: Index) -> Index {
+    /// log's length at the end of each step, but the log may have grown in an unfinished step. With
+    /// checks disabled, the bound is based on the log on disk.
+    fn max_plausible_last_index(&self, node: NodeId, snapshot_index: Index) -> Index {
         let Environment { checks_enabled, checks, processes, .. } = self.environment;
-        let Process { blocked, disk, .. } = &processes[node.slot()];
+        let Process { is_blocked_on_sync: blocked, disk, .. } = &processes[node.slot()];
         match (checks_enabled, blocked) {
             (true, false) => checks.tracked_last_index(node),
             (true, true) => checks.tracked_last_index(node).saturating_add(MAX_ENTRIES_PER_STEP),
@@ -370,26 +384,27 @@ impl<R: Replica> View<'_, R> {
 
 fn process_state(environment: &Environment, node: NodeId) -> ProcessState {
     let process = &environment.processes[node.slot()];
-    let due = |timer: &TimerState| timer.is_set().then_some(timer.deadline);
-    let [election, interval] = &process.timers;
-    let interval = process.custom_timers.iter().chain([interval]).filter_map(due).min();
+    let deadline_if_set = |timer: &TimerState| timer.is_set().then_some(timer.deadline);
+    let [election_timer, interval_timer] = &process.builtin_timers;
+    let next_interval_deadline =
+        process.custom_timers.iter().chain([interval_timer]).filter_map(deadline_if_set).min();
     ProcessState {
-        up: process.up,
-        paused: process.paused,
-        blocked: process.blocked,
+        up: process.is_up,
+        paused: process.is_paused,
+        blocked: process.is_blocked_on_sync,
         life: process.incarnation,
-        step: process.step,
+        step: process.current_step,
         inbox: process.inbox.len(),
-        election: due(election),
-        interval,
+        election: deadline_if_set(election_timer),
+        interval: next_interval_deadline,
         clock: process.clock.read(environment.now),
-        state: environment.states.hash(node),
+        state: environment.state_machines.state_hash(node),
     }
 }
 
 fn disk_state(disk: &Disk) -> DiskState {
     // A disk can have several faults at once. Report the most severe one.
-    match (disk.damaged, disk.stalled, disk.condition) {
+    match (disk.is_corrupted, disk.is_stalled, disk.condition) {
         (true, _, _) => DiskState::Damaged,
         (_, true, _) => DiskState::Stalled,
         (_, _, DiskCondition::Failing) => DiskState::Failing,
@@ -399,8 +414,8 @@ fn disk_state(disk: &Disk) -> DiskState {
 }
 
 fn messages_in_flight(environment: &Environment) -> Vec<MessageInFlight> {
-    let describe = |slot: u32, due: Option<Nanos>| {
-        let envelope = &environment.messages[slot];
+    let describe_message = |message_slot: u32, arrival_time: Option<Nanos>| {
+        let envelope = &environment.messages[message_slot];
         MessageInFlight {
             from: envelope.from,
             to: envelope.to,
@@ -408,15 +423,18 @@ fn messages_in_flight(environment: &Environment) -> Vec<MessageInFlight> {
             brief: envelope.info,
             sent_in: envelope.sent_step,
             copy: envelope.is_duplicate,
-            due,
+            due: arrival_time,
         }
     };
-    let scheduled = environment.queue.iter().filter_map(|(time, word)| {
-        let ScheduledEvent::Deliver(slot) = ScheduledEvent::unpack(word) else { return None };
-        Some(describe(slot, Some(time)))
+    let scheduled_messages = environment.queue.iter().filter_map(|(time, packed_event)| {
+        let ScheduledEvent::DeliverMessage(message_slot) = ScheduledEvent::unpack(packed_event) else {
+            return None;
+        };
+        Some(describe_message(message_slot, Some(time)))
     });
-    let held = environment.interceptor.held().map(|held| describe(held.slot, None));
-    let mut messages: Vec<MessageInFlight> = scheduled.chain(held).collect();
+    let held_messages =
+        environment.interceptor.held_messages().map(|message| describe_message(message.slot, None));
+    let mut messages: Vec<MessageInFlight> = scheduled_messages.chain(held_messages).collect();
     messages.sort_unstable_by_key(|message| (message.from, message.to, message.number, message.copy));
     messages
 }
@@ -442,9 +460,9 @@ mod tests {
         assert_eq!(disk_state(&disk), DiskState::Full);
         disk.condition = DiskCondition::Failing;
         assert_eq!(disk_state(&disk), DiskState::Failing);
-        disk.stalled = true;
+        disk.is_stalled = true;
         assert_eq!(disk_state(&disk), DiskState::Stalled);
-        disk.damaged = true;
+        disk.is_corrupted = true;
         assert_eq!(disk_state(&disk), DiskState::Damaged);
     }
 }

@@ -2,98 +2,101 @@
 
 use crate::node::disk::TornWrite;
 use crate::queue::event::ScheduledEvent;
-use crate::record::trace::{Detail, RecordKind};
+use crate::record::trace::{RecordDetail, RecordKind};
 use crate::replica::effects::Effects;
 use crate::replica::{Ability, StartState, System};
 use crate::world::World;
 use whitewater_check::observe::Observe;
 use whitewater_check::types::NodeId;
-use whitewater_scenario::draws::Purpose;
+use whitewater_scenario::draws::KeyPurpose;
 use whitewater_scenario::plan::InitialState;
-use whitewater_scenario::predicate::Aspects;
+use whitewater_scenario::predicate::StateDependencies;
 
 impl<S: System> World<S> {
-    /// Starts every node and schedules the events of the plan.
+    /// Starts every node, and schedules the plan's timeline actions, random faults and client requests.
     pub(crate) fn start(&mut self) {
         self.preload_disks();
-        // All processes are up before the first one starts, so no step sees a cluster with nodes down.
-        self.environment.processes.iter_mut().for_each(|process| process.up = true);
+        // Mark all processes as up before starting any, so that no first step sees other nodes as down.
+        self.environment.processes.iter_mut().for_each(|process| process.is_up = true);
         for node in self.nodes() {
             self.start_node(node);
         }
-        for (index, time) in self.timeline.fixed_time_actions(&self.plan) {
-            self.environment.schedule(time, ScheduledEvent::Action(index));
+        for (action_index, time) in self.timeline.fixed_time_actions(&self.plan) {
+            self.environment.schedule(time, ScheduledEvent::TimelineAction(action_index));
         }
         self.schedule_chaos();
         for client in 0..self.environment.clients.count() {
-            let first_tick = self.environment.clients.first_tick(client);
-            self.environment.schedule(first_tick, ScheduledEvent::ClientTick(client));
+            let first_request_delay = self.environment.clients.first_request_delay(client);
+            self.environment.schedule(first_request_delay, ScheduledEvent::NextClientRequest(client));
         }
         self.environment.schedule(self.plan.run_for, ScheduledEvent::PhaseEnd);
         self.after_event();
     }
 
-    /// Fills the disks of the nodes that start with a log.
+    /// Writes the scenario's initial term and log to the disk of each node that has an initial state.
     fn preload_disks(&mut self) {
         for node in self.nodes() {
-            let applies_to_node = |stored: &&InitialState| stored.nodes & node.bit() != 0;
+            let applies_to_node = |initial_state: &&InitialState| initial_state.nodes & node.bit() != 0;
             // If several initial states name the node, the last one wins.
-            let Some(stored) = self.plan.stored.iter().rfind(applies_to_node) else { continue };
-            let at = self.environment.at(node);
-            let entries = self.environment.processes[node.slot()].disk.preload(stored.term, &stored.log);
-            // The checker must know that this state is durable, although no step wrote it.
+            let Some(initial_state) = self.plan.stored.iter().rfind(applies_to_node) else { continue };
+            let at = self.environment.current_step_of(node);
+            let entries =
+                self.environment.processes[node.slot()].disk.preload(initial_state.term, &initial_state.log);
+            // Tell the checker that the initial state is durable, since no step wrote or synced that state.
             if self.environment.checks_enabled {
                 let suffix = (!entries.is_empty()).then_some((1, entries));
-                self.environment.checks.durable(at, Some((stored.term, None)), suffix);
+                self.environment.checks.on_durable(at, Some((initial_state.term, None)), suffix);
             }
         }
     }
 
-    /// Starts or restarts a node from what its disk holds.
+    /// Starts or restarts a node from the durable state on its disk.
     pub(crate) fn start_node(&mut self, node: NodeId) {
         let process = &mut self.environment.processes[node.slot()];
-        // A node that ran with corrupt records could forget a vote or an acknowledged entry.
-        if process.disk.damaged {
-            process.up = false;
-            return self.environment.record(node, RecordKind::DidNotStart, Detail::default());
+        // Do not start a node with a corrupt disk, which may have lost a vote or an acknowledged entry.
+        if process.disk.is_corrupted {
+            process.is_up = false;
+            return self.environment.record(node, RecordKind::DidNotStart, RecordDetail::default());
         }
-        (process.up, process.starting) = (true, true);
+        (process.is_up, process.is_starting) = (true, true);
         process.incarnation += 1;
-        // New draws per incarnation, so that extra syncs before a crash do not shift those after it.
+        // Give each incarnation its own random disk behaviour, so that the number of syncs before a crash
+        // does not change the random numbers after the restart.
         process.disk.begin_incarnation(process.incarnation);
         let min_timeout = process.clock.to_virtual_duration(self.plan.timing.election_timeout_min);
         self.environment.checks.set_min_election_timeout(node, min_timeout);
         let process = &mut self.environment.processes[node.slot()];
-        // The log is moved out, because the node reads it while its effects borrow the disk.
-        let (log, torn) = (process.disk.take_log(), process.disk.take_torn());
+        // Move the log out of the disk temporarily, because the node reads the log while `Effects` borrows
+        // the disk mutably.
+        let (log, torn_write) = (process.disk.take_log(), process.disk.take_torn_write());
         let start_state = StartState {
             node,
             voters: self.plan.nodes,
             heartbeat: self.plan.timing.heartbeat,
             election_timeout: (self.plan.timing.election_timeout_min, self.plan.timing.election_timeout_max),
-            luck: self.environment.keys.key(Purpose::Luck, u64::from(node.0)).draw(0),
+            luck: self.environment.keys.key(KeyPurpose::Luck, u64::from(node.0)).draw(0),
             hard_state: process.disk.hard_state(),
             snapshot: process.disk.snapshot(),
             log: &log,
-            torn: torn.as_ref().map(TornWrite::record),
+            torn: torn_write.as_ref().map(TornWrite::as_torn_record),
         };
         self.current_node = node;
         self.environment.begin_step(node, false);
         let last_index = start_state.snapshot.last_index + log.len() as u64;
-        self.environment.digest.absorb(start_state.hard_state.term, last_index);
-        let (term, b) = (start_state.hard_state.term, start_state.snapshot.last_index);
-        let detail = Detail { term, a: last_index, b, ..Detail::default() };
+        self.environment.digest.add_words(start_state.hard_state.term, last_index);
+        let (term, snapshot_index) = (start_state.hard_state.term, start_state.snapshot.last_index);
+        let detail = RecordDetail { term, a: last_index, b: snapshot_index, ..RecordDetail::default() };
         self.environment.record(node, RecordKind::Started, detail);
-        if self.environment.contents.is_enabled() {
+        if self.environment.trace_contents.is_enabled() {
             self.environment.record_written_content(Some(start_state.hard_state), None);
         }
         self.environment.log_recovered_metadata(node);
-        self.in_system = true;
+        self.is_in_system_code = true;
         let effects = &mut Effects::new(&mut self.environment, &mut self.payloads, node);
         let replica = self.systems.for_node(node).start(start_state, effects);
-        self.in_system = false;
-        self.environment.changed_aspects = Aspects::ALL;
-        self.environment.processes[node.slot()].disk.put_log_back(log);
+        self.is_in_system_code = false;
+        self.environment.changed_predicate_inputs = StateDependencies::ALL;
+        self.environment.processes[node.slot()].disk.return_log(log);
         // A system with CheckQuorum may ignore candidates while it hears from a leader (thesis §4.2.3).
         if replica.leads_unheard().is_some() {
             let has_leases = self.systems.for_node(node).abilities().contains(&Ability::Leases);

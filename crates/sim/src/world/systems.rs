@@ -1,4 +1,5 @@
-//! The configured systems of a cluster: one for each distinct configuration of a node. Usually all nodes share one.
+//! Holds one configured instance of the system under test for each distinct set of node options.
+//! Usually all nodes share one instance.
 
 use crate::replica::{Ability, ElectionTimer, System, Unsupported};
 use crate::world::panic::configure_system;
@@ -8,48 +9,54 @@ use whitewater_check::types::NodeId;
 use whitewater_scenario::internal::{SystemConfigExt, chaos_actions, timeline_actions};
 use whitewater_scenario::plan::{Action, AdminRequest, MEMBERS_OPTION, Plan, SystemConfig};
 
-/// The system of each node.
-pub(crate) struct Systems<S> {
-    distinct: Vec<S>,
-    /// For each node, the position of its system.
-    positions: Vec<usize>,
+/// Maps each node to its configured instance of the system under test.
+pub(crate) struct NodeSystems<S> {
+    distinct_systems: Vec<S>,
+    /// For each node, the index of the node's system in the list of distinct systems.
+    system_index_by_node: Vec<usize>,
 }
 
-impl<S: System> Systems<S> {
+impl<S: System> NodeSystems<S> {
     /// Configures the systems of a cluster.
     ///
     /// # Errors
     ///
     /// If the system does not support what the plan needs, or an option names a node that does not exist.
     pub(crate) fn configure(plan: &Plan) -> Result<Self, Unsupported> {
-        let (config, nodes) = (&plan.system, plan.nodes);
-        if let Some(setting) = config.node_settings().find(|setting| setting.node.0 >= nodes) {
+        let (config, node_count) = (&plan.system, plan.nodes);
+        if let Some(setting) = config.node_settings().find(|setting| setting.node.0 >= node_count) {
             let name = setting.full_name;
-            return Err(Unsupported(format!("`{name}` refers to a node outside this {nodes}-node cluster")));
+            return Err(Unsupported(format!(
+                "`{name}` refers to a node outside this {node_count}-node cluster"
+            )));
         }
         if let Some(error) = validate_members_option(plan) {
             return Err(Unsupported(error));
         }
         let mut configs: Vec<Cow<'_, SystemConfig>> = Vec::new();
-        let mut position = |node: u8| {
+        let mut system_index_for = |node: u8| {
             let node_config = config.for_node(NodeId(node));
-            configs.iter().position(|existing| *existing == node_config).unwrap_or_else(|| {
+            configs.iter().position(|existing_config| *existing_config == node_config).unwrap_or_else(|| {
                 configs.push(node_config);
                 configs.len() - 1
             })
         };
-        let positions = (0..nodes).map(&mut position).collect();
-        let distinct: Vec<S> =
+        let system_index_by_node = (0..node_count).map(&mut system_index_for).collect();
+        let distinct_systems: Vec<S> =
             configs.iter().map(|config| configure_system(config)).collect::<Result<_, _>>()?;
         // The checkers use one set of quorum sizes for the whole cluster.
-        if distinct.iter().any(|system| system.quorum_sizes() != distinct[0].quorum_sizes()) {
+        if distinct_systems.iter().any(|system| system.quorum_sizes() != distinct_systems[0].quorum_sizes()) {
             let reason =
                 "the nodes declare different quorum sizes; give all of them the options that set these";
             return Err(Unsupported(reason.to_owned()));
         }
-        // One capable node is enough, so that a scenario can mix nodes with and without a feature.
-        let lacks = |ability| !distinct.iter().any(|system| system.abilities().contains(&ability));
-        if let Some((ability, required_by)) = required_abilities(plan).find(|(ability, _)| lacks(*ability)) {
+        // Require only one node to support each feature, so that a scenario can mix nodes with and without
+        // the feature.
+        let is_unsupported =
+            |ability| !distinct_systems.iter().any(|system| system.abilities().contains(&ability));
+        if let Some((ability, required_by)) =
+            required_abilities(plan).find(|(ability, _)| is_unsupported(*ability))
+        {
             let feature = match ability {
                 Ability::Transfer => "leadership transfer",
                 Ability::Leases => "lease reads",
@@ -61,36 +68,42 @@ impl<S: System> Systems<S> {
                 config.name
             )));
         }
-        let systems = Self { distinct, positions };
-        // A scripted schedule depends on its timeouts. A randomized one is still useful without them.
+        let systems = Self { distinct_systems, system_index_by_node };
+        // A scripted scenario depends on its forced election timeouts, so reject the scenario if they
+        // cannot work. A scenario with random faults is still useful without them.
         if !systems.can_force_timeouts()
             && plan.chaos.is_empty()
-            && let Some(timeout) =
-                timeline_actions(plan).find(|entry| matches!(entry.action, Action::Timeout(_)))
+            && let Some(timeout_action) = timeline_actions(plan)
+                .find(|timeline_entry| matches!(timeline_entry.action, Action::Timeout(_)))
         {
-            return Err(unforceable_error(plan, &format!("timeline action {}", timeout.index + 1)));
+            return Err(unforceable_timer_error(
+                plan,
+                &format!("timeline action {}", timeout_action.index + 1),
+            ));
         }
         Ok(systems)
     }
 
-    /// Returns true if the `timeout` action works on every node.
+    /// Returns true if the simulator can force an election timeout on every node.
     pub(crate) fn can_force_timeouts(&self) -> bool {
-        self.distinct.iter().all(|system| system.election_timer() != ElectionTimer::Unforceable)
+        self.distinct_systems.iter().all(|system| system.election_timer() != ElectionTimer::Unforceable)
     }
 
-    /// Returns true if all nodes have the same system, and it treats them alike.
-    pub(crate) fn treat_nodes_alike(&self) -> bool {
-        self.distinct.len() == 1 && self.distinct[0].treats_nodes_alike()
+    /// Returns true if all nodes run the same system and node IDs do not affect its behaviour, which
+    /// allows symmetry reduction during exploration.
+    pub(crate) fn is_symmetric_in_node_ids(&self) -> bool {
+        self.distinct_systems.len() == 1 && self.distinct_systems[0].treats_nodes_alike()
     }
 
-    /// The system of a node.
+    /// Returns the configured system that `node` runs.
     pub(crate) fn for_node(&self, node: NodeId) -> &S {
-        &self.distinct[self.positions[node.slot()]]
+        &self.distinct_systems[self.system_index_by_node[node.slot()]]
     }
 }
 
-/// The error for a system that cannot force the election timeout that `required_by` needs.
-pub(crate) fn unforceable_error(plan: &Plan, required_by: &str) -> Unsupported {
+/// Builds the error for a system whose election timeout cannot be forced. `required_by` names the
+/// action or command that needs a forced timeout.
+pub(crate) fn unforceable_timer_error(plan: &Plan, required_by: &str) -> Unsupported {
     Unsupported(format!(
         "`timeout` has no effect on {}, whose election timer is unforceable (required by {required_by}); handle the \
          election timer event and declare the timer as `own`",
@@ -98,7 +111,8 @@ pub(crate) fn unforceable_error(plan: &Plan, required_by: &str) -> Unsupported {
     ))
 }
 
-/// Returns an error message if the option `members` is invalid.
+/// Returns an error message if the `members` option, which sets the initial number of voters, is
+/// invalid.
 fn validate_members_option(plan: &Plan) -> Option<String> {
     if let Some(setting) = plan.system.node_settings().find(|setting| setting.name == MEMBERS_OPTION) {
         let name = setting.full_name;
@@ -106,19 +120,21 @@ fn validate_members_option(plan: &Plan) -> Option<String> {
             "`{name}` cannot be set per node; set `{MEMBERS_OPTION}` for the whole cluster"
         ));
     }
-    let members = *plan.system.options.get(MEMBERS_OPTION)?;
-    let (nodes, max) = (plan.nodes, Membership::MAX_NODES);
-    if members > u64::from(nodes) {
-        Some(format!("`{MEMBERS_OPTION}` is {members}, but `nodes` is only {nodes}"))
+    let member_count = *plan.system.options.get(MEMBERS_OPTION)?;
+    let (node_count, max_nodes) = (plan.nodes, Membership::MAX_NODES);
+    if member_count > u64::from(node_count) {
+        Some(format!("`{MEMBERS_OPTION}` is {member_count}, but `nodes` is only {node_count}"))
     } else {
-        let too_many = members > 0 && usize::from(nodes) > max;
-        too_many
-            .then(|| format!("membership changes support at most {max} nodes, but the cluster has {nodes}"))
+        let has_too_many_nodes = member_count > 0 && usize::from(node_count) > max_nodes;
+        has_too_many_nodes.then(|| {
+            format!("membership changes support at most {max_nodes} nodes, but the cluster has {node_count}")
+        })
     }
 }
 
-/// The abilities that the plan's actions need, each with the action's location. Actions disabled by
-/// swarm mode count too, so that all seeds of a scenario have the same requirements.
+/// The optional Raft features that the plan's actions need, each with the action's location in the
+/// scenario. Actions that swarm testing disabled for this seed count too, so that all seeds of a
+/// scenario have the same requirements.
 #[expect(clippy::wildcard_enum_match_arm, reason = "decoded actions have no other orders")]
 fn required_abilities(plan: &Plan) -> impl Iterator<Item = (Ability, String)> {
     let ability_for = |action: &Action| {
@@ -132,10 +148,10 @@ fn required_abilities(plan: &Plan) -> impl Iterator<Item = (Ability, String)> {
             _ => None,
         }
     };
-    let timeline = timeline_actions(plan).filter_map(move |entry| {
-        Some((ability_for(entry.action)?, format!("timeline action {}", entry.index + 1)))
+    let timeline_abilities = timeline_actions(plan).filter_map(move |timeline_entry| {
+        Some((ability_for(timeline_entry.action)?, format!("timeline action {}", timeline_entry.index + 1)))
     });
-    let picks =
+    let chaos_abilities =
         chaos_actions(plan).filter_map(move |(_, action)| Some((ability_for(action)?, "`chaos`".to_owned())));
-    timeline.chain(picks)
+    timeline_abilities.chain(chaos_abilities)
 }

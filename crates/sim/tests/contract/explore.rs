@@ -1,6 +1,7 @@
-//! Exploring a system without state fingerprints: a node's state is identified by the events it has handled.
+//! Tests of exhaustive state exploration for a system that provides no state fingerprints. The explorer
+//! then identifies a node's state by the events that the node has handled.
 
-use crate::{Probe, ProbeSystem, plan};
+use crate::{ScriptedNode, ScriptedSystem, script_plan};
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU64, Ordering};
 use whitewater_check::types::NodeId;
@@ -9,103 +10,118 @@ use whitewater_sim::explore::{Bounds, Choice, ExploreEvent, Explorer, Granularit
 use whitewater_sim::replica::Event;
 use whitewater_sim::run::{Runner, Simulation};
 
-/// On an election timeout, each node sends a message to the next node, which forwards it once.
+/// On an election timeout, a node sends a message to the next node in the ring. The receiver forwards
+/// the message one more hop.
 pub(super) fn forwards_once(
-    probe: &mut Probe,
+    node: &mut ScriptedNode,
     event: Option<Event<'_, u64>>,
-    effects: &mut Effects<'_, Probe>,
+    effects: &mut Effects<'_, ScriptedNode>,
 ) {
-    let next = NodeId((probe.node.0 + 1) % 3);
+    let next_node = NodeId((node.id.0 + 1) % 3);
     match event {
         None => effects.set_election_timer(),
-        Some(Event::Timer(_)) => effects.send(next, &1),
-        Some(Event::Message { message: 1, .. }) => effects.send(next, &2),
+        Some(Event::Timer(_)) => effects.send(next_node, &1),
+        Some(Event::Message { message: 1, .. }) => effects.send(next_node, &2),
         Some(_) => {}
     }
 }
 
-static EVENT_COUNT: AtomicU64 = AtomicU64::new(0);
+static GLOBAL_EVENT_COUNT: AtomicU64 = AtomicU64::new(0);
 
-/// Like `forwards_once`, but nondeterministic: it ignores every other event, using a global counter.
-pub(super) fn nondeterministic(
-    probe: &mut Probe,
+/// A nondeterministic version of `forwards_once`: uses a global counter to ignore every second event.
+pub(super) fn forwards_nondeterministically(
+    node: &mut ScriptedNode,
     event: Option<Event<'_, u64>>,
-    effects: &mut Effects<'_, Probe>,
+    effects: &mut Effects<'_, ScriptedNode>,
 ) {
-    if event.is_none() || EVENT_COUNT.fetch_add(1, Ordering::Relaxed).is_multiple_of(2) {
-        forwards_once(probe, event, effects);
+    if event.is_none() || GLOBAL_EVENT_COUNT.fetch_add(1, Ordering::Relaxed).is_multiple_of(2) {
+        forwards_once(node, event, effects);
     }
 }
 
-const BOUNDS: Bounds = Bounds { timeouts: 2, heartbeats: 0, requests: 0, crashes: 0, copies: None };
+const EXPLORATION_BOUNDS: Bounds =
+    Bounds { timeouts: 2, heartbeats: 0, requests: 0, crashes: 0, copies: None };
 
-/// Counts the reachable states.
-fn count_states(explorer: &mut dyn Explorer) -> Result<usize, String> {
-    let (mut visited, mut paths) = (BTreeSet::from([explorer.fingerprint()]), vec![Vec::<Choice>::new()]);
-    while let Some(path) = paths.pop() {
+/// Counts the cluster states that the explorer can reach, by depth-first search.
+fn count_reachable_states(explorer: &mut dyn Explorer) -> Result<usize, String> {
+    let (mut visited_states, mut pending_paths) =
+        (BTreeSet::from([explorer.fingerprint()]), vec![Vec::<Choice>::new()]);
+    while let Some(path) = pending_paths.pop() {
         explorer.go(0, &path);
-        explorer.judge().map_err(|refusal| refusal.0)?;
-        let mut visit = |choice, fingerprint| {
-            if visited.insert(fingerprint) {
-                paths.push([&path[..], &[choice]].concat());
+        explorer.judge().map_err(|explore_error| explore_error.0)?;
+        let mut visit_successor = |choice, fingerprint| {
+            if visited_states.insert(fingerprint) {
+                pending_paths.push([&path[..], &[choice]].concat());
             }
         };
-        explorer.look_ahead(&mut visit).map_err(|refusal| refusal.0)?;
+        explorer.look_ahead(&mut visit_successor).map_err(|explore_error| explore_error.0)?;
     }
-    Ok(visited.len())
+    Ok(visited_states.len())
 }
 
 #[test]
 fn equivalent_interleavings_count_as_one_state() {
-    let simulation = Simulation::<ProbeSystem>::new();
-    let mut explorer =
-        simulation.explorer(&plan(forwards_once, &[]), BOUNDS, Granularity::Changes).unwrap().unwrap();
+    let simulation = Simulation::<ScriptedSystem>::new();
+    let mut explorer = simulation
+        .explorer(&script_plan(forwards_once, &[]), EXPLORATION_BOUNDS, Granularity::Changes)
+        .unwrap()
+        .unwrap();
     assert!(!explorer.repeats_messages(), "without fingerprints each message comes once");
-    assert_eq!(count_states(explorer.as_mut()), Ok(reference_state_count()));
+    assert_eq!(count_reachable_states(explorer.as_mut()), Ok(reference_state_count()));
 }
 
-/// Counts the states with a reference model that stores each node's full event history. A message is
-/// a receiver and a text: the sender's history followed by the value. `t` is the node's own timeout.
+/// Counts the reachable states with a reference model, in which a node's state is its event history
+/// as a string (`t` stands for the node's own election timeout). A message in flight is a pair of the
+/// receiver and a string, which holds the sender's history followed by the payload.
 fn reference_state_count() -> usize {
-    type State = ([String; 3], Vec<(usize, String)>);
-    let initial: State = Default::default();
-    let (mut visited, mut frontier) = (BTreeSet::from([initial.clone()]), vec![initial]);
-    while let Some((nodes, in_flight)) = frontier.pop() {
-        let timers = nodes.iter().filter(|history| history.contains('t')).count();
-        let timeouts = (0..3)
-            .filter(|node| timers < 2 && !nodes[*node].contains('t'))
+    type ModelState = ([String; 3], Vec<(usize, String)>);
+    let initial_state: ModelState = Default::default();
+    let (mut visited_states, mut frontier) = (BTreeSet::from([initial_state.clone()]), vec![initial_state]);
+    while let Some((node_histories, in_flight)) = frontier.pop() {
+        let fired_timer_count = node_histories.iter().filter(|history| history.contains('t')).count();
+        let timeout_events = (0..3)
+            .filter(|node| fired_timer_count < 2 && !node_histories[*node].contains('t'))
             .map(|node| (node, "t".to_owned(), None));
-        let arrivals =
-            in_flight.iter().enumerate().map(|(index, (to, text))| (*to, format!("({text})"), Some(index)));
-        for (node, event, arrived) in timeouts.chain(arrivals) {
-            let (mut nodes, mut in_flight) = (nodes.clone(), in_flight.clone());
-            nodes[node] += &event;
-            arrived.map(|index| in_flight.remove(index));
-            let value = if event == "t" { Some(1) } else { event.ends_with("1)").then_some(2) };
-            in_flight
-                .extend(value.map(|value| {
-                    ((node + 1) % 3, format!("{node}{}{value}", nodes[node].replace('t', "T")))
-                }));
+        let arrival_events = in_flight
+            .iter()
+            .enumerate()
+            .map(|(position, (to, message_text))| (*to, format!("({message_text})"), Some(position)));
+        for (node, event, delivered_position) in timeout_events.chain(arrival_events) {
+            let (mut node_histories, mut in_flight) = (node_histories.clone(), in_flight.clone());
+            node_histories[node] += &event;
+            delivered_position.map(|position| in_flight.remove(position));
+            let payload = if event == "t" { Some(1) } else { event.ends_with("1)").then_some(2) };
+            in_flight.extend(payload.map(|payload| {
+                ((node + 1) % 3, format!("{node}{}{payload}", node_histories[node].replace('t', "T")))
+            }));
             in_flight.sort();
-            if visited.insert((nodes.clone(), in_flight.clone())) {
-                frontier.push((nodes, in_flight));
+            if visited_states.insert((node_histories.clone(), in_flight.clone())) {
+                frontier.push((node_histories, in_flight));
             }
         }
     }
-    visited.len()
+    visited_states.len()
 }
 
 #[test]
-fn explored_path_converts_to_a_scenario() {
-    let simulation = Simulation::<ProbeSystem>::new();
-    let mut explorer =
-        simulation.explorer(&plan(forwards_once, &[]), BOUNDS, Granularity::Events).unwrap().unwrap();
-    let choice = |event| Choice { happens: event, crash_after: 0 };
-    explorer.go(0, &[choice(ExploreEvent::Timeout(NodeId(2))), choice(ExploreEvent::Arrives(0))]);
-    let actions: Vec<String> =
-        explorer.scenario().timeline.iter().map(|entry| entry.act.describe(0)).collect();
+fn explored_event_sequence_converts_to_a_scenario_timeline() {
+    let simulation = Simulation::<ScriptedSystem>::new();
+    let mut explorer = simulation
+        .explorer(&script_plan(forwards_once, &[]), EXPLORATION_BOUNDS, Granularity::Events)
+        .unwrap()
+        .unwrap();
+    let choice_without_crash = |event| Choice { happens: event, crash_after: 0 };
+    explorer.go(
+        0,
+        &[
+            choice_without_crash(ExploreEvent::Timeout(NodeId(2))),
+            choice_without_crash(ExploreEvent::Arrives(0)),
+        ],
+    );
+    let action_descriptions: Vec<String> =
+        explorer.scenario().timeline.iter().map(|timeline_entry| timeline_entry.act.describe(0)).collect();
     assert_eq!(
-        actions,
+        action_descriptions,
         [
             "hold every message",
             "trigger an election timeout on n3",
@@ -116,9 +132,11 @@ fn explored_path_converts_to_a_scenario() {
 
 #[test]
 fn explorer_rejects_a_nondeterministic_node() {
-    let simulation = Simulation::<ProbeSystem>::new();
-    let mut explorer =
-        simulation.explorer(&plan(nondeterministic, &[]), BOUNDS, Granularity::Events).unwrap().unwrap();
-    let refusal = count_states(explorer.as_mut()).expect_err("it does not do the same twice");
-    assert!(refusal.contains("not always in the same state"), "{refusal}");
+    let simulation = Simulation::<ScriptedSystem>::new();
+    let mut explorer = simulation
+        .explorer(&script_plan(forwards_nondeterministically, &[]), EXPLORATION_BOUNDS, Granularity::Events)
+        .unwrap()
+        .unwrap();
+    let explore_error = count_reachable_states(explorer.as_mut()).expect_err("it does not do the same twice");
+    assert!(explore_error.contains("not always in the same state"), "{explore_error}");
 }

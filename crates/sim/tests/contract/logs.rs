@@ -1,6 +1,6 @@
-//! The lines that nodes log.
+//! Tests of the debug log lines that nodes emit with `Effects::log` (not the Raft log).
 
-use crate::{Probe, ProbeSystem, plan};
+use crate::{ScriptedNode, ScriptedSystem, script_plan};
 use std::cell::Cell;
 use std::fmt;
 use std::ops::ControlFlow;
@@ -9,26 +9,30 @@ use whitewater_sim::effects::Effects;
 use whitewater_sim::replica::Event;
 use whitewater_sim::run::{Runner, Settings, Simulation};
 use whitewater_sim::scene::{ClusterState, RunObserver};
-use whitewater_sim::trace::{Keep, NodeLog};
+use whitewater_sim::trace::{NodeLog, TraceRetention};
 
 thread_local! {
-    static FORMAT_COUNT: Cell<u32> = const { Cell::new(0) };
+    static FORMAT_CALL_COUNT: Cell<u32> = const { Cell::new(0) };
 }
 
-/// Prints how often it has been formatted.
+/// A value whose `Display` implementation counts its own calls and prints the count.
 struct FormatCounter;
 
 impl fmt::Display for FormatCounter {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        FORMAT_COUNT.set(FORMAT_COUNT.get() + 1);
-        write!(f, "line {}", FORMAT_COUNT.get())
+        FORMAT_CALL_COUNT.set(FORMAT_CALL_COUNT.get() + 1);
+        write!(f, "line {}", FORMAT_CALL_COUNT.get())
     }
 }
 
-/// Logs a line after a blocking sync in every step, and panics in step 2.
+/// Emits a debug log line after a blocking sync in every simulation step, and panics in step 2.
 #[inline(never)]
-fn logs_then_panics(probe: &mut Probe, _: Option<Event<'_, u64>>, effects: &mut Effects<'_, Probe>) {
-    probe.append(effects);
+fn logs_then_panics(
+    node: &mut ScriptedNode,
+    _: Option<Event<'_, u64>>,
+    effects: &mut Effects<'_, ScriptedNode>,
+) {
+    node.append_entry(effects);
     effects.sync();
     effects.log(FormatCounter);
     assert_ne!(effects.step(), 2);
@@ -51,17 +55,22 @@ impl RunObserver for LogCollector {
 }
 
 #[test]
-fn log_lines_survive_a_panic_and_are_formatted_lazily() {
-    let (mut runner, log) = (Simulation::<ProbeSystem>::new(), Rc::default());
-    let settings = Settings { keep: Keep::All, ..Settings::default() };
-    let observed = runner
-        .watched(plan(logs_then_panics, &[]), &settings, Box::new(LogCollector(Rc::clone(&log))))
+fn debug_log_lines_are_formatted_only_when_an_observer_collects_them() {
+    let (mut runner, collected_log) = (Simulation::<ScriptedSystem>::new(), Rc::default());
+    let settings = Settings { keep: TraceRetention::All, ..Settings::default() };
+    let logged_run = runner
+        .watched(
+            script_plan(logs_then_panics, &[]),
+            &settings,
+            Box::new(LogCollector(Rc::clone(&collected_log))),
+        )
         .unwrap();
-    let lines: Vec<_> = log.take().lines().map(|line| format!("{} {}", line.at.node, line.text)).collect();
-    assert_eq!(lines, ["n1 line 1", "n2 line 2"]);
-    let unobserved = runner.run(plan(logs_then_panics, &[]), &settings).unwrap();
+    let log_lines: Vec<_> =
+        collected_log.take().lines().map(|line| format!("{} {}", line.at.node, line.text)).collect();
+    assert_eq!(log_lines, ["n1 line 1", "n2 line 2"]);
+    let unlogged_run = runner.run(script_plan(logs_then_panics, &[]), &settings).unwrap();
     assert_eq!(
-        (unobserved.digest, unobserved.trace, FORMAT_COUNT.get()),
-        (observed.digest, observed.trace, 2)
+        (unlogged_run.digest, unlogged_run.trace, FORMAT_CALL_COUNT.get()),
+        (logged_run.digest, logged_run.trace, 2)
     );
 }

@@ -1,6 +1,7 @@
-//! Named values and retained entries survive or are lost in a crash together with their disk record.
+//! Tests that a crash keeps or loses stored key-value pairs and retained log entries atomically with
+//! the disk record that they were written in.
 
-use crate::{N1, Probe, ProbeSystem, SENT, plan, records};
+use crate::{NODE_1, SENT_RECORD, ScriptedNode, ScriptedSystem, node_records, script_plan};
 use std::collections::BTreeSet;
 use whitewater_check::types::{Entry, NodeId};
 use whitewater_scenario::plan::{Action, CrashMode};
@@ -8,76 +9,85 @@ use whitewater_sim::effects::Effects;
 use whitewater_sim::explore::{Bounds, Choice, Granularity};
 use whitewater_sim::replica::Event;
 use whitewater_sim::run::{Runner, Settings, Simulation};
-use whitewater_sim::trace::Keep;
+use whitewater_sim::trace::TraceRetention;
 
-const SEPARATE: u64 = 0;
-const ATOMIC: u64 = 1;
-const SYNCED: u64 = 2;
+const SEPARATE_RECORDS: u64 = 0;
+const SINGLE_RECORD: u64 = 1;
+const SYNC_EACH_VALUE: u64 = 2;
 
-/// On a timeout, n1 stores a vote as two values. At each start it sends the sum of those that it recovers.
-fn stores_vote(probe: &mut Probe, event: Option<Event<'_, u64>>, effects: &mut Effects<'_, Probe>) {
-    if probe.node.0 != 0 || matches!(event, Some(Event::Request { .. })) {
+/// On a timeout, n1 stores a vote as two key-value pairs, with the values 1 and 2. At each startup, n1
+/// sends n2 the sum of the values that survived on disk.
+fn stores_vote(
+    node: &mut ScriptedNode,
+    event: Option<Event<'_, u64>>,
+    effects: &mut Effects<'_, ScriptedNode>,
+) {
+    if node.id.0 != 0 || matches!(event, Some(Event::Request { .. })) {
         return;
     }
     if event.is_none() {
-        let sum: u64 = effects.stored_values().map(|(_, value)| u64::from(value[0])).sum();
-        assert_eq!(effects.retained_entries().len() as u64, sum / 2);
-        assert!(probe.case == SEPARATE || sum != 1, "torn vote");
-        if sum > 0 {
-            effects.send(NodeId(1), &(sum << 32));
+        let recovered_sum: u64 = effects.stored_values().map(|(_, value)| u64::from(value[0])).sum();
+        assert_eq!(effects.retained_entries().len() as u64, recovered_sum / 2);
+        assert!(node.script_case == SEPARATE_RECORDS || recovered_sum != 1, "torn vote");
+        if recovered_sum > 0 {
+            effects.send(NodeId(1), &(recovered_sum << 32));
         }
         return effects.set_election_timer();
     }
     effects.set_value("deleted", Some(&[8]));
     effects.set_value("vote_term", Some(&[1]));
     effects.set_value("deleted", None);
-    match probe.case {
-        SEPARATE => effects.write(None, None),
-        SYNCED => effects.sync(),
+    match node.script_case {
+        SEPARATE_RECORDS => effects.write(None, None),
+        SYNC_EACH_VALUE => effects.sync(),
         _ => {}
     }
     effects.set_value("candidate", Some(&[2]));
     effects.retain([(1, Entry { term: 1, command: None })]);
-    if probe.case == SYNCED { effects.sync() } else { effects.write(None, None) }
+    if node.script_case == SYNC_EACH_VALUE { effects.sync() } else { effects.write(None, None) }
 }
 
 #[test]
-fn values_in_one_record_survive_a_crash_atomically() {
-    let table: [(u64, CrashMode, Action, &[u32]); 6] = [
-        (SEPARATE, CrashMode::Some, Action::Crash(N1), &[0, 1, 3]),
-        (SEPARATE, CrashMode::Any, Action::Crash(N1), &[0, 1, 2, 3]),
-        (SEPARATE, CrashMode::Nothing, Action::Crash(N1), &[0]),
-        (ATOMIC, CrashMode::Any, Action::Crash(N1), &[0, 3]),
-        (SYNCED, CrashMode::Nothing, Action::Crash(N1), &[3]),
-        (SYNCED, CrashMode::All, Action::Wipe(N1), &[0]),
+fn values_in_one_disk_record_survive_a_crash_atomically() {
+    let cases: [(u64, CrashMode, Action, &[u32]); 6] = [
+        (SEPARATE_RECORDS, CrashMode::Some, Action::Crash(NODE_1), &[0, 1, 3]),
+        (SEPARATE_RECORDS, CrashMode::Any, Action::Crash(NODE_1), &[0, 1, 2, 3]),
+        (SEPARATE_RECORDS, CrashMode::Nothing, Action::Crash(NODE_1), &[0]),
+        (SINGLE_RECORD, CrashMode::Any, Action::Crash(NODE_1), &[0, 3]),
+        (SYNC_EACH_VALUE, CrashMode::Nothing, Action::Crash(NODE_1), &[3]),
+        (SYNC_EACH_VALUE, CrashMode::All, Action::Wipe(NODE_1), &[0]),
     ];
     let (mut simulation, settings) =
-        (Simulation::<ProbeSystem>::new(), Settings { keep: Keep::All, ..Settings::default() });
-    for (case, crash_mode, fault, expected) in table {
-        let mut plan = plan(
+        (Simulation::<ScriptedSystem>::new(), Settings { keep: TraceRetention::All, ..Settings::default() });
+    for (script_case, crash_mode, fault, expected_sums) in cases {
+        let mut plan = script_plan(
             stores_vote,
-            &[(1, Action::Timeout(N1), None), (50, fault, None), (60, Action::Restart(N1), None)],
+            &[(1, Action::Timeout(NODE_1), None), (50, fault, None), (60, Action::Restart(NODE_1), None)],
         );
         plan.disk.crash_leaves = crash_mode;
-        plan.system.options.insert("case".to_owned(), case);
-        let recovered = (0..40).map(|seed| {
+        plan.system.options.insert("case".to_owned(), script_case);
+        let recovered_sums = (0..40).map(|seed| {
             plan.seed = seed;
             let verdict = simulation.run(plan.clone(), &settings).unwrap();
             assert!(verdict.violation.is_none(), "{:?}", verdict.violation);
-            records(&verdict, 0).find(|record| record.what == SENT).map_or(0, |record| record.b)
+            node_records(&verdict, 0).find(|record| record.what == SENT_RECORD).map_or(0, |record| record.b)
         });
-        assert_eq!(Vec::from_iter(recovered.collect::<BTreeSet<_>>()), expected, "{case} {crash_mode:?}");
+        assert_eq!(
+            Vec::from_iter(recovered_sums.collect::<BTreeSet<_>>()),
+            expected_sums,
+            "{script_case} {crash_mode:?}"
+        );
     }
 }
 
 #[test]
-fn explore_finds_a_crash_between_two_values() {
+fn exhaustive_search_finds_a_vote_torn_by_a_crash_between_two_writes() {
     let bounds = Bounds { timeouts: 1, heartbeats: 0, requests: 0, crashes: 1, copies: None };
-    for (case, is_torn) in [(SYNCED, true), (ATOMIC, false)] {
-        let (simulation, mut plan) = (Simulation::<ProbeSystem>::new(), plan(stores_vote, &[]));
-        plan.system.options.insert("case".to_owned(), case);
+    for (script_case, expect_torn_vote) in [(SYNC_EACH_VALUE, true), (SINGLE_RECORD, false)] {
+        let (simulation, mut plan) = (Simulation::<ScriptedSystem>::new(), script_plan(stores_vote, &[]));
+        plan.system.options.insert("case".to_owned(), script_case);
         let mut explorer = simulation.explorer(&plan, bounds, Granularity::Changes).unwrap().unwrap();
-        let (mut visited, mut frontier, mut found_torn_vote) =
+        let (mut visited_states, mut frontier, mut found_torn_vote) =
             (BTreeSet::new(), vec![Vec::<Choice>::new()], false);
         while let Some(path) = frontier.pop() {
             explorer.go(0, &path);
@@ -85,11 +95,11 @@ fn explore_finds_a_crash_between_two_values() {
                 found_torn_vote = true;
                 break;
             }
-            let mut visit = |choice, fingerprint| {
-                frontier.extend(visited.insert(fingerprint).then(|| [&path[..], &[choice]].concat()));
+            let mut visit_successor = |choice, fingerprint| {
+                frontier.extend(visited_states.insert(fingerprint).then(|| [&path[..], &[choice]].concat()));
             };
-            explorer.look_ahead(&mut visit).unwrap();
+            explorer.look_ahead(&mut visit_successor).unwrap();
         }
-        assert_eq!(found_torn_vote, is_torn, "case {case}");
+        assert_eq!(found_torn_vote, expect_torn_vote, "case {script_case}");
     }
 }

@@ -1,6 +1,6 @@
-//! Properties that a system waives.
+//! Tests of `System::waives`, with which a system opts out of the checks for some protocol invariants.
 
-use crate::{Probe, ProbeSystem, plan};
+use crate::{ScriptedNode, ScriptedSystem, script_plan};
 use whitewater_check::property::Property;
 use whitewater_scenario::plan::{Expect, SystemConfig};
 use whitewater_sim::effects::Effects;
@@ -8,64 +8,79 @@ use whitewater_sim::replica::{Event, StartState, System, Unsupported};
 use whitewater_sim::run::{Runner, Settings, Simulation};
 use whitewater_sim::verdict::Verdict;
 
-/// n1 treats its first entry as committed, although no other node has it.
+/// n1 treats its first log entry as committed, although no other node has stored the entry.
 #[inline(never)]
-pub(super) fn commits_alone(
-    probe: &mut Probe,
+pub(super) fn commits_without_quorum(
+    node: &mut ScriptedNode,
     event: Option<Event<'_, u64>>,
-    effects: &mut Effects<'_, Probe>,
+    effects: &mut Effects<'_, ScriptedNode>,
 ) {
-    if event.is_none() && probe.node.0 == 0 {
-        probe.append(effects);
+    if event.is_none() && node.id.0 == 0 {
+        node.append_entry(effects);
         effects.sync();
         effects.apply(1, None);
-        probe.last_applied = 1;
+        node.last_applied = 1;
     }
 }
 
-/// A probe system that waives one property: a safety property if `OUTCOME`, else a protocol invariant.
-struct WaivingSystem<const OUTCOME: bool>(ProbeSystem);
+/// A `ScriptedSystem` that opts out of one check: a safety property if `WAIVES_SAFETY` is true, and otherwise a
+/// protocol invariant.
+struct WaivingSystem<const WAIVES_SAFETY: bool>(ScriptedSystem);
 
-impl<const OUTCOME: bool> System for WaivingSystem<OUTCOME> {
-    type Replica = Probe;
+impl<const WAIVES_SAFETY: bool> System for WaivingSystem<WAIVES_SAFETY> {
+    type Replica = ScriptedNode;
 
     fn configure(config: &SystemConfig) -> Result<Self, Unsupported> {
-        ProbeSystem::configure(config).map(Self)
+        ScriptedSystem::configure(config).map(Self)
     }
 
-    fn start(&self, boot: StartState<'_>, effects: &mut Effects<'_, Probe>) -> Probe {
-        self.0.start(boot, effects)
+    fn start(&self, start_state: StartState<'_>, effects: &mut Effects<'_, ScriptedNode>) -> ScriptedNode {
+        self.0.start(start_state, effects)
     }
 
     fn waives() -> &'static [Property] {
-        if OUTCOME { &[Property::StateMachineSafety] } else { &[Property::CommitDurability] }
+        if WAIVES_SAFETY { &[Property::StateMachineSafety] } else { &[Property::CommitDurability] }
     }
 }
 
-fn run<S: System>(expect: &[Expect]) -> Result<Verdict, Unsupported> {
-    let mut plan = plan(commits_alone, &[]);
-    plan.expect = expect.to_vec();
+fn run_unreplicated_commit<S: System>(expectations: &[Expect]) -> Result<Verdict, Unsupported> {
+    let mut plan = script_plan(commits_without_quorum, &[]);
+    plan.expect = expectations.to_vec();
     Simulation::<S>::new().run(plan, &Settings::default())
 }
 
 #[test]
-fn waived_property_is_not_reported_and_the_run_is_unchanged() {
-    let violated =
-        |verdict: &Verdict| verdict.violations().map(|violated| violated.property).collect::<Vec<_>>();
-    let (strict, waiving) = (run::<ProbeSystem>(&[]).unwrap(), run::<WaivingSystem<false>>(&[]).unwrap());
-    assert_eq!((violated(&strict), violated(&waiving)), (vec![Property::CommitDurability], vec![]));
+fn waiving_an_invariant_only_suppresses_its_violations() {
+    let violated_properties =
+        |verdict: &Verdict| verdict.violations().map(|violation| violation.property).collect::<Vec<_>>();
+    let (strict_run, waiving_run) = (
+        run_unreplicated_commit::<ScriptedSystem>(&[]).unwrap(),
+        run_unreplicated_commit::<WaivingSystem<false>>(&[]).unwrap(),
+    );
+    assert_eq!(
+        (violated_properties(&strict_run), violated_properties(&waiving_run)),
+        (vec![Property::CommitDurability], vec![])
+    );
     let is_unchecked = |verdict: &Verdict| verdict.not_observed.contains(&Property::CommitDurability);
-    assert_eq!((is_unchecked(&strict), is_unchecked(&waiving)), (false, true), "it did not hold either");
-    assert_eq!((strict.digest, strict.steps), (waiving.digest, waiving.steps));
+    assert_eq!(
+        (is_unchecked(&strict_run), is_unchecked(&waiving_run)),
+        (false, true),
+        "it did not hold either"
+    );
+    assert_eq!((strict_run.digest, strict_run.steps), (waiving_run.digest, waiving_run.steps));
 }
 
 #[test]
-fn expecting_a_violation_of_a_waived_property_is_unmet() {
-    let expect = [Expect::Violates(Property::CommitDurability)];
-    let result = |verdict: Verdict| (verdict.expected[0].held, verdict.expected[0].measured.clone());
-    assert_eq!(result(run::<ProbeSystem>(&expect).unwrap()), (true, "commit_durability".to_owned()));
+fn scenario_fails_if_it_expects_a_violation_of_a_waived_invariant() {
+    let expectations = [Expect::Violates(Property::CommitDurability)];
+    let expectation_result =
+        |verdict: Verdict| (verdict.expected[0].held, verdict.expected[0].measured.clone());
     assert_eq!(
-        result(run::<WaivingSystem<false>>(&expect).unwrap()),
+        expectation_result(run_unreplicated_commit::<ScriptedSystem>(&expectations).unwrap()),
+        (true, "commit_durability".to_owned())
+    );
+    assert_eq!(
+        expectation_result(run_unreplicated_commit::<WaivingSystem<false>>(&expectations).unwrap()),
         (false, "the system waives it".to_owned())
     );
 }
@@ -74,7 +89,8 @@ fn expecting_a_violation_of_a_waived_property_is_unmet() {
 fn system_that_waives_a_safety_property_is_rejected() {
     let expected_error = "probe waives `state_machine_safety`: only protocol invariants can be waived; remove it \
                    from `System::waives`";
-    assert_eq!(run::<WaivingSystem<true>>(&[]).unwrap_err().to_string(), expected_error);
-    let refusal = Simulation::<WaivingSystem<true>>::new().refusal(&plan(commits_alone, &[]));
-    assert_eq!(refusal, Some(Unsupported(expected_error.to_owned())));
+    assert_eq!(run_unreplicated_commit::<WaivingSystem<true>>(&[]).unwrap_err().to_string(), expected_error);
+    let rejection =
+        Simulation::<WaivingSystem<true>>::new().refusal(&script_plan(commits_without_quorum, &[]));
+    assert_eq!(rejection, Some(Unsupported(expected_error.to_owned())));
 }

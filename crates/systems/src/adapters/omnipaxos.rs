@@ -4,8 +4,8 @@
 //! ballots and the decided index, which are stored in the same records as the log.
 //!
 //! The crate requires ordered connections and a notification on reconnect, so run it with
-//! `--set network.in_order=true`. On other networks it violates properties, but it makes no
-//! guarantees for them.
+//! `--set network.in_order=true`. On a network that reorders messages, the crate makes no
+//! guarantees, and runs report property violations.
 //!
 //! A Paxos leader decides entries from earlier ballots, which Raft forbids, so this system waives
 //! [`Property::CommittedByTheRule`].
@@ -14,7 +14,7 @@ use omnipaxos::ballot_leader_election::Ballot;
 use omnipaxos::messages::Message;
 use omnipaxos::messages::ballot_leader_election::HeartbeatMsg;
 use omnipaxos::messages::sequence_paxos::PaxosMsg;
-use omnipaxos::storage::{Entry as TheirEntry, NoSnapshot, StopSign, Storage, StorageOp, StorageResult};
+use omnipaxos::storage::{Entry as LibraryEntry, NoSnapshot, StopSign, Storage, StorageOp, StorageResult};
 use omnipaxos::{ClusterConfig, OmniPaxos, OmniPaxosConfig, ServerConfig};
 use std::cell::RefCell;
 use std::fmt;
@@ -59,7 +59,7 @@ impl System for Omnipaxos {
         let state = StorageState {
             paxos_state: PaxosState::from_bytes(effects.kept()),
             log: log.collect(),
-            pending_records: Vec::new(),
+            pending_writes: Vec::new(),
         };
         let storage = RecordingStorage(Rc::new(RefCell::new(state)));
         let paxos = OmniPaxosConfig { cluster_config, server_config }.build(storage.clone());
@@ -69,30 +69,31 @@ impl System for Omnipaxos {
             paxos: paxos.expect("the configuration is valid"),
             storage,
             tick_interval: start_state.heartbeat,
-            applied: 0,
-            changed_from: None,
+            last_applied: 0,
+            first_changed_index: None,
         };
-        server.flush(effects);
+        server.flush_effects(effects);
         server
     }
 }
 
-/// The durable state other than the log.
+/// The durable Paxos state other than the log: two ballots and the decided index.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 struct PaxosState {
-    promise: Option<Ballot>,
-    accepted: Option<Ballot>,
-    decided: usize,
+    promised_ballot: Option<Ballot>,
+    accepted_ballot: Option<Ballot>,
+    decided_index: usize,
 }
 
 impl PaxosState {
     /// Encodes the state as five integers: two per ballot, then the decided index. A ballot's
     /// configuration ID and priority are constant here, so they are omitted.
     fn to_bytes(self) -> Vec<u8> {
-        let ballot =
+        let encode_ballot =
             |ballot: Option<Ballot>| ballot.map_or([0, 0], |ballot| [u64::from(ballot.n), ballot.pid]);
-        let numbers = [ballot(self.promise), ballot(self.accepted)].concat();
-        numbers.into_iter().chain([self.decided as u64]).flat_map(u64::to_le_bytes).collect()
+        let encoded_ballots =
+            [encode_ballot(self.promised_ballot), encode_ballot(self.accepted_ballot)].concat();
+        encoded_ballots.into_iter().chain([self.decided_index as u64]).flat_map(u64::to_le_bytes).collect()
     }
 
     fn from_bytes(bytes: &[u8]) -> Self {
@@ -101,10 +102,14 @@ impl PaxosState {
             u64::from_le_bytes(bytes.try_into().expect("it has eight bytes"))
         };
         let read_ballot = |i| {
-            let (n, pid) = (read_u64(i) as u32, read_u64(i + 1));
-            (pid > 0).then(|| Ballot::with(1, n, 0, pid))
+            let (ballot_number, node_id) = (read_u64(i) as u32, read_u64(i + 1));
+            (node_id > 0).then(|| Ballot::with(1, ballot_number, 0, node_id))
         };
-        Self { promise: read_ballot(0), accepted: read_ballot(2), decided: read_u64(4) as usize }
+        Self {
+            promised_ballot: read_ballot(0),
+            accepted_ballot: read_ballot(2),
+            decided_index: read_u64(4) as usize,
+        }
     }
 }
 
@@ -115,27 +120,28 @@ pub struct Proposal {
     term: Term,
 }
 
-impl TheirEntry for Proposal {
+impl LibraryEntry for Proposal {
     type Snapshot = NoSnapshot;
 }
 
 /// One atomic write: the Paxos state and, optionally, a new log suffix with its start offset.
-type Record = (PaxosState, Option<(usize, Vec<Proposal>)>);
+type StorageWrite = (PaxosState, Option<(usize, Vec<Proposal>)>);
 
 #[derive(Debug)]
 struct StorageState {
     paxos_state: PaxosState,
     log: Vec<Proposal>,
     /// Records not yet written to the simulated disk.
-    pending_records: Vec<Record>,
+    pending_writes: Vec<StorageWrite>,
 }
 
 impl StorageState {
-    /// Appends entries under the currently promised ballot. Returns the offset of the first.
+    /// Appends entries under the currently promised ballot. Returns the first new entry's log offset.
     fn append(&mut self, entries: impl IntoIterator<Item = Proposal>) -> usize {
-        let (from, term) = (self.log.len(), self.paxos_state.promise.map_or(0, ballot_to_term));
+        let (first_offset, term) =
+            (self.log.len(), self.paxos_state.promised_ballot.map_or(0, ballot_to_term));
         self.log.extend(entries.into_iter().map(|entry| Proposal { term, ..entry }));
-        from
+        first_offset
     }
 }
 
@@ -146,27 +152,27 @@ struct RecordingStorage(Rc<RefCell<StorageState>>);
 impl Storage<Proposal> for RecordingStorage {
     fn write_atomically(&mut self, operations: Vec<StorageOp<Proposal>>) -> StorageResult<()> {
         let state = &mut *self.0.borrow_mut();
-        let before = (state.paxos_state, state.log.len());
-        let mut changed_from: Option<usize> = None;
+        let old_state_and_len = (state.paxos_state, state.log.len());
+        let mut first_changed_offset: Option<usize> = None;
         for operation in operations {
-            let from = match operation {
+            let first_offset = match operation {
                 StorageOp::AppendEntry(entry) => state.append([entry]),
                 StorageOp::AppendEntries(entries) => state.append(entries),
-                StorageOp::AppendOnPrefix(from, entries) => {
-                    state.log.truncate(from);
+                StorageOp::AppendOnPrefix(prefix_len, entries) => {
+                    state.log.truncate(prefix_len);
                     state.log.extend(entries);
-                    from
+                    prefix_len
                 }
                 StorageOp::SetPromise(ballot) => {
-                    state.paxos_state.promise = Some(ballot);
+                    state.paxos_state.promised_ballot = Some(ballot);
                     continue;
                 }
                 StorageOp::SetAcceptedRound(ballot) => {
-                    state.paxos_state.accepted = Some(ballot);
+                    state.paxos_state.accepted_ballot = Some(ballot);
                     continue;
                 }
                 StorageOp::SetDecidedIndex(index) => {
-                    state.paxos_state.decided = index;
+                    state.paxos_state.decided_index = index;
                     continue;
                 }
                 StorageOp::SetStopsign(None) => continue,
@@ -177,13 +183,14 @@ impl Storage<Proposal> for RecordingStorage {
                     panic!("the log is never compacted, and the cluster never changes")
                 }
             };
-            changed_from = Some(changed_from.map_or(from, |lowest| lowest.min(from)));
+            first_changed_offset =
+                Some(first_changed_offset.map_or(first_offset, |lowest| lowest.min(first_offset)));
         }
-        let suffix = changed_from.map(|from| (from, state.log[from..].to_vec()));
+        let suffix = first_changed_offset.map(|from| (from, state.log[from..].to_vec()));
         // The crate flushes its batch of entries on every tick, and the batch is often empty.
         let has_new_entries = suffix.as_ref().is_some_and(|(_, entries)| !entries.is_empty());
-        if has_new_entries || (state.paxos_state, state.log.len()) != before {
-            state.pending_records.push((state.paxos_state, suffix));
+        if has_new_entries || (state.paxos_state, state.log.len()) != old_state_and_len {
+            state.pending_writes.push((state.paxos_state, suffix));
         }
         Ok(())
     }
@@ -196,8 +203,8 @@ impl Storage<Proposal> for RecordingStorage {
         self.write_atomically(vec![StorageOp::AppendEntries(entries)])
     }
 
-    fn append_on_prefix(&mut self, from: usize, entries: Vec<Proposal>) -> StorageResult<()> {
-        self.write_atomically(vec![StorageOp::AppendOnPrefix(from, entries)])
+    fn append_on_prefix(&mut self, prefix_len: usize, entries: Vec<Proposal>) -> StorageResult<()> {
+        self.write_atomically(vec![StorageOp::AppendOnPrefix(prefix_len, entries)])
     }
 
     fn set_promise(&mut self, ballot: Ballot) -> StorageResult<()> {
@@ -209,7 +216,7 @@ impl Storage<Proposal> for RecordingStorage {
     }
 
     fn get_decided_idx(&self) -> StorageResult<usize> {
-        Ok(self.0.borrow().paxos_state.decided)
+        Ok(self.0.borrow().paxos_state.decided_index)
     }
 
     fn set_accepted_round(&mut self, ballot: Ballot) -> StorageResult<()> {
@@ -217,7 +224,7 @@ impl Storage<Proposal> for RecordingStorage {
     }
 
     fn get_accepted_round(&self) -> StorageResult<Option<Ballot>> {
-        Ok(self.0.borrow().paxos_state.accepted)
+        Ok(self.0.borrow().paxos_state.accepted_ballot)
     }
 
     fn get_entries(&self, from: usize, to: usize) -> StorageResult<Vec<Proposal>> {
@@ -233,7 +240,7 @@ impl Storage<Proposal> for RecordingStorage {
     }
 
     fn get_promise(&self) -> StorageResult<Option<Ballot>> {
-        Ok(self.0.borrow().paxos_state.promise)
+        Ok(self.0.borrow().paxos_state.promised_ballot)
     }
 
     fn set_stopsign(&mut self, _: Option<StopSign>) -> StorageResult<()> {
@@ -271,8 +278,8 @@ pub struct Server {
     paxos: OmniPaxos<Proposal, RecordingStorage>,
     storage: RecordingStorage,
     tick_interval: Nanos,
-    applied: usize,
-    changed_from: Option<Index>,
+    last_applied: usize,
+    first_changed_index: Option<Index>,
 }
 
 impl fmt::Debug for Server {
@@ -281,7 +288,7 @@ impl fmt::Debug for Server {
     }
 }
 
-/// An omnipaxos message. `None` is only a placeholder for unused message slots.
+/// An omnipaxos message. `None` is the default value for the simulator's unused message buffers.
 pub type Wire = Option<Message<Proposal>>;
 
 impl Replica for Server {
@@ -307,12 +314,12 @@ impl Replica for Server {
             Event::DiskFailed => return effects.halt(),
             Event::Message { message: None, .. } | Event::Durable(_) => {}
         }
-        self.flush(effects);
+        self.flush_effects(effects);
     }
 
     fn reconnected(&mut self, peer: NodeId, effects: &mut Effects<'_, Self>) {
         self.paxos.reconnected(to_paxos_id(peer));
-        self.flush(effects);
+        self.flush_effects(effects);
     }
 
     fn called(message: &Wire) -> Option<&'static str> {
@@ -380,9 +387,9 @@ impl Observe for Server {
             role,
             term: ballot_to_term(self.paxos.get_promise()),
             commit_index: self.paxos.get_decided_idx() as Index,
-            last_applied: self.applied as Index,
+            last_applied: self.last_applied as Index,
             last_index: self.storage.0.borrow().log.len() as Index,
-            changed_from: self.changed_from,
+            changed_from: self.first_changed_index,
         }
     }
 
@@ -392,23 +399,24 @@ impl Observe for Server {
     }
 
     fn seen(&mut self) {
-        self.changed_from = None;
+        self.first_changed_index = None;
     }
 }
 
 impl Server {
     /// Persists pending writes, sends outgoing messages, then applies decided entries.
-    fn flush(&mut self, effects: &mut Effects<'_, Self>) {
-        let records = std::mem::take(&mut self.storage.0.borrow_mut().pending_records);
-        let needs_sync = !records.is_empty();
-        for (paxos_state, suffix) in records {
+    fn flush_effects(&mut self, effects: &mut Effects<'_, Self>) {
+        let writes = std::mem::take(&mut self.storage.0.borrow_mut().pending_writes);
+        let needs_sync = !writes.is_empty();
+        for (paxos_state, suffix) in writes {
             let entries: Vec<Entry> =
                 suffix.iter().flat_map(|(_, entries)| entries).map(to_sim_entry).collect();
-            let from = suffix.map(|(from, _)| from as Index + 1);
-            self.changed_from = self.changed_from.into_iter().chain(from).min();
+            let first_index = suffix.map(|(offset, _)| offset as Index + 1);
+            self.first_changed_index = self.first_changed_index.into_iter().chain(first_index).min();
             effects.keep(&paxos_state.to_bytes());
-            let hard_state = HardState { term: paxos_state.promise.map_or(0, ballot_to_term), vote: None };
-            effects.write(Some(hard_state), from.map(|from| (from, entries.as_slice())));
+            let hard_state =
+                HardState { term: paxos_state.promised_ballot.map_or(0, ballot_to_term), vote: None };
+            effects.write(Some(hard_state), first_index.map(|first_index| (first_index, entries.as_slice())));
         }
         if needs_sync {
             effects.sync();
@@ -418,18 +426,18 @@ impl Server {
         for message in messages {
             effects.send(to_sim_id(message.get_receiver()), &Some(message));
         }
-        self.apply(effects);
+        self.apply_decided(effects);
     }
 
-    fn apply(&mut self, effects: &mut Effects<'_, Self>) {
+    fn apply_decided(&mut self, effects: &mut Effects<'_, Self>) {
         let is_leader = self.look().role == Role::Leader;
-        while self.applied < self.paxos.get_decided_idx() {
-            self.applied += 1;
-            let Entry { term: accepted_term, command } = self.entry(self.applied as Index);
-            effects.apply(self.applied as Index, command);
+        while self.last_applied < self.paxos.get_decided_idx() {
+            self.last_applied += 1;
+            let Entry { term: accepted_term, command } = self.entry(self.last_applied as Index);
+            effects.apply(self.last_applied as Index, command);
             let should_reply = is_leader && accepted_term == ballot_to_term(self.paxos.get_promise());
             if let Some(command) = command.filter(|_| should_reply) {
-                effects.reply(command, self.applied as Index);
+                effects.reply(command, self.last_applied as Index);
             }
         }
     }
@@ -439,7 +447,8 @@ fn to_sim_entry(proposal: &Proposal) -> Entry {
     Entry { term: proposal.term, command: proposal.command }
 }
 
-/// Encodes a ballot as a term: the ballot number in the high bits, its node in the low six.
+/// Encodes a ballot as a term: the ballot number in the high bits, and the ID of the ballot's
+/// owner in the low six bits.
 fn ballot_to_term(ballot: Ballot) -> Term {
     u64::from(ballot.n) << 6 | ballot.pid
 }

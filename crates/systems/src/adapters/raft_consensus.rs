@@ -1,9 +1,9 @@
 //! Adapter for the crate raft-consensus, which uses callbacks for its log, state machine, messages,
 //! client replies and timers.
 //!
-//! `SimulatedIo` implements all of them, so the calls are recorded in a single order. The adapter
-//! executes them in that order, and fsyncs writes before any other operation. The crate has an
-//! election timer and one heartbeat timer per peer, whose timer ID is the peer's ID.
+//! `SimulatedIo` implements all of these callbacks, so the calls are recorded in a single order.
+//! The adapter executes the calls in that order, and fsyncs writes before any other operation. The
+//! crate has an election timer, and one heartbeat timer per peer, identified by the peer's ID.
 //!
 //! The crate returns an error for a message that it rejects. The adapter treats the message as lost.
 
@@ -44,7 +44,7 @@ impl System for RaftConsensus {
         let state = IoState {
             hard_state: start_state.hard_state,
             log: start_state.log.to_vec(),
-            pending: Vec::new(),
+            pending_requests: Vec::new(),
         };
         let io = SimulatedIo(Arc::new(Mutex::new(state)));
         let peers = (0..start_state.voters)
@@ -54,8 +54,13 @@ impl System for RaftConsensus {
             .collect();
         let raft = Consensus::new(to_server_id(start_state.node), peers, io.clone(), io.clone());
         let raft = raft.expect("the log can be read");
-        let mut server =
-            Server { raft, io, heartbeat: start_state.heartbeat, applied: Vec::new(), changed_from: None };
+        let mut server = Server {
+            raft,
+            io,
+            heartbeat_interval: start_state.heartbeat,
+            applied_commands: Vec::new(),
+            first_changed_index: None,
+        };
         server.raft.init(&mut server.io);
         server.process_requests(effects);
         server
@@ -66,7 +71,7 @@ impl System for RaftConsensus {
 #[derive(Debug)]
 enum IoRequest {
     WriteHardState(HardState),
-    /// Replaces the log suffix starting at this index with these entries.
+    /// `(first index, entries)`: replaces the log from the first index on with the entries.
     WriteSuffix(Index, Vec<Entry>),
     Send(ServerId, PeerMessage),
     Reply(ClientId, ClientResponse),
@@ -79,7 +84,7 @@ enum IoRequest {
 struct IoState {
     hard_state: HardState,
     log: Vec<Entry>,
-    pending: Vec<IoRequest>,
+    pending_requests: Vec<IoRequest>,
 }
 
 /// A node's log, state machine and handler. The mutex is needed because the crate requires a
@@ -93,7 +98,7 @@ impl SimulatedIo {
     }
 
     fn enqueue(&self, request: IoRequest) {
-        self.lock().pending.push(request);
+        self.lock().pending_requests.push(request);
     }
 
     fn set_hard_state(&self, hard_state: HardState) {
@@ -146,10 +151,10 @@ impl Log for SimulatedIo {
         Ok(Term(entry.term))
     }
 
-    /// Replaces the log suffix starting at `from`, as the crate's own log implementations do.
+    /// Replaces the log suffix starting at `first_index`, as the crate's own log implementations do.
     fn append_entries<R: Read, I: Iterator<Item = (Term, R)>>(
         &mut self,
-        from: LogIndex,
+        first_index: LogIndex,
         entries: I,
     ) -> Result<(), Error> {
         let mut suffix = Vec::new();
@@ -159,12 +164,12 @@ impl Log for SimulatedIo {
             suffix.push(Entry { term: term.0, command: decode_command(&bytes) });
         }
         let mut state = self.lock();
-        if (state.log.len() as u64) + 1 < from.0 {
+        if (state.log.len() as u64) + 1 < first_index.0 {
             return Err(Error::BadLogIndex);
         }
-        state.log.truncate(from.0 as usize - 1);
+        state.log.truncate(first_index.0 as usize - 1);
         state.log.extend_from_slice(&suffix);
-        state.pending.push(IoRequest::WriteSuffix(from.0, suffix));
+        state.pending_requests.push(IoRequest::WriteSuffix(first_index.0, suffix));
         Ok(())
     }
 }
@@ -209,13 +214,13 @@ impl ConsensusHandler for SimulatedIo {
 pub struct Server {
     raft: Consensus<SimulatedIo, SimulatedIo>,
     io: SimulatedIo,
-    heartbeat: Nanos,
-    /// The applied commands, in order.
-    applied: Vec<Command>,
-    changed_from: Option<Index>,
+    heartbeat_interval: Nanos,
+    applied_commands: Vec<Command>,
+    first_changed_index: Option<Index>,
 }
 
-/// A raft-consensus message. `None` is only a placeholder for unused message slots.
+/// A raft-consensus message. `None` is the default value for the simulator's unused message
+/// buffers.
 pub type Wire = Option<PeerMessage>;
 
 impl Replica for Server {
@@ -240,8 +245,8 @@ impl Replica for Server {
     }
 
     fn timer(&mut self, id: u8, effects: &mut Effects<'_, Self>) {
-        let heartbeat = ConsensusTimeout::Heartbeat(to_server_id(NodeId(id)));
-        _ = self.raft.apply_timeout(&mut self.io, heartbeat);
+        let heartbeat_timeout = ConsensusTimeout::Heartbeat(to_server_id(NodeId(id)));
+        _ = self.raft.apply_timeout(&mut self.io, heartbeat_timeout);
         self.process_requests(effects);
     }
 
@@ -266,15 +271,21 @@ impl Replica for Server {
                 ..MessageInfo::default()
             },
             PeerMessage::AppendEntriesResponse(reply) => {
-                let (term, acknowledged) = match reply {
+                let (term, acknowledged_index) = match reply {
                     AppendEntriesResponse::Success(term, index) => (term.0, Some(index.0)),
                     AppendEntriesResponse::StaleTerm(term)
                     | AppendEntriesResponse::InconsistentPrevEntry(term, _) => (term.0, None),
                     AppendEntriesResponse::StaleEntry => (0, None),
                 };
-                let granted = Some(acknowledged.is_some());
+                let granted = Some(acknowledged_index.is_some());
                 let kind = Kind::AppendEntriesReply;
-                MessageInfo { kind, term, granted, acknowledged, ..MessageInfo::default() }
+                MessageInfo {
+                    kind,
+                    term,
+                    granted,
+                    acknowledged: acknowledged_index,
+                    ..MessageInfo::default()
+                }
             }
         }
     }
@@ -289,14 +300,14 @@ impl Observe for Server {
             ConsensusState::Leader => Role::Leader,
         };
         let state = self.io.lock();
-        let applied = self.applied.len() as Index;
+        let last_applied = self.applied_commands.len() as Index;
         Observation {
             role,
             term: state.hard_state.term,
-            commit_index: applied,
-            last_applied: applied,
+            commit_index: last_applied,
+            last_applied,
             last_index: state.log.len() as Index,
-            changed_from: self.changed_from,
+            changed_from: self.first_changed_index,
         }
     }
 
@@ -305,23 +316,23 @@ impl Observe for Server {
     }
 
     fn seen(&mut self) {
-        self.changed_from = None;
+        self.first_changed_index = None;
     }
 }
 
 impl Server {
     fn process_requests(&mut self, effects: &mut Effects<'_, Self>) {
-        let requests = std::mem::take(&mut self.io.lock().pending);
-        let mut unsynced = false;
+        let requests = std::mem::take(&mut self.io.lock().pending_requests);
+        let mut has_unsynced_write = false;
         for request in requests {
             let is_write = matches!(request, IoRequest::WriteHardState(_) | IoRequest::WriteSuffix(..));
-            if unsynced && !is_write {
+            if has_unsynced_write && !is_write {
                 effects.sync();
             }
-            unsynced = is_write;
+            has_unsynced_write = is_write;
             self.execute_request(request, effects);
         }
-        if unsynced {
+        if has_unsynced_write {
             effects.sync();
         }
     }
@@ -329,26 +340,30 @@ impl Server {
     fn execute_request(&mut self, request: IoRequest, effects: &mut Effects<'_, Self>) {
         match request {
             IoRequest::WriteHardState(state) => effects.write(Some(state), None),
-            IoRequest::WriteSuffix(from, entries) => {
-                self.changed_from = Some(self.changed_from.map_or(from, |lowest| lowest.min(from)));
-                effects.write(None, Some((from, &entries)));
+            IoRequest::WriteSuffix(first_index, entries) => {
+                self.first_changed_index =
+                    Some(self.first_changed_index.map_or(first_index, |lowest| lowest.min(first_index)));
+                effects.write(None, Some((first_index, &entries)));
             }
             IoRequest::Send(to, message) => effects.send(to_sim_id(to), &Some(message)),
             IoRequest::SetTimer(ConsensusTimeout::Election) => effects.set_election_timer(),
             IoRequest::ClearTimer(ConsensusTimeout::Election) => effects.cancel_timer(Timer::Election),
             IoRequest::SetTimer(ConsensusTimeout::Heartbeat(peer)) => {
-                effects.set_timer(to_sim_id(peer).0, self.heartbeat)
+                effects.set_timer(to_sim_id(peer).0, self.heartbeat_interval)
             }
             IoRequest::ClearTimer(ConsensusTimeout::Heartbeat(peer)) => effects.stop_timer(to_sim_id(peer).0),
             IoRequest::Apply(command) => {
-                self.applied.push(command);
-                effects.apply(self.applied.len() as Index, Some(command));
+                self.applied_commands.push(command);
+                effects.apply(self.applied_commands.len() as Index, Some(command));
             }
             IoRequest::Reply(client, ClientResponse::Proposal(response)) => {
                 let command = decode_command(client.as_bytes()).expect("a client is named after its command");
                 match response {
                     CommandResponse::Success(_) => {
-                        let offset = self.applied.iter().rposition(|applied| *applied == command);
+                        let offset = self
+                            .applied_commands
+                            .iter()
+                            .rposition(|applied_command| *applied_command == command);
                         effects.reply(command, offset.expect("it was applied") as Index + 1);
                     }
                     CommandResponse::NotLeader(leader) => {

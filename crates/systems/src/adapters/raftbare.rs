@@ -1,5 +1,5 @@
-//! Adapter for the crate raftbare, the predecessor of noraft. It has a known bug, and is included
-//! to show that Whitewater finds it.
+//! Adapter for the crate raftbare, the predecessor of noraft. raftbare has a known bug, and is
+//! included to show that Whitewater finds that bug.
 //!
 //! A raftbare 0.2.2 voter compares last log indexes but not last log terms (§5.4.1). A candidate
 //! with a long but stale log can therefore win and overwrite committed entries. The adapter does not
@@ -38,9 +38,9 @@ impl System for Raftbare {
     fn start(&self, start_state: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
         let mut config = ClusterConfig::new();
         config.voters.extend((0..start_state.voters).map(|node| to_raft_id(NodeId(node))));
-        let to_log_entry = |to_log_entry: &Entry| match to_log_entry.command {
+        let to_log_entry = |entry: &Entry| match entry.command {
             Some(_) => LogEntry::Command,
-            None => LogEntry::Term(Term::new(to_log_entry.term)),
+            None => LogEntry::Term(Term::new(entry.term)),
         };
         let entries = LogEntries::from_iter(LogPosition::ZERO, start_state.log.iter().map(to_log_entry));
         let node = Node::restart(
@@ -50,8 +50,13 @@ impl System for Raftbare {
             raftbare::Log::new(config, entries),
         );
         let commands = start_state.log.iter().map(|entry| entry.command).collect();
-        let mut server =
-            Server { node, heartbeat: start_state.heartbeat, commands, applied: 0, changed_from: None };
+        let mut server = Server {
+            node,
+            heartbeat_interval: start_state.heartbeat,
+            commands,
+            last_applied: 0,
+            first_changed_index: None,
+        };
         server.process_actions(&[], 0, effects);
         server
     }
@@ -61,11 +66,11 @@ impl System for Raftbare {
 #[derive(Debug)]
 pub struct Server {
     node: Node,
-    heartbeat: Nanos,
+    heartbeat_interval: Nanos,
     /// The command of each entry, from index 1 on; `None` for an entry that raftbare created itself.
     commands: Vec<Option<Command>>,
-    applied: Index,
-    changed_from: Option<Index>,
+    last_applied: Index,
+    first_changed_index: Option<Index>,
 }
 
 /// A raftbare message, plus the commands of its entries.
@@ -86,13 +91,13 @@ impl Replica for Server {
             }
             Event::Message { message: Wire { message: Some(message), commands }, .. } => {
                 self.node.handle_message(message.clone());
-                self.process_actions(commands, first_index(message), effects);
+                self.process_actions(commands, first_entry_index(message), effects);
             }
             Event::Request { command, .. } => {
                 let position = self.node.propose_command();
                 if position.is_invalid() {
-                    let hint = self.node.voted_for().filter(|&node| node != self.node.id());
-                    effects.refuse(command, NotLeader { hint: hint.map(to_sim_id) });
+                    let leader_hint = self.node.voted_for().filter(|&node| node != self.node.id());
+                    effects.refuse(command, NotLeader { hint: leader_hint.map(to_sim_id) });
                 } else {
                     self.process_actions(&[Some(command)], position.index.get(), effects);
                 }
@@ -104,23 +109,23 @@ impl Replica for Server {
 
     fn describe(message: &Wire) -> MessageInfo {
         let Some(message) = &message.message else { return MessageInfo::default() };
-        let base = MessageInfo { term: message.term().get(), ..MessageInfo::default() };
+        let base_info = MessageInfo { term: message.term().get(), ..MessageInfo::default() };
         match message {
-            Message::RequestVoteCall { .. } => MessageInfo { kind: Kind::RequestVote, ..base },
+            Message::RequestVoteCall { .. } => MessageInfo { kind: Kind::RequestVote, ..base_info },
             Message::RequestVoteReply { vote_granted, .. } => {
-                MessageInfo { kind: Kind::RequestVoteReply, granted: Some(*vote_granted), ..base }
+                MessageInfo { kind: Kind::RequestVoteReply, granted: Some(*vote_granted), ..base_info }
             }
             Message::AppendEntriesCall { commit_index, entries, .. } => MessageInfo {
                 kind: Kind::AppendEntries,
                 commit_index: Some(commit_index.get()),
                 prev_log_index: entries.prev_position().index.get(),
                 entries: entries.len() as u32,
-                ..base
+                ..base_info
             },
             Message::AppendEntriesReply { last_position, .. } => MessageInfo {
                 kind: Kind::AppendEntriesReply,
                 acknowledged: Some(last_position.index.get()),
-                ..base
+                ..base_info
             },
         }
     }
@@ -137,9 +142,9 @@ impl Observe for Server {
             role,
             term: self.node.current_term().get(),
             commit_index: self.node.commit_index().get(),
-            last_applied: self.applied,
+            last_applied: self.last_applied,
             last_index: self.node.log().last_position().index.get(),
-            changed_from: self.changed_from,
+            changed_from: self.first_changed_index,
         }
     }
 
@@ -149,7 +154,7 @@ impl Observe for Server {
     }
 
     fn seen(&mut self) {
-        self.changed_from = None;
+        self.first_changed_index = None;
     }
 }
 
@@ -174,25 +179,25 @@ impl Server {
                 Action::AppendLogEntries(entries) => self.persist(hard_state.take(), Some(&entries), effects),
                 Action::BroadcastMessage(message) => {
                     self.persist(hard_state.take(), None, effects);
-                    let wire = self.to_wire(message);
+                    let wire_message = self.to_wire_message(message);
                     let peers = self.node.peers().filter(|&peer| peer != self.node.id());
-                    peers.for_each(|peer| effects.send(to_sim_id(peer), &wire));
+                    peers.for_each(|peer| effects.send(to_sim_id(peer), &wire_message));
                 }
                 Action::SendMessage(to, message) => {
                     self.persist(hard_state.take(), None, effects);
-                    effects.send(to_sim_id(to), &self.to_wire(message));
+                    effects.send(to_sim_id(to), &self.to_wire_message(message));
                 }
                 Action::InstallSnapshot(to) => panic!("raftbare has no snapshot to send to {to:?}"),
             }
         }
         self.persist(hard_state, None, effects);
-        self.apply(effects);
+        self.apply_committed(effects);
     }
 
     fn set_timer(&self, effects: &mut Effects<'_, Self>) {
         if self.node.role().is_leader() {
             effects.cancel_timer(Timer::Election);
-            effects.set_interval_timer(self.heartbeat);
+            effects.set_interval_timer(self.heartbeat_interval);
         } else {
             effects.cancel_timer(Timer::Interval);
             effects.set_election_timer();
@@ -207,24 +212,24 @@ impl Server {
             self.truncate_commands(last_index);
         }
         let Some(entries) = &self.node.actions().append_log_entries else { return };
-        let from = entries.prev_position().index.get() + 1;
+        let first_index = entries.prev_position().index.get() + 1;
         let new_command_at =
             |index: Index| new_commands.get(index.checked_sub(first_new_index)? as usize).copied();
-        let mut added = Vec::new();
+        let mut added_commands = Vec::new();
         for (position, entry) in entries.iter_with_positions() {
-            let existing = self.commands.get(position.index.get() as usize - 1).copied();
-            let command = new_command_at(position.index.get()).or(existing).flatten();
-            added.push(command.filter(|_| matches!(entry, LogEntry::Command)));
+            let existing_command = self.commands.get(position.index.get() as usize - 1).copied();
+            let command = new_command_at(position.index.get()).or(existing_command).flatten();
+            added_commands.push(command.filter(|_| matches!(entry, LogEntry::Command)));
         }
-        self.truncate_commands(from - 1);
-        self.commands.extend(added);
+        self.truncate_commands(first_index - 1);
+        self.commands.extend(added_commands);
     }
 
-    /// Removes the commands after index `last_index`, and marks the log as changed from there on.
+    /// Removes the commands after `last_index`, and marks the log as changed from the next index on.
     fn truncate_commands(&mut self, last_index: Index) {
         self.commands.truncate(last_index as usize);
-        self.changed_from =
-            Some(self.changed_from.map_or(last_index + 1, |lowest| lowest.min(last_index + 1)));
+        self.first_changed_index =
+            Some(self.first_changed_index.map_or(last_index + 1, |lowest| lowest.min(last_index + 1)));
     }
 
     /// Writes and syncs the hard state and the entries, if there are any to save.
@@ -235,21 +240,24 @@ impl Server {
         effects: &mut Effects<'_, Self>,
     ) {
         let command_at = |index: LogIndex| self.commands[index.get() as usize - 1];
-        let written = entries.map(|entries| {
-            let entry = |(position, _): (LogPosition, LogEntry)| Entry {
+        let log_write = entries.map(|entries| {
+            let to_sim_entry = |(position, _): (LogPosition, LogEntry)| Entry {
                 term: position.term.get(),
                 command: command_at(position.index),
             };
-            let suffix: Vec<Entry> = entries.iter_with_positions().map(entry).collect();
+            let suffix: Vec<Entry> = entries.iter_with_positions().map(to_sim_entry).collect();
             (entries.prev_position().index.get() + 1, suffix)
         });
-        if hard_state.is_some() || written.is_some() {
-            effects.write(hard_state, written.as_ref().map(|(from, suffix)| (*from, suffix.as_slice())));
+        if hard_state.is_some() || log_write.is_some() {
+            effects.write(
+                hard_state,
+                log_write.as_ref().map(|(first_index, suffix)| (*first_index, suffix.as_slice())),
+            );
             effects.sync();
         }
     }
 
-    fn to_wire(&self, message: Message) -> Wire {
+    fn to_wire_message(&self, message: Message) -> Wire {
         let commands = match &message {
             Message::AppendEntriesCall { entries, .. } => {
                 let positions = entries.iter_with_positions();
@@ -262,21 +270,21 @@ impl Server {
         Wire { message: Some(message), commands }
     }
 
-    fn apply(&mut self, effects: &mut Effects<'_, Self>) {
-        while self.applied < self.node.commit_index().get() {
-            self.applied += 1;
-            let Entry { term, command } = self.entry(self.applied);
-            effects.apply(self.applied, command);
+    fn apply_committed(&mut self, effects: &mut Effects<'_, Self>) {
+        while self.last_applied < self.node.commit_index().get() {
+            self.last_applied += 1;
+            let Entry { term, command } = self.entry(self.last_applied);
+            effects.apply(self.last_applied, command);
             let should_reply = self.node.role().is_leader() && term == self.node.current_term().get();
             if let Some(command) = command.filter(|_| should_reply) {
-                effects.reply(command, self.applied);
+                effects.reply(command, self.last_applied);
             }
         }
     }
 }
 
-/// The index of the first entry in a message; 0 for a message that never has entries.
-fn first_index(message: &Message) -> Index {
+/// The log index of the first entry in an AppendEntries message; 0 for any other message.
+fn first_entry_index(message: &Message) -> Index {
     match message {
         Message::AppendEntriesCall { entries, .. } => entries.prev_position().index.get() + 1,
         Message::RequestVoteCall { .. }

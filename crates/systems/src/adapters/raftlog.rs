@@ -14,7 +14,7 @@
 use futures::future::{FutureResult, ok};
 use futures::{Async, Future, Poll, Stream};
 use prometrics::metrics::MetricBuilder;
-use raftlog::election::{Ballot, Role as TheirRole};
+use raftlog::election::{Ballot, Role as LibraryRole};
 use raftlog::log::{Log, LogEntry, LogIndex, LogPosition, LogPrefix, LogSuffix};
 use raftlog::message::Message;
 use raftlog::{Error, Event as RaftlogEvent, Io, ReplicatedLog};
@@ -43,24 +43,24 @@ impl System for Raftlog {
     }
 
     fn start(&self, start_state: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
-        let state = Rc::new(RefCell::new(IoState {
+        let io_state = Rc::new(RefCell::new(IoState {
             hard_state: start_state.hard_state,
             log: start_state.log.iter().map(to_raft_entry).collect(),
             ..IoState::default()
         }));
         let members = (0..start_state.voters).map(|node| to_raft_id(NodeId(node))).collect();
-        let io = SimulatedIo { node_id: start_state.node, state: Rc::clone(&state) };
+        let io = SimulatedIo { node_id: start_state.node, io_state: Rc::clone(&io_state) };
         let raft =
             ReplicatedLog::new(to_raft_id(start_state.node), members, io, &MetricBuilder::without_registry())
                 .expect("the names of the metrics are valid");
         let last_index = start_state.log.len() as Index;
         let mut server = Server {
             raft,
-            state,
-            heartbeat: start_state.heartbeat,
-            applied: 0,
+            io_state,
+            heartbeat_interval: start_state.heartbeat,
+            last_applied: 0,
             last_index,
-            changed_from: None,
+            first_changed_index: None,
         };
         server.run_until_idle(effects);
         server
@@ -70,12 +70,12 @@ impl System for Raftlog {
 /// A raftlog node and the state that it shares with its `Io` implementation.
 pub struct Server {
     raft: ReplicatedLog<SimulatedIo>,
-    state: Rc<RefCell<IoState>>,
-    heartbeat: Nanos,
-    applied: Index,
+    io_state: Rc<RefCell<IoState>>,
+    heartbeat_interval: Nanos,
+    last_applied: Index,
     /// raftlog's last index after the previous poll, used to detect truncation.
     last_index: Index,
-    changed_from: Option<Index>,
+    first_changed_index: Option<Index>,
 }
 
 impl fmt::Debug for Server {
@@ -90,9 +90,9 @@ struct IoState {
     hard_state: HardState,
     log: Vec<LogEntry>,
     /// I/O requests made since the last poll, in order.
-    pending: Vec<IoRequest>,
+    pending_requests: Vec<IoRequest>,
     inbox: Option<Message>,
-    /// True if the timeout that raftlog waits for has passed.
+    /// Set when the timeout that raftlog created most recently expires.
     timed_out: Rc<Cell<bool>>,
 }
 
@@ -102,17 +102,17 @@ enum IoRequest {
     SaveBallot(HardState),
     SaveLog(Index, Vec<Entry>),
     Send(Message),
-    SetTimer(TheirRole),
+    SetTimer(LibraryRole),
 }
 
 /// The implementation of raftlog's `Io`.
 #[derive(Debug)]
 struct SimulatedIo {
     node_id: NodeId,
-    state: Rc<RefCell<IoState>>,
+    io_state: Rc<RefCell<IoState>>,
 }
 
-/// The timeout that raftlog waits for.
+/// A future that completes when the adapter sets the shared `timed_out` flag.
 #[derive(Debug)]
 struct Timeout(Rc<Cell<bool>>);
 
@@ -133,23 +133,23 @@ impl Io for SimulatedIo {
     type Timeout = Timeout;
 
     fn try_recv_message(&mut self) -> raftlog::Result<Option<Message>> {
-        Ok(self.state.borrow_mut().inbox.take())
+        Ok(self.io_state.borrow_mut().inbox.take())
     }
 
     fn send_message(&mut self, message: Message) {
-        self.state.borrow_mut().pending.push(IoRequest::Send(message));
+        self.io_state.borrow_mut().pending_requests.push(IoRequest::Send(message));
     }
 
     fn save_ballot(&mut self, ballot: Ballot) -> Self::SaveBallot {
         let hard_state = HardState { term: ballot.term.as_u64(), vote: Some(to_sim_id(&ballot.voted_for)) };
-        let mut state = self.state.borrow_mut();
+        let mut state = self.io_state.borrow_mut();
         state.hard_state = hard_state;
-        state.pending.push(IoRequest::SaveBallot(hard_state));
+        state.pending_requests.push(IoRequest::SaveBallot(hard_state));
         ok(())
     }
 
     fn load_ballot(&mut self) -> Self::LoadBallot {
-        let HardState { term, vote } = self.state.borrow().hard_state;
+        let HardState { term, vote } = self.io_state.borrow().hard_state;
         let ballot = Ballot { term: term.into(), voted_for: to_raft_id(vote.unwrap_or(self.node_id)) };
         ok((term > 0).then_some(ballot))
     }
@@ -159,33 +159,38 @@ impl Io for SimulatedIo {
     }
 
     fn save_log_suffix(&mut self, suffix: &LogSuffix) -> Self::SaveLog {
-        let mut state = self.state.borrow_mut();
-        let head = suffix.head.index.as_u64();
-        assert!(head <= state.log.len() as u64, "raftlog left a gap in the log before index {head}");
-        state.log.truncate(head as usize);
+        let mut state = self.io_state.borrow_mut();
+        let first_offset = suffix.head.index.as_u64();
+        assert!(
+            first_offset <= state.log.len() as u64,
+            "raftlog left a gap in the log before index {first_offset}"
+        );
+        state.log.truncate(first_offset as usize);
         state.log.extend(suffix.entries.iter().cloned());
-        state.pending.push(IoRequest::SaveLog(head + 1, suffix.entries.iter().map(to_sim_entry).collect()));
+        state
+            .pending_requests
+            .push(IoRequest::SaveLog(first_offset + 1, suffix.entries.iter().map(to_sim_entry).collect()));
         ok(())
     }
 
     fn load_log(&mut self, start: LogIndex, end: Option<LogIndex>) -> Self::LoadLog {
-        let log = &self.state.borrow().log;
+        let log = &self.io_state.borrow().log;
         let start = start.as_u64() as usize;
         let end = end.map_or(log.len(), |end| log.len().min(end.as_u64() as usize));
-        let prev_term = start.checked_sub(1).map_or(0.into(), |last| log[last].term());
+        let prev_term = start.checked_sub(1).map_or(0.into(), |prev_offset| log[prev_offset].term());
         let head = LogPosition { prev_term, index: LogIndex::new(start as u64) };
         ok(Log::Suffix(LogSuffix { head, entries: log[start..end].to_vec() }))
     }
 
-    fn create_timeout(&mut self, role: TheirRole) -> Timeout {
-        let mut state = self.state.borrow_mut();
-        state.pending.push(IoRequest::SetTimer(role));
+    fn create_timeout(&mut self, role: LibraryRole) -> Timeout {
+        let mut state = self.io_state.borrow_mut();
+        state.pending_requests.push(IoRequest::SetTimer(role));
         state.timed_out = Rc::default();
         Timeout(Rc::clone(&state.timed_out))
     }
 }
 
-/// A raftlog message. `None` is only a placeholder for unused message slots.
+/// A raftlog message. `None` is the default value for the simulator's unused message buffers.
 #[derive(Clone, Debug, Default)]
 pub struct Wire(Option<Message>);
 
@@ -193,20 +198,22 @@ impl Replica for Server {
     type Message = Wire;
 
     fn handle(&mut self, event: Event<'_, Wire>, effects: &mut Effects<'_, Self>) {
-        let is_leader = self.raft.local_node().role == TheirRole::Leader;
+        let is_leader = self.raft.local_node().role == LibraryRole::Leader;
         match event {
-            // A leader only has the heartbeat timer, but a scenario can force its election timeout.
+            // A leader's timeout is the heartbeat interval, so ignore an election timeout that a
+            // scenario forces on a leader.
             Event::Timer(timer) if is_leader == (timer == Timer::Interval) => {
-                self.state.borrow().timed_out.set(true)
+                self.io_state.borrow().timed_out.set(true)
             }
-            Event::Message { message, .. } => self.state.borrow_mut().inbox.clone_from(&message.0),
+            Event::Message { message, .. } => self.io_state.borrow_mut().inbox.clone_from(&message.0),
             Event::Request { command, .. } if is_leader => {
                 self.raft.propose_command(command.word().to_le_bytes().to_vec()).expect("this node leads");
             }
             Event::Request { command, .. } => {
                 let voted_for = to_sim_id(&self.raft.local_node().ballot.voted_for);
-                let hint = Some(voted_for).filter(|&node| node != to_sim_id(&self.raft.local_node().id));
-                effects.refuse(command, NotLeader { hint });
+                let leader_hint =
+                    Some(voted_for).filter(|&node| node != to_sim_id(&self.raft.local_node().id));
+                effects.refuse(command, NotLeader { hint: leader_hint });
             }
             Event::DiskFailed => return effects.halt(),
             Event::Timer(_) | Event::Durable(_) => {}
@@ -216,22 +223,23 @@ impl Replica for Server {
 
     fn describe(Wire(message): &Wire) -> MessageInfo {
         let Some(message) = message else { return MessageInfo::default() };
-        let base = MessageInfo { term: message.header().term.as_u64(), ..MessageInfo::default() };
+        let base_info = MessageInfo { term: message.header().term.as_u64(), ..MessageInfo::default() };
         match message {
-            Message::RequestVoteCall(_) => MessageInfo { kind: Kind::RequestVote, ..base },
+            Message::RequestVoteCall(_) => MessageInfo { kind: Kind::RequestVote, ..base_info },
             Message::RequestVoteReply(reply) => {
-                MessageInfo { kind: Kind::RequestVoteReply, granted: Some(reply.voted), ..base }
+                MessageInfo { kind: Kind::RequestVoteReply, granted: Some(reply.voted), ..base_info }
             }
-            Message::AppendEntriesCall(call) => MessageInfo {
+            Message::AppendEntriesCall(request) => MessageInfo {
                 kind: Kind::AppendEntries,
-                commit_index: Some(call.committed_log_tail.as_u64()),
-                prev_log_index: call.suffix.head.index.as_u64(),
-                entries: call.suffix.entries.len() as u32,
-                ..base
+                commit_index: Some(request.committed_log_tail.as_u64()),
+                prev_log_index: request.suffix.head.index.as_u64(),
+                entries: request.suffix.entries.len() as u32,
+                ..base_info
             },
-            // The reply's log tail doubles as a retry hint, so it is not a reliable acknowledgement.
-            Message::AppendEntriesReply(_) => MessageInfo { kind: Kind::AppendEntriesReply, ..base },
-            Message::InstallSnapshotCast(_) => MessageInfo { kind: Kind::InstallSnapshot, ..base },
+            // The reply's last log index is also a hint for where the leader should retry, so it
+            // cannot be reported as an acknowledged index.
+            Message::AppendEntriesReply(_) => MessageInfo { kind: Kind::AppendEntriesReply, ..base_info },
+            Message::InstallSnapshotCast(_) => MessageInfo { kind: Kind::InstallSnapshot, ..base_info },
         }
     }
 }
@@ -241,14 +249,14 @@ impl Server {
     fn run_until_idle(&mut self, effects: &mut Effects<'_, Self>) {
         loop {
             let poll_result = self.raft.poll();
-            let idle = self.state.borrow().pending.is_empty();
+            let is_idle = self.io_state.borrow().pending_requests.is_empty();
             self.execute_requests(effects);
             self.detect_truncation();
             match poll_result {
                 Ok(Async::Ready(Some(RaftlogEvent::Committed { index, entry }))) => {
                     self.apply(index.as_u64() + 1, &entry, effects);
                 }
-                Ok(Async::NotReady) if idle => return,
+                Ok(Async::NotReady) if is_idle => return,
                 Ok(_) => {}
                 Err(error) => panic!("raftlog hit a fatal error: {error}"),
             }
@@ -256,27 +264,27 @@ impl Server {
     }
 
     fn execute_requests(&mut self, effects: &mut Effects<'_, Self>) {
-        let requests = std::mem::take(&mut self.state.borrow_mut().pending);
+        let requests = std::mem::take(&mut self.io_state.borrow_mut().pending_requests);
         for request in requests {
             match request {
                 IoRequest::SaveBallot(hard_state) => {
                     effects.write(Some(hard_state), None);
                     effects.sync();
                 }
-                IoRequest::SaveLog(first, entries) => {
-                    effects.write(None, Some((first, &entries)));
+                IoRequest::SaveLog(first_index, entries) => {
+                    effects.write(None, Some((first_index, &entries)));
                     effects.sync();
-                    self.mark_changed(first);
+                    self.mark_log_changed(first_index);
                 }
                 IoRequest::Send(message) => {
                     let to = to_sim_id(&message.header().destination);
                     effects.send(to, &Wire(Some(message)));
                 }
-                IoRequest::SetTimer(TheirRole::Leader) => {
+                IoRequest::SetTimer(LibraryRole::Leader) => {
                     effects.cancel_timer(Timer::Election);
-                    effects.set_interval_timer(self.heartbeat);
+                    effects.set_interval_timer(self.heartbeat_interval);
                 }
-                IoRequest::SetTimer(TheirRole::Follower | TheirRole::Candidate) => {
+                IoRequest::SetTimer(LibraryRole::Follower | LibraryRole::Candidate) => {
                     effects.cancel_timer(Timer::Interval);
                     effects.set_election_timer();
                 }
@@ -285,27 +293,29 @@ impl Server {
     }
 
     fn detect_truncation(&mut self) {
-        // Until it has loaded its log, raftlog reports an empty log and a snapshot being installed.
+        // While raftlog is loading its log, it reports an empty log and a snapshot installation in
+        // progress. That is not a truncation.
         if self.raft.is_snapshot_installing() {
             return;
         }
         let last_index = self.raft.local_history().tail().index.as_u64();
         if last_index < self.last_index {
-            self.mark_changed(last_index + 1);
+            self.mark_log_changed(last_index + 1);
         }
         self.last_index = last_index;
     }
 
-    fn mark_changed(&mut self, from: Index) {
-        self.changed_from = Some(self.changed_from.map_or(from, |lowest| lowest.min(from)));
+    fn mark_log_changed(&mut self, first_index: Index) {
+        self.first_changed_index =
+            Some(self.first_changed_index.map_or(first_index, |lowest| lowest.min(first_index)));
     }
 
     fn apply(&mut self, index: Index, entry: &LogEntry, effects: &mut Effects<'_, Self>) {
         let Entry { term, command } = to_sim_entry(entry);
-        self.applied = index;
+        self.last_applied = index;
         effects.apply(index, command);
         let node = self.raft.local_node();
-        let should_reply = node.role == TheirRole::Leader && term == node.ballot.term.as_u64();
+        let should_reply = node.role == LibraryRole::Leader && term == node.ballot.term.as_u64();
         if let Some(command) = command.filter(|_| should_reply) {
             effects.reply(command, index);
         }
@@ -316,26 +326,26 @@ impl Observe for Server {
     fn look(&self) -> Observation {
         let node = self.raft.local_node();
         let role = match node.role {
-            TheirRole::Follower => Role::Follower,
-            TheirRole::Candidate => Role::Candidate,
-            TheirRole::Leader => Role::Leader,
+            LibraryRole::Follower => Role::Follower,
+            LibraryRole::Candidate => Role::Candidate,
+            LibraryRole::Leader => Role::Leader,
         };
         Observation {
             role,
             term: node.ballot.term.as_u64(),
             commit_index: self.raft.local_history().committed_tail().index.as_u64(),
-            last_applied: self.applied,
+            last_applied: self.last_applied,
             last_index: self.last_index,
-            changed_from: self.changed_from,
+            changed_from: self.first_changed_index,
         }
     }
 
     fn entry(&self, index: Index) -> Entry {
-        to_sim_entry(&self.state.borrow().log[index as usize - 1])
+        to_sim_entry(&self.io_state.borrow().log[index as usize - 1])
     }
 
     fn seen(&mut self) {
-        self.changed_from = None;
+        self.first_changed_index = None;
     }
 }
 

@@ -5,20 +5,20 @@
 //! sailing itself decides which messages must wait for a durable write.
 //!
 //! A sailing candidate requests votes before its own vote is durable, and counts its own vote only
-//! afterwards. After a crash it may be back in an earlier term and vote for another node. sailing
-//! documents this, so the system waives the three properties that forbid it.
+//! afterwards. After a crash, the candidate may return to an earlier term and vote for another
+//! node. sailing documents this behavior, so the system waives the three properties in `waives`.
 //!
 //! sailing's hard state also contains the commit index, which is persisted with the term and vote.
 //!
-//! With `check_quorum` or `pre_vote`, the hard state also contains a promise that must not be lost,
-//! so the adapter leaves both off, as they are by default. Without them, a node that can receive but
-//! not send keeps incrementing its term and stops following the leader.
+//! With `check_quorum` or `pre_vote`, sailing adds state to the hard state that must survive a
+//! crash, so the adapter leaves both options at their default, off. Without these options, a node
+//! that can receive but not send keeps incrementing its term and stops following the leader.
 
 use bytes::Bytes;
 use sailing_proto::{Config, Data, Endpoint, EntriesRead, EntryKind, LogDone, LogStore, MaybeOwned, Message};
-use sailing_proto::{HardState as TheirHardState, Index as TheirIndex, Instant, OpId, ProposeError};
+use sailing_proto::{HardState as LibraryHardState, Index as LibraryIndex, Instant, OpId, ProposeError};
 use sailing_proto::{
-    SnapshotChunkRead, SnapshotMeta, StableDone, StableStore, StateMachine, Term as TheirTerm,
+    SnapshotChunkRead, SnapshotMeta, StableDone, StableStore, StateMachine, Term as LibraryTerm,
 };
 use std::collections::VecDeque;
 use std::convert::Infallible;
@@ -54,16 +54,16 @@ impl System for Sailing {
     fn start(&self, start_state: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
         let HardState { term, vote } = start_state.hard_state;
         let vote = vote.map(|node| u64::from(node.0));
-        let commit = effects.kept().try_into().map_or(0, u64::from_le_bytes);
-        let hard_state = TheirHardState::initial()
-            .with_term(TheirTerm::new(term))
+        let commit_index = effects.kept().try_into().map_or(0, u64::from_le_bytes);
+        let hard_state = LibraryHardState::initial()
+            .with_term(LibraryTerm::new(term))
             .with_vote(vote)
-            .with_commit(TheirIndex::new(commit));
+            .with_commit(LibraryIndex::new(commit_index));
         let mut log = Log {
             entries: start_state.log.iter().zip(1..).map(to_sailing_entry).collect(),
             ..Log::default()
         };
-        let mut stable = HardStateStore { hard_state, ..HardStateStore::default() };
+        let mut hard_state_store = HardStateStore { hard_state, ..HardStateStore::default() };
         let config = Config::try_new(
             start_state.node.0.into(),
             (0..start_state.voters).map(u64::from).collect(),
@@ -72,7 +72,7 @@ impl System for Sailing {
         )
         .expect("heartbeat must be shorter than election_timeout")
         .with_snapshot_threshold(usize::MAX);
-        let now = instant(effects.clock());
+        let now = to_instant(effects.clock());
         let endpoint = if term == 0 && start_state.log.is_empty() {
             Endpoint::new(config, now, start_state.luck, NoopStateMachine)
         } else {
@@ -84,14 +84,22 @@ impl System for Sailing {
                 NoopStateMachine,
                 effects.clock() + 1,
                 &mut log,
-                &mut stable,
+                &mut hard_state_store,
             )
         };
-        let (node_id, pending_syncs, clock_offset, applied, changed_from) =
+        let (node_id, pending_syncs, clock_offset, last_applied, first_changed_index) =
             (start_state.node, VecDeque::new(), 0, 0, None);
-        let mut server =
-            Server { node_id, endpoint, log, stable, pending_syncs, clock_offset, applied, changed_from };
-        server.flush(effects);
+        let mut server = Server {
+            node_id,
+            endpoint,
+            log,
+            hard_state_store,
+            pending_syncs,
+            clock_offset,
+            last_applied,
+            first_changed_index,
+        };
+        server.flush_effects(effects);
         server
     }
 }
@@ -101,13 +109,13 @@ pub struct Server {
     node_id: NodeId,
     endpoint: Endpoint<u64, NoopStateMachine>,
     log: Log,
-    stable: HardStateStore,
+    hard_state_store: HardStateStore,
     /// Writes that are not yet durable, one batch per outstanding fsync.
     pending_syncs: VecDeque<WriteBatch>,
     /// How far this node's clock was advanced to force election timeouts.
     clock_offset: Nanos,
-    applied: Index,
-    changed_from: Option<Index>,
+    last_applied: Index,
+    first_changed_index: Option<Index>,
 }
 
 impl fmt::Debug for Server {
@@ -122,11 +130,11 @@ impl fmt::Debug for Server {
 /// Writes that become durable together.
 #[derive(Debug)]
 struct WriteBatch {
-    appended: Vec<OpId>,
-    hard_states: Vec<(OpId, TheirHardState<u64>)>,
+    append_op_ids: Vec<OpId>,
+    hard_states: Vec<(OpId, LibraryHardState<u64>)>,
 }
 
-/// A state machine that discards its commands, since the simulator owns the real one.
+/// A state machine that discards its commands. The simulator keeps the actual replicated state.
 #[derive(Debug)]
 struct NoopStateMachine;
 
@@ -136,7 +144,7 @@ impl StateMachine for NoopStateMachine {
     type Snapshot = ();
     type Error = Infallible;
 
-    fn apply(&mut self, _: TheirIndex, _: u64) -> Result<(), Infallible> {
+    fn apply(&mut self, _: LibraryIndex, _: u64) -> Result<(), Infallible> {
         Ok(())
     }
 
@@ -154,29 +162,29 @@ impl StateMachine for NoopStateMachine {
 struct Log {
     entries: Vec<sailing_proto::Entry>,
     /// The lowest index changed by submitted appends that are not yet written to the disk.
-    dirty_from: Option<u64>,
-    /// The IDs of those appends.
-    unwritten: Vec<OpId>,
+    first_unwritten_index: Option<u64>,
+    /// The operation IDs of the submitted appends that are not yet written to the disk.
+    unwritten_op_ids: Vec<OpId>,
     completions: VecDeque<LogDone>,
 }
 
 impl LogStore for Log {
     type Error = Infallible;
 
-    fn first_index(&self) -> TheirIndex {
-        TheirIndex::new(1)
+    fn first_index(&self) -> LibraryIndex {
+        LibraryIndex::new(1)
     }
 
-    fn last_index(&self) -> TheirIndex {
-        TheirIndex::new(self.entries.len() as u64)
+    fn last_index(&self) -> LibraryIndex {
+        LibraryIndex::new(self.entries.len() as u64)
     }
 
-    fn term(&self, index: TheirIndex) -> Result<TheirTerm, Infallible> {
+    fn term(&self, index: LibraryIndex) -> Result<LibraryTerm, Infallible> {
         let entry = index.get().checked_sub(1).and_then(|offset| self.entries.get(offset as usize));
-        Ok(entry.map_or(TheirTerm::ZERO, sailing_proto::Entry::term))
+        Ok(entry.map_or(LibraryTerm::ZERO, sailing_proto::Entry::term))
     }
 
-    fn entries(&self, range: Range<TheirIndex>, _: u64) -> Result<EntriesRead<'_>, Infallible> {
+    fn entries(&self, range: Range<LibraryIndex>, _: u64) -> Result<EntriesRead<'_>, Infallible> {
         let end = (range.end.get().saturating_sub(1) as usize).min(self.entries.len());
         let start = (range.start.get().saturating_sub(1) as usize).min(end);
         Ok(EntriesRead::Ready(MaybeOwned::Borrowed(&self.entries[start..end])))
@@ -190,16 +198,17 @@ impl LogStore for Log {
             );
             self.entries.truncate(first_index as usize - 1);
             self.entries.extend_from_slice(entries);
-            self.dirty_from = Some(self.dirty_from.map_or(first_index, |lowest| lowest.min(first_index)));
+            self.first_unwritten_index =
+                Some(self.first_unwritten_index.map_or(first_index, |lowest| lowest.min(first_index)));
         }
-        self.unwritten.push(id);
+        self.unwritten_op_ids.push(id);
     }
 
-    fn compact(&mut self, _: TheirIndex) {
+    fn compact(&mut self, _: LibraryIndex) {
         unreachable!("without snapshots nothing is compacted")
     }
 
-    fn restore(&mut self, _: TheirIndex, _: TheirTerm) {
+    fn restore(&mut self, _: LibraryIndex, _: LibraryTerm) {
         unreachable!("the adapter takes no snapshots")
     }
 
@@ -212,18 +221,22 @@ impl LogStore for Log {
     }
 }
 
-/// The store for the hard state.
+/// sailing's storage for the term, vote and commit index.
 #[derive(Debug)]
 struct HardStateStore {
     /// The durable hard state.
-    hard_state: TheirHardState<u64>,
-    unwritten: Vec<(OpId, TheirHardState<u64>)>,
+    hard_state: LibraryHardState<u64>,
+    unwritten_states: Vec<(OpId, LibraryHardState<u64>)>,
     completions: VecDeque<StableDone>,
 }
 
 impl Default for HardStateStore {
     fn default() -> Self {
-        Self { hard_state: TheirHardState::initial(), unwritten: Vec::new(), completions: VecDeque::new() }
+        Self {
+            hard_state: LibraryHardState::initial(),
+            unwritten_states: Vec::new(),
+            completions: VecDeque::new(),
+        }
     }
 }
 
@@ -231,12 +244,12 @@ impl StableStore for HardStateStore {
     type NodeId = u64;
     type Error = Infallible;
 
-    fn hard_state(&self) -> TheirHardState<u64> {
+    fn hard_state(&self) -> LibraryHardState<u64> {
         self.hard_state
     }
 
-    fn submit_write(&mut self, id: OpId, hard_state: TheirHardState<u64>) {
-        self.unwritten.push((id, hard_state));
+    fn submit_write(&mut self, id: OpId, hard_state: LibraryHardState<u64>) {
+        self.unwritten_states.push((id, hard_state));
     }
 
     fn submit_snapshot(&mut self, _: OpId, _: SnapshotMeta<u64>, _: Bytes) {
@@ -284,7 +297,7 @@ impl StableStore for HardStateStore {
     }
 }
 
-/// A sailing message. `None` is only a placeholder for unused message slots.
+/// A sailing message. `None` is the default value for the simulator's unused message buffers.
 #[derive(Clone, Debug, Default)]
 pub struct Wire(Option<Message<u64>>);
 
@@ -295,20 +308,20 @@ impl Replica for Server {
         let now = self.now(effects);
         match event {
             Event::Timer(Timer::Interval) => {
-                self.endpoint.handle_timeout(now, &mut self.log, &mut self.stable)
+                self.endpoint.handle_timeout(now, &mut self.log, &mut self.hard_state_store)
             }
-            // A scenario forces an election timeout: advance the node's clock to its deadline.
+            // A scenario forces an election timeout: advance the node's clock to the election deadline.
             Event::Timer(Timer::Election) if !self.endpoint.role().is_leader() => {
                 let deadline = self.endpoint.poll_timeout().unwrap_or(now);
                 self.clock_offset += deadline.duration_since(now).as_nanos() as Nanos;
-                self.endpoint.handle_timeout(deadline.max(now), &mut self.log, &mut self.stable);
+                self.endpoint.handle_timeout(deadline.max(now), &mut self.log, &mut self.hard_state_store);
             }
             Event::Message { from, message: Wire(Some(message)) } => {
                 let (from, message) = (from.0.into(), message.clone());
-                self.endpoint.handle_message(now, &mut self.log, &mut self.stable, from, message);
+                self.endpoint.handle_message(now, &mut self.log, &mut self.hard_state_store, from, message);
             }
             Event::Request { command, .. } => {
-                match self.endpoint.propose(now, &mut self.log, &self.stable, &command.word()) {
+                match self.endpoint.propose(now, &mut self.log, &self.hard_state_store, &command.word()) {
                     Ok(_) => {}
                     Err(ProposeError::NotLeader { leader }) => {
                         effects.refuse(command, NotLeader { hint: leader.map(|node| NodeId(node as u8)) });
@@ -318,22 +331,22 @@ impl Replica for Server {
             }
             Event::Durable(_) => {
                 self.report_durable();
-                self.endpoint.handle_storage(now, &mut self.log, &mut self.stable);
+                self.endpoint.handle_storage(now, &mut self.log, &mut self.hard_state_store);
             }
             Event::DiskFailed => return effects.halt(),
             Event::Timer(_) | Event::Message { message: Wire(None), .. } => {}
         }
-        self.flush(effects);
+        self.flush_effects(effects);
     }
 
     fn describe(Wire(message): &Wire) -> MessageInfo {
         let Some(message) = message else { return MessageInfo::default() };
-        let base = MessageInfo { term: message.term().get(), ..MessageInfo::default() };
+        let base_info = MessageInfo { term: message.term().get(), ..MessageInfo::default() };
         if let Message::RequestVote(_) = message {
-            return MessageInfo { kind: Kind::RequestVote, ..base };
+            return MessageInfo { kind: Kind::RequestVote, ..base_info };
         }
         if let Message::VoteResponse(reply) = message {
-            return MessageInfo { kind: Kind::RequestVoteReply, granted: Some(!reply.reject()), ..base };
+            return MessageInfo { kind: Kind::RequestVoteReply, granted: Some(!reply.reject()), ..base_info };
         }
         if let Message::AppendEntries(request) = message {
             return MessageInfo {
@@ -341,7 +354,7 @@ impl Replica for Server {
                 commit_index: Some(request.leader_commit().get()),
                 prev_log_index: request.prev_log_index().get(),
                 entries: request.entries().len() as u32,
-                ..base
+                ..base_info
             };
         }
         if let Message::AppendResponse(reply) = message {
@@ -349,25 +362,25 @@ impl Replica for Server {
                 kind: Kind::AppendEntriesReply,
                 granted: Some(!reply.reject()),
                 acknowledged: (!reply.reject()).then(|| reply.match_index().get()),
-                ..base
+                ..base_info
             };
         }
-        base
+        base_info
     }
 }
 
 impl Server {
     fn now(&self, effects: &Effects<'_, Self>) -> Instant {
-        instant(effects.clock() + self.clock_offset)
+        to_instant(effects.clock() + self.clock_offset)
     }
 
     /// Writes sailing's submitted state, sends its messages, applies entries and resets the timer.
-    fn flush(&mut self, effects: &mut Effects<'_, Self>) {
+    fn flush_effects(&mut self, effects: &mut Effects<'_, Self>) {
         let now = self.now(effects);
-        while self.log.has_pending() || self.stable.has_pending() {
-            self.endpoint.handle_storage(now, &mut self.log, &mut self.stable);
+        while self.log.has_pending() || self.hard_state_store.has_pending() {
+            self.endpoint.handle_storage(now, &mut self.log, &mut self.hard_state_store);
         }
-        self.endpoint.flush_appends(now, &self.log, &self.stable);
+        self.endpoint.flush_appends(now, &self.log, &self.hard_state_store);
         self.persist(effects);
         while let Some(outgoing) = self.endpoint.poll_message() {
             let (to, message) = outgoing.into_parts();
@@ -377,7 +390,7 @@ impl Server {
         if let Some(reason) = self.endpoint.poison_reason() {
             panic!("sailing hit a fatal error: {}", reason.as_str());
         }
-        self.apply(effects);
+        self.apply_committed(effects);
         if let Some(deadline) = self.endpoint.poll_timeout() {
             effects.set_interval_timer((deadline.duration_since(now).as_nanos() as Nanos).max(1));
         }
@@ -385,9 +398,9 @@ impl Server {
 
     /// Writes the submitted hard states and entries to the disk, and starts an asynchronous fsync.
     fn persist(&mut self, effects: &mut Effects<'_, Self>) {
-        let appended = std::mem::take(&mut self.log.unwritten);
-        let hard_states = std::mem::take(&mut self.stable.unwritten);
-        if appended.is_empty() && hard_states.is_empty() {
+        let append_op_ids = std::mem::take(&mut self.log.unwritten_op_ids);
+        let hard_states = std::mem::take(&mut self.hard_state_store.unwritten_states);
+        if append_op_ids.is_empty() && hard_states.is_empty() {
             return;
         }
         for (_, hard_state) in &hard_states {
@@ -395,34 +408,35 @@ impl Server {
             effects.keep(&hard_state.commit().get().to_le_bytes());
             effects.write(Some(HardState { term, vote: vote.map(|node| NodeId(node as u8)) }), None);
         }
-        if let Some(first_index) = self.log.dirty_from.take() {
+        if let Some(first_index) = self.log.first_unwritten_index.take() {
             let entries: Vec<Entry> =
                 self.log.entries[first_index as usize - 1..].iter().map(to_sim_entry).collect();
             effects.write(None, Some((first_index, &entries)));
-            self.changed_from = Some(self.changed_from.map_or(first_index, |lowest| lowest.min(first_index)));
+            self.first_changed_index =
+                Some(self.first_changed_index.map_or(first_index, |lowest| lowest.min(first_index)));
         }
-        self.pending_syncs.push_back(WriteBatch { appended, hard_states });
+        self.pending_syncs.push_back(WriteBatch { append_op_ids, hard_states });
         effects.sync_async(0);
     }
 
-    /// Reports the writes of the oldest sync to sailing.
+    /// Notifies sailing that the writes covered by the oldest outstanding fsync are durable.
     fn report_durable(&mut self) {
-        let Some(WriteBatch { appended, hard_states }) = self.pending_syncs.pop_front() else { return };
+        let Some(WriteBatch { append_op_ids, hard_states }) = self.pending_syncs.pop_front() else { return };
         for (id, hard_state) in hard_states {
-            self.stable.hard_state = hard_state;
-            self.stable.completions.push_back(StableDone::Wrote(id));
+            self.hard_state_store.hard_state = hard_state;
+            self.hard_state_store.completions.push_back(StableDone::Wrote(id));
         }
-        self.log.completions.extend(appended.into_iter().map(LogDone::Appended));
+        self.log.completions.extend(append_op_ids.into_iter().map(LogDone::Appended));
     }
 
-    fn apply(&mut self, effects: &mut Effects<'_, Self>) {
-        while self.applied < self.endpoint.applied_index().get() {
-            self.applied += 1;
-            let Entry { term, command } = self.entry(self.applied);
-            effects.apply(self.applied, command);
+    fn apply_committed(&mut self, effects: &mut Effects<'_, Self>) {
+        while self.last_applied < self.endpoint.applied_index().get() {
+            self.last_applied += 1;
+            let Entry { term, command } = self.entry(self.last_applied);
+            effects.apply(self.last_applied, command);
             let should_reply = self.endpoint.role().is_leader() && term == self.endpoint.term().get();
             if let Some(command) = command.filter(|_| should_reply) {
-                effects.reply(command, self.applied);
+                effects.reply(command, self.last_applied);
             }
         }
     }
@@ -439,9 +453,9 @@ impl Observe for Server {
             role,
             term: self.endpoint.term().get(),
             commit_index: self.endpoint.commit_index().get(),
-            last_applied: self.applied,
+            last_applied: self.last_applied,
             last_index: self.log.entries.len() as Index,
-            changed_from: self.changed_from,
+            changed_from: self.first_changed_index,
         }
     }
 
@@ -450,17 +464,18 @@ impl Observe for Server {
     }
 
     fn seen(&mut self) {
-        self.changed_from = None;
+        self.first_changed_index = None;
     }
 }
 
-fn instant(clock: Nanos) -> Instant {
+fn to_instant(clock: Nanos) -> Instant {
     Instant::from_origin(Duration::from_nanos(clock))
 }
 
 fn to_sim_entry(entry: &sailing_proto::Entry) -> Entry {
-    let word = entry.kind().is_normal().then(|| u64::decode_exact(entry.data_bytes()).ok()).flatten();
-    Entry { term: entry.term().get(), command: word.and_then(Command::from_word) }
+    let encoded_command =
+        entry.kind().is_normal().then(|| u64::decode_exact(entry.data_bytes()).ok()).flatten();
+    Entry { term: entry.term().get(), command: encoded_command.and_then(Command::from_word) }
 }
 
 fn to_sailing_entry((entry, index): (&Entry, u64)) -> sailing_proto::Entry {
@@ -469,5 +484,5 @@ fn to_sailing_entry((entry, index): (&Entry, u64)) -> sailing_proto::Entry {
         command.word().encode(&mut data);
     }
     let kind = if entry.command.is_some() { EntryKind::Normal } else { EntryKind::Empty };
-    sailing_proto::Entry::new(TheirTerm::new(entry.term), TheirIndex::new(index), kind, data.into())
+    sailing_proto::Entry::new(LibraryTerm::new(entry.term), LibraryIndex::new(index), kind, data.into())
 }

@@ -10,8 +10,9 @@ use whitewater_check::types::{Command, Entry, NodeId};
 use whitewater_scenario::text::nodes_in_mask;
 use whitewater_sim::contract_types::{Snapshot, StateName};
 
-/// The highest client number. Commands with higher numbers encode configurations.
-const MAX_CLIENT: u32 = 1 << 23;
+/// The highest client number in a command. Higher numbers are reserved for commands that encode a
+/// cluster configuration.
+const MAX_CLIENT_NUMBER: u32 = 1 << 23;
 
 pub(super) fn encode_node(node: NodeId) -> u8 {
     node.0 + 1
@@ -33,14 +34,15 @@ pub(super) fn encode_command(command: Command) -> String {
 }
 
 pub(super) fn decode_command(text: &str) -> Command {
-    let parts = text.strip_prefix('c').and_then(|text| text.split_once('#'));
-    let numbers =
-        parts.and_then(|(client, serial)| Some((client.parse::<u32>().ok()?, serial.parse().ok()?)));
-    let in_range = numbers.filter(|(client, serial)| *client <= MAX_CLIENT && (1..1 << 40).contains(serial));
-    let (client, serial) = in_range.unwrap_or_else(|| {
+    let client_and_serial = text.strip_prefix('c').and_then(|text| text.split_once('#'));
+    let parsed_numbers = client_and_serial
+        .and_then(|(client, serial)| Some((client.parse::<u32>().ok()?, serial.parse().ok()?)));
+    let valid_numbers = parsed_numbers
+        .filter(|(client, serial)| *client <= MAX_CLIENT_NUMBER && (1..1 << 40).contains(serial));
+    let (client, serial) = valid_numbers.unwrap_or_else(|| {
         fail_step(format!("invalid command `{text}`; use the string from the `request` event unchanged"))
     });
-    // Protocol 1 also allows `c0` for the first client.
+    // Version 1 of the line protocol also accepts `c0` as a name for the first client.
     Command::new(client.saturating_sub(1), serial)
 }
 
@@ -54,7 +56,7 @@ pub(super) fn encode_members(members: Membership) -> Members {
 }
 
 pub(super) fn decode_members(members: &Members) -> Membership {
-    let to_bitmask = |ids: &[u8]| ids.iter().fold(0, |to_bitmask, id| to_bitmask | decode_node(*id).bit());
+    let to_bitmask = |ids: &[u8]| ids.iter().fold(0, |mask, id| mask | decode_node(*id).bit());
     Membership {
         voters: to_bitmask(&members.voters),
         outgoing: to_bitmask(&members.outgoing),
@@ -72,30 +74,30 @@ pub(super) fn encode_entry(entry: &Entry) -> protocol::Entry<'static> {
     }
 }
 
-pub(super) fn decode_entry(decode_entry: &protocol::Entry<'_>) -> Entry {
-    let config_command =
-        decode_entry.members.as_ref().and_then(|members| decode_members(members).to_command());
+pub(super) fn decode_entry(entry: &protocol::Entry<'_>) -> Entry {
+    let config_command = entry.members.as_ref().and_then(|members| decode_members(members).to_command());
     Entry {
-        term: decode_entry.term,
-        command: config_command.or_else(|| decode_entry.command.as_deref().map(decode_command)),
+        term: entry.term,
+        command: config_command.or_else(|| entry.command.as_deref().map(decode_command)),
     }
 }
 
-/// Converts a snapshot, looking up the state that the program captured under its name.
+/// Converts a protocol snapshot to the simulator's type. `captured_states` maps the names that the program
+/// passed to `capture` to the captured state machine copies.
 pub(super) fn decode_snapshot(
     snapshot: &protocol::Snapshot<'_>,
-    states: &BTreeMap<String, StateName>,
+    captured_states: &BTreeMap<String, StateName>,
 ) -> Snapshot {
-    let name = snapshot.state.as_ref();
-    let state = states.get(name).unwrap_or_else(|| {
-        fail_step(format!("unknown snapshot state `{name}`; create it with `capture` first"))
+    let state_name = snapshot.state.as_ref();
+    let state = captured_states.get(state_name).unwrap_or_else(|| {
+        fail_step(format!("unknown snapshot state `{state_name}`; create it with `capture` first"))
     });
     Snapshot { last_index: snapshot.last_index, last_term: snapshot.last_term, state: *state }
 }
 
 /// Summarizes a sent message for the checkers.
-pub(super) fn message_info(sent: &Sent<'_>) -> MessageInfo {
-    let kind = match sent.kind.as_ref() {
+pub(super) fn message_info(sent_message: &Sent<'_>) -> MessageInfo {
+    let kind = match sent_message.kind.as_ref() {
         "request_vote" => Kind::RequestVote,
         "request_vote_reply" => Kind::RequestVoteReply,
         "append_entries" => Kind::AppendEntries,
@@ -106,25 +108,25 @@ pub(super) fn message_info(sent: &Sent<'_>) -> MessageInfo {
                 fail_step(format!(
                     "invalid message kind `{name}`; expected request_vote, request_vote_reply, \
                      append_entries, append_entries_reply, install_snapshot or a custom name ({})",
-                    MessageName::FORM
+                    MessageName::VALID_NAME_DESCRIPTION
                 ))
             },
             Kind::Named,
         ),
     };
-    if sent.term.is_none() && !matches!(kind, Kind::Named(_)) {
+    if sent_message.term.is_none() && !matches!(kind, Kind::Named(_)) {
         fail_step(format!(
             "`send` of kind `{}` has no `term`; set it to the sender's current term",
-            sent.kind
+            sent_message.kind
         ));
     }
     MessageInfo {
         kind,
-        term: sent.term.unwrap_or(0),
-        granted: sent.granted,
-        acknowledged: sent.acknowledged,
-        commit_index: sent.commit_index,
-        prev_log_index: sent.prev_log_index,
-        entries: sent.entries,
+        term: sent_message.term.unwrap_or(0),
+        granted: sent_message.granted,
+        acknowledged: sent_message.acknowledged,
+        commit_index: sent_message.commit_index,
+        prev_log_index: sent_message.prev_log_index,
+        entries: sent_message.entries,
     }
 }

@@ -1,10 +1,11 @@
 //! Interleaves several runs in one process, so that each round trip carries one event per run.
 //!
-//! The simulator waits for a response in the middle of a step. Each slot therefore has a coroutine, which is
-//! suspended until every other run has an event to send, too.
+//! The simulator waits for a response in the middle of a step. Each concurrent run (a `slot` in
+//! the line protocol) therefore executes in a coroutine, which is suspended until every other run
+//! also has an event to send.
 
 use crate::program::link::{
-    Link, Peer, replace_link, take_link, unexpected_output_error, with_peer, without_link,
+    Peer, ProcessLink, replace_link, run_with_peer, take_link, unexpected_output_error, without_link,
 };
 use generator::{Generator, Gn};
 use std::cell::{Cell, RefCell};
@@ -12,125 +13,129 @@ use std::collections::VecDeque;
 use std::io::Write;
 use std::rc::Rc;
 use std::sync::Once;
-use whitewater_sim::interleave::{Failure, Interleaver, Session, Task};
+use whitewater_sim::interleave::{Interleaver, RunTask, Session, SessionFailure};
 
-/// More runs than this save no further system calls, and no longer fit in the processor's cache.
-const MAX_RUNS: usize = 32;
+/// The maximum number of runs that one process hosts at a time. More runs would save no further
+/// system calls, and would exceed the processor's cache.
+const MAX_INTERLEAVED_RUNS: usize = 32;
 
 /// Coroutine stack size in words, equal to a thread's stack size.
 const STACK_WORDS: usize = 1 << 18;
 
-/// JSON values of the `more` field, padded to equal length so that one can overwrite the other.
-const MORE: &str = "true ";
-const NO_MORE: &str = "false";
+/// JSON values for an event's `more` field, which says whether more events follow in the batch.
+/// They have equal length, so that one can overwrite the other in place.
+const MORE_EVENTS_JSON: &str = "true ";
+const NO_MORE_EVENTS_JSON: &str = "false";
 
-const TIMEOUT_NOTE: &str = "note: the program did not answer the events of several interleaved runs within the step \
+const BATCH_TIMEOUT_NOTICE: &str = "note: the program did not answer the events of several interleaved runs within the step \
                             timeout, so they are repeated one at a time";
-static TIMEOUT_NOTE_ONCE: Once = Once::new();
+static PRINT_TIMEOUT_NOTICE_ONCE: Once = Once::new();
 
-const OUT_OF_SYNC: &str = "the program gave an invalid or extra response in another run";
+const OUT_OF_SYNC_ERROR: &str = "the program gave an invalid or extra response in another run";
 
 thread_local! {
     /// Passes a task into its coroutine, whose closure can only capture `Send` values.
-    static NEXT_TASK: Cell<Option<Task>> = const { Cell::new(None) };
+    static NEXT_TASK: Cell<Option<RunTask>> = const { Cell::new(None) };
 }
 
 /// The number of concurrent runs that the program declares in `slots`.
 #[derive(Debug)]
-pub(super) struct Slots(pub(super) u32);
+pub(super) struct MaxConcurrentRuns(pub(super) u32);
 
-impl Interleaver for Slots {
+impl Interleaver for MaxConcurrentRuns {
     fn limit(&self) -> usize {
-        MAX_RUNS.min(self.0 as usize)
+        MAX_INTERLEAVED_RUNS.min(self.0 as usize)
     }
 
     fn open(&self) -> Box<dyn Session> {
-        Box::<Coroutines>::default()
+        Box::<InterleavedSession>::default()
     }
 }
 
-/// The runs of one thread, and the process that hosts them.
+/// The interleaved runs of one thread, and the external process that hosts their nodes.
 #[derive(Default)]
-struct Coroutines {
-    /// Held while tasks are in progress. Other runs of the thread then get a process of their own.
-    process: Option<Box<Link>>,
-    /// One coroutine per slot used so far. Each runs its tasks sequentially.
+struct InterleavedSession {
+    /// The connection to the process, held while runs are in progress. A non-interleaved run on this
+    /// thread meanwhile starts a separate process.
+    process_link: Option<Box<ProcessLink>>,
+    /// One coroutine for each run ID used so far. A coroutine executes one run after another.
     coroutines: Vec<Generator<'static, (), ()>>,
-    exchange: Rc<RefCell<Exchange>>,
-    /// The slots in the last batch of events sent. `responses` has one line for each.
-    sent_slots: Vec<usize>,
+    event_batch: Rc<RefCell<SharedEventBatch>>,
+    /// The runs that had an event in the last batch sent. `responses` has one line per run.
+    sent_run_ids: Vec<usize>,
     responses: String,
 }
 
-impl Session for Coroutines {
-    fn start(&mut self, slot: usize, task: Task) {
-        while self.coroutines.len() <= slot {
+impl Session for InterleavedSession {
+    fn start(&mut self, run_id: usize, task: RunTask) {
+        while self.coroutines.len() <= run_id {
             let run_tasks = || {
                 while let Some(task) = NEXT_TASK.take() {
                     task();
-                    suspend();
+                    suspend_coroutine();
                 }
             };
             self.coroutines.push(Gn::new_opt(STACK_WORDS, run_tasks));
         }
-        let exchange = Rc::clone(&self.exchange);
+        let event_batch = Rc::clone(&self.event_batch);
         NEXT_TASK.set(Some(Box::new(move || {
-            let is_in_sync = with_peer(Box::new(SlotPeer::new(slot, &exchange)), task);
-            exchange.borrow_mut().end_task(slot, is_in_sync);
+            let responses_matched = run_with_peer(Box::new(InterleavedPeer::new(run_id, &event_batch)), task);
+            event_batch.borrow_mut().end_task(run_id, responses_matched);
         })));
-        without_link(|| self.coroutines[slot].resume());
+        without_link(|| self.coroutines[run_id].resume());
     }
 
-    fn wait(&mut self) -> Result<usize, Failure> {
+    fn wait(&mut self) -> Result<usize, SessionFailure> {
         loop {
-            let mut exchange = self.exchange.borrow_mut();
-            if exchange.failure.is_some() {
-                drop(exchange);
-                return Err(self.fail());
+            let mut event_batch = self.event_batch.borrow_mut();
+            if event_batch.process_error.is_some() {
+                drop(event_batch);
+                return Err(self.abort_runs());
             }
-            if exchange.waiting_slots.is_empty() {
-                self.process = self.process.take().and_then(replace_link);
+            if event_batch.waiting_run_ids.is_empty() {
+                self.process_link = self.process_link.take().and_then(replace_link);
             }
-            if let Some(slot) = exchange.finished_slots.pop_front() {
-                return Ok(slot);
+            if let Some(run_id) = event_batch.finished_run_ids.pop_front() {
+                return Ok(run_id);
             }
             self.responses.clear();
-            let process = self.process.take().map_or_else(take_link, Ok);
-            let result =
-                process.and_then(|link| exchange.send(self.process.insert(link).peer(), &mut self.responses));
-            exchange.failure = result.err();
-            drop(exchange);
-            self.deliver();
+            let process = self.process_link.take().map_or_else(take_link, Ok);
+            let result = process.and_then(|link| {
+                event_batch.send(self.process_link.insert(link).peer(), &mut self.responses)
+            });
+            event_batch.process_error = result.err();
+            drop(event_batch);
+            self.deliver_responses();
         }
     }
 }
 
-impl Coroutines {
+impl InterleavedSession {
     /// Resumes each waiting run with its response.
-    fn deliver(&mut self) {
-        std::mem::swap(&mut self.exchange.borrow_mut().waiting_slots, &mut self.sent_slots);
+    fn deliver_responses(&mut self) {
+        std::mem::swap(&mut self.event_batch.borrow_mut().waiting_run_ids, &mut self.sent_run_ids);
         let mut lines = self.responses.split_inclusive('\n');
         without_link(|| {
-            for slot in self.sent_slots.drain(..) {
-                lines.next().unwrap_or_default().clone_into(&mut self.exchange.borrow_mut().response);
-                self.coroutines[slot].resume();
+            for run_id in self.sent_run_ids.drain(..) {
+                lines.next().unwrap_or_default().clone_into(&mut self.event_batch.borrow_mut().response);
+                self.coroutines[run_id].resume();
             }
         });
     }
 
-    fn fail(&mut self) -> Failure {
-        self.finish();
-        if self.process.take().is_some_and(|mut link| link.peer().has_timed_out()) {
-            TIMEOUT_NOTE_ONCE.call_once(|| _ = writeln!(std::io::stderr(), "{TIMEOUT_NOTE}"));
-            return Failure::TimedOut;
+    fn abort_runs(&mut self) -> SessionFailure {
+        self.drain_coroutines();
+        if self.process_link.take().is_some_and(|mut link| link.peer().has_timed_out()) {
+            PRINT_TIMEOUT_NOTICE_ONCE.call_once(|| _ = writeln!(std::io::stderr(), "{BATCH_TIMEOUT_NOTICE}"));
+            return SessionFailure::TimedOut;
         }
-        Failure::Broke(self.exchange.borrow().first_failed_slot.unwrap_or_default())
+        SessionFailure::Broke(self.event_batch.borrow().first_failed_run_id.unwrap_or_default())
     }
 
-    /// Fails the runs in progress, and lets every coroutine return. Cancelling one would unwind through the
-    /// simulator, which catches that.
-    fn finish(&mut self) {
-        self.exchange.borrow_mut().failure.get_or_insert_default();
+    /// Fails the runs in progress, and resumes every coroutine until it returns. A coroutine cannot be
+    /// cancelled instead, because cancellation unwinds the stack and the simulator catches unwinding.
+    fn drain_coroutines(&mut self) {
+        self.event_batch.borrow_mut().process_error.get_or_insert_default();
         for coroutine in &mut self.coroutines {
             while !coroutine.is_done() {
                 without_link(|| coroutine.resume());
@@ -139,95 +144,103 @@ impl Coroutines {
     }
 }
 
-impl Drop for Coroutines {
+impl Drop for InterleavedSession {
     fn drop(&mut self) {
-        self.finish();
+        self.drain_coroutines();
     }
 }
 
 #[expect(deprecated, reason = "its replacement needs a handle, which cannot pass through the simulator")]
-fn suspend() {
+fn suspend_coroutine() {
     generator::yield_with(());
 }
 
-/// What the coroutines share with their session.
+/// The events and responses that the runs' coroutines exchange with their session.
 #[derive(Default)]
-struct Exchange {
-    /// Serialized events waiting to be sent. `waiting` lists their slots.
-    events: Vec<u8>,
-    waiting_slots: Vec<usize>,
+struct SharedEventBatch {
+    /// Serialized events waiting to be sent. `waiting_run_ids` lists the run that each belongs to.
+    serialized_events: Vec<u8>,
+    waiting_run_ids: Vec<usize>,
     /// The byte offset in `events` of the last event's `more` value.
-    last_more_offset: usize,
+    last_more_flag_offset: usize,
     /// The response for the run that is being resumed.
     response: String,
-    /// The slots whose tasks have ended.
-    finished_slots: VecDeque<usize>,
+    /// The runs that have ended and that the session has not reported yet.
+    finished_run_ids: VecDeque<usize>,
     /// The error that ends all runs once the process has failed.
-    failure: Option<String>,
-    /// The slot of the first run that got an invalid or mismatched response.
-    first_failed_slot: Option<usize>,
+    process_error: Option<String>,
+    /// The first run that received an invalid response, or a response to a different event.
+    first_failed_run_id: Option<usize>,
 }
 
-impl Exchange {
+impl SharedEventBatch {
     /// Sends the waiting events, and reads a response to each.
     fn send(&mut self, process: &mut dyn Peer, responses: &mut String) -> Result<(), String> {
-        self.events[self.last_more_offset..][..NO_MORE.len()].copy_from_slice(NO_MORE.as_bytes());
+        self.serialized_events[self.last_more_flag_offset..][..NO_MORE_EVENTS_JSON.len()]
+            .copy_from_slice(NO_MORE_EVENTS_JSON.as_bytes());
         let result = match process.unasked() {
-            Some(extra) => Err(unexpected_output_error(&[&extra])),
-            None => process.ask_all(&self.events, self.waiting_slots.len(), responses),
+            Some(extra_output) => Err(unexpected_output_error(&[&extra_output])),
+            None => process.ask_all(&self.serialized_events, self.waiting_run_ids.len(), responses),
         };
-        self.events.clear();
+        self.serialized_events.clear();
         result
     }
 
-    fn end_task(&mut self, slot: usize, is_in_sync: bool) {
-        self.finished_slots.push_back(slot);
-        if !is_in_sync {
-            // Out-of-sync responses belong to other runs, so none of the results can be trusted.
-            self.failure.get_or_insert_with(|| OUT_OF_SYNC.to_owned());
-            self.first_failed_slot.get_or_insert(slot);
+    fn end_task(&mut self, run_id: usize, responses_matched: bool) {
+        self.finished_run_ids.push_back(run_id);
+        if !responses_matched {
+            // Once responses and events are misaligned, runs receive each other's responses, so no
+            // run's result can be trusted.
+            self.process_error.get_or_insert_with(|| OUT_OF_SYNC_ERROR.to_owned());
+            self.first_failed_run_id.get_or_insert(run_id);
         }
     }
 }
 
-/// One run's view of the process.
-struct SlotPeer {
-    slot: usize,
-    /// The JSON fields `slot` and `more`, which are inserted before an event's own fields.
-    slot_fields: String,
-    exchange: Rc<RefCell<Exchange>>,
+/// One interleaved run's connection to the shared process. Events are queued and sent in batches.
+struct InterleavedPeer {
+    run_id: usize,
+    /// The serialized JSON fields `"slot"` (the run's ID) and `"more"` (whether more events follow in
+    /// the batch), which are inserted before an event's own fields.
+    routing_fields_json: String,
+    event_batch: Rc<RefCell<SharedEventBatch>>,
 }
 
-impl SlotPeer {
-    fn new(slot: usize, exchange: &Rc<RefCell<Exchange>>) -> Self {
-        Self { slot, slot_fields: format!("\"slot\":{slot},\"more\":{MORE}"), exchange: Rc::clone(exchange) }
+impl InterleavedPeer {
+    fn new(run_id: usize, event_batch: &Rc<RefCell<SharedEventBatch>>) -> Self {
+        Self {
+            run_id,
+            routing_fields_json: format!("\"slot\":{run_id},\"more\":{MORE_EVENTS_JSON}"),
+            event_batch: Rc::clone(event_batch),
+        }
     }
 
     fn enqueue(&self, event: &[u8]) {
-        let Exchange { events, waiting_slots, last_more_offset, .. } = &mut *self.exchange.borrow_mut();
-        let (prefix, fields) =
+        let SharedEventBatch { serialized_events, waiting_run_ids, last_more_flag_offset, .. } =
+            &mut *self.event_batch.borrow_mut();
+        let (event_prefix, event_fields) =
             event.split_at(event[1..].iter().take_while(|byte| **byte != b'{').count() + 2);
-        events.extend_from_slice(prefix);
-        events.extend_from_slice(self.slot_fields.as_bytes());
-        *last_more_offset = events.len() - MORE.len();
-        if fields[0] != b'}' {
-            events.push(b',');
+        serialized_events.extend_from_slice(event_prefix);
+        serialized_events.extend_from_slice(self.routing_fields_json.as_bytes());
+        *last_more_flag_offset = serialized_events.len() - MORE_EVENTS_JSON.len();
+        if event_fields[0] != b'}' {
+            serialized_events.push(b',');
         }
-        events.extend_from_slice(fields);
-        waiting_slots.push(self.slot);
+        serialized_events.extend_from_slice(event_fields);
+        waiting_run_ids.push(self.run_id);
     }
 }
 
-impl Peer for SlotPeer {
+impl Peer for InterleavedPeer {
     fn ask(&mut self, line: &[u8], response: &mut String) -> Result<(), String> {
         self.enqueue(line);
-        suspend();
-        let exchange = &mut *self.exchange.borrow_mut();
-        std::mem::swap(response, &mut exchange.response);
+        suspend_coroutine();
+        let event_batch = &mut *self.event_batch.borrow_mut();
+        std::mem::swap(response, &mut event_batch.response);
         let add_context = |reason| {
             format!("{reason}\n        The process hosted interleaved runs; any of them may be the cause.")
         };
-        exchange.failure.as_ref().map(add_context).map_or(Ok(()), Err)
+        event_batch.process_error.as_ref().map(add_context).map_or(Ok(()), Err)
     }
 
     fn unasked(&mut self) -> Option<String> {

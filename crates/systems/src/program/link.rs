@@ -1,9 +1,9 @@
 //! The connection to the program under test, which responds to each line with one line.
 //!
-//! Each thread has its own process, which is started on first use and again after it has exited. The
-//! CLI decides how processes are started and monitored.
+//! Each thread has its own child process, which is started on first use and restarted if it exits.
+//! The CLI decides how processes are started and monitored.
 
-use crate::program::errors::{MAX_QUOTE_CHARS, fail_step, parse_response, reported_hang, single_line};
+use crate::program::errors::{MAX_QUOTE_CHARS, fail_step, hung_step_message, parse_response, sanitize_line};
 use crate::program::protocol::{Hello, Line};
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -14,12 +14,12 @@ use whitewater_sim::contract_types::StateName;
 use whitewater_sim::effects::Effects;
 use whitewater_sim::replica::Replica;
 
-/// The version of the protocol.
+/// The version of the JSON line protocol, sent in the `hello` event.
 const PROTOCOL_VERSION: u32 = 1;
 
-/// A run with more events than this is aborted. The longest built-in scenario needs a tenth as many,
-/// and a Python program takes about half a minute to reach the limit.
-const MAX_EVENTS: u32 = 500_000;
+/// A run that sends more events than this limit is aborted. The longest built-in scenario needs a
+/// tenth of the limit, and a Python program takes about half a minute to reach it.
+const MAX_EVENTS_PER_RUN: u32 = 500_000;
 
 /// A process that speaks the line protocol.
 pub trait Peer {
@@ -34,7 +34,7 @@ pub trait Peer {
     ///
     /// # Errors
     ///
-    /// If the process does not respond to all of them. The default always fails.
+    /// If the process does not respond to every line. The default implementation always fails.
     fn ask_all(&mut self, lines: &[u8], count: usize, responses: &mut String) -> Result<(), String> {
         let _ = (lines, count, responses);
         Err("this process takes one event at a time".to_owned())
@@ -45,10 +45,11 @@ pub trait Peer {
         false
     }
 
-    /// Returns any extra line printed since the last response.
+    /// Returns unsolicited output: a line that the process printed after its last response, if any.
     fn unasked(&mut self) -> Option<String>;
 
-    /// Returns what the process logged while it handled the last line, even if it did not respond.
+    /// Returns the log output that the process wrote while handling the last event, even if the
+    /// process did not respond to that event.
     fn log(&mut self) -> String {
         String::new()
     }
@@ -57,22 +58,22 @@ pub trait Peer {
     fn wait_for_debugger(&mut self) {}
 }
 
-/// Starts a process, or returns an error message.
+/// A function that starts the program under test as a child process, or returns an error message.
 pub type Starter = Box<dyn Fn() -> Result<Box<dyn Peer>, String> + Send + Sync>;
 
 /// The program under test. There is at most one per `whitewater` process.
 pub(super) struct RegisteredProgram {
     /// The command line as the user typed it.
     pub(super) command_line: String,
-    pub(super) start: Starter,
+    pub(super) start_process: Starter,
     pub(super) hello: Hello,
-    pub(super) waived: Vec<Property>,
+    pub(super) waived_properties: Vec<Property>,
     pub(super) quorum_sizes: QuorumSizes,
 }
 
 pub(super) static REGISTERED_PROGRAM: OnceLock<RegisteredProgram> = OnceLock::new();
 
-/// Returns true if this process has a program to test.
+/// Returns true if an external program has been registered as the system under test.
 #[must_use]
 pub fn is_registered() -> bool {
     REGISTERED_PROGRAM.get().is_some()
@@ -85,7 +86,7 @@ pub fn declared_options() -> &'static [String] {
 }
 
 thread_local! {
-    static LINK: RefCell<Option<Box<Link>>> = const { RefCell::new(None) };
+    static THREAD_LINK: RefCell<Option<Box<ProcessLink>>> = const { RefCell::new(None) };
     static PAUSE_REQUESTED: Cell<bool> = const { Cell::new(false) };
     static CLUSTER_SIZE: Cell<u8> = const { Cell::new(0) };
 }
@@ -101,111 +102,120 @@ pub fn pause_at_next_event() {
 }
 
 /// A connection to a process that hosts nodes, and the state of its current run.
-pub(super) struct Link {
+pub(super) struct ProcessLink {
     peer: Box<dyn Peer>,
     request_buffer: Vec<u8>,
     response: String,
     /// Number of events sent in this run. `None` until the run has been announced to the process.
     event_count: Option<u32>,
-    /// The states that were captured in this run, by the names that the program gave them.
-    states: BTreeMap<String, StateName>,
+    /// The state machine copies captured for snapshots in this run, keyed by the program's names.
+    captured_states: BTreeMap<String, StateName>,
     /// The number of nodes in this run.
     node_count: u8,
-    /// Whether [`Link::is_in_sync`] is called after the run, which makes a check at its start unnecessary.
-    checks_sync_at_end: bool,
+    /// Whether [`ProcessLink::responses_are_aligned`] is called after the run. If so, the check that responses match
+    /// their events is skipped at the start of the run.
+    checks_alignment_after_run: bool,
 }
 
 /// Marks the start of a new run on this thread.
 pub(super) fn begin_run() {
-    LINK.with_borrow_mut(|link| link.iter_mut().for_each(|link| link.event_count = None));
+    THREAD_LINK.with_borrow_mut(|link| link.iter_mut().for_each(|link| link.event_count = None));
 }
 
-/// Sends an event to this thread's process, records what it logs, and calls `on_response` on the response.
+/// Sends an event to this thread's child process, records the process's log output, and passes
+/// the response to `on_response`.
 ///
 /// # Panics
 ///
 /// If the process exits or does not respond. The simulator reports this as a failure.
 pub(super) fn send_event<R: Replica, T>(
-    line: &Line<'_>,
+    event: &Line<'_>,
     effects: &mut Effects<'_, R>,
     on_response: impl FnOnce(&str, &mut BTreeMap<String, StateName>, &mut Effects<'_, R>) -> T,
 ) -> T {
-    // An interleaved run is suspended while it waits for the response, so it must not leave its link in `LINK`.
-    // The link is only put back if the response could be used. Otherwise the next run starts a new process.
+    // An interleaved run is suspended while it waits for the response, so take the link out of the
+    // thread-local meanwhile. The link is restored only after a valid response; after a failure,
+    // the next run starts a new process.
     let mut link = take_link().unwrap_or_else(|error| fail_step(error));
     let event_count = link.event_count.unwrap_or_else(|| {
-        link.states.clear();
+        link.captured_states.clear();
         link.announce_run().unwrap_or_else(|error| fail_step(error));
         0
     });
-    if event_count >= MAX_EVENTS {
+    if event_count >= MAX_EVENTS_PER_RUN {
         fail_step(format!(
-            "run still not finished after {MAX_EVENTS} events; check for an endless message loop"
+            "run still not finished after {MAX_EVENTS_PER_RUN} events; check for an endless message loop"
         ));
     }
     link.event_count = Some(event_count + 1);
-    if let Line::Start(start) = line {
-        link.node_count = start.voters;
+    if let Line::Start(start_event) = event {
+        link.node_count = start_event.voters;
     }
     if PAUSE_REQUESTED.take() {
-        link.pause().unwrap_or_else(|error| fail_step(error));
+        link.pause_for_debugger().unwrap_or_else(|error| fail_step(error));
     }
-    if let Some(extra) = link.peer.unasked() {
-        fail_step(unexpected_output_error(&[&extra]));
+    if let Some(extra_output) = link.peer.unasked() {
+        fail_step(unexpected_output_error(&[&extra_output]));
     }
-    let sent = link.round_trip(line);
+    let send_result = link.round_trip(event);
     if effects.is_logging() {
         effects.log(link.peer.log());
     }
-    sent.unwrap_or_else(|error| fail_step(error));
-    // The effects of an interrupted step depend on timing, and so does the state of its process.
-    if let Some(hang) = reported_hang(&link.response) {
-        fail_step(hang);
+    send_result.unwrap_or_else(|error| fail_step(error));
+    // How far a hung step got before it was interrupted depends on timing, so discard both the
+    // step's effects and the process.
+    if let Some(hang_message) = hung_step_message(&link.response) {
+        fail_step(hang_message);
     }
     CLUSTER_SIZE.set(link.node_count);
-    let Link { response, states, .. } = &mut *link;
-    let result = on_response(response, states, effects);
-    LINK.set(Some(link));
+    let ProcessLink { response, captured_states, .. } = &mut *link;
+    let result = on_response(response, captured_states, effects);
+    THREAD_LINK.set(Some(link));
     result
 }
 
-/// Takes this thread's link, or starts a process if there is none.
-pub(super) fn take_link() -> Result<Box<Link>, String> {
-    let start =
-        || Ok(Box::new(Link::connect(&REGISTERED_PROGRAM.get().expect("a program was named").start)?.0));
-    LINK.take().map_or_else(start, Ok)
+/// Takes this thread's connection to the program, or starts a new process if there is none.
+pub(super) fn take_link() -> Result<Box<ProcessLink>, String> {
+    let start_process = || {
+        Ok(Box::new(
+            ProcessLink::connect(&REGISTERED_PROGRAM.get().expect("a program was named").start_process)?.0,
+        ))
+    };
+    THREAD_LINK.take().map_or_else(start_process, Ok)
 }
 
-/// Makes `link` this thread's link. Returns the one that it replaces.
-pub(super) fn replace_link(link: Box<Link>) -> Option<Box<Link>> {
-    LINK.replace(Some(link))
+/// Stores `link` as this thread's connection to the program, and returns the previous connection.
+pub(super) fn replace_link(link: Box<ProcessLink>) -> Option<Box<ProcessLink>> {
+    THREAD_LINK.replace(Some(link))
 }
 
-/// Sets this thread's link aside while `work` resumes interleaved runs.
-pub(super) fn without_link<T>(work: impl FnOnce() -> T) -> T {
-    let saved = LINK.take();
-    let result = work();
-    LINK.set(saved);
+/// Calls `resume_runs` with this thread's connection removed, and restores the connection afterwards.
+pub(super) fn without_link<T>(resume_runs: impl FnOnce() -> T) -> T {
+    let saved_link = THREAD_LINK.take();
+    let result = resume_runs();
+    THREAD_LINK.set(saved_link);
     result
 }
 
-/// Performs a run over `peer`. Returns false if a response could not be used, or belonged to another event.
-pub(super) fn with_peer(peer: Box<dyn Peer>, run: impl FnOnce()) -> bool {
-    LINK.set(Some(Box::new(Link { checks_sync_at_end: true, ..Link::new(peer) })));
+/// Executes `run` with `peer` as this thread's connection. Returns false if a response was invalid
+/// or belonged to another event.
+pub(super) fn run_with_peer(peer: Box<dyn Peer>, run: impl FnOnce()) -> bool {
+    THREAD_LINK
+        .set(Some(Box::new(ProcessLink { checks_alignment_after_run: true, ..ProcessLink::new(peer) })));
     run();
-    LINK.take().is_some_and(|mut link| link.is_in_sync())
+    THREAD_LINK.take().is_some_and(|mut link| link.responses_are_aligned())
 }
 
-impl Link {
+impl ProcessLink {
     fn new(peer: Box<dyn Peer>) -> Self {
         Self {
             peer,
             request_buffer: Vec::new(),
             response: String::new(),
             event_count: None,
-            states: BTreeMap::new(),
+            captured_states: BTreeMap::new(),
             node_count: 0,
-            checks_sync_at_end: false,
+            checks_alignment_after_run: false,
         }
     }
 
@@ -213,13 +223,13 @@ impl Link {
     ///
     /// # Errors
     ///
-    /// If it cannot be started or its response is invalid. The message gives the remedy.
-    pub(super) fn connect(start: &Starter) -> Result<(Self, Hello), String> {
-        let mut link = Self::new(start()?);
+    /// If the program cannot be started or its response is invalid. The message suggests a fix.
+    pub(super) fn connect(start_process: &Starter) -> Result<(Self, Hello), String> {
+        let mut link = Self::new(start_process()?);
         link.round_trip(&Line::Hello { protocol: PROTOCOL_VERSION })?;
         let mut hello: Hello = parse_response(&link.response)?;
         for text in [&mut hello.name, &mut hello.version].into_iter().chain(&mut hello.options) {
-            *text = single_line(text);
+            *text = sanitize_line(text);
         }
         Ok((link, hello))
     }
@@ -228,15 +238,15 @@ impl Link {
         self.peer.as_mut()
     }
 
-    /// Returns true if responses and events are still in sync. It sends `hello`, because only that
-    /// response has a `name` field.
-    fn is_in_sync(&mut self) -> bool {
+    /// Returns true if each response still belongs to the event just sent. The check sends `hello`,
+    /// whose response is the only one with a `name` field.
+    fn responses_are_aligned(&mut self) -> bool {
         self.round_trip(&Line::Hello { protocol: PROTOCOL_VERSION }).is_ok()
             && parse_response::<Hello>(&self.response).is_ok()
     }
 
     /// Opens the program's own debugger if it has one, and otherwise waits for one to attach.
-    fn pause(&mut self) -> Result<(), String> {
+    fn pause_for_debugger(&mut self) -> Result<(), String> {
         if REGISTERED_PROGRAM.get().is_some_and(|program| program.hello.debugger) {
             return self.round_trip(&Line::Pause {});
         }
@@ -245,18 +255,18 @@ impl Link {
     }
 
     /// Sends a line and reads the response.
-    fn round_trip(&mut self, line: &Line<'_>) -> Result<(), String> {
+    fn round_trip(&mut self, event: &Line<'_>) -> Result<(), String> {
         self.request_buffer.clear();
-        serde_json::to_writer(&mut self.request_buffer, line).map_err(|error| error.to_string())?;
+        serde_json::to_writer(&mut self.request_buffer, event).map_err(|error| error.to_string())?;
         self.request_buffer.push(b'\n');
         self.response.clear();
         self.peer.ask(&self.request_buffer, &mut self.response)
     }
 
-    /// Announces a new run to the process, and checks that its responses are in sync.
+    /// Announces a new run to the process, and checks that the process has printed no extra lines.
     fn announce_run(&mut self) -> Result<(), String> {
         self.round_trip(&Line::Run {})?;
-        if self.checks_sync_at_end {
+        if self.checks_alignment_after_run {
             return Ok(());
         }
         let run_response = self.response.clone();
@@ -270,8 +280,11 @@ impl Link {
 
 /// The error message for output that does not correspond to an event.
 pub(super) fn unexpected_output_error(lines: &[&str]) -> String {
-    let quote =
+    let quote_line =
         |line: &&str| format!("`{}`", line.trim_end().chars().take(MAX_QUOTE_CHARS).collect::<String>());
-    let quoted: Vec<String> = lines.iter().map(quote).collect();
-    format!("unexpected output from the program: {}; print exactly one response per event", quoted.join(", "))
+    let quoted_lines: Vec<String> = lines.iter().map(quote_line).collect();
+    format!(
+        "unexpected output from the program: {}; print exactly one response per event",
+        quoted_lines.join(", ")
+    )
 }

@@ -17,11 +17,11 @@ mod server;
 
 use crate::SystemEntry;
 use crate::program::convert::{encode_entry, encode_node};
-use crate::program::errors::unknown_option;
-use crate::program::interleave::Slots;
-use crate::program::link::{Link, REGISTERED_PROGRAM, RegisteredProgram, begin_run};
+use crate::program::errors::unknown_option_error;
+use crate::program::interleave::MaxConcurrentRuns;
+use crate::program::link::{ProcessLink, REGISTERED_PROGRAM, RegisteredProgram, begin_run};
 use crate::program::protocol::{Hello, Line, OwnTimer, Start};
-use crate::program::server::Server;
+use crate::program::server::ProgramNode;
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
 use whitewater_check::membership::{Membership, QuorumSizes};
@@ -40,7 +40,7 @@ pub use crate::program::protocol::schema;
 #[doc(hidden)]
 pub use crate::compat::program::*;
 
-/// The name of the system in scenarios.
+/// The system name by which scenario files refer to the external program.
 pub const NAME: &str = EXTERNAL_SYSTEM;
 
 /// The line protocol reference, in Markdown.
@@ -49,23 +49,24 @@ pub const PROTOCOL_DOCS: &str = whitewater_clients::internal::PROTOCOL;
 /// The Python starter files, as `(name, contents)`.
 pub const PYTHON: &[(&str, &str)] = whitewater_clients::internal::PYTHON;
 
-/// Starts a program, performs the `hello` handshake and returns it as a system. `command_line` is its command line.
+/// Starts the program under test, performs the `hello` handshake, and returns the program as a
+/// selectable system. `command_line` is the command as the user typed it.
 ///
 /// Only one program can be registered per process.
 ///
 /// # Errors
 ///
 /// If the program cannot be started or its `hello` response is invalid.
-pub fn register(command_line: &str, start: Starter) -> Result<SystemEntry, String> {
-    let (_, hello) = Link::connect(&start)?;
-    let (waived, quorum_sizes) =
-        (declarations::waived_properties(&hello)?, declarations::quorum_sizes(&hello)?);
+pub fn register(command_line: &str, start_process: Starter) -> Result<SystemEntry, String> {
+    let (_, hello) = ProcessLink::connect(&start_process)?;
+    let (waived_properties, quorum_sizes) =
+        (declarations::waived_properties(&hello)?, declarations::declared_quorum_sizes(&hello)?);
     let version: &str = format!("{} {}", hello.name, hello.version).trim_end().to_owned().leak();
     let program = REGISTERED_PROGRAM.get_or_init(|| RegisteredProgram {
         command_line: command_line.to_owned(),
-        start,
+        start_process,
         hello,
-        waived,
+        waived_properties,
         quorum_sizes,
     });
     if program.command_line != command_line {
@@ -74,7 +75,8 @@ pub fn register(command_line: &str, start: Starter) -> Result<SystemEntry, Strin
             program.command_line
         ));
     }
-    let runner = || -> Box<dyn whitewater_sim::run::Runner> { Box::new(Simulation::<Program>::new()) };
+    let runner =
+        || -> Box<dyn whitewater_sim::run::Runner> { Box::new(Simulation::<ExternalProgram>::new()) };
     Ok(SystemEntry {
         name: NAME,
         about: "The external program given by `--program`.",
@@ -86,14 +88,14 @@ pub fn register(command_line: &str, start: Starter) -> Result<SystemEntry, Strin
 
 /// The external program as a system, configured with a scenario's options.
 #[derive(Clone, Debug)]
-struct Program {
+struct ExternalProgram {
     options: BTreeMap<String, u64>,
     abilities: Vec<Ability>,
     hello: &'static Hello,
 }
 
-impl System for Program {
-    type Replica = Server;
+impl System for ExternalProgram {
+    type Replica = ProgramNode;
 
     fn configure(config: &SystemConfig) -> Result<Self, Unsupported> {
         let RegisteredProgram { hello, command_line, .. } = REGISTERED_PROGRAM
@@ -102,23 +104,23 @@ impl System for Program {
         if let Some(bug) = &config.bug {
             return Err(Unsupported(format!("{} has no bug `{bug}` to plant", hello.name)));
         }
-        if let Some(unknown) = config.options.keys().find(|name| !hello.options.contains(name)) {
-            return Err(Unsupported(unknown_option(command_line, unknown, &hello.options)));
+        if let Some(unknown_name) = config.options.keys().find(|name| !hello.options.contains(name)) {
+            return Err(Unsupported(unknown_option_error(command_line, unknown_name, &hello.options)));
         }
         begin_run();
-        let dynamic_membership = config.options.get(MEMBERS_OPTION).is_some_and(|members| *members > 0);
+        let has_dynamic_membership = config.options.get(MEMBERS_OPTION).is_some_and(|members| *members > 0);
         let abilities = [
             (hello.transfer, Ability::Transfer),
             (hello.leases, Ability::Leases),
-            (dynamic_membership, Ability::Members),
+            (has_dynamic_membership, Ability::Members),
         ];
         let abilities =
-            abilities.into_iter().filter(|(enabled, _)| *enabled).map(|(_, ability)| ability).collect();
+            abilities.into_iter().filter(|(is_enabled, _)| *is_enabled).map(|(_, ability)| ability).collect();
         Ok(Self { options: config.options.clone(), abilities, hello })
     }
 
     fn waives() -> &'static [Property] {
-        REGISTERED_PROGRAM.get().map_or(&[], |program| &program.waived)
+        REGISTERED_PROGRAM.get().map_or(&[], |program| &program.waived_properties)
     }
 
     fn waiver_reason(property: Property) -> Option<&'static str> {
@@ -129,50 +131,50 @@ impl System for Program {
         REGISTERED_PROGRAM.get().map(|program| program.command_line.clone())
     }
 
-    fn start(&self, start_state: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
+    fn start(&self, start_state: StartState<'_>, effects: &mut Effects<'_, ProgramNode>) -> ProgramNode {
         let members = self.options.get(MEMBERS_OPTION).map(|count| {
-            let initial_voters = *count as u32;
-            if u32::from(start_state.node.0) < initial_voters {
-                Membership::of_first(initial_voters)
+            let voter_count = *count as u32;
+            if u32::from(start_state.node.0) < voter_count {
+                Membership::with_first_voters(voter_count)
             } else {
                 Membership::default()
             }
         });
-        let mut server = Server::new(&start_state, members, self.hello);
-        let offset = Index::from(self.hello.index_offset);
-        // The name was attached when the state was captured.
+        let mut server = ProgramNode::new(&start_state, members, self.hello);
+        let index_offset = Index::from(self.hello.index_offset);
+        // The program's name for the snapshot state was stored with it by the `capture` effect.
         let state_name = String::from_utf8_lossy(effects.attached(start_state.snapshot.state)).into_owned();
-        let kept = String::from_utf8_lossy(effects.kept()).into_owned();
+        let extra_durable_state = String::from_utf8_lossy(effects.kept()).into_owned();
         let Snapshot { last_index, last_term, .. } = start_state.snapshot;
         let to_strings =
             |(name, value): (&str, &[u8])| (name.to_owned(), String::from_utf8_lossy(value).into_owned());
         let snapshot = protocol::Snapshot {
-            last_index: last_index.saturating_add(offset),
+            last_index: last_index.saturating_add(index_offset),
             last_term,
             state: state_name.as_str().into(),
         };
-        let line = Line::Start(Start {
+        let start_event = Line::Start(Start {
             node: encode_node(start_state.node),
             now: effects.clock(),
             voters: start_state.voters,
             heartbeat: start_state.heartbeat,
             election_timeout: start_state.election_timeout.into(),
-            luck: start_state.luck >> SEED_SHIFT,
+            luck: start_state.luck >> SEED_DROPPED_BITS,
             options: &self.options,
             term: start_state.hard_state.term,
             vote: start_state.hard_state.vote.map(encode_node),
             snapshot: (last_index > 0).then_some(snapshot),
             log: start_state.log.iter().map(encode_entry).collect(),
-            kept: Some(kept.as_str()).filter(|kept| !kept.is_empty()),
+            kept: Some(extra_durable_state.as_str()).filter(|text| !text.is_empty()),
             values: effects.stored_values().map(to_strings).collect(),
             retained: effects
                 .retained_entries()
                 .iter()
                 .map(|(index, entry)| (*index, encode_entry(entry)))
                 .collect(),
-            index_offset: (offset > 0).then_some(offset),
+            index_offset: (index_offset > 0).then_some(index_offset),
         });
-        server.handle_line(&line, effects);
+        server.exchange_with_program(&start_event, effects);
         server
     }
 
@@ -193,11 +195,12 @@ impl System for Program {
     }
 
     fn interleaver() -> Option<&'static dyn Interleaver> {
-        static SLOTS: OnceLock<Slots> = OnceLock::new();
-        let slots = Some(REGISTERED_PROGRAM.get()?.hello.slots).filter(|slots| *slots > 1)?;
-        Some(SLOTS.get_or_init(|| Slots(slots)))
+        static MAX_CONCURRENT_RUNS: OnceLock<MaxConcurrentRuns> = OnceLock::new();
+        let max_runs = Some(REGISTERED_PROGRAM.get()?.hello.slots).filter(|count| *count > 1)?;
+        Some(MAX_CONCURRENT_RUNS.get_or_init(|| MaxConcurrentRuns(max_runs)))
     }
 }
 
-/// Seeds are shifted down to 53 bits, so that they survive in languages that only have floats.
-const SEED_SHIFT: u32 = 11;
+/// Seeds are shifted right to 53 bits, so that they stay exact in languages whose only number type
+/// is a 64-bit float.
+const SEED_DROPPED_BITS: u32 = 11;

@@ -10,33 +10,38 @@ pub(super) struct IndexOffset(pub(super) Index);
 
 impl IndexOffset {
     /// Subtracts the offset from every index in a response.
-    pub(super) fn remove_from(self, response: &mut Answer<'_>) {
+    pub(super) fn subtract_from(self, response: &mut Answer<'_>) {
         if self.0 == 0 {
             return;
         }
         response.effects.iter_mut().for_each(|effect| self.shift_effect(effect));
         if let Some(state) = &mut response.state {
-            self.shift_bounds([&mut state.commit_index, &mut state.last_applied]);
-            self.shift_entry_index("state.log", state.log.as_mut().map(|tail| &mut tail.from));
+            self.shift_indexes_saturating([&mut state.commit_index, &mut state.last_applied]);
+            self.shift_entry_index("state.log", state.log.as_mut().map(|suffix| &mut suffix.from));
         }
-        self.shift_bounds(response.progress.iter_mut().flatten().flatten().flatten());
+        self.shift_indexes_saturating(response.progress.iter_mut().flatten().flatten().flatten());
     }
 
-    fn shift_effect(self, shift_effect: &mut Effect<'_>) {
-        match shift_effect {
+    fn shift_effect(self, effect: &mut Effect<'_>) {
+        match effect {
             Effect::Write(record) => {
                 self.shift_entry_index("write", record.from.as_mut());
-                self.shift_bounds(record.snapshot.as_mut().map(|snapshot| &mut snapshot.last_index));
+                self.shift_indexes_saturating(
+                    record.snapshot.as_mut().map(|snapshot| &mut snapshot.last_index),
+                );
             }
-            Effect::Send(sent) => {
-                self.shift_bounds(sent.acknowledged.iter_mut().chain(&mut sent.commit_index));
-                self.shift_bounds([&mut sent.prev_log_index]);
+            Effect::Send(sent_message) => {
+                self.shift_indexes_saturating(
+                    sent_message.acknowledged.iter_mut().chain(&mut sent_message.commit_index),
+                );
+                self.shift_indexes_saturating([&mut sent_message.prev_log_index]);
             }
-            Effect::Apply(applied) => self.shift_entry_index("apply", Some(&mut applied.from)),
+            Effect::Apply(apply_batch) => self.shift_entry_index("apply", Some(&mut apply_batch.from)),
             Effect::Reply(reply) => self.shift_entry_index("reply", Some(&mut reply.index)),
-            Effect::Restore(snapshot) => self.shift_bounds([&mut snapshot.last_index]),
-            Effect::StoreChunk(chunk) => self.shift_bounds([&mut chunk.last_index]),
-            // Retained entries are only returned to the program, and may include its placeholders.
+            Effect::Restore(snapshot) => self.shift_indexes_saturating([&mut snapshot.last_index]),
+            Effect::StoreChunk(chunk) => self.shift_indexes_saturating([&mut chunk.last_index]),
+            // The simulator only hands `retain` entries back to the program, so their indexes stay
+            // in the program's numbering. They may include placeholder entries below the offset.
             Effect::Retain(_)
             | Effect::Sync
             | Effect::SyncAsync(_)
@@ -56,19 +61,20 @@ impl IndexOffset {
         }
     }
 
-    /// Translates indexes for which any value up to the offset means "no entry".
-    fn shift_bounds<'a>(self, indexes: impl IntoIterator<Item = &'a mut Index>) {
+    /// Subtracts the offset from each index. An index at or below the offset becomes 0 ("no entry").
+    fn shift_indexes_saturating<'a>(self, indexes: impl IntoIterator<Item = &'a mut Index>) {
         for index in indexes {
             *index = index.saturating_sub(self.0);
         }
     }
 
-    /// Translates an index that must refer to a real entry.
-    fn shift_entry_index(self, field: &str, index: Option<&mut Index>) {
+    /// Subtracts the offset from the index of a log entry. Fails the step if the index is at or below
+    /// the offset, where the program has only placeholder entries.
+    fn shift_entry_index(self, field_name: &str, index: Option<&mut Index>) {
         let (Self(offset), Some(index)) = (self, index) else { return };
         if *index <= offset {
             fail_step(format!(
-                "`{field}` refers to index {index}, but `index_offset` is {offset}; omit the placeholders"
+                "`{field_name}` refers to index {index}, but `index_offset` is {offset}; omit the placeholders"
             ));
         }
         *index -= offset;

@@ -366,7 +366,7 @@ enum AnyLine<'a> {
     Answer(Answer<'a>),
 }
 
-/// The JSON Schema of a line.
+/// Returns the JSON Schema for one line of the protocol, which is an event or a response.
 #[must_use]
 pub fn schema() -> String {
     let schema = SchemaSettings::draft2020_12().into_generator().into_root_schema_for::<AnyLine<'_>>();
@@ -374,7 +374,7 @@ pub fn schema() -> String {
 }
 
 /// Returns true if a line is a JSON object, and so is intended as a response.
-pub(super) fn is_object(line: &str) -> bool {
+pub(super) fn is_json_object(line: &str) -> bool {
     line.trim_start().starts_with('{') && serde_json::from_str::<IgnoredAny>(line).is_ok()
 }
 
@@ -385,18 +385,18 @@ mod tests {
     use crate::program::errors::parse_response;
 
     /// The lines of the example session in the protocol reference that start with `prefix`.
-    fn example_session(prefix: &str) -> Vec<&'static str> {
+    fn example_session_lines(prefix: &str) -> Vec<&'static str> {
         PROTOCOL_DOCS.lines().filter_map(|line| line.strip_prefix(prefix)).collect()
     }
 
     #[test]
-    fn documented_events_match_serialization() {
-        let message = example_session("    > ")[5]
+    fn protocol_doc_example_events_match_the_serialized_events() {
+        let message = example_session_lines("    > ")[5]
             .split_once("\"message\":{\"node\"")
             .and_then(|(_, rest)| rest.split_once("\"message\":"));
         let message: &RawValue =
             serde_json::from_str(message.unwrap().1.strip_suffix("}}").unwrap()).unwrap();
-        let start = Start {
+        let start_event = Start {
             node: 1,
             now: 0,
             voters: 3,
@@ -418,26 +418,27 @@ mod tests {
             Line::Hello { protocol: 1 },
             Line::Run {},
             Line::Hello { protocol: 1 },
-            Line::Start(start),
+            Line::Start(start_event),
             Line::Timer { node: 1, now: 212_000_000, timer },
             Line::Message { node: 1, now: 219_000_000, from: 2, message },
         ];
         let lines = lines.map(|line| serde_json::to_string(&line).unwrap());
-        assert_eq!(example_session("    > "), lines);
+        assert_eq!(example_session_lines("    > "), lines);
     }
 
     #[test]
-    fn documented_responses_parse() {
-        let responses = example_session("    < ");
+    fn protocol_doc_example_responses_parse() {
+        let responses = example_session_lines("    < ");
         assert_eq!(parse_response::<Hello>(responses[0]).unwrap().name, "my-raft");
         let effect_count = |line: &&str| parse_response::<Answer<'_>>(line).unwrap().effects.len();
         assert_eq!(parse_response::<Hello>(responses[2]).unwrap().version, "0.1");
         assert_eq!(responses[3..].iter().map(effect_count).collect::<Vec<_>>(), [1, 4, 3]);
-        let examples =
-            PROTOCOL_DOCS.split('`').filter(|code| code.starts_with("{\"") && !code.contains("..."));
-        let effects = examples.filter(|code| !code.starts_with("{\"panic") && !code.starts_with("{\"voters"));
+        let json_examples =
+            PROTOCOL_DOCS.split('`').filter(|snippet| snippet.starts_with("{\"") && !snippet.contains("..."));
+        let effect_examples = json_examples
+            .filter(|snippet| !snippet.starts_with("{\"panic") && !snippet.starts_with("{\"voters"));
         let errors: Vec<String> =
-            effects.filter_map(|code| parse_response::<Effect<'_>>(code).err()).collect();
+            effect_examples.filter_map(|snippet| parse_response::<Effect<'_>>(snippet).err()).collect();
         assert!(errors.is_empty(), "{errors:#?}");
     }
 }

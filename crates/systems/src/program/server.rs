@@ -1,4 +1,5 @@
-//! One node of an external program: forwards its events, performs its effects and tracks its state.
+//! One node of the external program under test. Forwards the node's events to the program,
+//! executes the effects in the responses, and tracks the node's state.
 
 use crate::program::convert::{
     decode_command, decode_entry, decode_members, decode_node, decode_snapshot, encode_command,
@@ -9,7 +10,7 @@ use crate::program::link::send_event;
 use crate::program::no_ops::{LogView, NoOpTracker};
 use crate::program::offset::IndexOffset;
 use crate::program::protocol::{
-    self, Answer, Effect, Hello, KnownTimer, Line, Outcome, Record, State, Tail, Timer as Alarm,
+    self, Answer, Effect, Hello, KnownTimer, Line, Outcome, Record, State, Tail, Timer as SimTimer,
 };
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
@@ -25,48 +26,48 @@ type CapturedStates = BTreeMap<String, StateName>;
 
 /// The simulator's view of one node: the state that it last reported, and the log that it has written.
 #[derive(Debug)]
-pub(super) struct Server {
+pub(super) struct ProgramNode {
     node: NodeId,
     observation: Observation,
     /// The index and term of the last entry in the snapshot.
-    snapshot_end: (Index, Term),
+    snapshot_index_and_term: (Index, Term),
     log: Vec<Entry>,
-    progress: Vec<Option<[Index; 2]>>,
+    match_and_next_indexes: Vec<Option<[Index; 2]>>,
     members: Option<Membership>,
     step_down_timeout: Option<Nanos>,
-    strict_lease: bool,
-    /// The last term that the program has written in this step.
+    has_strict_lease: bool,
+    /// The last term that the program has written to disk during the current step.
     written_term: Option<Term>,
-    /// The cluster size.
     node_count: u8,
-    offset: IndexOffset,
+    index_offset: IndexOffset,
     /// Set if the program declares `skips_no_ops`.
-    no_ops: Option<NoOpTracker>,
+    no_op_tracker: Option<NoOpTracker>,
 }
 
 /// A message: a summary for the checkers, and an opaque payload for the recipient.
 #[derive(Clone, Default)]
-pub(super) struct Packet {
+pub(super) struct ProgramMessage {
     info: MessageInfo,
-    message: Option<Box<RawValue>>,
-    /// Whether it may contain the name of a snapshot. Such names can differ from run to run.
-    may_contain_state_name: bool,
+    payload: Option<Box<RawValue>>,
+    /// Whether the payload may contain a snapshot name chosen by the program. Such names can differ
+    /// between runs, so the payload is then not fingerprinted.
+    may_contain_snapshot_name: bool,
 }
 
-impl Replica for Server {
-    type Message = Packet;
+impl Replica for ProgramNode {
+    type Message = ProgramMessage;
 
-    fn handle(&mut self, event: Event<'_, Packet>, effects: &mut Effects<'_, Self>) {
+    fn handle(&mut self, event: Event<'_, ProgramMessage>, effects: &mut Effects<'_, Self>) {
         let (node, now) = (encode_node(self.node), effects.clock());
-        let line = match event {
+        let protocol_event = match event {
             Event::Timer(Timer::Election) => {
-                Line::Timer { node, now, timer: Alarm::Known(KnownTimer::Election) }
+                Line::Timer { node, now, timer: SimTimer::Known(KnownTimer::Election) }
             }
             Event::Timer(Timer::Interval) => {
-                Line::Timer { node, now, timer: Alarm::Known(KnownTimer::Interval) }
+                Line::Timer { node, now, timer: SimTimer::Known(KnownTimer::Interval) }
             }
             Event::Message { from, message } => {
-                let message = message.message.as_deref().unwrap_or(RawValue::NULL);
+                let message = message.payload.as_deref().unwrap_or(RawValue::NULL);
                 Line::Message { node, now, from: encode_node(from), message }
             }
             Event::Request { command, read_only } => {
@@ -75,25 +76,29 @@ impl Replica for Server {
             Event::Durable(token) => Line::Durable { node, now, token },
             Event::DiskFailed => Line::DiskFailed { node, now },
         };
-        self.handle_line(&line, effects);
+        self.exchange_with_program(&protocol_event, effects);
     }
 
-    fn describe(message: &Packet) -> MessageInfo {
+    fn describe(message: &ProgramMessage) -> MessageInfo {
         message.info
     }
 
-    fn fingerprint_of(packet: &Packet) -> Option<u64> {
-        (!packet.may_contain_state_name).then(|| fingerprint(&packet.message.as_deref().map(RawValue::get)))
+    fn fingerprint_of(packet: &ProgramMessage) -> Option<u64> {
+        (!packet.may_contain_snapshot_name)
+            .then(|| fingerprint(&packet.payload.as_deref().map(RawValue::get)))
     }
 
     fn timer(&mut self, id: u8, effects: &mut Effects<'_, Self>) {
-        let timer = Alarm::Numbered(id);
-        self.handle_line(&Line::Timer { node: encode_node(self.node), now: effects.clock(), timer }, effects);
+        let timer = SimTimer::Numbered(id);
+        self.exchange_with_program(
+            &Line::Timer { node: encode_node(self.node), now: effects.clock(), timer },
+            effects,
+        );
     }
 
     fn reconnected(&mut self, peer: NodeId, effects: &mut Effects<'_, Self>) {
         let peer = encode_node(peer);
-        self.handle_line(
+        self.exchange_with_program(
             &Line::Reconnected { node: encode_node(self.node), now: effects.clock(), peer },
             effects,
         );
@@ -101,19 +106,22 @@ impl Replica for Server {
 
     fn transfer(&mut self, to: NodeId, effects: &mut Effects<'_, Self>) {
         let to = encode_node(to);
-        self.handle_line(&Line::Transfer { node: encode_node(self.node), now: effects.clock(), to }, effects);
+        self.exchange_with_program(
+            &Line::Transfer { node: encode_node(self.node), now: effects.clock(), to },
+            effects,
+        );
     }
 
     fn change_members(&mut self, target: Membership, effects: &mut Effects<'_, Self>) {
         let members = encode_members(target);
-        self.handle_line(
+        self.exchange_with_program(
             &Line::ChangeMembers { node: encode_node(self.node), now: effects.clock(), members },
             effects,
         );
     }
 }
 
-impl Server {
+impl ProgramNode {
     pub(super) fn new(start_state: &StartState<'_>, members: Option<Membership>, hello: &Hello) -> Self {
         Self {
             node: start_state.node,
@@ -124,33 +132,37 @@ impl Server {
                 last_index: start_state.snapshot.last_index + start_state.log.len() as Index,
                 ..Observation::default()
             },
-            snapshot_end: (start_state.snapshot.last_index, start_state.snapshot.last_term),
+            snapshot_index_and_term: (start_state.snapshot.last_index, start_state.snapshot.last_term),
             log: start_state.log.to_vec(),
-            progress: Vec::new(),
+            match_and_next_indexes: Vec::new(),
             members,
             step_down_timeout: None,
-            strict_lease: false,
+            has_strict_lease: false,
             written_term: None,
             node_count: start_state.voters,
-            offset: IndexOffset(hello.index_offset.into()),
-            no_ops: hello.skips_no_ops.then(NoOpTracker::default),
+            index_offset: IndexOffset(hello.index_offset.into()),
+            no_op_tracker: hello.skips_no_ops.then(NoOpTracker::default),
         }
     }
 
     /// Sends an event to the program and executes the effects in its response.
-    pub(super) fn handle_line(&mut self, line: &Line<'_>, effects: &mut Effects<'_, Self>) {
-        let panic = send_event(line, effects, |text, states, effects| {
+    pub(super) fn exchange_with_program(
+        &mut self,
+        protocol_event: &Line<'_>,
+        effects: &mut Effects<'_, Self>,
+    ) {
+        let panic_message = send_event(protocol_event, effects, |text, captured_states, effects| {
             let mut response: Answer<'_> = parse_response(text).unwrap_or_else(|error| {
-                let event = serde_json::to_string(line).unwrap_or_default();
+                let event_json = serde_json::to_string(protocol_event).unwrap_or_default();
                 fail_step(format!(
                     "{error}\n        in response to {}",
-                    event.chars().take(MAX_QUOTE_CHARS).collect::<String>()
+                    event_json.chars().take(MAX_QUOTE_CHARS).collect::<String>()
                 ))
             });
-            self.offset.remove_from(&mut response);
+            self.index_offset.subtract_from(&mut response);
             for mut effect in response.effects {
                 self.apply_no_ops(Some(&mut effect), response.state.as_ref(), effects);
-                self.execute_effect(effect, states, effects);
+                self.execute_effect(effect, captured_states, effects);
             }
             self.apply_no_ops(None, response.state.as_ref(), effects);
             match (response.state, self.written_term.take()) {
@@ -162,89 +174,100 @@ impl Server {
                 (None, _) => {}
             }
             if let Some(progress) = response.progress {
-                self.progress = progress;
+                self.match_and_next_indexes = progress;
             }
             response.panic
         });
-        if let Some(message) = panic {
+        if let Some(message) = panic_message {
             fail_step(message);
         }
-        self.observation.last_index = self.snapshot_end.0 + self.log.len() as Index;
+        self.observation.last_index = self.snapshot_index_and_term.0 + self.log.len() as Index;
     }
 
-    /// Applies the no-ops that the program has skipped before the effect `next`.
+    /// Applies the no-op entries that the program has omitted, up to the point where `next_effect` executes.
     fn apply_no_ops(
         &mut self,
-        next: Option<&mut Effect<'_>>,
+        next_effect: Option<&mut Effect<'_>>,
         state: Option<&State<'_>>,
         effects: &mut Effects<'_, Self>,
     ) {
-        let Some(no_ops) = &mut self.no_ops else { return };
+        let Some(no_op_tracker) = &mut self.no_op_tracker else { return };
         let tail = state.and_then(|state| state.log.as_ref());
-        let log = LogView { snapshot_index: self.snapshot_end.0, written: &self.log, tail };
+        let log = LogView {
+            snapshot_index: self.snapshot_index_and_term.0,
+            written_entries: &self.log,
+            in_memory_suffix: tail,
+        };
         let last_applied = state.map_or(self.observation.last_applied, |state| state.last_applied);
-        no_ops.due_before(next, last_applied, &log).for_each(|index| effects.apply(index, None));
+        no_op_tracker
+            .no_ops_before_effect(next_effect, last_applied, &log)
+            .for_each(|index| effects.apply(index, None));
     }
 
     fn execute_effect(
         &mut self,
         effect: Effect<'_>,
-        states: &mut CapturedStates,
+        captured_states: &mut CapturedStates,
         effects: &mut Effects<'_, Self>,
     ) {
         match effect {
-            Effect::Write(record) => self.write(record, states, effects),
+            Effect::Write(record) => self.write_record(record, captured_states, effects),
             Effect::Sync => effects.sync(),
             Effect::SyncAsync(token) => effects.sync_async(token),
-            Effect::Send(sent) => {
-                let (to, info) = (decode_node(sent.to), message_info(&sent));
+            Effect::Send(sent_message) => {
+                let (to, info) = (decode_node(sent_message.to), message_info(&sent_message));
                 if to == self.node || to.0 >= self.node_count {
                     fail_step(format!(
                         "cannot send to node {}; `to` must be another node, from 1 to {}",
-                        sent.to, self.node_count
+                        sent_message.to, self.node_count
                     ));
                 }
-                effects.send_with(to, &info, |slot| {
-                    *slot = Packet {
+                effects.send_with(to, &info, |packet| {
+                    *packet = ProgramMessage {
                         info,
-                        message: Some(sent.message.to_owned()),
-                        may_contain_state_name: !states.is_empty(),
+                        payload: Some(sent_message.message.to_owned()),
+                        may_contain_snapshot_name: !captured_states.is_empty(),
                     };
                 });
             }
             Effect::SetElectionTimer => effects.set_election_timer(),
             Effect::SetIntervalTimer(delay) => effects.set_interval_timer(delay),
             Effect::SetTimer((id, delay)) => effects.set_timer(id, delay),
-            Effect::CancelTimer(Alarm::Known(KnownTimer::Election)) => effects.cancel_timer(Timer::Election),
-            Effect::CancelTimer(Alarm::Known(KnownTimer::Interval)) => effects.cancel_timer(Timer::Interval),
-            Effect::CancelTimer(Alarm::Numbered(id)) => effects.stop_timer(id),
-            Effect::Apply(applied) => {
-                let commands = applied.commands.iter().map(|text| text.as_deref().map(decode_command));
-                effects.apply_all(applied.from, commands);
+            Effect::CancelTimer(SimTimer::Known(KnownTimer::Election)) => {
+                effects.cancel_timer(Timer::Election)
+            }
+            Effect::CancelTimer(SimTimer::Known(KnownTimer::Interval)) => {
+                effects.cancel_timer(Timer::Interval)
+            }
+            Effect::CancelTimer(SimTimer::Numbered(id)) => effects.stop_timer(id),
+            Effect::Apply(batch) => {
+                let commands = batch.commands.iter().map(|text| text.as_deref().map(decode_command));
+                effects.apply_all(batch.from, commands);
             }
             Effect::Reply(reply) => effects.reply(decode_command(&reply.command), reply.index),
-            Effect::Refuse(refused) => {
-                effects.refuse(
-                    decode_command(&refused.command),
-                    NotLeader { hint: refused.leader.map(decode_node) },
-                );
+            Effect::Refuse(refusal) => {
+                let hint = refusal.leader.map(decode_node);
+                effects.refuse(decode_command(&refusal.command), NotLeader { hint });
             }
-            Effect::Answer(text) => effects.answer(decode_command(&text)),
+            Effect::Answer(command_text) => effects.answer(decode_command(&command_text)),
             Effect::Capture(name) => {
-                let state =
-                    if self.no_ops.is_some() { effects.capture_ignoring_no_ops() } else { effects.capture() };
+                let state = if self.no_op_tracker.is_some() {
+                    effects.capture_ignoring_no_ops()
+                } else {
+                    effects.capture()
+                };
                 effects.attach(state, name.as_bytes());
-                if states.insert(name.clone().into_owned(), state).is_some() {
+                if captured_states.insert(name.clone().into_owned(), state).is_some() {
                     fail_step(format!(
                         "duplicate `capture` name `{name}`; names must be unique within a run"
                     ));
                 }
             }
-            Effect::Restore(snapshot) => effects.restore(decode_snapshot(&snapshot, states)),
+            Effect::Restore(snapshot) => effects.restore(decode_snapshot(&snapshot, captured_states)),
             Effect::Keep(text) => effects.keep(text.as_bytes()),
             Effect::SetValue((name, value)) => effects.set_value(&name, value.as_deref().map(str::as_bytes)),
             Effect::Retain(entries) => {
-                effects.retain(entries.iter().map(|(index, logged)| (*index, decode_entry(logged))))
+                effects.retain(entries.iter().map(|(index, entry)| (*index, decode_entry(entry))))
             }
             Effect::Halt => effects.halt(),
             Effect::StoreChunk(chunk) => effects.store_chunk(chunk.last_index, chunk.number, chunk.count),
@@ -259,8 +282,13 @@ impl Server {
         }
     }
 
-    /// Writes a record to the disk and applies it to the tracked log.
-    fn write(&mut self, record: Record<'_>, states: &CapturedStates, effects: &mut Effects<'_, Self>) {
+    /// Writes a record to the simulated disk, and updates the adapter's copy of the node's log.
+    fn write_record(
+        &mut self,
+        record: Record<'_>,
+        captured_states: &CapturedStates,
+        effects: &mut Effects<'_, Self>,
+    ) {
         let hard_state = match (record.term, record.vote) {
             (Some(term), vote) => Some(HardState { term, vote: vote.map(decode_node) }),
             (None, None) => None,
@@ -272,10 +300,10 @@ impl Server {
             fail_step("`write` has `entries` but no `from`; set it to the first entry's index".to_owned());
         }
         let suffix = record.from.map(|from| (from, entries.as_slice()));
-        let snapshot = record.snapshot.map(|snapshot| decode_snapshot(&snapshot, states));
-        // Update the tracked log first, so that a gap is reported as a protocol error.
+        let snapshot = record.snapshot.map(|snapshot| decode_snapshot(&snapshot, captured_states));
+        // Update the log copy first, so that a gap in the log is reported as a protocol error.
         if let Some(snapshot) = snapshot {
-            self.compact(snapshot);
+            self.compact_log(snapshot);
         }
         if let Some((from, entries)) = suffix {
             self.replace_suffix(from, entries);
@@ -286,34 +314,39 @@ impl Server {
         }
     }
 
-    /// Discards the prefix of the tracked log that a snapshot covers.
-    fn compact(&mut self, Snapshot { last_index, last_term, .. }: Snapshot) {
-        let compacted_count =
-            last_index.checked_sub(self.snapshot_end.0).filter(|count| *count <= self.log.len() as u64);
+    /// Discards the entries that a snapshot covers from the adapter's copy of the node's log.
+    fn compact_log(&mut self, Snapshot { last_index, last_term, .. }: Snapshot) {
+        let compacted_count = last_index
+            .checked_sub(self.snapshot_index_and_term.0)
+            .filter(|count| *count <= self.log.len() as u64);
         let matches_log = compacted_count.is_some() && self.term(last_index) == Some(last_term);
         self.log.drain(..compacted_count.map_or(self.log.len(), |count| count as usize));
-        self.snapshot_end = (last_index, last_term);
+        self.snapshot_index_and_term = (last_index, last_term);
         if !matches_log {
-            self.mark_changed(last_index + 1);
+            self.mark_log_changed(last_index + 1);
         }
     }
 
     fn replace_suffix(&mut self, from: Index, entries: &[Entry]) {
-        let (first, next) = (self.snapshot_end.0 + 1, self.snapshot_end.0 + 1 + self.log.len() as Index);
-        if !(first..=next).contains(&from) {
-            let [from, first, next] = [from, first, next].map(|index| index.saturating_add(self.offset.0));
+        let (first_index, next_index) = (
+            self.snapshot_index_and_term.0 + 1,
+            self.snapshot_index_and_term.0 + 1 + self.log.len() as Index,
+        );
+        if !(first_index..=next_index).contains(&from) {
+            let [from, first_index, next_index] =
+                [from, first_index, next_index].map(|index| index.saturating_add(self.index_offset.0));
             fail_step(format!(
-                "entries cannot start at index {from}; `from` must be between {first} and {next} for this log"
+                "entries cannot start at index {from}; `from` must be between {first_index} and {next_index} for this log"
             ));
         }
-        self.log.truncate((from - first) as usize);
+        self.log.truncate((from - first_index) as usize);
         self.log.extend_from_slice(entries);
-        self.mark_changed(from);
+        self.mark_log_changed(from);
     }
 
-    fn mark_changed(&mut self, from: Index) {
+    fn mark_log_changed(&mut self, first_index: Index) {
         self.observation.changed_from =
-            Some(self.observation.changed_from.map_or(from, |lowest| lowest.min(from)));
+            Some(self.observation.changed_from.map_or(first_index, |lowest| lowest.min(first_index)));
     }
 
     fn update_state(&mut self, state: State<'_>) {
@@ -326,7 +359,7 @@ impl Server {
         self.observation.commit_index = state.commit_index;
         self.observation.last_applied = state.last_applied;
         self.step_down_timeout = state.leads_unheard;
-        self.strict_lease = state.strict_lease;
+        self.has_strict_lease = state.strict_lease;
         if let Some(members) = &state.members {
             self.members = Some(decode_members(members));
         }
@@ -337,17 +370,17 @@ impl Server {
     }
 }
 
-impl Observe for Server {
+impl Observe for ProgramNode {
     fn look(&self) -> Observation {
         self.observation
     }
 
     fn entry(&self, index: Index) -> Entry {
-        self.log[(index - self.snapshot_end.0) as usize - 1]
+        self.log[(index - self.snapshot_index_and_term.0) as usize - 1]
     }
 
     fn snapshot(&self) -> (Index, Term) {
-        self.snapshot_end
+        self.snapshot_index_and_term
     }
 
     fn seen(&mut self) {
@@ -355,7 +388,7 @@ impl Observe for Server {
     }
 
     fn progress(&self, peer: NodeId) -> Option<Progress> {
-        let [match_index, next_index] = (*self.progress.get(peer.slot())?)?;
+        let [match_index, next_index] = (*self.match_and_next_indexes.get(peer.slot())?)?;
         (self.observation.role == Role::Leader).then_some(Progress { match_index, next_index })
     }
 
@@ -364,7 +397,7 @@ impl Observe for Server {
     }
 
     fn has_strict_lease(&self) -> bool {
-        self.strict_lease
+        self.has_strict_lease
     }
 
     fn membership(&self) -> Option<Membership> {

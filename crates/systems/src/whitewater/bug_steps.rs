@@ -1,15 +1,15 @@
-//! Finds the steps in which a planted bug changes a node's behavior. Explanations are tested against
-//! these steps.
+//! Finds the simulation steps in which a planted bug changes a node's behavior. Tests compare
+//! these steps with the step that a failure explanation blames.
 //!
-//! A buggy driver reports such steps itself, in `effects`, but a replaced rule cannot. For rules, two
-//! shadow copies of the node handle the same events, one with the planted rules and one with the
-//! paper's. If their effects or state differ in a step, the bug was triggered in that step. Both
-//! copies then continue from the state of the buggy one.
+//! A faulty driver reports such steps itself, in `effects`, but a replaced Raft rule cannot. So two
+//! shadow copies of the node handle the same events, one with the buggy rules and one with the
+//! correct rules. If their effects or state differ in a step, the bug was triggered in that step.
+//! Both copies then continue from the state of the buggy copy.
 
 use crate::whitewater::members::{
     decode_members, encode_members, snapshot_members, to_membership, to_node_set,
 };
-use crate::whitewater::tables::RuleTables;
+use crate::whitewater::rule_tables::RuleTables;
 use crate::whitewater::{Driver, Server, Wire};
 use std::fmt::{self, Write};
 use whitewater_check::membership::Membership;
@@ -26,149 +26,162 @@ use whitewater_sim::replica::Event;
 
 /// The steps in which the planted bug is disabled.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct BugLimits {
-    /// The bug is disabled in all steps after this one.
-    pub(super) disabled_after: u64,
-    /// The bug is disabled in this single step.
-    pub(super) disabled_in: u64,
+pub(super) struct BugDisabledSteps {
+    /// The planted bug is disabled in every simulation step with a higher number than this.
+    pub(super) after_step: u64,
+    /// The planted bug is disabled in the simulation step with this number.
+    pub(super) in_step: u64,
 }
 
-impl Default for BugLimits {
+impl Default for BugDisabledSteps {
     fn default() -> Self {
-        Self { disabled_after: u64::MAX, disabled_in: u64::MAX }
+        Self { after_step: u64::MAX, in_step: u64::MAX }
     }
 }
 
-impl BugLimits {
+impl BugDisabledSteps {
     pub(super) fn disables_bug_in(self, step: u32) -> bool {
         let step = u64::from(step);
-        step > self.disabled_after || step == self.disabled_in
+        step > self.after_step || step == self.in_step
     }
 }
 
 /// The planted bug and two shadow copies of the node, one with the bug and one without.
 #[derive(Debug)]
 pub(super) struct ShadowNodes {
-    limits: BugLimits,
+    disabled_steps: BugDisabledSteps,
     rules: RuleTables,
     driver: Driver,
-    planted: Node<Command>,
-    reference: Node<Command>,
+    buggy_node: Node<Command>,
+    correct_node: Node<Command>,
 }
 
 impl ShadowNodes {
-    /// `reference` must have been started with the correct rules, because some rules only apply at startup.
+    /// Creates both shadow copies from `correct_node`, a node that must have been started with the
+    /// correct rules, because some rules apply only at startup.
     pub(super) fn new(
-        limits: BugLimits,
+        disabled_steps: BugDisabledSteps,
         (rules, driver): (RuleTables, Driver),
-        mut reference: Node<Command>,
+        mut correct_node: Node<Command>,
     ) -> Box<Self> {
-        reference.mark_log_seen();
-        Box::new(Self { limits, rules, driver, planted: reference.clone(), reference })
+        correct_node.mark_log_seen();
+        Box::new(Self { disabled_steps, rules, driver, buggy_node: correct_node.clone(), correct_node })
     }
 
     /// Initializes the buggy copy from `node`, whose startup may already have triggered the bug.
-    pub(super) fn with_planted_node(mut self: Box<Self>, node: &Node<Command>) -> Box<Self> {
-        self.planted = node.clone();
-        self.planted.mark_log_seen();
-        self.rules.install(&mut self.planted);
+    pub(super) fn with_buggy_node(mut self: Box<Self>, node: &Node<Command>) -> Box<Self> {
+        self.buggy_node = node.clone();
+        self.buggy_node.mark_log_seen();
+        self.rules.install_in(&mut self.buggy_node);
         self
     }
 }
 
 fn with_correct_rules(node: &Node<Command>) -> Node<Command> {
-    let mut reference = node.clone();
-    RuleTables::CORRECT.install(&mut reference);
-    reference
+    let mut correct_node = node.clone();
+    RuleTables::CORRECT.install_in(&mut correct_node);
+    correct_node
 }
 
 impl Server {
-    /// Marks the bug as triggered if it changes how the node handles this event.
+    /// Marks the planted bug as triggered if the buggy and correct nodes handle `event` differently.
     #[cold]
     pub(super) fn detect_bug_on_event(&mut self, event: &Event<'_, Wire>, effects: &mut Effects<'_, Self>) {
         let members = received_snapshot(event).and_then(|snapshot| snapshot_members(&snapshot, effects));
-        let hasher = EffectHasher::new(members, self.driver_state.options.snapshot_chunks);
-        self.compare_shadows(effects, |server, node, is_planted| {
-            let to_durable_index =
-                |up_to| if is_planted { server.assumed_durable_index(up_to) } else { up_to };
-            server.step_shadow(node, event, to_durable_index, hasher)
+        let hasher = EffectHasher::new(members, self.driver_state.options.chunks_per_snapshot);
+        self.compare_shadow_nodes(effects, |server, node, is_buggy_node| {
+            let to_durable_index = |synced_index| {
+                if is_buggy_node { server.assumed_durable_index(synced_index) } else { synced_index }
+            };
+            server.step_shadow_node(node, event, to_durable_index, hasher)
         });
     }
 
-    /// Marks the bug as triggered if it changes how the node handles a leadership transfer request.
+    /// Marks the planted bug as triggered if the buggy and correct nodes handle a leadership transfer
+    /// request differently.
     #[cold]
     pub(super) fn detect_bug_on_transfer(&mut self, to: raft::NodeId, effects: &mut Effects<'_, Self>) {
-        self.compare_shadows(effects, |server, node, _| {
-            let mut hasher = EffectHasher::new(None, server.driver_state.options.snapshot_chunks);
+        self.compare_shadow_nodes(effects, |server, node, _| {
+            let mut hasher = EffectHasher::new(None, server.driver_state.options.chunks_per_snapshot);
             let result = node.transfer(to, &mut hasher);
-            hasher.record(&result);
+            hasher.hash_effect(&result);
             hasher.hash
         });
     }
 
-    /// Marks the bug as triggered if it changes how the node handles a membership change request.
+    /// Marks the planted bug as triggered if the buggy and correct nodes handle a membership change
+    /// request differently.
     #[cold]
     pub(super) fn detect_bug_on_membership_change(
         &mut self,
         target: Membership,
         effects: &mut Effects<'_, Self>,
     ) {
-        self.compare_shadows(effects, |server, node, _| {
-            let mut hasher = EffectHasher::new(None, server.driver_state.options.snapshot_chunks);
+        self.compare_shadow_nodes(effects, |server, node, _| {
+            let mut hasher = EffectHasher::new(None, server.driver_state.options.chunks_per_snapshot);
             let result =
                 node.change_members(to_node_set(target.voters), to_node_set(target.learners), &mut hasher);
-            hasher.record(&result.map(|index| (index, reports_change_complete(node, target))));
+            hasher.hash_effect(&result.map(|index| (index, is_membership_committed(node, target))));
             hasher.hash
         });
     }
 
-    /// Marks the bug as triggered if it changes how the node handles a snapshot request.
+    /// Marks the planted bug as triggered if the buggy and correct nodes take a snapshot differently.
     #[cold]
     pub(super) fn detect_bug_on_snapshot(&mut self, effects: &mut Effects<'_, Self>) {
-        self.compare_shadows(effects, |server, node, _| {
-            let mut hasher = EffectHasher::new(None, server.driver_state.options.snapshot_chunks);
+        self.compare_shadow_nodes(effects, |server, node, _| {
+            let mut hasher = EffectHasher::new(None, server.driver_state.options.chunks_per_snapshot);
             node.compact(&mut hasher);
             hasher.hash
         });
     }
 
-    /// Runs `handle` on both shadow nodes and compares the results. `handle` returns a hash of the node's
-    /// effects; its last argument is true for the buggy copy. In the steps selected by [`BugLimits`], the
-    /// bug is disabled in both the node and the driver.
-    fn compare_shadows(
+    /// Runs `run_step` on both shadow nodes, and marks the planted bug as triggered if the results
+    /// differ. `run_step` returns a hash of the node's effects, and its last argument is true for the
+    /// buggy node. In the steps listed in [`BugDisabledSteps`], the real node and its driver run without the
+    /// bug.
+    fn compare_shadow_nodes(
         &mut self,
         effects: &mut Effects<'_, Self>,
-        handle: impl Fn(&Self, &mut Node<Command>, bool) -> u64,
+        run_step: impl Fn(&Self, &mut Node<Command>, bool) -> u64,
     ) {
-        let Some(mut shadows) = self.shadows.take() else { return };
-        let is_disabled = shadows.limits.disables_bug_in(effects.step());
-        let (rules, driver) =
-            if is_disabled { (RuleTables::CORRECT, Driver::Honest) } else { (shadows.rules, shadows.driver) };
-        rules.install(&mut self.node);
+        let Some(mut shadow_nodes) = self.shadow_nodes.take() else { return };
+        let is_bug_disabled = shadow_nodes.disabled_steps.disables_bug_in(effects.step());
+        let (rules, driver) = if is_bug_disabled {
+            (RuleTables::CORRECT, Driver::Honest)
+        } else {
+            (shadow_nodes.rules, shadow_nodes.driver)
+        };
+        rules.install_in(&mut self.node);
         self.driver_state.driver = driver;
-        rules.install(&mut shadows.planted);
-        if self.driver_state.bug_state.write_failed {
+        rules.install_in(&mut shadow_nodes.buggy_node);
+        if self.driver_state.fault_state.has_write_failed {
             effects.mark_bug_triggered();
         }
-        let (planted, reference) = (&mut shadows.planted, &mut shadows.reference);
-        planted.set_clock(effects.clock());
-        reference.set_clock(effects.clock());
-        let actual = handle(self, planted, true);
-        let expected = handle(self, reference, false);
-        let diverged = comparable_state(planted) != comparable_state(reference);
-        if actual != expected || diverged || planted.commit_index() != reference.commit_index() {
+        let (buggy_node, correct_node) = (&mut shadow_nodes.buggy_node, &mut shadow_nodes.correct_node);
+        buggy_node.set_clock(effects.clock());
+        correct_node.set_clock(effects.clock());
+        let buggy_effects_hash = run_step(self, buggy_node, true);
+        let correct_effects_hash = run_step(self, correct_node, false);
+        let has_state_diverged =
+            role_and_persistent_state(buggy_node) != role_and_persistent_state(correct_node);
+        if buggy_effects_hash != correct_effects_hash
+            || has_state_diverged
+            || buggy_node.commit_index() != correct_node.commit_index()
+        {
             effects.mark_bug_triggered();
         }
-        // Unless they diverge, the copies keep their own vote tallies, commit indexes and progress.
-        // A later difference caused by these also counts as triggering the bug.
-        if diverged {
-            shadows.reference = with_correct_rules(planted);
+        // Reset the correct node only if its role, hard state, membership or log differs. Otherwise
+        // each node keeps its own vote tally, commit index and replication progress, so that a later
+        // difference caused by those also counts as triggering the bug.
+        if has_state_diverged {
+            shadow_nodes.correct_node = with_correct_rules(buggy_node);
         }
-        self.shadows = Some(shadows);
+        self.shadow_nodes = Some(shadow_nodes);
     }
 
-    /// Passes an event to a copy of the node. Returns a hash of all its effects.
-    fn step_shadow(
+    /// Passes an event to a shadow copy of the node. Returns a hash of the effects that it produces.
+    fn step_shadow_node(
         &self,
         node: &mut Node<Command>,
         event: &Event<'_, Wire>,
@@ -181,30 +194,31 @@ impl Server {
             Event::Message { from, message } => {
                 node.receive(raft::NodeId(from.0), message.as_message(), &mut hasher);
             }
-            Event::Request { command, read_only: true } if self.read_index => {
+            Event::Request { command, read_only: true } if self.uses_read_index => {
                 let result = node.read(command.word(), &mut hasher);
-                hasher.record(&result);
+                hasher.hash_effect(&result);
             }
-            Event::Request { command, .. } if self.is_pending(*command) => {}
+            Event::Request { command, .. } if self.is_command_in_flight(*command) => {}
             Event::Request { command, .. } => {
                 let result = node.request(*command, &mut hasher);
-                hasher.record(&result);
+                hasher.hash_effect(&result);
             }
-            Event::Durable(up_to) => node.durable(to_durable_index(*up_to), &mut hasher),
+            Event::Durable(synced_index) => node.durable(to_durable_index(*synced_index), &mut hasher),
             Event::DiskFailed => {}
         }
-        hasher.record(&self.pending_membership.map(|target| reports_change_complete(node, target)));
+        hasher.hash_effect(&self.pending_membership.map(|target| is_membership_committed(node, target)));
         hasher.hash
     }
 }
 
-/// Returns true if the driver would report the change to `target` as complete.
-fn reports_change_complete(node: &Node<Command>, target: Membership) -> bool {
+/// Returns true if the node's committed membership is `target`, in which case the driver reports
+/// the membership change as complete.
+fn is_membership_committed(node: &Node<Command>, target: Membership) -> bool {
     node.committed_members().map(to_membership) == Some(target)
 }
 
-/// The state that must be equal before two copies can be compared again.
-fn comparable_state(node: &Node<Command>) -> (raft::Role, raft::HardState, Members, &Log<Command>) {
+/// The state in which the two shadow nodes must agree for their next steps to be comparable.
+fn role_and_persistent_state(node: &Node<Command>) -> (raft::Role, raft::HardState, Members, &Log<Command>) {
     (node.role(), node.hard_state(), node.state().members, node.log())
 }
 
@@ -223,27 +237,27 @@ fn received_snapshot(event: &Event<'_, Wire>) -> Option<raft::Snapshot> {
     }
 }
 
-/// A sink that computes one hash of all effects and their order.
+/// Hashes a node's effects, in order, instead of executing them.
 #[derive(Clone, Copy)]
 pub(super) struct EffectHasher {
     hash: u64,
-    /// The membership in the snapshot that this event carries, or that the node starts from.
-    members: Option<Members>,
+    /// The membership in the snapshot that the node is receiving or starting from, if any.
+    snapshot_members: Option<Members>,
     /// Number of chunks per snapshot.
     chunk_count: u32,
 }
 
 impl EffectHasher {
-    pub(super) fn new(members: Option<Members>, chunk_count: u32) -> Self {
-        Self { hash: 0, members, chunk_count }
+    pub(super) fn new(snapshot_members: Option<Members>, chunk_count: u32) -> Self {
+        Self { hash: 0, snapshot_members, chunk_count }
     }
 
-    fn record(&mut self, effect: &dyn fmt::Debug) {
+    fn hash_effect(&mut self, effect: &dyn fmt::Debug) {
         write!(self, "{effect:?};").expect("a number takes any text");
     }
 }
 
-/// FNV-1a, 64 bits.
+/// Mixes the text into the hash, with the 64-bit FNV-1a step function.
 impl Write for EffectHasher {
     fn write_str(&mut self, text: &str) -> fmt::Result {
         self.hash =
@@ -254,48 +268,48 @@ impl Write for EffectHasher {
 
 impl NodeEffects<Command> for EffectHasher {
     fn write(&mut self, record: Record<'_, Command>) {
-        self.record(&record);
+        self.hash_effect(&record);
     }
 
     fn sync(&mut self) {
-        self.record(&"sync");
+        self.hash_effect(&"sync");
     }
 
-    fn sync_async(&mut self, up_to: Index) {
-        self.record(&("sync", up_to));
+    fn sync_async(&mut self, synced_index: Index) {
+        self.hash_effect(&("sync", synced_index));
     }
 
     fn send(&mut self, to: raft::NodeId, message: Message<'_, Command>) {
-        self.record(&(to, message));
+        self.hash_effect(&(to, message));
     }
 
     fn set_timer(&mut self, timer: NodeTimer, reason: Reason) {
-        self.record(&(timer, reason));
+        self.hash_effect(&(timer, reason));
     }
 
     fn cancel_timer(&mut self, timer: NodeTimer) {
-        self.record(&timer);
+        self.hash_effect(&timer);
     }
 
-    fn apply(&mut self, first: Index, entries: &[raft::Entry<Command>]) {
-        self.record(&(first, entries));
+    fn apply(&mut self, first_index: Index, entries: &[raft::Entry<Command>]) {
+        self.hash_effect(&(first_index, entries));
     }
 
     fn snapshot(&mut self) -> u64 {
-        self.record(&"snapshot");
+        self.hash_effect(&"snapshot");
         0
     }
 
     fn restore(&mut self, snapshot: &raft::Snapshot) {
-        self.record(snapshot);
+        self.hash_effect(snapshot);
     }
 
     fn reply(&mut self, index: Index, command: &Command) {
-        self.record(&(index, command));
+        self.hash_effect(&(index, command));
     }
 
-    fn read(&mut self, token: u64, outcome: Result<Index, Refused>) {
-        self.record(&(token, outcome));
+    fn read(&mut self, read_id: u64, outcome: Result<Index, Refused>) {
+        self.hash_effect(&(read_id, outcome));
     }
 
     fn pieces(&self, _: &raft::Snapshot) -> u32 {
@@ -311,10 +325,10 @@ impl NodeEffects<Command> for EffectHasher {
     }
 
     fn members_of(&self, _: &raft::Snapshot) -> Option<Members> {
-        self.members
+        self.snapshot_members
     }
 
-    fn transferred(&mut self, to: raft::NodeId, is_done: bool) {
-        self.record(&(to, is_done));
+    fn transferred(&mut self, to: raft::NodeId, is_transfer_done: bool) {
+        self.hash_effect(&(to, is_transfer_done));
     }
 }

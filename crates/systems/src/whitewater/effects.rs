@@ -4,7 +4,7 @@
 //! handler of the effect concerned.
 
 use crate::whitewater::Server;
-use crate::whitewater::driver::{BugState, Driver};
+use crate::whitewater::driver::{Driver, FaultyDriverState};
 use crate::whitewater::members::{
     decode_members, encode_members, snapshot_members, to_membership, to_node_set,
 };
@@ -22,35 +22,35 @@ use whitewater_sim::contract_types::{HardState, NotLeader, Snapshot, StateName, 
 use whitewater_sim::effects::Effects;
 
 /// The fixed election timeout of [`Driver::SameTimeout`], in heartbeat intervals.
-const FIXED_TIMEOUT_HEARTBEATS: Nanos = 4;
+const FIXED_TIMEOUT_IN_HEARTBEATS: Nanos = 4;
 
 /// The factor by which [`Driver::SlowHeartbeats`] lengthens the heartbeat interval.
 const SLOW_HEARTBEAT_FACTOR: Nanos = 8;
 
-/// The driver variant, its state, and a reusable entry buffer.
+/// The selected [`Driver`], its state, and a reusable buffer for log entries.
 #[derive(Debug)]
 pub(super) struct DriverState {
     pub(super) driver: Driver,
-    pub(super) heartbeat: Nanos,
-    pub(super) bug_state: BugState,
+    pub(super) heartbeat_interval: Nanos,
+    pub(super) fault_state: FaultyDriverState,
     pub(super) options: Options,
     entry_buffer: Vec<Entry>,
     /// A hard state that a faulty driver has not written yet.
     pub(super) delayed_hard_state: Option<HardState>,
     /// Whether a faulty driver has postponed an fsync.
-    pub(super) needs_sync: bool,
+    pub(super) has_delayed_fsync: bool,
 }
 
 impl DriverState {
-    pub(super) fn new(driver: Driver, heartbeat: Nanos, options: Options) -> Self {
+    pub(super) fn new(driver: Driver, heartbeat_interval: Nanos, options: Options) -> Self {
         Self {
             driver,
-            heartbeat,
-            bug_state: BugState::default(),
+            heartbeat_interval,
+            fault_state: FaultyDriverState::default(),
             options,
             entry_buffer: Vec::new(),
             delayed_hard_state: None,
-            needs_sync: false,
+            has_delayed_fsync: false,
         }
     }
 
@@ -62,13 +62,13 @@ impl DriverState {
         effects: &mut Effects<'_, Server>,
     ) {
         let last_index = snapshot_index + log.len() as Index;
-        self.bug_state.last_written = last_index;
+        self.fault_state.last_written_index = last_index;
         if self.driver == Driver::ResurrectsTruncated {
-            self.bug_state.disk_log.resize(snapshot_index as usize, Entry { term: 0, command: None });
-            self.bug_state.disk_log.extend_from_slice(log);
+            self.fault_state.disk_log.resize(snapshot_index as usize, Entry { term: 0, command: None });
+            self.fault_state.disk_log.extend_from_slice(log);
         }
         if matches!(self.driver, Driver::SkipsReplay | Driver::AppliesLogAtStart) {
-            self.bug_state.skip_apply_up_to = last_index;
+            self.fault_state.skip_apply_up_to = last_index;
         }
         if self.driver == Driver::AppliesLogAtStart && !log.is_empty() {
             effects.mark_bug_triggered();
@@ -76,33 +76,33 @@ impl DriverState {
         }
     }
 
-    /// Records an AppendEntries reply of the current term. Only some faulty drivers need this.
+    /// Records an AppendEntries reply of the current term, for the faulty drivers that track replies.
     pub(super) fn record_reply(&mut self, from: raft::NodeId, effects: &Effects<'_, Server>) {
         if matches!(self.driver, Driver::TrustsItsLease | Driver::GivesUpOnFollowers) {
-            self.bug_state.record_reply(from, effects.clock());
+            self.fault_state.record_reply(from, effects.clock());
         }
     }
 
     /// Ends the step, performing any write or fsync that a faulty driver has delayed.
     #[inline]
     pub(super) fn finish_step(&mut self, effects: &mut Effects<'_, Server>) {
-        if self.delayed_hard_state.is_some() || self.needs_sync {
-            self.flush_delayed(effects);
+        if self.delayed_hard_state.is_some() || self.has_delayed_fsync {
+            self.flush_delayed_writes(effects);
         }
     }
 
-    fn flush_delayed(&mut self, effects: &mut Effects<'_, Server>) {
+    fn flush_delayed_writes(&mut self, effects: &mut Effects<'_, Server>) {
         if let Some(hard_state) = self.delayed_hard_state.take() {
             effects.write(Some(hard_state), None);
             effects.sync();
         }
-        if std::mem::take(&mut self.needs_sync) {
+        if std::mem::take(&mut self.has_delayed_fsync) {
             effects.sync();
         }
     }
 
     /// Returns true if the driver passes each entry to the state machine once and unchanged.
-    fn applies_correctly(&self) -> bool {
+    fn applies_entries_correctly(&self) -> bool {
         let has_session_bug = matches!(
             self.driver,
             Driver::AppliesRetriesTwice
@@ -110,12 +110,12 @@ impl DriverState {
                 | Driver::ExpiresSessions
                 | Driver::SnapshotsWithoutSessions
         );
-        !has_session_bug && self.bug_state.skip_apply_up_to == 0
+        !has_session_bug && self.fault_state.skip_apply_up_to == 0
     }
 
     /// Returns true if membership changes are enabled, so the log may contain configuration entries.
     pub(super) fn has_dynamic_membership(&self) -> bool {
-        self.options.initial_members > 0
+        self.options.initial_voter_count > 0
     }
 }
 
@@ -124,16 +124,22 @@ fn to_sim_snapshot(&raft::Snapshot { last_index, last_term, state }: &raft::Snap
 }
 
 /// Receives the node's effects and passes them through the driver to the simulator.
-pub(super) struct DriverSink<'a, 'w> {
+pub(super) struct DriverEffects<'a, 'w> {
     pub(super) driver_state: &'a mut DriverState,
     pub(super) effects: &'a mut Effects<'w, Server>,
 }
 
-impl NodeEffects<Command> for DriverSink<'_, '_> {
+impl NodeEffects<Command> for DriverEffects<'_, '_> {
     fn write(&mut self, record: Record<'_, Command>) {
-        let DriverState { driver, bug_state, entry_buffer: entries, delayed_hard_state, needs_sync, .. } =
-            &mut *self.driver_state;
-        let last_written = bug_state.last_written;
+        let DriverState {
+            driver,
+            fault_state,
+            entry_buffer: entries,
+            delayed_hard_state,
+            has_delayed_fsync,
+            ..
+        } = &mut *self.driver_state;
+        let last_written_index = fault_state.last_written_index;
         let hard_state = record.hard_state.map(|state| HardState {
             term: state.current_term,
             vote: state.voted_for.map(|node| NodeId(node.0)).filter(|_| *driver != Driver::NeverStoresVote),
@@ -147,26 +153,27 @@ impl NodeEffects<Command> for DriverSink<'_, '_> {
                 |entry: &raft::Entry<Command>| Entry { term: entry.term, command: entry.command };
             entries.clear();
             entries.extend(suffix.iter().map(to_sim_entry));
-            bug_state.last_written = from - 1 + entries.len() as Index;
+            fault_state.last_written_index = from - 1 + entries.len() as Index;
             if *driver == Driver::ResurrectsTruncated {
-                if bug_state.write_keeping_old_tail(from, entries) {
+                if fault_state.write_keeping_old_suffix(from, entries) {
                     self.effects.mark_bug_triggered();
                 }
-            } else if !bug_state.disk_log.is_empty() {
-                bug_state.replace_tail(from, entries);
+            } else if !fault_state.disk_log.is_empty() {
+                fault_state.replace_disk_suffix(from, entries);
             }
             (from, &entries[..])
         });
         match (record.snapshot, suffix) {
             (Some(snapshot), suffix) => {
                 let snapshot = to_sim_snapshot(&snapshot);
-                *needs_sync |= *driver == Driver::SnapshotsBeforeSync;
-                let previous_state = bug_state.snapshot_state.replace(snapshot.state);
+                *has_delayed_fsync |= *driver == Driver::SnapshotsBeforeSync;
+                let previous_state = fault_state.snapshot_state.replace(snapshot.state);
                 if *driver == Driver::CutsTailApart
-                    && let Some((from, tail)) = suffix.filter(|(from, _)| *from <= last_written)
+                    && let Some((from, suffix_entries)) =
+                        suffix.filter(|(from, _)| *from <= last_written_index)
                 {
                     self.effects.mark_bug_triggered();
-                    self.effects.write(None, Some((from, tail)));
+                    self.effects.write(None, Some((from, suffix_entries)));
                     return self.effects.write_snapshot(hard_state, snapshot, None);
                 }
                 if let Some(state) = previous_state.filter(|_| *driver == Driver::CompactsBeforeSnapshot) {
@@ -189,37 +196,38 @@ impl NodeEffects<Command> for DriverSink<'_, '_> {
 
     fn sync(&mut self) {
         if self.driver_state.driver == Driver::EntriesBeforeSync {
-            self.driver_state.needs_sync = true;
-        } else if self.driver_state.delayed_hard_state.is_none() && !self.driver_state.needs_sync {
+            self.driver_state.has_delayed_fsync = true;
+        } else if self.driver_state.delayed_hard_state.is_none() && !self.driver_state.has_delayed_fsync {
             self.effects.sync();
         }
     }
 
-    fn sync_async(&mut self, up_to: Index) {
-        self.effects.sync_async(up_to);
+    fn sync_async(&mut self, synced_index: Index) {
+        self.effects.sync_async(synced_index);
     }
 
     fn send(&mut self, to: raft::NodeId, message: Message<'_, Command>) {
         if self.driver_state.driver == Driver::Honest {
-            self.effects
-                .send_with(NodeId(to.0), &wire::message_info(&message), |wire| wire.copy_from(&message));
+            self.effects.send_with(NodeId(to.0), &wire::message_info(&message), |wire_message| {
+                wire_message.copy_from(&message)
+            });
         } else if let Some(message) = self.driver_state.filter_outgoing(to, message, self.effects) {
-            let restamps = self.driver_state.driver == Driver::RestampsEntries;
-            self.effects.send_with(NodeId(to.0), &wire::message_info(&message), |wire| {
-                wire.copy_from(&message);
-                if restamps {
-                    wire.overwrite_entry_terms();
+            let overwrites_terms = self.driver_state.driver == Driver::RestampsEntries;
+            self.effects.send_with(NodeId(to.0), &wire::message_info(&message), |wire_message| {
+                wire_message.copy_from(&message);
+                if overwrites_terms {
+                    wire_message.overwrite_entry_terms();
                 }
             });
         }
     }
 
     fn set_timer(&mut self, timer: NodeTimer, reason: Reason) {
-        let DriverState { driver, heartbeat, .. } = *self.driver_state;
+        let DriverState { driver, heartbeat_interval, .. } = *self.driver_state;
         match timer {
             NodeTimer::Election if driver == Driver::SameTimeout => {
                 self.effects.mark_bug_triggered();
-                self.effects.set_interval_timer(FIXED_TIMEOUT_HEARTBEATS * heartbeat);
+                self.effects.set_interval_timer(FIXED_TIMEOUT_IN_HEARTBEATS * heartbeat_interval);
             }
             NodeTimer::Election if driver == Driver::CandidateWaits && reason == Reason::Campaigning => {
                 self.effects.mark_bug_triggered();
@@ -228,46 +236,48 @@ impl NodeEffects<Command> for DriverSink<'_, '_> {
             NodeTimer::Election => self.effects.set_election_timer(),
             NodeTimer::Heartbeat if driver == Driver::SlowHeartbeats => {
                 self.effects.mark_bug_triggered();
-                self.effects.set_interval_timer(SLOW_HEARTBEAT_FACTOR * heartbeat);
+                self.effects.set_interval_timer(SLOW_HEARTBEAT_FACTOR * heartbeat_interval);
             }
-            NodeTimer::Heartbeat => self.effects.set_interval_timer(heartbeat),
+            NodeTimer::Heartbeat => self.effects.set_interval_timer(heartbeat_interval),
         }
     }
 
     fn cancel_timer(&mut self, timer: NodeTimer) {
         match timer {
-            // This driver uses one timer for elections and heartbeats. The node sets it again right after this.
+            // `SameTimeout` uses the interval timer as its election timer. The new leader sets that
+            // timer again right away, for heartbeats.
             NodeTimer::Election if self.driver_state.driver == Driver::SameTimeout => {
                 self.effects.cancel_timer(Timer::Interval);
             }
             NodeTimer::Election => {
-                self.driver_state.bug_state.on_become_leader();
+                self.driver_state.fault_state.on_become_leader();
                 self.effects.cancel_timer(Timer::Election);
             }
             NodeTimer::Heartbeat => self.effects.cancel_timer(Timer::Interval),
         }
     }
 
-    fn apply(&mut self, first: Index, entries: &[raft::Entry<Command>]) {
+    fn apply(&mut self, first_index: Index, entries: &[raft::Entry<Command>]) {
         let is_client_command = |command: &Command| Membership::from_command(*command).is_none();
-        if self.driver_state.applies_correctly() {
+        if self.driver_state.applies_entries_correctly() {
             return match self.driver_state.has_dynamic_membership() {
-                false => self.effects.apply_all(first, entries.iter().map(|entry| entry.command)),
+                false => self.effects.apply_all(first_index, entries.iter().map(|entry| entry.command)),
                 true => {
                     let commands = entries.iter().map(|entry| entry.command.filter(is_client_command));
-                    self.effects.apply_all(first, commands);
+                    self.effects.apply_all(first_index, commands);
                 }
             };
         }
-        let DriverState { driver, bug_state, .. } = self.driver_state;
-        let resets_per_term = *driver == Driver::ForgetsSessions;
-        let has_expired =
-            *driver == Driver::ExpiresSessions && bug_state.expire_sessions(self.effects.clock());
-        let tracks_sessions = resets_per_term || has_expired || *driver == Driver::SnapshotsWithoutSessions;
-        for (index, entry) in (first..).zip(entries) {
-            let term = if resets_per_term { entry.term } else { 0 };
+        let DriverState { driver, fault_state, .. } = self.driver_state;
+        let resets_sessions_per_term = *driver == Driver::ForgetsSessions;
+        let have_sessions_expired =
+            *driver == Driver::ExpiresSessions && fault_state.expire_sessions(self.effects.clock());
+        let tracks_sessions =
+            resets_sessions_per_term || have_sessions_expired || *driver == Driver::SnapshotsWithoutSessions;
+        for (index, entry) in (first_index..).zip(entries) {
+            let term = if resets_sessions_per_term { entry.term } else { 0 };
             match entry.command.filter(is_client_command) {
-                _ if index <= bug_state.skip_apply_up_to => {
+                _ if index <= fault_state.skip_apply_up_to => {
                     if *driver == Driver::SkipsReplay {
                         self.effects.mark_bug_triggered();
                     }
@@ -275,7 +285,9 @@ impl NodeEffects<Command> for DriverSink<'_, '_> {
                 Some(command) if *driver == Driver::AppliesRetriesTwice => {
                     self.effects.apply_always(index, command);
                 }
-                Some(command) if tracks_sessions && !bug_state.record_and_check_duplicate(term, command) => {
+                Some(command)
+                    if tracks_sessions && !fault_state.record_and_check_duplicate(term, command) =>
+                {
                     self.effects.apply_always(index, command);
                 }
                 command => self.effects.apply(index, command),
@@ -288,7 +300,7 @@ impl NodeEffects<Command> for DriverSink<'_, '_> {
     }
 
     fn pieces(&self, _: &raft::Snapshot) -> u32 {
-        self.driver_state.options.snapshot_chunks
+        self.driver_state.options.chunks_per_snapshot
     }
 
     fn keep_piece_of(&mut self, snapshot: &raft::Snapshot, chunk: u32, chunk_count: u32) {
@@ -296,11 +308,11 @@ impl NodeEffects<Command> for DriverSink<'_, '_> {
     }
 
     fn restore(&mut self, snapshot: &raft::Snapshot) {
-        let DriverState { driver, bug_state, .. } = &mut *self.driver_state;
+        let DriverState { driver, fault_state, .. } = &mut *self.driver_state;
         let snapshot = to_sim_snapshot(snapshot);
-        bug_state.snapshot_state = Some(snapshot.state);
-        bug_state.clear_sessions();
-        if bug_state.started || *driver != Driver::RestoresNothingAtStart {
+        fault_state.snapshot_state = Some(snapshot.state);
+        fault_state.clear_sessions();
+        if fault_state.is_startup_complete || *driver != Driver::RestoresNothingAtStart {
             self.effects.restore(snapshot);
         } else {
             self.effects.mark_bug_triggered();
@@ -314,8 +326,8 @@ impl NodeEffects<Command> for DriverSink<'_, '_> {
         }
     }
 
-    fn read(&mut self, token: u64, outcome: Result<Index, Refused>) {
-        let Some(command) = Command::from_word(token) else { return };
+    fn read(&mut self, read_id: u64, outcome: Result<Index, Refused>) {
+        let Some(command) = Command::from_word(read_id) else { return };
         match outcome {
             Ok(_) => self.effects.answer(command),
             Err(Refused::NotLeader { hint }) => {
@@ -346,8 +358,8 @@ impl NodeEffects<Command> for DriverSink<'_, '_> {
         snapshot_members(snapshot, self.effects)
     }
 
-    fn transferred(&mut self, to: raft::NodeId, is_done: bool) {
-        if is_done {
+    fn transferred(&mut self, to: raft::NodeId, is_transfer_done: bool) {
+        if is_transfer_done {
             self.effects.transfer_completed(NodeId(to.0));
         } else {
             self.effects.transferred(NodeId(to.0), Transferred::GaveUp);
@@ -356,11 +368,11 @@ impl NodeEffects<Command> for DriverSink<'_, '_> {
 }
 
 impl Server {
-    /// Proposes a membership change to the node, and tracks it until it completes.
+    /// Proposes a membership change to the node, and remembers the target until the change commits.
     pub(super) fn propose_membership(&mut self, target: Membership, effects: &mut Effects<'_, Self>) {
         let (voters, learners) = (to_node_set(target.voters), to_node_set(target.learners));
         let Self { node, driver_state, .. } = self;
-        if node.change_members(voters, learners, &mut DriverSink { driver_state, effects }).is_err() {
+        if node.change_members(voters, learners, &mut DriverEffects { driver_state, effects }).is_err() {
             return effects.change_refused();
         }
         self.pending_membership = Some(target);
@@ -372,15 +384,17 @@ impl Server {
     #[cold]
     pub(super) fn report_membership_change(&mut self, effects: &mut Effects<'_, Self>) {
         let is_leader = self.node.role() == raft::Role::Leader;
-        let completed = self
+        let committed_members = self
             .node
             .committed_members()
             .map(to_membership)
             .filter(|members| Some(*members) == self.pending_membership);
-        // Report even if no longer leader: a leader steps down when it commits its own removal.
-        if let Some(members) = completed {
+        // Report the change even if this node is no longer the leader, because a leader steps down
+        // when it commits its own removal.
+        if let Some(members) = committed_members {
             effects.members_changed(members);
         }
-        self.pending_membership = self.pending_membership.filter(|_| is_leader && completed.is_none());
+        self.pending_membership =
+            self.pending_membership.filter(|_| is_leader && committed_members.is_none());
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::whitewater::Server;
 use crate::whitewater::driver::Driver;
-use crate::whitewater::effects::{DriverSink, DriverState};
+use crate::whitewater::effects::{DriverEffects, DriverState};
 use whitewater_check::types::{Command, Index, Term};
 use whitewater_raft::effects::Effects as NodeEffects;
 use whitewater_raft::message::{Body, Extension, Message, Verdict};
@@ -10,38 +10,39 @@ use whitewater_raft::types as raft;
 use whitewater_sim::effects::Effects;
 
 impl DriverState {
-    /// Applies the driver's bug to a message for a node in `term`. Returns `None` if the driver replied
-    /// by itself.
+    /// Applies the driver's bug to an incoming message. `current_term` is the receiver's current term. Returns
+    /// `None` if the driver has replied to the message itself, bypassing the node.
     pub(super) fn filter_incoming<'m>(
         &mut self,
         (from, mut message): (raft::NodeId, Message<'m, Command>),
-        term: Term,
+        current_term: Term,
         effects: &mut Effects<'_, Server>,
     ) -> Option<Message<'m, Command>> {
-        self.bug_state.claimed_match_index = None;
+        self.fault_state.inflated_match_index = None;
         match &mut message.body {
             Body::AppendEntries { prev_log_index, entries, .. } => {
-                let kept_count = if self.driver == Driver::CountsEntriesInAByte {
+                let kept_entry_count = if self.driver == Driver::CountsEntriesInAByte {
                     entries.len() % 256
                 } else if self.driver == Driver::TakesAsManyAsItSends {
                     entries.len().min(self.options.entries_per_append)
                 } else {
                     entries.len()
                 };
-                if kept_count < entries.len() {
+                if kept_entry_count < entries.len() {
                     effects.mark_bug_triggered();
-                    self.bug_state.claimed_match_index = Some(*prev_log_index + entries.len() as Index);
-                    *entries = &entries[..kept_count];
+                    self.fault_state.inflated_match_index = Some(*prev_log_index + entries.len() as Index);
+                    *entries = &entries[..kept_entry_count];
                 }
             }
-            &mut Body::Extension(Extension::Heartbeat { round })
+            &mut Body::Extension(Extension::Heartbeat { round: heartbeat_round })
                 if self.driver == Driver::ConfirmsAnybody && !self.options.read_index =>
             {
-                if message.term != term {
+                if message.term != current_term {
                     effects.mark_bug_triggered();
                 }
-                let body = Body::Extension(Extension::HeartbeatReply { round });
-                DriverSink { driver_state: self, effects }.send(from, Message { term: message.term, body });
+                let body = Body::Extension(Extension::HeartbeatReply { round: heartbeat_round });
+                DriverEffects { driver_state: self, effects }
+                    .send(from, Message { term: message.term, body });
                 return None;
             }
             Body::AppendEntriesReply(_)
@@ -60,22 +61,22 @@ impl DriverState {
         mut message: Message<'m, Command>,
         effects: &mut Effects<'_, Server>,
     ) -> Option<Message<'m, Command>> {
-        if self.delayed_hard_state.is_some() || self.needs_sync {
+        if self.delayed_hard_state.is_some() || self.has_delayed_fsync {
             effects.mark_bug_triggered();
         }
         match &mut message.body {
             Body::AppendEntriesReply(Verdict::Accepted { match_index })
                 if self.driver == Driver::AcknowledgesLogEnd
-                    && *match_index < self.bug_state.last_written =>
+                    && *match_index < self.fault_state.last_written_index =>
             {
                 effects.mark_bug_triggered();
-                *match_index = self.bug_state.last_written;
+                *match_index = self.fault_state.last_written_index;
             }
             Body::AppendEntriesReply(Verdict::Accepted { match_index }) => {
-                *match_index = self.bug_state.claimed_match_index.take().unwrap_or(*match_index);
+                *match_index = self.fault_state.inflated_match_index.take().unwrap_or(*match_index);
             }
             Body::AppendEntries { .. } if self.driver == Driver::GivesUpOnFollowers => {
-                if !self.bug_state.should_send_to(to) {
+                if !self.fault_state.should_send_to(to) {
                     effects.mark_bug_triggered();
                     return None;
                 }

@@ -10,13 +10,13 @@ use whitewater_sim::effects::Effects;
 
 /// Converts the node's configuration to the simulator's type.
 pub(super) fn to_membership(members: &Members) -> Membership {
-    let bits = |set: NodeSet| set.iter().fold(0, |bits, node| bits | 1 << node.0);
+    let to_bitmask = |nodes: NodeSet| nodes.iter().fold(0, |mask, node| mask | 1 << node.0);
     let Members { voters, outgoing, learners } = *members;
-    Membership { voters: bits(voters), outgoing: bits(outgoing), learners: bits(learners) }
+    Membership { voters: to_bitmask(voters), outgoing: to_bitmask(outgoing), learners: to_bitmask(learners) }
 }
 
-pub(super) fn to_node_set(bits: u64) -> NodeSet {
-    (0..64).map(raft::NodeId).filter(|node| bits >> node.0 & 1 == 1).collect()
+pub(super) fn to_node_set(mask: u64) -> NodeSet {
+    (0..64).map(raft::NodeId).filter(|node| mask >> node.0 & 1 == 1).collect()
 }
 
 /// The inverse of [`to_membership`].
@@ -35,7 +35,7 @@ pub(super) fn encode_members(members: &Members) -> Option<Command> {
     to_membership(members).to_command()
 }
 
-/// The configuration attached to a snapshot's state.
+/// The cluster configuration that the simulator stores alongside the snapshot's state, if any.
 pub(super) fn snapshot_members(snapshot: &raft::Snapshot, effects: &Effects<'_, Server>) -> Option<Members> {
     Membership::from_bytes(effects.attached(StateName(snapshot.state))).map(from_membership)
 }

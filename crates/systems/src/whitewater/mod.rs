@@ -22,8 +22,8 @@ mod effects;
 mod faulty_messages;
 mod members;
 mod options;
+mod rule_tables;
 pub(crate) mod service;
-mod tables;
 mod wire;
 
 pub use crate::whitewater::driver::Driver;
@@ -31,9 +31,9 @@ pub use crate::whitewater::options::{HONEST_AFTER, HONEST_IN};
 pub use crate::whitewater::wire::Wire;
 
 use crate::whitewater::bug_steps::{EffectHasher, ShadowNodes};
-use crate::whitewater::effects::{DriverSink, DriverState};
+use crate::whitewater::effects::{DriverEffects, DriverState};
 use crate::whitewater::options::Options;
-use crate::whitewater::tables::RuleTables;
+use crate::whitewater::rule_tables::RuleTables;
 use std::borrow::Cow;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{MessageInfo, Observation, Observe, Progress, Role};
@@ -59,21 +59,21 @@ pub struct Whitewater {
 }
 
 impl Whitewater {
-    /// Replaces the table of core rules.
+    /// Replaces the node's core rules: the functions that implement the Raft paper's decisions.
     #[must_use]
     pub fn with_rules(self, rules: Rules<Command>) -> Self {
-        Self { rules: RuleTables { core: rules, ..self.rules }, has_custom_rules: true, ..self }
+        Self { rules: RuleTables { core_rules: rules, ..self.rules }, has_custom_rules: true, ..self }
     }
 
-    /// Replaces the table of feature rules.
+    /// Replaces the node's feature rules: the functions that implement decisions of Raft extensions.
     #[must_use]
-    pub fn with_feature_rules(self, features: FeatureRules<Command>) -> Self {
-        Self { rules: RuleTables { features, ..self.rules }, has_custom_rules: true, ..self }
+    pub fn with_feature_rules(self, feature_rules: FeatureRules<Command>) -> Self {
+        Self { rules: RuleTables { feature_rules, ..self.rules }, has_custom_rules: true, ..self }
     }
 }
 
 /// The lease duration of [`Driver::TrustsItsLease`], in heartbeat intervals.
-const LEASE_HEARTBEATS: Nanos = 10;
+const OVERLONG_LEASE_IN_HEARTBEATS: Nanos = 10;
 
 impl System for Whitewater {
     type Replica = Server;
@@ -90,12 +90,14 @@ impl System for Whitewater {
     fn explorable(&self) -> Result<(), Unsupported> {
         let reason = "depend on step numbers, which explore does not model; remove them";
         let to_error = |_| Err(Unsupported(format!("{HONEST_AFTER} and {HONEST_IN} {reason}")));
-        self.options.bug_limits.map_or(Ok(()), to_error)
+        self.options.bug_disabled_steps.map_or(Ok(()), to_error)
     }
 
     fn start(&self, start_state: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
         let options = &self.options;
-        let is_bug_disabled = options.bug_limits.is_some_and(|limits| limits.disables_bug_in(effects.step()));
+        let is_bug_disabled = options
+            .bug_disabled_steps
+            .is_some_and(|disabled_steps| disabled_steps.disables_bug_in(effects.step()));
         let (rules, driver) = match (is_bug_disabled, self.driver) {
             (true, _) => (RuleTables::CORRECT, Driver::Honest),
             (false, Driver::RestoresOnlyItsOwn) if options.snapshot_every == u64::MAX => {
@@ -103,7 +105,7 @@ impl System for Whitewater {
             }
             (false, driver) => (self.rules, driver),
         };
-        let (hard_state, log) = recover(driver, &start_state);
+        let (hard_state, log) = recover_from_disk(driver, &start_state);
         if start_state.torn.is_some() && driver == Driver::AcceptsTornRecords {
             effects.mark_bug_triggered();
         }
@@ -113,45 +115,46 @@ impl System for Whitewater {
             entries_per_append: options.entries_per_append,
             snapshot_every: options.snapshot_every,
         };
-        let stored = to_stored(hard_state, &start_state, &log);
+        let stored_state = to_stored_state(hard_state, &start_state, &log);
         let mut driver_state = DriverState::new(driver, start_state.heartbeat, *options);
         driver_state.on_recovery(start_state.snapshot.last_index, &log, effects);
         let (features, now) =
             (options.features(&start_state), if options.needs_clock() { effects.clock() } else { 0 });
-        let shadows = options.bug_limits.map(|limits| {
-            let reference = Node::start_with(
+        let shadow_nodes = options.bug_disabled_steps.map(|disabled_steps| {
+            let correct_node = Node::start_with(
                 features,
                 now,
                 config.clone(),
                 Rules::PAPER,
-                stored.clone(),
+                stored_state.clone(),
                 &mut EffectHasher::new(
-                    members::snapshot_members(&stored.snapshot, effects),
-                    options.snapshot_chunks,
+                    members::snapshot_members(&stored_state.snapshot, effects),
+                    options.chunks_per_snapshot,
                 ),
             );
-            ShadowNodes::new(limits, (self.rules, self.driver), reference)
+            ShadowNodes::new(disabled_steps, (self.rules, self.driver), correct_node)
         });
-        let sink = &mut DriverSink { driver_state: &mut driver_state, effects };
-        let mut node = Node::start_with(features, now, config, rules.core, stored, sink);
-        node.set_feature_rules(rules.features);
+        let driver_effects = &mut DriverEffects { driver_state: &mut driver_state, effects };
+        let mut node =
+            Node::start_with(features, now, config, rules.core_rules, stored_state, driver_effects);
+        node.set_feature_rules(rules.feature_rules);
         if let Cow::Borrowed(_) = log {
-            // The log equals the one on disk, so no entry counts as changed.
+            // The recovered log equals the log on disk, so report no changed entries to the checkers.
             node.mark_log_seen();
         }
         driver_state.finish_step(effects);
-        driver_state.bug_state.started = true;
-        let shadows = shadows.map(|shadows| shadows.with_planted_node(&node));
+        driver_state.fault_state.is_startup_complete = true;
+        let shadow_nodes = shadow_nodes.map(|shadow_nodes| shadow_nodes.with_buggy_node(&node));
         Server {
             node,
             driver_state,
-            last_request_index: Vec::new(),
-            needs_time: options.needs_clock(),
-            read_index: options.read_index,
+            last_index_by_client: Vec::new(),
+            needs_clock: options.needs_clock(),
+            uses_read_index: options.read_index,
             step_down_timeout: options.step_down_timeout(&start_state),
             pending_membership: None,
             has_custom_rules: self.has_custom_rules,
-            shadows,
+            shadow_nodes,
         }
     }
 
@@ -161,7 +164,11 @@ impl System for Whitewater {
 }
 
 /// Converts the recovered state to the node's types.
-fn to_stored(hard_state: HardState, start_state: &StartState<'_>, log: &[Entry]) -> raft::Stored<Command> {
+fn to_stored_state(
+    hard_state: HardState,
+    start_state: &StartState<'_>,
+    log: &[Entry],
+) -> raft::Stored<Command> {
     raft::Stored {
         hard_state: raft::HardState {
             current_term: hard_state.term,
@@ -186,13 +193,13 @@ fn collect_with_headroom<E>(entries: impl ExactSizeIterator<Item = E>) -> Vec<E>
     log
 }
 
-/// The hard state and log that the node recovers. The simulator has already dropped any torn record;
-/// [`Driver::AcceptsTornRecords`] puts it back.
-fn recover<'a>(driver: Driver, start_state: &StartState<'a>) -> (HardState, Cow<'a, [Entry]>) {
+/// Returns the hard state and log that the node recovers from disk. The simulator has already
+/// dropped a torn (partly written) record, but [`Driver::AcceptsTornRecords`] applies it anyway.
+fn recover_from_disk<'a>(driver: Driver, start_state: &StartState<'a>) -> (HardState, Cow<'a, [Entry]>) {
     let (mut hard_state, mut log) = (start_state.hard_state, Cow::Borrowed(start_state.log));
-    if let Some(torn) = start_state.torn.filter(|_| driver == Driver::AcceptsTornRecords) {
-        hard_state = torn.hard_state.unwrap_or(hard_state);
-        if let Some((from, entries)) = torn.suffix {
+    if let Some(torn_record) = start_state.torn.filter(|_| driver == Driver::AcceptsTornRecords) {
+        hard_state = torn_record.hard_state.unwrap_or(hard_state);
+        if let Some((from, entries)) = torn_record.suffix {
             log.to_mut().truncate((from - start_state.snapshot.last_index) as usize - 1);
             log.to_mut().extend_from_slice(entries);
         }
@@ -206,42 +213,47 @@ pub struct Server {
     node: Node<Command>,
     driver_state: DriverState,
     /// For each client, the log index of its last request that this node accepted as leader.
-    last_request_index: Vec<Index>,
+    last_index_by_client: Vec<Index>,
     /// Whether the node's clock must be set before each event.
-    needs_time: bool,
+    needs_clock: bool,
     /// Whether reads use ReadIndex instead of the log.
-    read_index: bool,
+    uses_read_index: bool,
     /// With CheckQuorum, the maximum time before a leader without a quorum steps down.
     step_down_timeout: Option<Nanos>,
-    /// The target of the membership change in progress.
+    /// The membership that the membership change in progress will produce.
     pending_membership: Option<Membership>,
-    /// Whether the rules come from [`Whitewater::with_rules`], and so may read any state in any role.
+    /// Whether the user replaced the rules with [`Whitewater::with_rules`]. Custom rules may read the
+    /// votes and the replication progress in any role, so the fingerprint must then include both.
     has_custom_rules: bool,
-    /// Detects the steps that a planted bug affects, if the scenario enables this.
-    shadows: Option<Box<ShadowNodes>>,
+    /// Buggy and correct copies of the node, which detect the steps that a planted bug affects.
+    /// `None` unless the scenario sets [`HONEST_AFTER`] or [`HONEST_IN`].
+    shadow_nodes: Option<Box<ShadowNodes>>,
 }
 
 impl Replica for Server {
     type Message = Wire;
 
     fn handle(&mut self, event: Event<'_, Wire>, effects: &mut Effects<'_, Self>) {
-        if self.needs_time {
+        if self.needs_clock {
             self.node.set_clock(effects.clock());
         }
-        if self.shadows.is_some() {
+        if self.shadow_nodes.is_some() {
             self.detect_bug_on_event(&event, effects);
         }
         let driver = self.driver_state.driver;
         match event {
-            Event::Timer(timer) => self.timer(timer, effects),
+            Event::Timer(timer) => self.handle_timeout(timer, effects),
             Event::DiskFailed if driver == Driver::IgnoresWriteErrors => {
-                self.driver_state.bug_state.write_failed = true;
+                self.driver_state.fault_state.has_write_failed = true;
                 effects.mark_bug_triggered();
             }
             Event::DiskFailed => effects.halt(),
-            Event::Durable(up_to) => {
-                let up_to = self.assumed_durable_index(up_to);
-                self.node.durable(up_to, &mut DriverSink { driver_state: &mut self.driver_state, effects });
+            Event::Durable(synced_index) => {
+                let synced_index = self.assumed_durable_index(synced_index);
+                self.node.durable(
+                    synced_index,
+                    &mut DriverEffects { driver_state: &mut self.driver_state, effects },
+                );
             }
             Event::Message { from, message } => {
                 self.receive(raft::NodeId(from.0), message.as_message(), effects)
@@ -256,14 +268,14 @@ impl Replica for Server {
 
     fn transfer(&mut self, to: NodeId, effects: &mut Effects<'_, Self>) {
         // The node needs a clock to time out the transfer.
-        self.needs_time = true;
+        self.needs_clock = true;
         self.node.set_clock(effects.clock());
         let target = raft::NodeId(to.0);
-        if self.shadows.is_some() {
+        if self.shadow_nodes.is_some() {
             self.detect_bug_on_transfer(target, effects);
         }
         let Self { node, driver_state, .. } = self;
-        if !node.transfer(target, &mut DriverSink { driver_state, effects }) {
+        if !node.transfer(target, &mut DriverEffects { driver_state, effects }) {
             effects.transferred(to, Transferred::Refused);
         }
         self.driver_state.finish_step(effects);
@@ -271,7 +283,7 @@ impl Replica for Server {
 
     fn change_members(&mut self, target: Membership, effects: &mut Effects<'_, Self>) {
         self.node.set_clock(effects.clock());
-        if self.shadows.is_some() {
+        if self.shadow_nodes.is_some() {
             self.detect_bug_on_membership_change(target, effects);
         }
         self.propose_membership(target, effects);
@@ -279,31 +291,31 @@ impl Replica for Server {
     }
 
     fn take_snapshot(&mut self, effects: &mut Effects<'_, Self>) {
-        if self.shadows.is_some() {
+        if self.shadow_nodes.is_some() {
             self.detect_bug_on_snapshot(effects);
         }
         let Self { node, driver_state, .. } = self;
-        node.compact(&mut DriverSink { driver_state, effects });
+        node.compact(&mut DriverEffects { driver_state, effects });
         self.driver_state.finish_step(effects);
     }
 
     fn fingerprint(&self) -> Option<u64> {
-        let Self { node, driver_state, last_request_index, pending_membership, needs_time, .. } = self;
-        let role_state = self.has_custom_rules.then(|| (&node.state().votes, &node.state().progress));
+        let Self { node, driver_state, last_index_by_client, pending_membership, needs_clock, .. } = self;
+        let votes_and_progress = self.has_custom_rules.then(|| (&node.state().votes, &node.state().progress));
         Some(fingerprint(&(
             node,
-            &driver_state.bug_state,
+            &driver_state.fault_state,
             driver_state.delayed_hard_state,
-            driver_state.needs_sync,
-            last_request_index,
+            driver_state.has_delayed_fsync,
+            last_index_by_client,
             pending_membership,
-            needs_time,
-            role_state,
+            needs_clock,
+            votes_and_progress,
         )))
     }
 
     fn fingerprint_of(message: &Wire) -> Option<u64> {
-        Some(fingerprint(&(&message.header, &message.entries)))
+        Some(fingerprint(&(&message.header, &message.sim_entries)))
     }
 
     fn describe(message: &Wire) -> MessageInfo {
@@ -311,28 +323,32 @@ impl Replica for Server {
     }
 
     fn entries(message: &Wire) -> Option<Vec<Entry>> {
-        matches!(message.header.body, Body::AppendEntries { .. }).then(|| message.entries())
+        matches!(message.header.body, Body::AppendEntries { .. }).then(|| message.sim_entries())
     }
 }
 
 impl Server {
-    /// The index that the driver treats as durable once an fsync up to `up_to` has completed.
-    fn assumed_durable_index(&self, up_to: Index) -> Index {
-        let covers_all = self.driver_state.driver == Driver::SyncCoversLaterWrites;
-        if covers_all { self.driver_state.bug_state.last_written } else { up_to }
+    /// The index that the driver treats as durable once an fsync up to `synced_index` has completed.
+    fn assumed_durable_index(&self, synced_index: Index) -> Index {
+        let assumes_all_writes_synced = self.driver_state.driver == Driver::SyncCoversLaterWrites;
+        if assumes_all_writes_synced {
+            self.driver_state.fault_state.last_written_index
+        } else {
+            synced_index
+        }
     }
 
-    /// Passes a timeout to the node. [`Driver::SameTimeout`] also uses the interval timer for elections,
-    /// so the node's role determines which timeout it is.
-    fn timer(&mut self, timer: Timer, effects: &mut Effects<'_, Self>) {
+    /// Passes a timeout to the node. [`Driver::SameTimeout`] uses the interval timer for both
+    /// elections and heartbeats, so the node's role determines which of the two has expired.
+    fn handle_timeout(&mut self, timer: Timer, effects: &mut Effects<'_, Self>) {
         let Self { node, driver_state, .. } = self;
         let is_election_timer =
             driver_state.driver == Driver::SameTimeout && node.role() != raft::Role::Leader;
-        let sink = &mut DriverSink { driver_state, effects };
+        let driver_effects = &mut DriverEffects { driver_state, effects };
         match timer {
-            Timer::Election => node.election_timeout(sink),
-            Timer::Interval if is_election_timer => node.election_timeout(sink),
-            Timer::Interval => node.heartbeat_timeout(sink),
+            Timer::Election => node.election_timeout(driver_effects),
+            Timer::Interval if is_election_timer => node.election_timeout(driver_effects),
+            Timer::Interval => node.heartbeat_timeout(driver_effects),
         }
     }
 
@@ -355,7 +371,7 @@ impl Server {
         } else {
             return;
         };
-        node.receive(from, message, &mut DriverSink { driver_state, effects });
+        node.receive(from, message, &mut DriverEffects { driver_state, effects });
     }
 
     fn handle_request(&mut self, command: Command, read_only: bool, effects: &mut Effects<'_, Self>) {
@@ -363,45 +379,45 @@ impl Server {
             effects.mark_bug_triggered();
             return effects.answer(command);
         }
-        let is_read = read_only && self.read_index;
-        if !is_read && self.is_pending(command) {
+        let is_read_index_request = read_only && self.uses_read_index;
+        if !is_read_index_request && self.is_command_in_flight(command) {
             return;
         }
-        let Self { node, driver_state, last_request_index, .. } = self;
-        let sink = &mut DriverSink { driver_state, effects };
-        let outcome = match is_read {
-            true => node.read(command.word(), sink).map(|()| None),
-            false => node.request(command, sink).map(Some),
+        let Self { node, driver_state, last_index_by_client, .. } = self;
+        let driver_effects = &mut DriverEffects { driver_state, effects };
+        let outcome = match is_read_index_request {
+            true => node.read(command.word(), driver_effects).map(|()| None),
+            false => node.request(command, driver_effects).map(Some),
         };
         match outcome {
             Ok(None) => {}
             Ok(Some(index)) => {
-                let client = command.client() as usize;
-                last_request_index.resize(last_request_index.len().max(client + 1), 0);
-                last_request_index[client] = index;
+                let client_index = command.client() as usize;
+                last_index_by_client.resize(last_index_by_client.len().max(client_index + 1), 0);
+                last_index_by_client[client_index] = index;
                 if driver_state.driver == Driver::AnswersBeforeCommit && !read_only {
                     effects.mark_bug_triggered();
                     effects.reply(command, index);
                 }
             }
-            Err(Refused::NotLeader { hint }) => {
-                let self_hint =
+            Err(Refused::NotLeader { hint: leader_hint }) => {
+                let redirect_to_self =
                     Some(node.state().id).filter(|_| driver_state.driver == Driver::RedirectsToItself);
-                if self_hint.is_some() {
+                if redirect_to_self.is_some() {
                     effects.mark_bug_triggered();
                 }
-                let hint = self_hint.or(hint).map(|node| NodeId(node.0));
-                effects.refuse(command, NotLeader { hint });
+                let leader_hint = redirect_to_self.or(leader_hint).map(|node| NodeId(node.0));
+                effects.refuse(command, NotLeader { hint: leader_hint });
             }
         }
     }
 
-    /// Returns true if this leader has appended the command in the current term but not yet committed
-    /// it. The client gets its reply on commit, so a retry need not be appended again, which would only
-    /// add load to a slow cluster.
-    fn is_pending(&self, command: Command) -> bool {
-        let Self { node, last_request_index, .. } = self;
-        let index = last_request_index.get(command.client() as usize).copied().unwrap_or(0);
+    /// Returns true if this leader has appended the command in the current term but not committed it
+    /// yet. A retry of such a command is ignored: the client gets its reply on commit, and a second
+    /// log entry would only add load to a slow cluster.
+    fn is_command_in_flight(&self, command: Command) -> bool {
+        let Self { node, last_index_by_client, .. } = self;
+        let index = last_index_by_client.get(command.client() as usize).copied().unwrap_or(0);
         let entry = node.log().get(index).filter(|_| index > node.commit_index());
         node.role() == raft::Role::Leader
             && entry.is_some_and(|entry| entry.term == node.current_term() && entry.command == Some(command))
@@ -413,22 +429,23 @@ impl Server {
         let driver = self.driver_state.driver;
         driver == Driver::ReadsFromFollowers
             || is_leader && driver == Driver::ReadsLocally
-            || is_leader && driver == Driver::TrustsItsLease && self.has_lease(now)
+            || is_leader && driver == Driver::TrustsItsLease && self.has_overlong_lease(now)
     }
 
-    /// Returns true if the leader has committed an entry in its term and a majority has replied within
-    /// the lease period. The bug is that this period is longer than an election.
-    fn has_lease(&self, now: Nanos) -> bool {
+    /// Returns true if the leader has committed an entry in its term and a majority has replied
+    /// within the lease period. The planted bug is that the lease period outlasts an election.
+    fn has_overlong_lease(&self, now: Nanos) -> bool {
         let Self { node, driver_state, .. } = self;
-        let since = now.saturating_sub(LEASE_HEARTBEATS * driver_state.heartbeat);
-        let replied = driver_state.bug_state.count_replied_since(since);
-        let committed_in_term = node.log().term_at(node.commit_index()) == Some(node.current_term());
-        committed_in_term && replied + 1 >= majority(node.state().voters.len())
+        let lease_window_start =
+            now.saturating_sub(OVERLONG_LEASE_IN_HEARTBEATS * driver_state.heartbeat_interval);
+        let reply_count = driver_state.fault_state.count_replied_since(lease_window_start);
+        let has_committed_in_term = node.log().term_at(node.commit_index()) == Some(node.current_term());
+        has_committed_in_term && reply_count + 1 >= majority(node.state().voters.len())
     }
 }
 
 #[inline]
-fn observe<C>(node: &Node<C>) -> Observation {
+fn observe_node<C>(node: &Node<C>) -> Observation {
     let role = match node.role() {
         raft::Role::Follower => Role::Follower,
         raft::Role::Candidate => Role::Candidate,
@@ -446,7 +463,7 @@ fn observe<C>(node: &Node<C>) -> Observation {
 
 impl Observe for Server {
     fn look(&self) -> Observation {
-        observe(&self.node)
+        observe_node(&self.node)
     }
 
     fn entry(&self, index: Index) -> Entry {

@@ -12,42 +12,44 @@ use whitewater_raft::types as raft;
 #[derive(Debug)]
 pub struct Wire {
     pub(super) header: Message<'static, Command>,
-    pub(super) entries: Vec<raft::Entry<Command>>,
+    pub(super) sim_entries: Vec<raft::Entry<Command>>,
 }
 
 impl Default for Wire {
     fn default() -> Self {
         Self {
             header: Message { term: 0, body: Body::RequestVoteReply { granted: false } },
-            entries: Vec::new(),
+            sim_entries: Vec::new(),
         }
     }
 }
 
 impl Clone for Wire {
     fn clone(&self) -> Self {
-        Self { header: self.header, entries: self.entries.clone() }
+        Self { header: self.header, sim_entries: self.sim_entries.clone() }
     }
 
     fn clone_from(&mut self, other: &Self) {
         self.header = other.header;
-        self.entries.clone_from(&other.entries);
+        self.sim_entries.clone_from(&other.sim_entries);
     }
 }
 
 impl Wire {
-    /// Copies the content of `message`.
+    /// Overwrites this message with a copy of `message`, reusing the allocation for the entries.
     #[inline]
     pub(super) fn copy_from(&mut self, message: &Message<'_, Command>) {
-        self.entries.clear();
+        self.sim_entries.clear();
         self.header.term = message.term;
         match message.body {
             Body::AppendEntries { prev_log_index, prev_log_term, entries, leader_commit } => {
-                self.entries.extend(entries.iter().copied());
+                self.sim_entries.extend(entries.iter().copied());
                 self.header.body =
                     Body::AppendEntries { prev_log_index, prev_log_term, entries: &[], leader_commit };
             }
-            Body::AppendEntriesReply(verdict) => self.header.body = Body::AppendEntriesReply(verdict),
+            Body::AppendEntriesReply(append_result) => {
+                self.header.body = Body::AppendEntriesReply(append_result)
+            }
             Body::RequestVote { last_log_index, last_log_term } => {
                 self.header.body = Body::RequestVote { last_log_index, last_log_term };
             }
@@ -58,20 +60,20 @@ impl Wire {
     }
 
     /// The entries that the message carries.
-    pub(super) fn entries(&self) -> Vec<Entry> {
-        self.entries.iter().map(|entry| Entry { term: entry.term, command: entry.command }).collect()
+    pub(super) fn sim_entries(&self) -> Vec<Entry> {
+        self.sim_entries.iter().map(|entry| Entry { term: entry.term, command: entry.command }).collect()
     }
 
     /// Replaces the term of each entry by the term of the message.
     pub(super) fn overwrite_entry_terms(&mut self) {
-        self.entries.iter_mut().for_each(|entry| entry.term = self.header.term);
+        self.sim_entries.iter_mut().for_each(|entry| entry.term = self.header.term);
     }
 
     /// Borrows the contents as a message for the node.
     pub(super) fn as_message(&self) -> Message<'_, Command> {
         match self.header.body {
             Body::AppendEntries { prev_log_index, prev_log_term, leader_commit, .. } => {
-                let entries = &self.entries;
+                let entries = &self.sim_entries;
                 let body = Body::AppendEntries { prev_log_index, prev_log_term, entries, leader_commit };
                 Message { term: self.header.term, body }
             }
@@ -87,45 +89,47 @@ impl Wire {
 /// Summarizes a message for the checkers.
 #[inline(always)]
 pub(super) fn message_info<C>(message: &Message<'_, C>) -> MessageInfo {
-    let base = MessageInfo { term: message.term, ..MessageInfo::default() };
+    let base_info = MessageInfo { term: message.term, ..MessageInfo::default() };
     match message.body {
-        Body::RequestVote { .. } => MessageInfo { kind: Kind::RequestVote, ..base },
+        Body::RequestVote { .. } => MessageInfo { kind: Kind::RequestVote, ..base_info },
         Body::RequestVoteReply { granted } => {
-            MessageInfo { kind: Kind::RequestVoteReply, granted: Some(granted), ..base }
+            MessageInfo { kind: Kind::RequestVoteReply, granted: Some(granted), ..base_info }
         }
         Body::AppendEntries { prev_log_index, leader_commit, entries, .. } => MessageInfo {
             kind: Kind::AppendEntries,
             commit_index: Some(leader_commit),
             prev_log_index,
             entries: entries.len() as u32,
-            ..base
+            ..base_info
         },
         Body::InstallSnapshot(snapshot) => {
-            MessageInfo { kind: Kind::InstallSnapshot, prev_log_index: snapshot.last_index, ..base }
+            MessageInfo { kind: Kind::InstallSnapshot, prev_log_index: snapshot.last_index, ..base_info }
         }
         Body::AppendEntriesReply(Verdict::Accepted { match_index }) => MessageInfo {
             kind: Kind::AppendEntriesReply,
             granted: Some(true),
             acknowledged: Some(match_index),
-            ..base
+            ..base_info
         },
         Body::AppendEntriesReply(Verdict::Rejected { prev_log_index, .. }) => {
-            MessageInfo { kind: Kind::AppendEntriesReply, granted: Some(false), prev_log_index, ..base }
+            MessageInfo { kind: Kind::AppendEntriesReply, granted: Some(false), prev_log_index, ..base_info }
         }
         Body::Extension(Extension::Piece { snapshot, piece: chunk, .. }) => MessageInfo {
             kind: Kind::InstallSnapshot,
             prev_log_index: snapshot.last_index,
             entries: chunk + 1,
-            ..base
+            ..base_info
         },
-        Body::Extension(extension @ Extension::PieceReply { last_index, arrived }) => MessageInfo {
-            kind: extension_kind(extension),
-            prev_log_index: last_index,
-            entries: arrived,
-            ..base
-        },
+        Body::Extension(extension @ Extension::PieceReply { last_index, arrived: received_chunk_count }) => {
+            MessageInfo {
+                kind: extension_kind(extension),
+                prev_log_index: last_index,
+                entries: received_chunk_count,
+                ..base_info
+            }
+        }
         Body::Extension(extension) => {
-            MessageInfo { kind: extension_kind(extension), granted: pre_vote_granted(extension), ..base }
+            MessageInfo { kind: extension_kind(extension), granted: pre_vote_granted(extension), ..base_info }
         }
     }
 }
@@ -134,7 +138,8 @@ fn pre_vote_granted(extension: Extension) -> Option<bool> {
     if let Extension::PreVoteReply { granted, .. } = extension { Some(granted) } else { None }
 }
 
-/// The kind of a message that is not in the paper. A TransferVote counts as a RequestVote.
+/// The kind of a message that is not in the Raft paper. A TransferVote, the vote request of a
+/// leadership transfer target, counts as a RequestVote.
 #[cold]
 fn extension_kind(extension: Extension) -> Kind {
     let name = match extension {

@@ -1,4 +1,5 @@
-//! The bugs in `reports/found.md`, each reproduced by a scenario and also with the library alone.
+//! Reproduces the bugs in third-party consensus libraries that `reports/found.md` describes. Each bug is
+//! reproduced by a simulator scenario, and also by calling the library directly.
 
 mod omnipaxos;
 mod raft_consensus;
@@ -14,56 +15,58 @@ use whitewater_sim::run::{Runner, Settings};
 use whitewater_sim::verdict::{Outcome, Verdict};
 use whitewater_systems::{SYSTEMS, THIRD_PARTY};
 
-fn load(path: &Path) -> Scenario {
+fn load_scenario(path: &Path) -> Scenario {
     #[expect(clippy::disallowed_methods, reason = "the scenarios are files")]
     let text = fs::read_to_string(path).expect("the scenario can be read");
     Scenario::parse("found.json", &text).unwrap_or_else(|errors| panic!("{}", errors[0]))
 }
 
-fn runner(system: &str) -> Box<dyn Runner> {
-    let entry = SYSTEMS.iter().chain(THIRD_PARTY).find(|entry| entry.name == system);
-    (entry.unwrap_or_else(|| panic!("{system} is not in this build")).runner)()
+fn runner_for(system: &str) -> Box<dyn Runner> {
+    let system_entry = SYSTEMS.iter().chain(THIRD_PARTY).find(|system_entry| system_entry.name == system);
+    (system_entry.unwrap_or_else(|| panic!("{system} is not in this build")).runner)()
 }
 
-/// Each scenario file expects the violation that it demonstrates.
+/// Each scenario in `tests/found` declares the violation that it demonstrates as an expectation, so the
+/// scenario passes only if the bug reproduces.
 #[test]
-fn every_scenario_reproduces_its_reported_bug() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/found");
-    let mut reproduced = 0;
-    for file in fs::read_dir(folder).expect("there are findings").flatten() {
-        let scenario = load(&file.path());
+fn each_reported_third_party_bug_is_reproduced_by_its_scenario() {
+    let scenario_dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/found");
+    let mut reproduced_count = 0;
+    for file in fs::read_dir(scenario_dir).expect("there are findings").flatten() {
+        let scenario = load_scenario(&file.path());
         let Seeds::Fixed(seed) = scenario.seeds() else { panic!("{} runs with any seed", scenario.name()) };
         let plan = scenario.plan(seed);
         assert_eq!(plan.expect.len(), 1, "{}", plan.name);
         let verdict =
-            runner(&plan.system.name).run(plan, &Settings::default()).expect("the system can run it");
+            runner_for(&plan.system.name).run(plan, &Settings::default()).expect("the system can run it");
         assert_eq!(verdict.outcome(), Outcome::Held, "{}: {:?}", verdict.scenario, verdict.expected);
-        reproduced += 1;
+        reproduced_count += 1;
     }
-    assert!(reproduced >= 12, "only {reproduced} scenarios were read");
+    assert!(reproduced_count >= 12, "only {reproduced_count} scenarios were read");
 }
 
-/// Runs one seed of a campaign on a system with default options.
+/// Runs one seed of a scenario in `scenarios/campaign` on the named system, with default options.
 fn run_seed(runner: &mut dyn Runner, campaign: &str, system: &str, seed: u64) -> Verdict {
     let path = format!("{}/../../scenarios/campaign/{campaign}.json", env!("CARGO_MANIFEST_DIR"));
-    let mut plan = load(Path::new(&path)).plan(seed);
+    let mut plan = load_scenario(Path::new(&path)).plan(seed);
     plan.system = SystemConfig { name: system.to_owned(), options: BTreeMap::new(), bug: None };
     runner.run(plan, &Settings::default()).expect("it is asked for nothing special")
 }
 
-/// No bugs were found in these libraries.
+/// The simulator has found no bugs in openraft or sailing, so both libraries must pass every seed.
 #[test]
 fn openraft_and_sailing_pass_campaigns_deterministically() {
     let passing_systems = ["openraft", "sailing"];
-    for entry in THIRD_PARTY.iter().filter(|entry| passing_systems.contains(&entry.name)) {
-        let mut runner = (entry.runner)();
+    for system_entry in THIRD_PARTY.iter().filter(|system_entry| passing_systems.contains(&system_entry.name))
+    {
+        let mut runner = (system_entry.runner)();
         for (campaign, seed) in (1..=30).flat_map(|seed| [("small", seed), ("default", seed)]) {
-            let verdict = run_seed(runner.as_mut(), campaign, entry.name, seed);
-            let problems = (verdict.failures().next(), verdict.unmet().next());
-            assert_eq!(problems, (None, None), "{} {campaign} seed {seed}", entry.name);
+            let verdict = run_seed(runner.as_mut(), campaign, system_entry.name, seed);
+            let failure_and_unmet = (verdict.failures().next(), verdict.unmet().next());
+            assert_eq!(failure_and_unmet, (None, None), "{} {campaign} seed {seed}", system_entry.name);
             if seed % 10 == 0 {
-                let rerun = run_seed((entry.runner)().as_mut(), campaign, entry.name, seed);
-                assert_eq!(rerun.digest, verdict.digest, "{} {campaign} seed {seed}", entry.name);
+                let rerun = run_seed((system_entry.runner)().as_mut(), campaign, system_entry.name, seed);
+                assert_eq!(rerun.digest, verdict.digest, "{} {campaign} seed {seed}", system_entry.name);
             }
         }
     }

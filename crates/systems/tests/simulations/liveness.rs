@@ -1,72 +1,80 @@
-//! Liveness during membership changes, and expectations at the end of a run.
+//! Tests of the liveness check during membership changes, and of the scenario expectations that are
+//! evaluated at the end of a run.
 
-use crate::runs::{load, run};
+use crate::runs::{load_scenario, run_plan};
 use whitewater_scenario::plan::Plan;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::Settings;
 use whitewater_sim::verdict::{Outcome, RecoveryOutcome, Verdict};
 
-fn parse(text: &str) -> Plan {
-    Scenario::parse("liveness.json", text).unwrap_or_else(|errors| panic!("{}", errors[0])).plan(1)
+fn parse_plan(scenario_json: &str) -> Plan {
+    Scenario::parse("liveness.json", scenario_json).unwrap_or_else(|errors| panic!("{}", errors[0])).plan(1)
 }
 
-fn run_with(fields: &str) -> Verdict {
-    let text = format!(
-        r#"{{ "version": 1, "name": "a", "about": "A test.", "nodes": 3, "run_for": "5s", {fields} }}"#
+fn run_with_fields(json_fields: &str) -> Verdict {
+    let scenario_json = format!(
+        r#"{{ "version": 1, "name": "a", "about": "A test.", "nodes": 3, "run_for": "5s", {json_fields} }}"#
     );
-    run(parse(&text), &Settings::default())
+    run_plan(parse_plan(&scenario_json), &Settings::default())
 }
 
-fn settling_on(system: &str, plan: &Plan) -> RecoveryOutcome {
-    run(Plan { system: plan.system.for_system(system), ..plan.clone() }, &Settings::default()).settling
+fn recovery_outcome_on(system: &str, plan: &Plan) -> RecoveryOutcome {
+    run_plan(Plan { system: plan.system.for_system(system), ..plan.clone() }, &Settings::default()).settling
 }
 
 #[test]
-fn noraft_deadlocks_where_the_built_in_node_recovers() {
-    let scenario = include_str!("../found/noraft-removed-leader.json");
+fn membership_change_deadlocks_noraft_but_not_the_built_in_raft() {
+    let scenario_json = include_str!("../found/noraft-removed-leader.json");
     let unrelated_crash =
         r#""timeline": [{ "at": "0s", "do": { "crash": { "node": "n3" } }, "standing": true },"#;
-    let with_fault =
-        scenario.replace(r#""nodes": 2"#, r#""nodes": 3"#).replace(r#""timeline": ["#, unrelated_crash);
-    for plan in [parse(scenario), parse(&with_fault), load("campaign/membership.json").plan(295)] {
-        assert_eq!(settling_on("noraft", &plan), RecoveryOutcome::Stalled);
-        assert_eq!(settling_on("whitewater", &plan), RecoveryOutcome::Settled);
+    let json_with_crash =
+        scenario_json.replace(r#""nodes": 2"#, r#""nodes": 3"#).replace(r#""timeline": ["#, unrelated_crash);
+    for plan in [
+        parse_plan(scenario_json),
+        parse_plan(&json_with_crash),
+        load_scenario("campaign/membership.json").plan(295),
+    ] {
+        assert_eq!(recovery_outcome_on("noraft", &plan), RecoveryOutcome::Stalled);
+        assert_eq!(recovery_outcome_on("whitewater", &plan), RecoveryOutcome::Settled);
     }
 }
 
 #[test]
-fn excused_stall_names_the_configuration_without_a_quorum() {
+fn skipped_liveness_check_names_the_configuration_without_a_quorum() {
     for (system, snapshot_every) in [("whitewater", 0), ("whitewater", 1), ("noraft", 0), ("noraft", 1)] {
         for (crash_time, expected_text) in
             [("0s", "joint voters {n1} -> {n1, n2}"), ("2s", "no quorum of voters {n1, n2} is")]
         {
-            let verdict = run_with(&format!(
+            let verdict = run_with_fields(&format!(
                 r#""system": {{ "{system}": {{ "members": 1, "snapshot_every": {snapshot_every} }} }},
                 "timeline": [
                     {{ "at": "1s", "do": {{ "add": {{ "node": "n2" }} }} }},
                     {{ "at": "{crash_time}", "do": {{ "crash": {{ "node": "n2" }} }}, "standing": true }}]"#
             ));
-            let excuse = verdict.liveness_skip_reason().unwrap_or_default();
-            assert!(excuse.contains(expected_text) && excuse.ends_with(": n2 is down"), "{system}: {excuse}");
+            let skip_reason = verdict.liveness_skip_reason().unwrap_or_default();
+            assert!(
+                skip_reason.contains(expected_text) && skip_reason.ends_with(": n2 is down"),
+                "{system}: {skip_reason}"
+            );
         }
     }
 }
 
 #[test]
-fn settle_phase_requests_do_not_count_as_client_commits() {
-    for (min_commits, outcome) in [(1, Outcome::Held), (2, Outcome::Unmet)] {
-        let verdict = run_with(&format!(
+fn requests_made_by_the_recovery_check_do_not_count_as_client_commits() {
+    for (min_commits, expected_outcome) in [(1, Outcome::Held), (2, Outcome::Unmet)] {
+        let verdict = run_with_fields(&format!(
             r#""timeline": [{{ "at": "1s", "do": {{ "request": {{ "node": "leader" }} }} }}],
             "expect": [{{ "committed_at_least": {min_commits} }}]"#
         ));
         assert!(verdict.commits > 1);
-        assert_eq!(verdict.outcome(), outcome);
+        assert_eq!(verdict.outcome(), expected_outcome);
     }
 }
 
 #[test]
-fn outage_until_end_of_run_is_measured_without_settle_phase() {
-    let verdict = run_with(
+fn outage_that_lasts_until_the_run_ends_is_measured_as_unavailability() {
+    let verdict = run_with_fields(
         r#""settle": false, "clients": [{ "count": 1, "every": "20ms" }], "measure": ["unavailability"],
         "timeline": [{ "at": "2s", "do": { "crash": { "node": "all" } } }]"#,
     );
@@ -75,7 +83,7 @@ fn outage_until_end_of_run_is_measured_without_settle_phase() {
 
 #[test]
 fn correct_systems_do_not_stall_under_permanent_drops_or_delays() {
-    for (fault, may_be_excused) in [
+    for (fault, may_skip_liveness) in [
         (r#""drop": { "kind": "PreVote" }"#, false),
         (r#""drop": { "kind": "install_snapshot" }"#, false),
         (r#""drop": { "kind": "request_vote" }"#, false),
@@ -85,27 +93,27 @@ fn correct_systems_do_not_stall_under_permanent_drops_or_delays() {
         (r#""delay": { "takes": "1s" }"#, true),
     ] {
         for system in ["whitewater", "noraft"] {
-            let verdict = run_with(&format!(
+            let verdict = run_with_fields(&format!(
                 r#""system": {{ "{system}": {{}} }}, "clients": [{{ "count": 1, "every": "100ms" }}],
                 "timeline": [{{ "at": "1s", "do": {{ {fault} }}, "standing": true }}]"#
             ));
-            let is_excused = may_be_excused
+            let is_liveness_skipped = may_skip_liveness
                 && verdict.liveness_skip_reason().is_some_and(|reason| reason.contains("long delay"));
-            assert!(verdict.settling == RecoveryOutcome::Settled || is_excused, "{system}, {fault}");
+            assert!(verdict.settling == RecoveryOutcome::Settled || is_liveness_skipped, "{system}, {fault}");
         }
     }
 }
 
 #[test]
 fn split_votes_on_a_slow_link_are_not_a_stall() {
-    let count_stalls = |limit: &str| {
-        let text = format!(
+    let count_stalls = |recovery_timeout_json: &str| {
+        let scenario_json = format!(
             r#"{{ "version": 1, "name": "slow", "about": "Two distant voters.", "nodes": 2, "run_for": "1ms",
-                "election_timeout": ["150ms", "200ms"], {limit}
+                "election_timeout": ["150ms", "200ms"], {recovery_timeout_json}
                 "network": {{ "latency": "1ms", "links": [{{ "to": "n2", "latency": "120ms" }}] }} }}"#
         );
-        let scenario = Scenario::parse("slow.json", &text).unwrap();
-        let outcomes = (1..=200).map(|seed| run(scenario.plan(seed), &Settings::default()).outcome());
+        let scenario = Scenario::parse("slow.json", &scenario_json).unwrap();
+        let outcomes = (1..=200).map(|seed| run_plan(scenario.plan(seed), &Settings::default()).outcome());
         outcomes.filter(|outcome| *outcome != Outcome::Held).count()
     };
     assert!(count_stalls(r#""settle_within": "4s","#) > 0, "20 election timeouts are sometimes too few");
@@ -113,28 +121,34 @@ fn split_votes_on_a_slow_link_are_not_a_stall() {
 }
 
 #[test]
-fn settle_limit_lets_candidate_overtake_voter_with_old_config() {
-    let plan = load("campaign/combined.json").plan(35_727);
-    let short_limit = Plan { settle_within: Some(80 * plan.timing.election_timeout_max), ..plan.clone() };
-    assert_eq!(run(short_limit, &Settings::default()).settling, RecoveryOutcome::Stalled);
-    assert_eq!(run(plan, &Settings::default()).settling, RecoveryOutcome::Settled);
+fn default_recovery_timeout_suffices_when_a_voter_has_an_old_configuration() {
+    let plan = load_scenario("campaign/combined.json").plan(35_727);
+    let short_timeout_plan =
+        Plan { settle_within: Some(80 * plan.timing.election_timeout_max), ..plan.clone() };
+    assert_eq!(run_plan(short_timeout_plan, &Settings::default()).settling, RecoveryOutcome::Stalled);
+    assert_eq!(run_plan(plan, &Settings::default()).settling, RecoveryOutcome::Settled);
 }
 
 #[test]
-fn before_recovery_sees_the_leader_that_the_recovery_check_crashes() {
-    let run_seed = |quantifier: &str, node: &str, seed| {
-        let text = format!(
+fn pre_recovery_expectation_is_evaluated_before_the_leader_is_crashed() {
+    let unmet_message = |expectation_kind: &str, node: &str, seed| {
+        let scenario_json = format!(
             r#"{{ "version": 1, "name": "a", "about": "A test.", "nodes": 3, "run_for": "1s",
             "timeline": [{{ "at": "1ms", "do": {{ "timeout": {{ "node": "n1" }} }} }}],
-            "expect": [{{ "{quantifier}": "{node}.role == leader" }}] }}"#
+            "expect": [{{ "{expectation_kind}": "{node}.role == leader" }}] }}"#
         );
-        let verdict = run(Plan { seed, ..parse(&text) }, &Settings::default());
-        verdict.unmet().next().map(|unmet| unmet.sentence())
+        let verdict = run_plan(Plan { seed, ..parse_plan(&scenario_json) }, &Settings::default());
+        verdict.unmet().next().map(|unmet_expectation| unmet_expectation.sentence())
     };
-    let sentence = (1..=8).find_map(|seed| run_seed("finally", "n1", seed)).unwrap();
-    assert!(sentence.contains("crashed leader n1") && sentence.contains("`before_recovery`"), "{sentence}");
-    assert_eq!((1..=8).find_map(|seed| run_seed("before_recovery", "n1", seed)), None);
+    let failure_message = (1..=8).find_map(|seed| unmet_message("finally", "n1", seed)).unwrap();
     assert!(
-        run_seed("before_recovery", "n2", 1).unwrap().contains("before the recovery check, but it was false")
+        failure_message.contains("crashed leader n1") && failure_message.contains("`before_recovery`"),
+        "{failure_message}"
+    );
+    assert_eq!((1..=8).find_map(|seed| unmet_message("before_recovery", "n1", seed)), None);
+    assert!(
+        unmet_message("before_recovery", "n2", 1)
+            .unwrap()
+            .contains("before the recovery check, but it was false")
     );
 }

@@ -1,4 +1,5 @@
-//! Mutation tests for scenarios: each must fail when the rule that it demonstrates is removed.
+//! Mutation tests for the built-in scenarios. Each scenario demonstrates one Raft rule, and must fail
+//! when that rule is removed from the implementation.
 
 use std::fs;
 use std::path::Path;
@@ -15,42 +16,43 @@ use whitewater_sim::run::{Runner, Settings, Simulation};
 use whitewater_sim::verdict::{Outcome, Verdict};
 use whitewater_systems::whitewater::{Server, Whitewater};
 
-/// Replaces one rule in the table with an incorrect one.
+/// A function that replaces one of the Raft protocol rules in `Rules` with an incorrect version.
 type RuleMutation = fn(&mut Rules<Command>);
 
-/// The mutations, each under the name that a plan passes as its bug.
-const MUTATIONS: &[(&str, RuleMutation)] = &[
+/// Each rule mutation, with the name of the rule that it removes. A test selects a mutation by setting
+/// the plan's bug to that name.
+const RULE_MUTATIONS: &[(&str, RuleMutation)] = &[
     ("nothing", |_| {}),
     ("comparing logs", |rules| rules.log_up_to_date = |_| true),
     ("comparing terms", |rules| rules.log_up_to_date = up_to_date_by_length),
     ("checking the previous entry", |rules| rules.previous_matches = |_| true),
-    ("deleting what follows a conflict", |rules| rules.splice = splice_keeping_tail),
+    ("deleting what follows a conflict", |rules| rules.splice = append_keeping_conflicting_tail),
     ("committing only its own term", |rules| rules.commits_by_counting = |_, _| true),
     ("stepping down", |rules| rules.adopt_term = adopt_term_unless_leader),
-    ("keeping what matches", |rules| rules.splice = splice_always_truncating),
-    ("counting voters", |rules| rules.election_quorum = |voters| voters / 2),
+    ("keeping what matches", |rules| rules.splice = append_always_truncating),
+    ("counting voters", |rules| rules.election_quorum = |voter_count| voter_count / 2),
 ];
 
 /// Treats a log as up to date if it is at least as long, ignoring terms.
-fn up_to_date_by_length(view: &View<'_, Command>) -> bool {
-    let last_index = view.state.log.last_index();
-    matches!(view.message.body, Body::RequestVote { last_log_index, .. } if last_log_index >= last_index)
+fn up_to_date_by_length(rule_input: &View<'_, Command>) -> bool {
+    let last_index = rule_input.state.log.last_index();
+    matches!(rule_input.message.body, Body::RequestVote { last_log_index, .. } if last_log_index >= last_index)
 }
 
-fn splice_keeping_tail(view: &View<'_, Command>) -> Option<Splice> {
-    rules::splice(view).map(|splice| Splice { keep_tail: true, ..splice })
+fn append_keeping_conflicting_tail(rule_input: &View<'_, Command>) -> Option<Splice> {
+    rules::splice(rule_input).map(|log_update| Splice { keep_tail: true, ..log_update })
 }
 
-fn adopt_term_unless_leader(view: &View<'_, Command>) -> bool {
-    view.state.role != Role::Leader && rules::adopt_term(view)
+fn adopt_term_unless_leader(rule_input: &View<'_, Command>) -> bool {
+    rule_input.state.role != Role::Leader && rules::adopt_term(rule_input)
 }
 
-fn splice_always_truncating(view: &View<'_, Command>) -> Option<Splice> {
-    let Body::AppendEntries { prev_log_index, .. } = view.message.body else { return None };
+fn append_always_truncating(rule_input: &View<'_, Command>) -> Option<Splice> {
+    let Body::AppendEntries { prev_log_index, .. } = rule_input.message.body else { return None };
     Some(Splice { from: prev_log_index + 1, skip: 0, keep_tail: false })
 }
 
-/// The built-in Raft with one rule removed.
+/// The built-in Raft implementation with one protocol rule replaced by an incorrect version.
 struct MutatedRaft(Whitewater);
 
 impl System for MutatedRaft {
@@ -58,7 +60,7 @@ impl System for MutatedRaft {
 
     fn configure(config: &SystemConfig) -> Result<Self, Unsupported> {
         let system = Whitewater::configure(&SystemConfig { bug: None, ..config.clone() })?;
-        let mutation = MUTATIONS.iter().find(|(name, _)| config.bug.as_deref() == Some(name));
+        let mutation = RULE_MUTATIONS.iter().find(|(name, _)| config.bug.as_deref() == Some(name));
         let mut rules = Rules::PAPER;
         mutation.ok_or_else(|| Unsupported(format!("without {:?}?", config.bug)))?.1(&mut rules);
         Ok(Self(system.with_rules(rules)))
@@ -69,7 +71,7 @@ impl System for MutatedRaft {
     }
 }
 
-fn run_without(scenario_path: &str, removed_rule: &str) -> Verdict {
+fn run_without_rule(scenario_path: &str, removed_rule: &str) -> Verdict {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../scenarios").join(scenario_path);
     let text = fs::read_to_string(path).expect("the story can be read");
     let scenario = Scenario::parse(scenario_path, &text).unwrap_or_else(|errors| panic!("{}", errors[0]));
@@ -83,60 +85,60 @@ fn run_without(scenario_path: &str, removed_rule: &str) -> Verdict {
 }
 
 #[track_caller]
-fn assert_fails_without(scenario_path: &str, rule: &str) {
+fn assert_fails_without_rule(scenario_path: &str, removed_rule: &str) {
     assert_eq!(
-        run_without(scenario_path, "nothing").outcome(),
+        run_without_rule(scenario_path, "nothing").outcome(),
         Outcome::Held,
         "{scenario_path} holds with every rule in place"
     );
-    let verdict = run_without(scenario_path, rule);
+    let verdict = run_without_rule(scenario_path, removed_rule);
     assert_ne!(verdict.outcome(), Outcome::Held, "{scenario_path} tells nothing: {:#?}", verdict.expected);
 }
 
 #[test]
-fn stale_log_fails_without_up_to_date_check() {
-    assert_fails_without("election/stale-log.json", "comparing logs");
+fn stale_log_scenario_fails_without_the_up_to_date_check() {
+    assert_fails_without_rule("election/stale-log.json", "comparing logs");
 }
 
 #[test]
-fn stale_log_fails_if_voters_ignore_last_term() {
-    assert_fails_without("election/stale-log.json", "comparing terms");
+fn stale_log_scenario_fails_if_voters_ignore_the_last_term() {
+    assert_fails_without_rule("election/stale-log.json", "comparing terms");
 }
 
 #[test]
-fn figure_7_fails_without_prev_log_check() {
-    assert_fails_without("paper/figure-7.json", "checking the previous entry");
+fn figure_7_scenario_fails_without_the_prev_log_check() {
+    assert_fails_without_rule("paper/figure-7.json", "checking the previous entry");
 }
 
 #[test]
-fn figure_7_fails_without_truncating_conflicts() {
-    assert_fails_without("paper/figure-7.json", "deleting what follows a conflict");
+fn figure_7_scenario_fails_if_conflicting_entries_are_not_truncated() {
+    assert_fails_without_rule("paper/figure-7.json", "deleting what follows a conflict");
 }
 
 #[test]
-fn figure_8_fails_if_leader_commits_earlier_terms() {
-    assert_fails_without("paper/figure-8.json", "committing only its own term");
-    let verdict = run_without("paper/figure-8.json", "committing only its own term");
+fn figure_8_scenario_fails_if_leader_commits_entries_from_earlier_terms() {
+    assert_fails_without_rule("paper/figure-8.json", "committing only its own term");
+    let verdict = run_without_rule("paper/figure-8.json", "committing only its own term");
     let violation = verdict.violation.expect("the entry is committed and then lost");
     assert_eq!((violation.property, violation.at.node), (Property::LeaderCompleteness, NodeId(4)));
 }
 
 #[test]
-fn one_way_partition_fails_if_leader_never_steps_down() {
-    assert_fails_without("partition/one-way.json", "stepping down");
+fn one_way_partition_scenario_fails_if_leader_never_steps_down() {
+    assert_fails_without_rule("partition/one-way.json", "stepping down");
 }
 
 #[test]
-fn leader_pause_fails_if_leader_never_steps_down() {
-    assert_fails_without("process/leader-pause.json", "stepping down");
+fn leader_pause_scenario_fails_if_leader_never_steps_down() {
+    assert_fails_without_rule("process/leader-pause.json", "stepping down");
 }
 
 #[test]
-fn late_message_fails_if_matching_entries_are_truncated() {
-    assert_fails_without("network/late-message.json", "keeping what matches");
+fn late_message_scenario_fails_if_matching_entries_are_truncated() {
+    assert_fails_without_rule("network/late-message.json", "keeping what matches");
 }
 
 #[test]
-fn split_vote_fails_without_majority_quorum() {
-    assert_fails_without("election/split-vote.json", "counting voters");
+fn split_vote_scenario_fails_if_a_minority_can_elect_a_leader() {
+    assert_fails_without_rule("election/split-vote.json", "counting voters");
 }

@@ -7,67 +7,78 @@ use crate::runner::worker::locked;
 use std::collections::BTreeMap;
 use std::sync::{Condvar, Mutex, PoisonError};
 
-/// How many runs may be started but not yet recorded. This bounds the memory while one run hangs.
+/// The maximum number of runs that have started but are not yet recorded. This bounds the memory used
+/// for buffered results while an earlier run hangs.
 const MAX_UNRECORDED_RUNS: u64 = 4_096;
 
-/// A reorder buffer for finished runs.
-pub(super) struct FailFast<T> {
-    state: Mutex<State<T>>,
-    advanced: Condvar,
+/// Buffers finished runs so that they are recorded in start order, up to the first failing run.
+pub(super) struct FailFastBuffer<T> {
+    state: Mutex<BufferState<T>>,
+    window_advanced: Condvar,
 }
 
-struct State<T> {
-    started: u64,
-    recorded: u64,
-    /// Finished runs that wait for an earlier one, by ticket.
-    waiting: BTreeMap<u64, T>,
-    closed: bool,
+struct BufferState<T> {
+    started_count: u64,
+    recorded_count: u64,
+    /// Finished runs that cannot be recorded until an earlier run finishes, keyed by start order.
+    buffered_runs: BTreeMap<u64, T>,
+    is_closed: bool,
 }
 
-impl<T> FailFast<T> {
-    /// Creates an empty buffer. If `closed` is true, no run can start.
-    pub(super) fn new(closed: bool) -> Self {
-        let state = State { started: 0, recorded: 0, waiting: BTreeMap::new(), closed };
-        Self { state: Mutex::new(state), advanced: Condvar::new() }
+impl<T> FailFastBuffer<T> {
+    /// Creates an empty buffer. If `is_closed` is true, no run can start.
+    pub(super) fn new(is_closed: bool) -> Self {
+        let state =
+            BufferState { started_count: 0, recorded_count: 0, buffered_runs: BTreeMap::new(), is_closed };
+        Self { state: Mutex::new(state), window_advanced: Condvar::new() }
     }
 
-    /// Takes the next run with `take`, and returns it with its ticket. If the window is full, this blocks or
-    /// returns `None`: a thread that holds tickets must not wait for their runs.
-    pub(super) fn start<R>(&self, may_block: bool, take: impl FnOnce() -> Option<R>) -> Option<(u64, R)> {
-        let is_full =
-            |state: &State<T>| !state.closed && state.started - state.recorded >= MAX_UNRECORDED_RUNS;
-        let guard = self.advanced.wait_while(locked(&self.state), |state| may_block && is_full(state));
+    /// Obtains the next run from `take_run` and returns it with its sequence number.
+    ///
+    /// If [`MAX_UNRECORDED_RUNS`] runs are outstanding, blocks if `may_block` is true and otherwise returns
+    /// `None`. A thread with unfinished runs must not block, because it could wait for its own runs.
+    pub(super) fn start_run<R>(
+        &self,
+        may_block: bool,
+        take_run: impl FnOnce() -> Option<R>,
+    ) -> Option<(u64, R)> {
+        let is_window_full = |state: &BufferState<T>| {
+            !state.is_closed && state.started_count - state.recorded_count >= MAX_UNRECORDED_RUNS
+        };
+        let guard =
+            self.window_advanced.wait_while(locked(&self.state), |state| may_block && is_window_full(state));
         let mut state = guard.unwrap_or_else(PoisonError::into_inner);
-        // The window can still be full here if the caller may not block.
-        if state.closed || is_full(&state) {
+        // If `may_block` is false, the limit on unrecorded runs can still be reached here.
+        if state.is_closed || is_window_full(&state) {
             return None;
         }
-        // Take the run under the lock, so that tickets follow the order of the seed queue.
-        let run = (state.started, take()?);
-        state.started += 1;
-        Some(run)
+        // Take the run under the lock, so that sequence numbers follow the order of the seed queue.
+        let numbered_run = (state.started_count, take_run()?);
+        state.started_count += 1;
+        Some(numbered_run)
     }
 
-    /// Adds a finished run, then passes all runs that are next in ticket order to `record`, which
-    /// returns true if the run failed.
-    pub(super) fn finish(&self, ticket: u64, run: T, mut record: impl FnMut(T) -> bool) {
+    /// Buffers a finished run, then passes every buffered run whose predecessors are all recorded to
+    /// `record_run`, in start order. `record_run` returns true if the run failed.
+    pub(super) fn finish_run(&self, sequence_number: u64, run: T, mut record_run: impl FnMut(T) -> bool) {
         let state = &mut *locked(&self.state);
-        state.waiting.insert(ticket, run);
-        while !state.closed
-            && let Some(run) = state.waiting.remove(&state.recorded)
+        state.buffered_runs.insert(sequence_number, run);
+        while !state.is_closed
+            && let Some(run) = state.buffered_runs.remove(&state.recorded_count)
         {
-            state.recorded += 1;
-            // A failure closes the buffer, which discards all runs with later tickets.
-            state.closed = record(run);
+            state.recorded_count += 1;
+            // A failed run closes the buffer, which discards all runs that started after it.
+            state.is_closed = record_run(run);
         }
-        // Recording frees room in the window, and closing must release the blocked threads.
-        self.advanced.notify_all();
+        // Wake the threads blocked in `start`: either more runs may start, or the buffer has closed.
+        self.window_advanced.notify_all();
     }
 
-    /// Starts and records no more runs. A thread that abandons its ticket must call this.
+    /// Closes the buffer, so that no more runs are started or recorded. A thread that abandons a started
+    /// run must call this, or other threads would wait for that run forever.
     pub(super) fn close(&self) {
-        locked(&self.state).closed = true;
-        self.advanced.notify_all();
+        locked(&self.state).is_closed = true;
+        self.window_advanced.notify_all();
     }
 }
 
@@ -77,27 +88,27 @@ mod tests {
 
     #[test]
     fn runs_are_recorded_in_order_up_to_the_first_failure() {
-        for order in [[0, 1, 2, 3, 4], [4, 3, 2, 1, 0], [3, 0, 2, 4, 1]] {
-            let (buffer, mut recorded) = (FailFast::new(false), Vec::new());
-            for ticket in 0..5 {
-                assert_eq!(buffer.start(true, || Some(())), Some((ticket, ())));
+        for finish_order in [[0, 1, 2, 3, 4], [4, 3, 2, 1, 0], [3, 0, 2, 4, 1]] {
+            let (buffer, mut recorded_runs) = (FailFastBuffer::new(false), Vec::new());
+            for sequence_number in 0..5 {
+                assert_eq!(buffer.start_run(true, || Some(())), Some((sequence_number, ())));
             }
-            for ticket in order {
-                buffer.finish(ticket, ticket, |run| {
-                    recorded.push(run);
+            for sequence_number in finish_order {
+                buffer.finish_run(sequence_number, sequence_number, |run| {
+                    recorded_runs.push(run);
                     run == 2 || run == 3
                 });
             }
-            assert_eq!((recorded, buffer.start(true, || Some(()))), (vec![0, 1, 2], None));
+            assert_eq!((recorded_runs, buffer.start_run(true, || Some(()))), (vec![0, 1, 2], None));
         }
     }
 
     #[test]
-    fn non_blocking_start_returns_none_when_window_is_full() {
-        let buffer = FailFast::new(false);
-        let start = || buffer.start(false, || Some(()));
-        assert_eq!(std::iter::from_fn(start).count() as u64, MAX_UNRECORDED_RUNS);
-        buffer.finish(0, (), |()| false);
-        assert_eq!((start(), start()), (Some((MAX_UNRECORDED_RUNS, ())), None));
+    fn no_run_starts_while_too_many_earlier_runs_are_unrecorded() {
+        let buffer = FailFastBuffer::new(false);
+        let try_start = || buffer.start_run(false, || Some(()));
+        assert_eq!(std::iter::from_fn(try_start).count() as u64, MAX_UNRECORDED_RUNS);
+        buffer.finish_run(0, (), |()| false);
+        assert_eq!((try_start(), try_start()), (Some((MAX_UNRECORDED_RUNS, ())), None));
     }
 }

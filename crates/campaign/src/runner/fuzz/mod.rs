@@ -1,11 +1,12 @@
-//! A campaign on many threads that writes a capsule as soon as a run fails.
+//! Runs a fuzzing campaign on many threads, and writes a capsule (saved failing run) as soon as a run
+//! fails.
 //!
-//! The threads work in the background; the caller polls their progress, because only the caller has a clock. A step
-//! that never returns blocks its own thread only.
+//! The worker threads run in the background. This crate has no clock, so the caller polls their
+//! progress. A simulation step that never returns blocks only its own thread.
 //!
 //! | subject | module |
 //! |---|---|
-//! | what one thread does with a seed, and with a failure | `thread` |
+//! | running seeds and recording failures on one worker thread | `thread` |
 //! | shared state, and merging the results | `shared` |
 //! | stopping at the first failure | `fail_fast` |
 
@@ -13,7 +14,7 @@ mod fail_fast;
 mod shared;
 mod thread;
 
-pub use crate::runner::exemptions::{CauseCounts, CauseLog, Occurrences};
+pub use crate::runner::exemptions::{CauseCounts, CauseLog, CauseOccurrences};
 
 use crate::failures::group::FailureGroup;
 use crate::jobs::batch::{Batch, Overrides, RunnerFactory};
@@ -35,7 +36,7 @@ use whitewater_sim::run::Settings;
 #[doc(hidden)]
 pub use crate::compat::fuzz::*;
 
-/// One scenario of a campaign.
+/// One scenario of a fuzzing campaign, with its seeds and the system to run it on.
 #[derive(Clone, Debug)]
 pub struct Job {
     /// The scenario.
@@ -48,12 +49,12 @@ pub struct Job {
     pub overrides: Overrides,
     /// Creates runners for the system that the plan names.
     pub runner: RunnerFactory,
-    /// The path from a capsule to the schema, for editors.
+    /// The path from a saved failure file to the scenario JSON schema, for editors.
     pub schema: Option<String>,
 }
 
 impl Job {
-    /// The same data as a [`Batch`].
+    /// Borrows the job's scenario, seeds, overrides and runner factory as a [`Batch`].
     #[must_use]
     pub fn batch(&self) -> Batch<'_> {
         let Self { scenario, seeds, overrides, runner, .. } = self;
@@ -75,16 +76,16 @@ pub struct FuzzOptions {
     pub settings: Settings,
     /// The number of threads.
     pub threads: usize,
-    /// The shard that is run here.
+    /// The shard of the seeds that this process runs.
     pub shard: Shard,
     /// The maximum number of failing seeds listed per scenario, lowest first.
     pub named: usize,
 }
 
-/// Receives the capsules and events of a running campaign.
+/// Receives the events of a running campaign, and stores its capsules (saved failing runs).
 pub trait FuzzListener: Send + Sync {
-    /// Atomically stores a capsule under `name`, replacing any older capsule of that name. Returns its
-    /// path.
+    /// Atomically stores a capsule (saved failing run) under `name`, replacing any older file of that
+    /// name. Returns the path of the file.
     ///
     /// # Errors
     ///
@@ -94,14 +95,14 @@ pub trait FuzzListener: Send + Sync {
     /// Called when a thread starts the run of a seed.
     fn begins(&self, thread: usize, job: &Job, seed: u64);
 
-    /// Called when a run has failed, with a group that holds this run only.
+    /// Called when a run has failed. `failure` is a failure group that contains only that run.
     fn failed(&self, failure: &FailureGroup);
 }
 
 /// The run that a worker thread is executing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WorkerStatus {
-    /// The index of the job.
+    /// The index of the run's scenario in the campaign's list of jobs.
     pub job: usize,
     /// The seed.
     pub seed: u64,
@@ -119,7 +120,8 @@ pub struct Progress {
     pub total: u128,
     /// The total virtual time of all runs, in nanoseconds.
     pub time: u64,
-    /// The number of runs with an unmet expectation. Stalls are counted per property instead.
+    /// The number of runs with an unmet expectation. Stalled runs are excluded; they are counted in
+    /// `found` under the `progress` property.
     pub unmet: u64,
     /// For each violated property, the number of runs.
     pub found: BTreeMap<Property, u64>,
@@ -130,12 +132,13 @@ pub struct Progress {
 pub struct Results {
     /// One summary for each job.
     pub summaries: Vec<Summary>,
-    /// The groups of failures, ordered by job, property and causal trail.
+    /// The groups of similar failures, ordered by job, violated property and causal event kinds.
     pub groups: Vec<FailureGroup>,
-    /// For each job, the seeds from the first to the last that was run. `None` if no seed was run. If
-    /// [`Fuzz::fail_fast`] cut a job short, this includes its next seed.
+    /// For each job, the range of seeds that were run, or `None` if no seed was run. If
+    /// [`Fuzz::fail_fast`] stopped a job early, the range also includes the job's next unrun seed, so that
+    /// the job is reported as incomplete.
     pub taken: Vec<Option<SeedRange>>,
-    /// The first error that occurred while writing a capsule.
+    /// The first error that occurred while writing a capsule (saved failing run).
     pub trouble: Option<String>,
 }
 
@@ -154,17 +157,17 @@ fn has_failed_run(summaries: &[Summary]) -> bool {
 /// The results of an interrupted campaign, from which it can be resumed.
 #[derive(Clone, Debug, Default)]
 pub struct ResumeState {
-    /// One summary for each job. Its runs are the first ones of the shard.
+    /// One summary for each job. Each summary must cover the lowest seeds of the shard, without gaps.
     pub summaries: Vec<Summary>,
     /// The groups of failures.
     pub groups: Vec<FailureGroup>,
 }
 
-/// A campaign that is running.
+/// A handle to a running fuzzing campaign.
 #[derive(Debug)]
 pub struct Fuzz {
-    shared: Arc<SharedState>,
-    threads: Vec<JoinHandle<()>>,
+    shared_state: Arc<SharedState>,
+    worker_handles: Vec<JoinHandle<()>>,
 }
 
 impl Fuzz {
@@ -174,8 +177,8 @@ impl Fuzz {
         Self::resume(jobs, options, listener, ResumeState::default())
     }
 
-    /// Resumes a campaign. The result is the same as if it had never been interrupted. Capsules
-    /// are written again, because the earlier process may not have finished them.
+    /// Resumes an interrupted campaign, with the same result as an uninterrupted one. The capsules (saved
+    /// failing runs) are written again, because the interrupted process may not have finished them.
     #[must_use]
     pub fn resume(
         jobs: Vec<Job>,
@@ -183,11 +186,11 @@ impl Fuzz {
         listener: Arc<dyn FuzzListener>,
         resume_state: ResumeState,
     ) -> Self {
-        Self::launch(SharedState::new(jobs, options, listener, resume_state, false))
+        Self::start_workers(SharedState::new(jobs, options, listener, resume_state, false))
     }
 
-    /// Like [`Fuzz::resume`], but stops at the first run that fails, in the order in which one thread would run
-    /// them. The results do not depend on the number of threads.
+    /// Like [`Fuzz::resume`], but stops at the first failing run. "First" refers to the order in which a
+    /// single thread would execute the runs, so the results do not depend on the number of threads.
     #[must_use]
     pub fn fail_fast(
         jobs: Vec<Job>,
@@ -195,93 +198,95 @@ impl Fuzz {
         listener: Arc<dyn FuzzListener>,
         resume_state: ResumeState,
     ) -> Self {
-        Self::launch(SharedState::new(jobs, options, listener, resume_state, true))
+        Self::start_workers(SharedState::new(jobs, options, listener, resume_state, true))
     }
 
-    fn launch(shared: SharedState) -> Self {
-        let shared = Arc::new(shared);
-        let threads = spawn_workers(&shared);
-        Self { shared, threads }
+    fn start_workers(shared_state: SharedState) -> Self {
+        let shared_state = Arc::new(shared_state);
+        let worker_handles = spawn_workers(&shared_state);
+        Self { shared_state, worker_handles }
     }
 
     /// Restarts the workers after [`Fuzz::stop`]. All threads must have ended.
     ///
     /// # Panics
     ///
-    /// If a thread of the campaign has panicked, as [`Fuzz::results`].
+    /// If a worker thread has panicked, this function panics with the same message.
     pub fn restart_workers(&mut self) {
-        join_workers(std::mem::take(&mut self.threads));
-        self.shared.reset_for_restart();
-        self.threads = spawn_workers(&self.shared);
+        join_workers(std::mem::take(&mut self.worker_handles));
+        self.shared_state.reset_for_restart();
+        self.worker_handles = spawn_workers(&self.shared_state);
     }
 
     /// Returns true if every thread has ended.
     #[must_use]
     pub fn is_finished(&self) -> bool {
-        self.shared.is_finished()
+        self.shared_state.is_finished()
     }
 
     /// Stops the campaign after the current runs.
     pub fn stop(&self) {
-        self.shared.stopped.store(true, Ordering::Relaxed);
+        self.shared_state.is_stopped.store(true, Ordering::Relaxed);
     }
 
     /// Stops the campaign and cancels the runs in progress, which are not counted.
     pub fn cancel(&self) {
         self.stop();
-        self.shared.cancel_runs();
+        self.shared_state.cancel_runs();
     }
 
     /// The progress so far.
     #[must_use]
     pub fn progress(&self) -> Progress {
-        self.shared.progress()
+        self.shared_state.progress()
     }
 
-    /// The causes of the failures since the start or resume. The handle outlives the campaign.
+    /// Returns a handle to the counts of failure causes since the campaign was started or resumed. The
+    /// handle stays valid after the campaign ends.
     #[must_use]
     pub fn causes(&self) -> CauseLog {
-        self.shared.causes.clone()
+        self.shared_state.cause_log.clone()
     }
 
     /// The current run of each worker thread.
     #[must_use]
     pub fn worker_statuses(&self) -> Vec<Option<WorkerStatus>> {
-        self.shared.worker_statuses()
+        self.shared_state.worker_statuses()
     }
 
     /// Returns the results so far. Threads that are still running are not joined.
     ///
     /// # Panics
     ///
-    /// If a thread of the campaign has panicked, this panics with the same message. That is always a bug in Whitewater,
-    /// because a panic of the system under test is caught.
+    /// If a worker thread has panicked, this function panics with the same message. Such a panic is always
+    /// a bug in Whitewater, because panics of the system under test are caught.
     #[must_use]
     pub fn results(self) -> Results {
         // A thread that is stuck in a step would block the join forever.
         if self.is_finished() {
-            join_workers(self.threads);
+            join_workers(self.worker_handles);
         }
-        self.shared.results()
+        self.shared_state.results()
     }
 
-    /// The results so far. They cover a contiguous prefix of the seeds only while no thread is running.
+    /// Returns the results so far. While workers are running, the seeds that the results cover may have
+    /// gaps.
     #[must_use]
     pub fn partial_results(&self) -> Results {
-        self.shared.results()
+        self.shared_state.results()
     }
 }
 
-fn spawn_workers(shared: &Arc<SharedState>) -> Vec<JoinHandle<()>> {
-    let spawn_worker = |index| {
-        let shared = Arc::clone(shared);
-        spawn(move || run_worker(index, &shared))
+fn spawn_workers(shared_state: &Arc<SharedState>) -> Vec<JoinHandle<()>> {
+    let spawn_worker = |thread_index| {
+        let shared_state = Arc::clone(shared_state);
+        spawn(move || run_worker(thread_index, &shared_state))
     };
-    (0..shared.threads.len()).map(spawn_worker).collect()
+    (0..shared_state.thread_states.len()).map(spawn_worker).collect()
 }
 
-fn join_workers(threads: Vec<JoinHandle<()>>) {
-    for thread in threads {
+fn join_workers(worker_handles: Vec<JoinHandle<()>>) {
+    for thread in worker_handles {
         thread.join().unwrap_or_else(|panic| resume_unwind(panic));
     }
 }

@@ -1,13 +1,13 @@
 //! The state shared by a campaign's threads: the remaining runs, failure groups and results.
 //!
-//! Each thread accumulates its own results, which are merged in a fixed order. The results
+//! Each thread accumulates its own results, and these are merged in a fixed order. The merged results
 //! therefore do not depend on the number of threads.
 
 use crate::failures::group::{FailureGroup, FailureGroups};
 use crate::jobs::schedule::SeedQueue;
 use crate::runner::exemptions::CauseLog;
 use crate::runner::finished::FinishedRun;
-use crate::runner::fuzz::fail_fast::FailFast;
+use crate::runner::fuzz::fail_fast::FailFastBuffer;
 use crate::runner::fuzz::{
     FuzzListener, FuzzOptions, Job, Progress, Results, ResumeState, WorkerStatus, has_failed_run,
 };
@@ -26,29 +26,30 @@ pub(super) struct SharedState {
     pub(super) options: FuzzOptions,
     pub(super) listener: Arc<dyn FuzzListener>,
     /// The remaining runs.
-    pub(super) queue: Mutex<SeedQueue>,
-    /// Set if the campaign stops at its first failure.
-    pub(super) fail_fast: Option<FailFast<FinishedRun>>,
+    pub(super) seed_queue: Mutex<SeedQueue>,
+    /// The buffer that records runs in start order. `Some` only if the campaign stops at its first failure.
+    pub(super) fail_fast_buffer: Option<FailFastBuffer<FinishedRun>>,
     /// For each job, the number of seeds that the system refused.
-    pub(super) skipped: Mutex<Vec<u64>>,
+    pub(super) rejected_counts: Mutex<Vec<u64>>,
     /// For each job, its groups of failures.
-    pub(super) groups: Mutex<Vec<FailureGroups>>,
-    /// The groups from the interrupted campaign, with their job indexes. Their capsules are rewritten.
+    pub(super) failure_groups: Mutex<Vec<FailureGroups>>,
+    /// The failure groups of the interrupted campaign, with their job indexes. Workers rerun each group's
+    /// example seed to write its saved failure file again.
     pub(super) resumed_groups: Mutex<Vec<(usize, FailureGroup)>>,
-    pub(super) causes: CauseLog,
-    /// One for each thread.
-    pub(super) threads: Vec<ThreadState>,
+    pub(super) cause_log: CauseLog,
+    /// The state of each worker thread, by thread index.
+    pub(super) thread_states: Vec<ThreadState>,
     /// When set, no thread takes another seed.
-    pub(super) stopped: AtomicBool,
-    /// The first error that occurred while writing a capsule.
-    pub(super) capsule_error: Mutex<Option<String>>,
+    pub(super) is_stopped: AtomicBool,
+    /// The first error that occurred while writing a capsule (saved failing run).
+    pub(super) first_save_error: Mutex<Option<String>>,
     /// The number of threads that have not ended.
-    active_workers: AtomicUsize,
+    active_worker_count: AtomicUsize,
     /// The thread that started the campaign.
     parent_thread: Thread,
 }
 
-/// The state that one thread writes and other threads read.
+/// The progress and results of one worker thread. That thread writes them, and other threads read them.
 pub(super) struct ThreadState {
     /// For each job, the results of this thread.
     pub(super) summaries: Mutex<Vec<Summary>>,
@@ -58,7 +59,7 @@ pub(super) struct ThreadState {
     pub(super) monitor: Arc<RunMonitor>,
     /// The number of finished runs.
     pub(super) runs_done: AtomicU64,
-    /// Virtual time of these runs in nanoseconds.
+    /// The total virtual time of this thread's finished runs, in nanoseconds.
     pub(super) virtual_time: AtomicU64,
     /// The number of runs with an unmet expectation and no stall.
     pub(super) unmet_runs: AtomicU64,
@@ -70,9 +71,9 @@ impl SharedState {
         options: FuzzOptions,
         listener: Arc<dyn FuzzListener>,
         resume_state: ResumeState,
-        fail_fast: bool,
+        is_fail_fast: bool,
     ) -> Self {
-        let new_state = |_| ThreadState {
+        let new_thread_state = |_| ThreadState {
             summaries: Mutex::new(empty_summaries(&jobs)),
             current_run: Mutex::default(),
             monitor: Arc::default(),
@@ -81,87 +82,99 @@ impl SharedState {
             unmet_runs: AtomicU64::default(),
         };
         let thread_count = options.threads.max(1);
-        let threads: Vec<ThreadState> = (0..thread_count).map(new_state).collect();
-        let mut queue = SeedQueue::new(jobs.iter().map(|job| job.seeds), options.shard);
-        let mut skipped = vec![0; jobs.len()];
-        for (job, summary) in resume_state.summaries.iter().enumerate() {
-            skipped[job] = u64::try_from(summary.skipped_of(jobs[job].seeds)).unwrap_or(u64::MAX);
+        let thread_states: Vec<ThreadState> = (0..thread_count).map(new_thread_state).collect();
+        let mut seed_queue = SeedQueue::new(jobs.iter().map(|job| job.seeds), options.shard);
+        let mut rejected_counts = vec![0; jobs.len()];
+        for (job_index, summary) in resume_state.summaries.iter().enumerate() {
+            rejected_counts[job_index] =
+                u64::try_from(summary.skipped_of(jobs[job_index].seeds)).unwrap_or(u64::MAX);
             // Rejected seeds were taken from the queue too, although they do not count as runs.
-            queue.skip(job, summary.totals.runs.saturating_add(skipped[job]));
+            seed_queue.skip(job_index, summary.totals.runs.saturating_add(rejected_counts[job_index]));
             // All threads' results are merged in the end, so any thread can hold the resumed totals.
-            threads[0].add_resumed(job, summary, options.named);
+            thread_states[0].add_resumed_summary(job_index, summary, options.named);
         }
-        queue.restore_round_robin();
-        let job = |group: &FailureGroup| jobs.iter().position(|job| job.file == group.scenario);
-        let resumed_groups =
-            resume_state.groups.into_iter().filter_map(|group| Some((job(&group)?, group))).collect();
+        seed_queue.restore_round_robin();
+        let find_job_index =
+            |group: &FailureGroup| jobs.iter().position(|candidate| candidate.file == group.scenario);
+        let resumed_groups = resume_state
+            .groups
+            .into_iter()
+            .filter_map(|group| Some((find_job_index(&group)?, group)))
+            .collect();
         Self {
-            threads,
-            queue: Mutex::new(queue),
+            thread_states,
+            seed_queue: Mutex::new(seed_queue),
             // If the interrupted campaign had already failed, no further run may start.
-            fail_fast: fail_fast.then(|| FailFast::new(has_failed_run(&resume_state.summaries))),
-            skipped: Mutex::new(skipped),
+            fail_fast_buffer: is_fail_fast
+                .then(|| FailFastBuffer::new(has_failed_run(&resume_state.summaries))),
+            rejected_counts: Mutex::new(rejected_counts),
             resumed_groups: Mutex::new(resumed_groups),
-            groups: Mutex::new(vec![FailureGroups::default(); jobs.len()]),
+            failure_groups: Mutex::new(vec![FailureGroups::default(); jobs.len()]),
             jobs,
             options,
             listener,
-            stopped: AtomicBool::new(false),
-            capsule_error: Mutex::default(),
-            causes: CauseLog::default(),
-            active_workers: AtomicUsize::new(thread_count),
+            is_stopped: AtomicBool::new(false),
+            first_save_error: Mutex::default(),
+            cause_log: CauseLog::default(),
+            active_worker_count: AtomicUsize::new(thread_count),
             parent_thread: thread::current(),
         }
     }
 
     /// Resets the state for a new set of worker threads. No thread may be running.
     pub(super) fn reset_for_restart(&self) {
-        self.stopped.store(false, Ordering::Relaxed);
-        self.active_workers.store(self.threads.len(), Ordering::Release);
+        self.is_stopped.store(false, Ordering::Relaxed);
+        self.active_worker_count.store(self.thread_states.len(), Ordering::Release);
     }
 
-    /// Cancels the runs in progress. They are not recorded.
+    /// Cancels the runs in progress. Cancelled runs are not added to the results.
     pub(super) fn cancel_runs(&self) {
-        self.threads.iter().for_each(|thread| thread.monitor.cancel());
+        self.thread_states.iter().for_each(|thread_state| thread_state.monitor.cancel());
     }
 
-    /// The seed queue advanced through each job's first unrecorded run. Unlike the live queue, it does
-    /// not depend on how far the threads ran ahead of a failure, and it leaves each truncated job
-    /// incomplete.
-    fn truncated_queue(&self, summaries: &[Summary]) -> SeedQueue {
-        let mut queue = SeedQueue::new(self.jobs.iter().map(|job| job.seeds), self.options.shard);
-        for (job, (summary, skipped)) in summaries.iter().zip(locked(&self.skipped).iter()).enumerate() {
-            let done = summary.totals.runs.saturating_add(*skipped);
-            let has_more = self.options.shard.seed(self.jobs[job].seeds, done).is_some();
-            queue.skip(job, done.saturating_add(has_more.into()));
+    /// Builds a seed queue in which each job's recorded seeds, plus its next seed if it has one, are taken.
+    ///
+    /// Unlike the live queue, this queue does not depend on how far the threads ran ahead of a failure.
+    /// The extra seed makes a job that was cut short show as incomplete.
+    fn queue_up_to_recorded_runs(&self, summaries: &[Summary]) -> SeedQueue {
+        let mut seed_queue = SeedQueue::new(self.jobs.iter().map(|job| job.seeds), self.options.shard);
+        for (job_index, (summary, rejected_count)) in
+            summaries.iter().zip(locked(&self.rejected_counts).iter()).enumerate()
+        {
+            let finished_seeds = summary.totals.runs.saturating_add(*rejected_count);
+            let has_more_seeds =
+                self.options.shard.seed(self.jobs[job_index].seeds, finished_seeds).is_some();
+            seed_queue.skip(job_index, finished_seeds.saturating_add(has_more_seeds.into()));
         }
-        queue
+        seed_queue
     }
 
-    /// Called once by each thread when it ends. The last one unparks the thread that started the campaign.
+    /// Called once by each worker thread when it ends. The last worker to end unparks the thread that
+    /// started the campaign.
     pub(super) fn on_thread_exit(&self) {
         // Release ordering publishes this thread's results to whoever sees `is_finished`.
-        if self.active_workers.fetch_sub(1, Ordering::AcqRel) == 1 {
+        if self.active_worker_count.fetch_sub(1, Ordering::AcqRel) == 1 {
             self.parent_thread.unpark();
         }
     }
 
     /// Returns true if every thread has ended.
     pub(super) fn is_finished(&self) -> bool {
-        self.active_workers.load(Ordering::Acquire) == 0
+        self.active_worker_count.load(Ordering::Acquire) == 0
     }
 
     /// The progress so far.
     pub(super) fn progress(&self) -> Progress {
-        let mut progress = Progress { total: locked(&self.queue).total(), ..Progress::default() };
-        progress.done = locked(&self.skipped).iter().copied().map(u128::from).sum();
-        for thread in &self.threads {
-            progress.done += u128::from(thread.runs_done.load(Ordering::Relaxed));
-            progress.time += thread.virtual_time.load(Ordering::Relaxed);
-            progress.unmet += thread.unmet_runs.load(Ordering::Relaxed);
+        let mut progress = Progress { total: locked(&self.seed_queue).total(), ..Progress::default() };
+        progress.done = locked(&self.rejected_counts).iter().copied().map(u128::from).sum();
+        for thread_state in &self.thread_states {
+            progress.done += u128::from(thread_state.runs_done.load(Ordering::Relaxed));
+            progress.time += thread_state.virtual_time.load(Ordering::Relaxed);
+            progress.unmet += thread_state.unmet_runs.load(Ordering::Relaxed);
         }
-        for group in locked(&self.groups).iter().flat_map(FailureGroups::iter) {
-            // These are grouped under `progress` but violate no property, and are counted above.
+        for group in locked(&self.failure_groups).iter().flat_map(FailureGroups::iter) {
+            // Unmet expectations are grouped under the `progress` property without violating it, and
+            // are already counted in `progress.unmet`.
             if group.is_unmet_expectation() {
                 continue;
             }
@@ -172,52 +185,55 @@ impl SharedState {
 
     /// The current run of each worker thread.
     pub(super) fn worker_statuses(&self) -> Vec<Option<WorkerStatus>> {
-        let status = |thread: &ThreadState| {
-            let (runs_started, job, seed) = (*locked(&thread.current_run))?;
+        let worker_status = |thread_state: &ThreadState| {
+            let (runs_started, job_index, seed) = (*locked(&thread_state.current_run))?;
             Some(WorkerStatus {
-                job,
+                job: job_index,
                 seed,
-                pulse: (runs_started + thread.monitor.runs(), thread.monitor.events()),
+                pulse: (runs_started + thread_state.monitor.runs(), thread_state.monitor.events()),
             })
         };
-        self.threads.iter().map(status).collect()
+        self.thread_states.iter().map(worker_status).collect()
     }
 
     /// The results so far.
     pub(super) fn results(&self) -> Results {
         let mut summaries = empty_summaries(&self.jobs);
-        for thread in &self.threads {
-            for (summary, partial) in summaries.iter_mut().zip(locked(&thread.summaries).iter()) {
-                summary.merge(partial, self.options.named);
+        for thread_state in &self.thread_states {
+            for (summary, thread_summary) in summaries.iter_mut().zip(locked(&thread_state.summaries).iter())
+            {
+                summary.merge(thread_summary, self.options.named);
             }
         }
-        for (summary, &skipped) in summaries.iter_mut().zip(locked(&self.skipped).iter()) {
-            summary.skip_runs(skipped.into());
-            // Report failure groups instead: they have more detail and the same form for any seed count.
+        for (summary, &rejected_count) in summaries.iter_mut().zip(locked(&self.rejected_counts).iter()) {
+            summary.skip_runs(rejected_count.into());
+            // Drop the summary's example runs. A fuzzing campaign reports failure groups instead, which
+            // have more detail and the same form for any number of seeds.
             (summary.violation, summary.only) = (None, None);
         }
         // With fail-fast, the live queue includes runs that were started but never recorded.
-        let queue = match self.fail_fast.is_some() && (has_failed_run(&summaries) || !self.is_finished()) {
-            true => self.truncated_queue(&summaries),
-            false => locked(&self.queue).clone(),
-        };
+        let seed_queue =
+            match self.fail_fast_buffer.is_some() && (has_failed_run(&summaries) || !self.is_finished()) {
+                true => self.queue_up_to_recorded_runs(&summaries),
+                false => locked(&self.seed_queue).clone(),
+            };
         Results {
             summaries,
-            groups: locked(&self.groups).iter().flat_map(FailureGroups::iter).cloned().collect(),
-            taken: (0..self.jobs.len()).map(|job| queue.taken_seeds(job)).collect(),
-            trouble: locked(&self.capsule_error).clone(),
+            groups: locked(&self.failure_groups).iter().flat_map(FailureGroups::iter).cloned().collect(),
+            taken: (0..self.jobs.len()).map(|job_index| seed_queue.taken_seeds(job_index)).collect(),
+            trouble: locked(&self.first_save_error).clone(),
         }
     }
 }
 
 impl ThreadState {
     /// Adds the results of the interrupted campaign.
-    fn add_resumed(&self, job: usize, summary: &Summary, max_failing: usize) {
-        locked(&self.summaries)[job].merge(summary, max_failing);
+    fn add_resumed_summary(&self, job_index: usize, summary: &Summary, max_failing_seeds: usize) {
+        locked(&self.summaries)[job_index].merge(summary, max_failing_seeds);
         self.runs_done.fetch_add(summary.totals.runs, Ordering::Relaxed);
         self.virtual_time.fetch_add(summary.totals.time, Ordering::Relaxed);
-        let stalled = summary.unmet_runs(ExpectationKind::Recovery);
-        self.unmet_runs.fetch_add(summary.unmet.saturating_sub(stalled), Ordering::Relaxed);
+        let stalled_runs = summary.unmet_runs(ExpectationKind::Recovery);
+        self.unmet_runs.fetch_add(summary.unmet.saturating_sub(stalled_runs), Ordering::Relaxed);
     }
 }
 

@@ -1,31 +1,36 @@
-//! Evaluates the expectations over all seeds, unless there are too few runs to be conclusive.
+//! Evaluates the expectations that apply to all seeds together, unless there are too few runs for a
+//! conclusive result.
 //!
-//! The summary is not modified, so a resumed or merged campaign is evaluated on all of its runs.
+//! Evaluation does not modify the summary, so a resumed or merged campaign can be evaluated again on
+//! all of its runs.
 
 use crate::runner::summary::{QuantileBound, ScenarioStatus, Summary};
 use whitewater_scenario::plan::Bound;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::verdict::ExpectationResult;
 
-/// A summary evaluated against the `min_runs` of its scenario.
+/// A view of a [`Summary`] that takes into account the minimum number of runs (`min_runs`) that the
+/// scenario requires before a statistical expectation can fail.
 #[derive(Clone, Copy, Debug)]
 pub struct Evaluation<'a> {
     summary: &'a Summary,
     has_enough_runs: bool,
-    checks_single_run: bool,
+    single_run_can_fail: bool,
 }
 
 impl Summary {
-    /// The result as commands report it: with too few runs, a statistical expectation cannot fail.
+    /// Evaluates the summary as the CLI reports it. If there are fewer runs than the scenario's `min_runs`,
+    /// a missed statistical expectation is inconclusive and does not fail the scenario.
     #[must_use]
     pub fn evaluate(&self, scenario: &Scenario) -> Evaluation<'_> {
         Evaluation {
-            checks_single_run: scenario.single_run_can_fail(),
+            single_run_can_fail: scenario.single_run_can_fail(),
             ..Evaluation::new(self, scenario.min_runs())
         }
     }
 
-    /// The result for a caller that cannot print notes: a miss fails even with too few runs.
+    /// Like [`Summary::evaluate`], but a missed expectation fails the scenario even with too few runs. This
+    /// is for callers that cannot report a result as inconclusive.
     pub(crate) fn evaluate_strictly(&self, scenario: &Scenario) -> Evaluation<'_> {
         Evaluation { has_enough_runs: true, ..self.evaluate(scenario) }
     }
@@ -33,46 +38,53 @@ impl Summary {
 
 impl<'a> Evaluation<'a> {
     pub(super) fn new(summary: &'a Summary, min_runs: u64) -> Self {
-        Self { summary, has_enough_runs: summary.totals.runs >= min_runs, checks_single_run: false }
+        Self { summary, has_enough_runs: summary.totals.runs >= min_runs, single_run_can_fail: false }
     }
 
-    /// The `sometimes` expectations that fail the scenario.
+    /// The `sometimes` expectations that no run met and that therefore fail the scenario.
     pub fn never_met(self) -> impl Iterator<Item = &'a str> {
-        self.summary.not_yet_met().filter(move |_| self.checks_sometimes() && self.has_enough_runs)
+        self.summary
+            .unmet_sometimes_expectations()
+            .filter(move |_| self.can_evaluate_sometimes() && self.has_enough_runs)
     }
 
     /// The unmet `sometimes` expectations that are not evaluated, because the campaign is incomplete
     /// or has only one run.
     pub fn unevaluated(self) -> impl Iterator<Item = &'a str> {
-        self.summary.not_yet_met().filter(move |_| !self.checks_sometimes())
+        self.summary.unmet_sometimes_expectations().filter(move |_| !self.can_evaluate_sometimes())
     }
 
-    fn checks_sometimes(self) -> bool {
-        // A missing run might still meet the expectation, and one run counts only if the scenario says so.
-        self.summary.is_complete() && (self.summary.wanted > 1 || self.checks_single_run)
+    fn can_evaluate_sometimes(self) -> bool {
+        // In an incomplete campaign, a missing run might still meet a `sometimes` expectation. A campaign
+        // of one run can fail such an expectation only if the scenario allows that.
+        self.summary.is_complete() && (self.summary.wanted > 1 || self.single_run_can_fail)
     }
 
-    /// The results of [`Summary::bound_results`], without the inconclusive misses.
+    /// Like [`Summary::bound_results`], but omits the missed bounds that have too few runs to be conclusive.
     pub fn bound_results(self) -> impl Iterator<Item = (usize, ExpectationResult)> {
-        self.summary.bound_results().filter(move |(index, bound)| bound.held || self.is_conclusive(*index))
+        self.summary.bound_results().filter(move |(expectation_index, bound_result)| {
+            bound_result.held || self.is_miss_conclusive(*expectation_index)
+        })
     }
 
     /// The missed expectations that have too few runs to be conclusive, with their measured values.
     pub fn inconclusive(self) -> impl Iterator<Item = String> {
-        let never_met = self.summary.never_met().filter(move |_| !self.has_enough_runs);
-        let bounds = self
-            .summary
-            .bound_results()
-            .filter(move |(index, bound)| !bound.held && !self.is_conclusive(*index));
-        let bounds = bounds.map(|(_, bound)| format!("`{}`, so far {}", bound.what, bound.measured));
-        never_met.map(|text| format!("`{text}`, so far never")).chain(bounds)
+        let unmet_sometimes = self.summary.never_met().filter(move |_| !self.has_enough_runs);
+        let missed_bounds = self.summary.bound_results().filter(move |(expectation_index, bound_result)| {
+            !bound_result.held && !self.is_miss_conclusive(*expectation_index)
+        });
+        let missed_bounds = missed_bounds
+            .map(|(_, bound_result)| format!("`{}`, so far {}", bound_result.what, bound_result.measured));
+        unmet_sometimes
+            .map(|expectation_text| format!("`{expectation_text}`, so far never"))
+            .chain(missed_bounds)
     }
 
-    /// Whether a miss of this bound counts. A missed maximum or minimum always does, because more runs
-    /// cannot undo it.
-    fn is_conclusive(self, index: usize) -> bool {
-        let QuantileBound { measure, percent, bound } = self.summary.bounds[&index];
-        let has_samples = self.summary.measures.get(&measure).is_some_and(|values| values.count() > 0);
+    /// Returns true if missing this quantile bound fails the scenario. That requires enough runs, except
+    /// for an upper bound on the maximum or a lower bound on the minimum: more runs cannot undo such a miss.
+    fn is_miss_conclusive(self, expectation_index: usize) -> bool {
+        let QuantileBound { measure, percent, bound } = self.summary.bounds[&expectation_index];
+        let has_samples = self.summary.measures.get(&measure).is_some_and(|histogram| histogram.count() > 0);
         self.has_enough_runs
             || has_samples && matches!((percent, bound), (100, Bound::AtMost(_)) | (0, Bound::AtLeast(_)))
     }
@@ -81,7 +93,7 @@ impl<'a> Evaluation<'a> {
     #[must_use]
     pub fn status(self) -> ScenarioStatus {
         let summary = self.summary;
-        // Nondeterminism comes first, because it makes every other result unreliable.
+        // Report nondeterminism first, because nondeterministic runs make every other result unreliable.
         if summary.differing > 0 {
             ScenarioStatus::Differs
         } else if summary.violated > 0 {
@@ -91,7 +103,7 @@ impl<'a> Evaluation<'a> {
             ScenarioStatus::Refused
         } else if summary.unmet > 0
             || self.never_met().next().is_some()
-            || self.bound_results().any(|(_, bound)| !bound.held)
+            || self.bound_results().any(|(_, bound_result)| !bound_result.held)
         {
             ScenarioStatus::Unmet
         } else if summary.is_complete() {

@@ -1,7 +1,7 @@
 //! The summary of many runs of one scenario.
 //!
-//! Verdicts can be added in any order: the summary only keeps sums, minimums, maximums, and the
-//! results of the lowest seed.
+//! The summary does not depend on the order in which verdicts are added, because it keeps only sums,
+//! minimums, maximums, and the results of the lowest seed.
 
 mod evaluation;
 mod totals;
@@ -39,7 +39,7 @@ pub enum ScenarioStatus {
     Differs,
     /// The system refused every seed that was tried.
     Refused,
-    /// Some runs are missing, and the others passed.
+    /// Some requested runs were not executed, and all executed runs passed.
     Unfinished,
 }
 
@@ -48,13 +48,13 @@ pub enum ScenarioStatus {
 pub struct ExpectationCounts {
     /// Whether the expectation applies to all runs together rather than to each run.
     pub over_seeds: bool,
-    /// The number of runs that met it.
+    /// The number of runs that met the expectation.
     pub met: u64,
-    /// The number of runs that did not.
+    /// The number of runs that did not meet the expectation.
     pub unmet: u64,
-    /// The lowest seed that met it.
+    /// The lowest seed whose run met the expectation.
     pub first_met: Option<u64>,
-    /// The lowest seed that did not meet it.
+    /// The lowest seed whose run did not meet the expectation.
     pub first_unmet: Option<u64>,
 }
 
@@ -69,18 +69,18 @@ impl ExpectationCounts {
     }
 }
 
-/// The number of runs with a given failure, and the lowest seed among them.
+/// The number of runs with a given failure, and the lowest seed of those runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RunCount {
     /// The number of runs.
     pub runs: u64,
-    /// The lowest seed among them.
+    /// The lowest seed of the runs with this failure.
     pub seed: u64,
 }
 
 impl RunCount {
-    /// Adds this count to the map entry for a key.
-    fn add_to<K: Ord>(self, counts: &mut BTreeMap<K, Self>, key: K) {
+    /// Adds this count to the one stored under `key` in `counts`, keeping the lower of the two seeds.
+    fn merge_into<K: Ord>(self, counts: &mut BTreeMap<K, Self>, key: K) {
         let count = counts.entry(key).or_insert(Self { runs: 0, seed: self.seed });
         *count = Self { runs: count.runs + self.runs, seed: count.seed.min(self.seed) };
     }
@@ -89,18 +89,19 @@ impl RunCount {
 /// A bound on a quantile of a measured value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct QuantileBound {
-    /// What is measured.
+    /// The measured quantity that the bound applies to.
     pub measure: Measure,
-    /// The quantile.
+    /// The quantile as a percentage, such as 50 for the median.
     pub percent: u8,
-    /// Its bound.
+    /// The upper or lower bound that the quantile must satisfy.
     pub bound: Bound,
 }
 
 /// The results of one scenario over its seeds.
 #[derive(Clone, Debug)]
 pub struct Summary {
-    /// The number of requested runs, minus those that [`Summary::skip_runs`] removed.
+    /// The number of requested runs, excluding those whose seeds the system rejected. See
+    /// [`Summary::skip_runs`].
     pub wanted: u128,
     /// The number of runs that passed.
     pub held: u64,
@@ -108,48 +109,50 @@ pub struct Summary {
     pub unmet: u64,
     /// The number of runs that violated a property which the scenario does not expect to be violated.
     pub violated: u64,
-    /// Why the system refused the scenario or some of its seeds, if it did.
+    /// The reason why the system rejected the scenario or some of its seeds. `None` if it rejected none.
     pub refused: Option<String>,
-    /// The lowest and the highest number of nodes.
+    /// The smallest and the largest cluster size among the runs.
     pub nodes: (u8, u8),
     /// Sums over all runs.
     pub totals: Totals,
-    /// The admin request counts of all runs. They are not part of a verdict, so the caller that adds a
-    /// verdict must add them too.
+    /// The counts of admin requests, such as membership changes, in all runs. [`Summary::add`] does not
+    /// update these counts, because a verdict does not contain them; the caller must.
     pub orders: AdminCounts,
-    /// Values of each run, as histograms.
+    /// Histograms of the number of steps and of commits per run.
     pub per_run: PerRunHistograms,
-    /// The combined digest: the run's digest if there is only one, otherwise a sum of hashes of
-    /// (seed, digest).
+    /// A digest of all runs. For a single run, that run's trace digest. Otherwise, the wrapping sum of a
+    /// hash of each run's seed and digest.
     pub digest: u64,
-    /// The expectations, by their position in the scenario and their text.
+    /// How often each expectation was met, keyed by the expectation's position in the scenario and its text.
     pub expectations: BTreeMap<(usize, String), ExpectationCounts>,
     /// All measured values of all runs.
     pub measures: BTreeMap<Measure, Histogram>,
-    /// The bounds on measurements pooled over all runs, by the position of the expectation.
+    /// The quantile bounds that apply to the measurements of all runs together, keyed by the position of
+    /// the expectation in the scenario.
     pub bounds: BTreeMap<usize, QuantileBound>,
     /// The violated safety properties and protocol invariants, whether expected or not.
     pub found: BTreeMap<Property, RunCount>,
-    /// The properties that no run observed.
+    /// The properties that could not be observed, and so were not checked, in any of the runs.
     pub not_observed: Vec<Property>,
-    /// The properties that the system or the user waives. They are not among `not_observed`.
+    /// The properties that the system or the user has waived, and that are therefore not checked. Waived
+    /// properties are not listed in `not_observed`.
     pub waived: Vec<Property>,
-    /// The verdict on the lowest seed that violated a safety property, or else panicked, or else violated a
-    /// protocol invariant.
+    /// The verdict of an example run with a violation. A safety violation is preferred to a panic, and a
+    /// panic to a protocol invariant violation. Ties go to the lowest seed.
     pub violation: Option<Box<Verdict>>,
     /// The verdict on the lowest seed with an unmet expectation and no violation.
     pub missed: Option<Box<Verdict>>,
-    /// For each expectation, by its text: the runs without a violation that did not meet it.
+    /// For each expectation, keyed by its text, the runs that missed the expectation but had no violation.
     pub missed_by: BTreeMap<String, RunCount>,
     /// The explanations of the reported failures, by seed.
     pub stories: BTreeMap<u64, Explanation>,
-    /// The number of seeds whose two runs differ.
+    /// The number of seeds that were nondeterministic: two runs with the same seed differed.
     pub differing: u64,
-    /// The lowest seed whose two runs differ.
+    /// The determinism failure with the lowest seed, if any.
     pub difference: Option<Difference>,
-    /// The number of runs that were done twice and compared.
+    /// The number of seeds that were run twice to check determinism.
     pub repeated: u64,
-    /// The lowest failing seeds, up to the requested number.
+    /// The lowest failing seeds, up to the limit passed to [`Summary::add_failing`].
     pub failing: BTreeSet<u64>,
     /// The verdict, if only one run was requested.
     pub only: Option<Box<Verdict>>,
@@ -160,17 +163,17 @@ impl Summary {
     #[must_use]
     pub fn for_batch(batch: &Batch<'_>) -> Self {
         let mut summary = Self::for_plan(batch.seeds, &batch.plan(batch.seeds.first()));
-        summary.waive(&Vec::from_iter(batch.exemptions().waived()));
+        summary.waive(&Vec::from_iter(batch.exemptions().waived_properties()));
         summary
     }
 
-    /// An empty summary for runs of plans like this one. If there are many seeds, bounds on quantiles apply to the
-    /// values of all runs together.
+    /// An empty summary for runs of the scenario that produced `plan`. Unless the scenario has a fixed
+    /// seed, its quantile bounds apply to the measurements of all runs together.
     #[must_use]
     pub fn for_plan(seeds: SeedRange, plan: &Plan) -> Self {
-        let to_bound = |(index, expect): (usize, &Expect)| match *expect {
+        let to_quantile_bound = |(expectation_index, expectation): (usize, &Expect)| match *expectation {
             Expect::Measured { measure, percent, bound } => {
-                Some((index, QuantileBound { measure, percent, bound }))
+                Some((expectation_index, QuantileBound { measure, percent, bound }))
             }
             Expect::Violates(_)
             | Expect::LeaderWithin(_)
@@ -179,8 +182,8 @@ impl Summary {
             | Expect::Sometimes(_)
             | Expect::Never(_) => None,
         };
-        let bounds = plan.expect.iter().enumerate().filter_map(to_bound);
-        // With a fixed seed there is nothing to pool: the run's own verdict checks the bounds.
+        let bounds = plan.expect.iter().enumerate().filter_map(to_quantile_bound);
+        // A scenario with a fixed seed has only one run, and that run's own verdict checks the bounds.
         Self { bounds: bounds.filter(|_| plan.free).collect(), ..Self::new(seeds) }
     }
 
@@ -225,7 +228,7 @@ impl Summary {
             Outcome::Violated => self.violated += 1,
         }
         self.nodes = (self.nodes.0.min(verdict.nodes), self.nodes.1.max(verdict.nodes));
-        self.intersect_unobserved(&verdict.not_observed);
+        self.intersect_unobserved_properties(&verdict.not_observed);
         self.totals.merge(&Totals::from_verdict(&verdict));
         self.per_run.add(&verdict);
         // Addition is commutative, so the digest does not depend on the order in which runs finish.
@@ -233,62 +236,66 @@ impl Summary {
             1 => verdict.digest,
             _ => self.digest.wrapping_add(mix(verdict.seed, verdict.digest)),
         };
-        for (index, expected) in verdict.expected.iter().enumerate() {
-            self.record_expectation(index, expected, verdict.seed);
+        for (expectation_index, expectation_result) in verdict.expected.iter().enumerate() {
+            self.record_expectation(expectation_index, expectation_result, verdict.seed);
         }
-        for (measure, values) in &verdict.measures {
-            self.measures.entry(*measure).or_default().merge(values);
+        for (measure, histogram) in &verdict.measures {
+            self.measures.entry(*measure).or_default().merge(histogram);
         }
         self.record_violations(&verdict);
         if outcome == Outcome::Unmet {
-            self.record_misses(&verdict);
+            self.record_unmet_expectations(&verdict);
         }
-        self.keep_example(outcome, verdict);
+        self.keep_example_verdict(outcome, verdict);
     }
 
-    /// Records that two runs of one seed differ.
+    /// Records a determinism failure: two runs with the same seed differed.
     pub fn add_difference(&mut self, difference: Difference) {
         self.differing += 1;
-        if self.difference.is_none_or(|lowest| difference.seed < lowest.seed) {
+        if self.difference.is_none_or(|lowest_seed_difference| difference.seed < lowest_seed_difference.seed)
+        {
             self.difference = Some(difference);
         }
     }
 
-    /// Records a failing seed. Keeps only the `max` lowest seeds.
-    pub fn add_failing(&mut self, seed: u64, max: usize) {
+    /// Records a failing seed. Keeps only the `max_failing_seeds` lowest seeds.
+    pub fn add_failing(&mut self, seed: u64, max_failing_seeds: usize) {
         self.failing.insert(seed);
-        while self.failing.len() > max {
+        while self.failing.len() > max_failing_seeds {
             self.failing.pop_last();
         }
     }
 
     /// Adds the results of other runs of the same scenario. Both summaries must belong to the same set of requested
     /// runs.
-    pub fn merge(&mut self, other: &Self, max_failing: usize) {
+    pub fn merge(&mut self, other: &Self, max_failing_seeds: usize) {
         self.held += other.held;
         self.unmet += other.unmet;
         self.violated += other.violated;
         other.refused.iter().for_each(|reason| self.record_rejection(reason.clone()));
         self.nodes = (self.nodes.0.min(other.nodes.0), self.nodes.1.max(other.nodes.1));
-        // An empty summary lists no unobserved properties and would wrongly clear the intersection.
+        // Skip a summary without runs: intersecting with its empty list would wrongly clear the set of
+        // unobserved properties.
         if other.totals.runs > 0 {
-            self.intersect_unobserved(&other.not_observed);
+            self.intersect_unobserved_properties(&other.not_observed);
         }
         self.totals.merge(&other.totals);
         self.orders.merge(&other.orders);
         self.per_run.merge(&other.per_run);
         self.digest = self.digest.wrapping_add(other.digest);
-        for (key, counts) in &other.expectations {
-            match self.expectations.get_mut(key) {
-                Some(existing) => existing.merge(counts),
-                None => _ = self.expectations.insert(key.clone(), counts.clone()),
+        for (expectation_key, counts) in &other.expectations {
+            match self.expectations.get_mut(expectation_key) {
+                Some(existing_counts) => existing_counts.merge(counts),
+                None => _ = self.expectations.insert(expectation_key.clone(), counts.clone()),
             }
         }
-        for (measure, values) in &other.measures {
-            self.measures.entry(*measure).or_default().merge(values);
+        for (measure, histogram) in &other.measures {
+            self.measures.entry(*measure).or_default().merge(histogram);
         }
-        other.found.iter().for_each(|(property, count)| count.add_to(&mut self.found, *property));
-        other.missed_by.iter().for_each(|(text, count)| count.add_to(&mut self.missed_by, text.clone()));
+        other.found.iter().for_each(|(property, count)| count.merge_into(&mut self.found, *property));
+        other.missed_by.iter().for_each(|(expectation_text, count)| {
+            count.merge_into(&mut self.missed_by, expectation_text.clone())
+        });
         self.waive(&other.waived);
         other.violation.iter().for_each(|verdict| keep_most_severe(&mut self.violation, verdict));
         other.missed.iter().for_each(|verdict| keep_most_severe(&mut self.missed, verdict));
@@ -300,7 +307,7 @@ impl Summary {
         let differences = self.difference.into_iter().chain(other.difference);
         self.difference = differences.min_by_key(|difference| difference.seed);
         self.repeated += other.repeated;
-        other.failing.iter().for_each(|&seed| self.add_failing(seed, max_failing));
+        other.failing.iter().for_each(|&seed| self.add_failing(seed, max_failing_seeds));
         self.only = self.only.take().or_else(|| other.only.clone());
     }
 
@@ -312,18 +319,18 @@ impl Summary {
 
     /// Records that the system refused the scenario, or one of its seeds.
     pub fn record_rejection(&mut self, reason: String) {
-        // The smallest reason is kept, so that the order of the runs does not matter.
+        // Keep the reason that sorts first, so that the result does not depend on the order of the runs.
         self.refused = self.refused.take().into_iter().chain([reason]).min();
     }
 
-    /// Removes `count` runs from the requested total, because the system rejected their seeds.
+    /// Removes `rejected_count` runs from the requested total, because the system rejected their seeds.
     /// Expectations over all seeds are then evaluated on the other runs. Call this after the last
     /// verdict was added.
-    pub fn skip_runs(&mut self, count: u128) {
-        self.wanted = self.wanted.saturating_sub(count);
+    pub fn skip_runs(&mut self, rejected_count: u128) {
+        self.wanted = self.wanted.saturating_sub(rejected_count);
     }
 
-    /// How many of the requested `seeds` [`Summary::skip_runs`] has removed.
+    /// The number of the requested `seeds` that were skipped because the system rejected them.
     #[must_use]
     pub fn skipped_of(&self, seeds: SeedRange) -> u128 {
         if self.refused.is_some() { seeds.count().saturating_sub(self.wanted) } else { 0 }
@@ -332,17 +339,19 @@ impl Summary {
     /// The number of runs in which a liveness probe was needed but could not run.
     #[must_use]
     pub fn omitted_probes(&self) -> u64 {
-        let omitted = self
-            .expectations
-            .iter()
-            .filter(|((_, text), _)| ExpectationKind::of(text) == ExpectationKind::ProbeOmitted);
-        omitted.map(|(_, counts)| counts.met).sum()
+        let probe_expectations = self.expectations.iter().filter(|((_, expectation_text), _)| {
+            ExpectationKind::from_key(expectation_text) == ExpectationKind::ProbeOmitted
+        });
+        probe_expectations.map(|(_, counts)| counts.met).sum()
     }
 
     /// The number of runs that did not meet the expectation of this kind.
     pub(crate) fn unmet_runs(&self, kind: ExpectationKind<'_>) -> u64 {
-        let unmet = self.missed_by.iter().find(|(key, _)| ExpectationKind::of(key) == kind);
-        unmet.map_or(0, |(_, count)| count.runs)
+        let unmet_entry = self
+            .missed_by
+            .iter()
+            .find(|(expectation_text, _)| ExpectationKind::from_key(expectation_text) == kind);
+        unmet_entry.map_or(0, |(_, count)| count.runs)
     }
 
     /// Returns true if all requested runs are done, and there was at least one.
@@ -355,49 +364,61 @@ impl Summary {
     /// and never for a single seed.
     pub fn never_met(&self) -> impl Iterator<Item = &str> {
         let is_evaluated = self.is_complete() && self.wanted > 1;
-        self.not_yet_met().filter(move |_| is_evaluated)
+        self.unmet_sometimes_expectations().filter(move |_| is_evaluated)
     }
 
     /// The `sometimes` expectations that no run has met so far.
-    fn not_yet_met(&self) -> impl Iterator<Item = &str> {
-        let is_never_met = |index: &usize, counts: &ExpectationCounts| {
-            // Quantile bounds also span all seeds, but `bound_results` evaluates them.
-            counts.over_seeds && counts.met == 0 && !self.bounds.contains_key(index)
+    fn unmet_sometimes_expectations(&self) -> impl Iterator<Item = &str> {
+        let is_never_met = |expectation_index: &usize, counts: &ExpectationCounts| {
+            // Exclude quantile bounds. They also apply to all seeds together, but `bound_results`
+            // evaluates them.
+            counts.over_seeds && counts.met == 0 && !self.bounds.contains_key(expectation_index)
         };
-        let never_met =
-            self.expectations.iter().filter(move |((index, _), counts)| is_never_met(index, counts));
-        never_met.map(|((_, text), _)| text.as_str())
+        let unmet_sometimes = self
+            .expectations
+            .iter()
+            .filter(move |((expectation_index, _), counts)| is_never_met(expectation_index, counts));
+        unmet_sometimes.map(|((_, expectation_text), _)| expectation_text.as_str())
     }
 
-    /// The result of each bound on pooled measurements, with the position of its expectation. Empty
-    /// until all runs are done.
+    /// Evaluates each quantile bound on the measurements of all runs together. Yields the position of the
+    /// bound's expectation and the result. Yields nothing until all runs are done.
     pub fn bound_results(&self) -> impl Iterator<Item = (usize, ExpectationResult)> {
-        let empty = Histogram::default();
-        let evaluate = move |(&index, bound): (&usize, &QuantileBound)| {
-            let values = self.measures.get(&bound.measure).unwrap_or(&empty);
-            (index, check_bound(bound.measure, bound.percent, bound.bound, values, true))
+        let empty_histogram = Histogram::default();
+        let evaluate_bound = move |(&expectation_index, bound): (&usize, &QuantileBound)| {
+            let histogram = self.measures.get(&bound.measure).unwrap_or(&empty_histogram);
+            (expectation_index, check_bound(bound.measure, bound.percent, bound.bound, histogram, true))
         };
-        self.bounds.iter().filter(|_| self.is_complete()).map(evaluate)
+        self.bounds.iter().filter(|_| self.is_complete()).map(evaluate_bound)
     }
 
-    /// The status of the scenario, ignoring `min_runs`. See [`Summary::evaluate`].
+    /// The status of the scenario, regardless of whether there are enough runs for its statistical
+    /// expectations. [`Summary::evaluate`] takes that minimum into account.
     #[must_use]
     pub fn status(&self) -> ScenarioStatus {
         Evaluation::new(self, 0).status()
     }
 
-    fn record_expectation(&mut self, index: usize, expected: &ExpectationResult, seed: u64) {
-        let empty = ExpectationCounts {
-            over_seeds: expected.over_seeds,
+    fn record_expectation(
+        &mut self,
+        expectation_index: usize,
+        expectation_result: &ExpectationResult,
+        seed: u64,
+    ) {
+        let zero_counts = ExpectationCounts {
+            over_seeds: expectation_result.over_seeds,
             met: 0,
             unmet: 0,
             first_met: None,
             first_unmet: None,
         };
-        let expectation = self.expectations.entry((index, expected.what.clone())).or_insert(empty);
-        let (count, first_seed) = match expected.held {
-            true => (&mut expectation.met, &mut expectation.first_met),
-            false => (&mut expectation.unmet, &mut expectation.first_unmet),
+        let counts = self
+            .expectations
+            .entry((expectation_index, expectation_result.what.clone()))
+            .or_insert(zero_counts);
+        let (count, first_seed) = match expectation_result.held {
+            true => (&mut counts.met, &mut counts.first_met),
+            false => (&mut counts.unmet, &mut counts.first_unmet),
         };
         *count += 1;
         *first_seed = Some(first_seed.map_or(seed, |first_seed| first_seed.min(seed)));
@@ -405,34 +426,36 @@ impl Summary {
 
     fn record_violations(&mut self, verdict: &Verdict) {
         for finding in verdict.violations() {
-            RunCount { runs: 1, seed: verdict.seed }.add_to(&mut self.found, finding.property);
+            RunCount { runs: 1, seed: verdict.seed }.merge_into(&mut self.found, finding.property);
         }
     }
 
-    fn record_misses(&mut self, verdict: &Verdict) {
-        for expected in verdict.unmet() {
-            RunCount { runs: 1, seed: verdict.seed }.add_to(&mut self.missed_by, expected.what.clone());
+    fn record_unmet_expectations(&mut self, verdict: &Verdict) {
+        for expectation_result in verdict.unmet() {
+            RunCount { runs: 1, seed: verdict.seed }
+                .merge_into(&mut self.missed_by, expectation_result.what.clone());
         }
     }
 
-    /// Keeps only the properties that the new runs did not observe either. Call this before counting
-    /// those runs.
-    fn intersect_unobserved(&mut self, properties: &[Property]) {
-        // The first runs initialize the set. Later runs can only shrink it.
+    /// Restricts `not_observed` to `properties`, the properties that some newly added runs did not observe.
+    /// Must be called before those runs are added to `totals`.
+    fn intersect_unobserved_properties(&mut self, properties: &[Property]) {
+        // The first runs initialize the set of unobserved properties. Later runs can only remove from it.
         if self.totals.runs == 0 {
             extend_sorted(&mut self.not_observed, properties);
         }
         self.not_observed.retain(|property| properties.contains(property) && !self.waived.contains(property));
     }
 
-    /// Keeps the verdict if it is the only one, or ranks first among those with its outcome.
-    fn keep_example(&mut self, outcome: Outcome, verdict: Verdict) {
-        let slot = match outcome {
+    /// Stores the verdict as the example of a failed run if it is the most severe one with its outcome.
+    /// If only one run was requested, also stores the verdict in `only`.
+    fn keep_example_verdict(&mut self, outcome: Outcome, verdict: Verdict) {
+        let example_verdict = match outcome {
             Outcome::Held => None,
             Outcome::Unmet => Some(&mut self.missed),
             Outcome::Violated => Some(&mut self.violation),
         };
-        slot.into_iter().for_each(|slot| keep_most_severe(slot, &verdict));
+        example_verdict.into_iter().for_each(|example_verdict| keep_most_severe(example_verdict, &verdict));
         if self.wanted == 1 {
             self.only = Some(Box::new(verdict));
         }
@@ -440,19 +463,20 @@ impl Summary {
 }
 
 /// Adds properties to a list, keeping it sorted and free of duplicates.
-fn extend_sorted(list: &mut Vec<Property>, properties: &[Property]) {
-    list.extend(properties);
-    list.sort_unstable();
-    list.dedup();
+fn extend_sorted(sorted_properties: &mut Vec<Property>, properties: &[Property]) {
+    sorted_properties.extend(properties);
+    sorted_properties.sort_unstable();
+    sorted_properties.dedup();
 }
 
-/// Keeps the verdict that ranks first: safety violations, then panics, then the lowest seed.
-fn keep_most_severe(kept: &mut Option<Box<Verdict>>, verdict: &Verdict) {
-    let rank = |verdict: &Verdict| {
+/// Replaces `kept_verdict` with `verdict` if `verdict` is more severe. Safety violations rank first, then
+/// panics, then other failures. Ties go to the lowest seed.
+fn keep_most_severe(kept_verdict: &mut Option<Box<Verdict>>, verdict: &Verdict) {
+    let severity_rank = |verdict: &Verdict| {
         let property = verdict.violation.as_ref().map(|finding| finding.property);
         (property.is_none(), property == Some(Property::Panicked), verdict.seed)
     };
-    if kept.as_ref().is_none_or(|kept| rank(verdict) < rank(kept)) {
-        *kept = Some(Box::new(verdict.clone()));
+    if kept_verdict.as_ref().is_none_or(|kept_verdict| severity_rank(verdict) < severity_rank(kept_verdict)) {
+        *kept_verdict = Some(Box::new(verdict.clone()));
     }
 }

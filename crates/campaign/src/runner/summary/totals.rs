@@ -10,23 +10,24 @@ use whitewater_sim::verdict::{RecoveryOutcome, Verdict};
 pub struct Totals {
     /// The number of runs.
     pub runs: u64,
-    /// Events that nodes handled.
+    /// The number of simulation steps: events that a node handled.
     pub steps: u64,
-    /// Events taken from the event queue.
+    /// The number of events taken from the simulator's event queue.
     pub events: u64,
     /// Virtual time in nanoseconds.
     pub time: u64,
-    /// Faults applied to the clusters.
+    /// The number of faults injected into the clusters.
     pub faults: u64,
     /// The number of faults of each kind, in the order of [`Family::ALL`].
     pub families: [u64; Family::COUNT],
     /// Client commands that were applied.
     pub commits: u64,
-    /// The coverage markers that were reached.
+    /// The coverage markers (named situations in the protocol) that the runs reached.
     pub markers: Markers,
-    /// Runs that did not settle although they could have made progress.
+    /// The number of runs in which the cluster did not recover after the faults ended, although progress
+    /// was possible.
     pub stalled: u64,
-    /// Runs that did not recover, and were excused because a lasting fault prevents it.
+    /// The number of runs in which a permanent fault made recovery impossible. These runs do not fail.
     pub impossible: u64,
 }
 
@@ -68,12 +69,12 @@ impl Totals {
     }
 }
 
-/// Values that are kept for each run, as histograms.
+/// Histograms with one sample per run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PerRunHistograms {
-    /// Events that nodes handled.
+    /// The number of simulation steps per run.
     pub steps: Histogram,
-    /// Client commands that were applied.
+    /// The number of applied client commands per run.
     pub commits: Histogram,
 }
 

@@ -1,10 +1,11 @@
-//! Explains an unmet expectation: finds the part of the run that missed it, and shows what happened there.
+//! Explains an unmet scenario expectation: finds the part of the run that failed the expectation,
+//! and shows what happened during that time.
 //!
-//! An expectation is not a rule of Raft, so these lines blame no step.
+//! An expectation is not a Raft rule, so these explanation lines blame no step.
 
 use crate::recording::ConditionHistory;
 use crate::why::explainer::{Explainer, Topic};
-use crate::why::format::{format_admin_request, format_log_end, format_millis, ordinal};
+use crate::why::format::{format_admin_request, format_log_end, format_millis, format_ordinal};
 use crate::why::network::describe_partition;
 use crate::why::priority::Priority;
 use std::collections::BTreeMap;
@@ -17,289 +18,325 @@ use whitewater_sim::internal::{ExpectationKind, HasExpectationKind};
 use whitewater_sim::trace::{DiskState, Record, RecordKind};
 use whitewater_sim::verdict::Verdict;
 
-/// How many faults and elections of a period are shown.
+/// The maximum number of faults and elections that an explanation shows for one range of the trace.
 const MAX_SHOWN_EVENTS: usize = 8;
 
-/// The positions in the trace at which a period begins and ends.
-type Period = (usize, usize);
+/// A range of the trace, as `(start position, end position)`.
+type TraceRange = (usize, usize);
 
-/// Evaluates the expectations over all seeds as if this run were the only one, like `run` with one
-/// seed. A `sometimes` expectation counts only with `checks_sometimes`.
-pub(crate) fn evaluate_single_run(verdict: &mut Verdict, checks_sometimes: bool) {
-    for expected in &mut verdict.expected {
-        expected.over_seeds &= !checks_sometimes && measure_of(expected.kind()).is_none();
+/// Makes expectations that are normally evaluated across all seeds, such as percentile bounds,
+/// apply to this run alone, as in `whitewater run` with one seed. A `sometimes` expectation applies
+/// only if `enforce_sometimes` is set.
+pub(crate) fn evaluate_single_run(verdict: &mut Verdict, enforce_sometimes: bool) {
+    for expectation in &mut verdict.expected {
+        expectation.over_seeds &= !enforce_sometimes && bounded_metric(expectation.kind()).is_none();
     }
 }
 
-/// The measure that an expectation of this kind bounds.
-fn measure_of(kind: ExpectationKind<'_>) -> Option<Measure> {
+/// Returns the metric, such as commit latency, that a percentile expectation bounds. Returns `None`
+/// for other kinds of expectation.
+fn bounded_metric(kind: ExpectationKind<'_>) -> Option<Measure> {
     if let ExpectationKind::Percentile(measure, _) = kind { Some(measure) } else { None }
 }
 
 impl Explainer<'_> {
     pub(in crate::why) fn explain_unmet_expectations(&mut self) {
         let verdict = self.verdict;
-        for unmet in verdict.unmet() {
-            let kind = unmet.kind();
-            let is_shown = if let Some(history) = self.recording.condition(&unmet.what) {
-                self.show_unmet_condition(history)
-            } else if matches!(kind, ExpectationKind::LeaderWithin(_)) {
-                self.show_late_leader()
-            } else if matches!(kind, ExpectationKind::CommittedAtLeast(_)) {
-                self.show_longest_outage()
-            } else {
-                match measure_of(kind) {
-                    Some(Measure::Unavailability | Measure::Throughput) => self.show_longest_outage(),
-                    Some(Measure::CommitLatency) => self.show_slowest_request(),
-                    Some(Measure::ElectionTime) => self.show_longest_election(false),
-                    Some(Measure::FailoverTime | Measure::ReplacementTime) => {
-                        self.show_longest_election(true)
+        for unmet_expectation in verdict.unmet() {
+            let kind = unmet_expectation.kind();
+            let is_explained =
+                if let Some(history) = self.recording.condition_history(&unmet_expectation.what) {
+                    self.show_unmet_condition(history)
+                } else if matches!(kind, ExpectationKind::LeaderWithin(_)) {
+                    self.show_late_first_election()
+                } else if matches!(kind, ExpectationKind::CommittedAtLeast(_)) {
+                    self.show_longest_outage()
+                } else {
+                    match bounded_metric(kind) {
+                        Some(Measure::Unavailability | Measure::Throughput) => self.show_longest_outage(),
+                        Some(Measure::CommitLatency) => self.show_slowest_request(),
+                        Some(Measure::ElectionTime) => self.show_longest_election(false),
+                        Some(Measure::FailoverTime | Measure::ReplacementTime) => {
+                            self.show_longest_election(true)
+                        }
+                        None => false,
                     }
-                    None => false,
-                }
-            };
-            // Something that never happened has no step to show, so summarize what did happen.
-            if !is_shown && self.lines.is_empty() {
-                self.show_overview();
+                };
+            // If the expected event never happened, there is no step to point at, so summarize the run instead.
+            if !is_explained && self.lines.is_empty() {
+                self.show_run_overview();
             }
         }
     }
 
-    /// The end of the part of the trace that measures and `sometimes` cover.
-    fn measured_until(&self) -> usize {
-        self.settle_start().unwrap_or(self.recording.trace().records().len().saturating_sub(1))
+    /// Returns the trace position up to which metrics and `sometimes` expectations are evaluated: where
+    /// fault injection ends, or else the end of the trace.
+    fn measurement_end_pos(&self) -> usize {
+        self.recovery_phase_start().unwrap_or(self.recording.trace().records().len().saturating_sub(1))
     }
 
-    fn duration(&self, (from, to): Period) -> Nanos {
-        self.record(to).time - self.record(from).time
+    fn range_duration(&self, (from_pos, to_pos): TraceRange) -> Nanos {
+        self.record_at(to_pos).time - self.record_at(from_pos).time
     }
 
-    fn show_overview(&mut self) {
-        let until = self.measured_until();
-        self.show_period((0, until));
-        self.settle_start().into_iter().for_each(|start| self.add_settle_start(start));
+    fn show_run_overview(&mut self) {
+        let end_pos = self.measurement_end_pos();
+        self.show_events_in_range((0, end_pos));
+        self.recovery_phase_start()
+            .into_iter()
+            .for_each(|recovery_start| self.add_recovery_start_line(recovery_start));
     }
 
-    /// Shows the step or action that first made a `never` condition true, or that last made any other
-    /// condition false.
+    /// Shows the step or scenario action at which an expectation failed: the first one that made a
+    /// `never` condition true, or the last one that made any other condition false. Returns true if
+    /// anything was shown.
     fn show_unmet_condition(&mut self, history: &ConditionHistory) -> bool {
-        let ConditionHistory { quantifier, condition, changes } = history;
-        let settle_start = self.settle_start();
-        // Only `finally` is evaluated after the settle phase has begun.
-        let (is_never, is_finally) = (*quantifier == Quantifier::Never, *quantifier == Quantifier::Finally);
-        let end = settle_start.filter(|_| !is_finally).unwrap_or(self.recording.trace().records().len());
-        let mut relevant = changes.iter().filter(|(moment, is_true)| {
-            *is_true == is_never && (is_never || self.recording.trace_len(*moment) <= end)
+        let ConditionHistory { quantifier, condition, value_changes } = history;
+        let recovery_start = self.recovery_phase_start();
+        // Only `finally` expectations are evaluated after fault injection has ended.
+        let (expects_never, expects_finally) =
+            (*quantifier == Quantifier::Never, *quantifier == Quantifier::Finally);
+        let end_pos =
+            recovery_start.filter(|_| !expects_finally).unwrap_or(self.recording.trace().records().len());
+        let mut failing_changes = value_changes.iter().filter(|(moment, condition_holds)| {
+            *condition_holds == expects_never
+                && (expects_never || self.recording.trace_len(*moment) <= end_pos)
         });
-        let Some(&(moment, _)) = (if is_never { relevant.next() } else { relevant.next_back() }) else {
-            if !is_never {
-                self.show_overview();
+        let Some(&(moment, _)) =
+            (if expects_never { failing_changes.next() } else { failing_changes.next_back() })
+        else {
+            if !expects_never {
+                self.show_run_overview();
                 let text = format!("`{condition}` was not true at any time so far");
-                self.add_line(Priority::UNMET_EXPECTATION, end.saturating_sub(1), "", (Topic::End, text));
+                self.add_line(
+                    Priority::UNMET_EXPECTATION,
+                    end_pos.saturating_sub(1),
+                    "",
+                    (Topic::FinalState, text),
+                );
             }
-            if is_finally {
-                self.show_recovery_crashes();
+            if expects_finally {
+                self.show_recovery_check_crashes();
             }
-            return !is_never;
+            return !expects_never;
         };
-        let (from, to) =
+        let (from_pos, to_pos) =
             (self.recording.trace_len(moment.saturating_sub(1)), self.recording.trace_len(moment));
-        let mut text = format!("`{condition}` becomes {is_never}");
-        if let Some(start) = settle_start.filter(|start| is_finally && *start < to) {
-            let before = self.recording.moment_before(start);
-            if changes.iter().rfind(|(moment, _)| *moment <= before).is_some_and(|(_, is_true)| *is_true) {
+        let mut text = format!("`{condition}` becomes {expects_never}");
+        if let Some(recovery_start) =
+            recovery_start.filter(|recovery_start| expects_finally && *recovery_start < to_pos)
+        {
+            let last_fault_moment = self.recording.moment_before(recovery_start);
+            if value_changes
+                .iter()
+                .rfind(|(moment, _)| *moment <= last_fault_moment)
+                .is_some_and(|(_, condition_holds)| *condition_holds)
+            {
                 text += "; it was true when fault injection ended";
             }
-            self.add_settle_start(start);
-            self.show_recovery_crashes();
+            self.add_recovery_start_line(recovery_start);
+            self.show_recovery_check_crashes();
         }
-        self.show_key_events(Priority::EVENT_AT_MISS, (from, to));
-        self.show_key_events(Priority::EARLIER_EVENT, (0, from));
-        if !is_never {
-            self.show_key_events(Priority::PERIOD_EVENT, (to, end));
+        self.show_faults_and_elections(Priority::EVENT_AT_FAILED_EXPECTATION, (from_pos, to_pos));
+        self.show_faults_and_elections(Priority::EVENT_BEFORE_FAILING_PERIOD, (0, from_pos));
+        if !expects_never {
+            self.show_faults_and_elections(Priority::EVENT_IN_FAILING_PERIOD, (to_pos, end_pos));
         }
         let event = self.recording.moments()[moment]
             .ended
             .and_then(|(step, _)| self.recording.trace().step_start(step));
         if let Some((_, event)) = event {
-            self.add_cause_chain(event.step);
+            self.add_causal_chain_lines(event.step);
         }
         self.add_line(
             Priority::UNMET_EXPECTATION,
-            event.map_or(to.saturating_sub(1), |(pos, _)| pos),
+            event.map_or(to_pos.saturating_sub(1), |(pos, _)| pos),
             "",
-            (Topic::Outcome, text),
+            (Topic::ExpectationOutcome, text),
         );
         true
     }
 
-    fn show_late_leader(&mut self) -> bool {
+    fn show_late_first_election(&mut self) -> bool {
         let first_election =
             self.records(0, usize::MAX).find(|(_, record)| record.what == RecordKind::Became(Role::Leader));
-        let until = first_election.map_or(self.measured_until(), |(pos, _)| pos);
-        self.show_period((0, until));
-        self.show_candidacies((0, until + 1));
+        let end_pos = first_election.map_or(self.measurement_end_pos(), |(pos, _)| pos);
+        self.show_events_in_range((0, end_pos));
+        self.show_candidacies((0, end_pos + 1));
         first_election.is_some()
     }
 
     /// Shows the longest period in which clients waited and none received a reply.
     fn show_longest_outage(&mut self) -> bool {
-        let until = self.measured_until();
-        let (mut waiting, mut since, mut outages) = (0_u64, None, Vec::new());
-        for (pos, record) in self.records(0, until) {
+        let end_pos = self.measurement_end_pos();
+        let (mut waiting_clients, mut wait_start_pos, mut outages) = (0_u64, None, Vec::new());
+        for (pos, record) in self.records(0, end_pos) {
             if record.what == RecordKind::Asked {
-                waiting += 1;
-                since = since.or(Some(pos));
+                waiting_clients += 1;
+                wait_start_pos = wait_start_pos.or(Some(pos));
             } else if record.what == RecordKind::Answered {
-                waiting = waiting.saturating_sub(1);
-                outages.extend(since.map(|since| (since, pos)));
-                since = (waiting > 0).then_some(pos);
+                waiting_clients = waiting_clients.saturating_sub(1);
+                outages.extend(wait_start_pos.map(|wait_start_pos| (wait_start_pos, pos)));
+                wait_start_pos = (waiting_clients > 0).then_some(pos);
             }
         }
-        outages.extend(since.map(|since| (since, until)));
-        let longest = outages.into_iter().max_by_key(|outage| self.duration(*outage));
-        // Shorter waits are the normal latency of a request.
-        let Some(outage) =
-            longest.filter(|period| self.duration(*period) > self.recording.election_timeout_min())
+        outages.extend(wait_start_pos.map(|wait_start_pos| (wait_start_pos, end_pos)));
+        let longest_outage = outages.into_iter().max_by_key(|outage| self.range_duration(*outage));
+        // A wait shorter than an election timeout is normal request latency, not an outage.
+        let Some(outage) = longest_outage
+            .filter(|range| self.range_duration(*range) > self.recording.election_timeout_min())
         else {
             return false;
         };
-        let text =
-            format!("from here on, no client receives a reply for {}", format_millis(self.duration(outage)));
+        let text = format!(
+            "from here on, no client receives a reply for {}",
+            format_millis(self.range_duration(outage))
+        );
         self.add_line(Priority::UNMET_EXPECTATION, outage.0, "", text);
-        self.show_period(outage);
+        self.show_events_in_range(outage);
         true
     }
 
     fn show_slowest_request(&mut self) -> bool {
-        let (mut sent, mut waits) = (BTreeMap::new(), Vec::new());
-        for (pos, record) in self.records(0, self.measured_until()) {
+        let (mut send_positions, mut request_ranges) = (BTreeMap::new(), Vec::new());
+        for (pos, record) in self.records(0, self.measurement_end_pos()) {
             let Some(request) = record.event().request() else { continue };
             if record.what == RecordKind::Asked {
-                sent.insert(request, pos);
+                send_positions.insert(request, pos);
             } else if record.what == RecordKind::Answered {
-                waits.extend(sent.remove(&request).map(|sent_pos| (request, (sent_pos, pos))));
+                request_ranges
+                    .extend(send_positions.remove(&request).map(|send_pos| (request, (send_pos, pos))));
             }
         }
-        let Some((request, wait)) = waits.into_iter().max_by_key(|(_, wait)| self.duration(*wait)) else {
+        let Some((request, request_range)) =
+            request_ranges.into_iter().max_by_key(|(_, request_range)| self.range_duration(*request_range))
+        else {
             return self.show_longest_outage();
         };
         let text = format!(
             "a client sends {request}, the slowest request: it takes {}",
-            format_millis(self.duration(wait))
+            format_millis(self.range_duration(request_range))
         );
-        self.add_line(Priority::UNMET_EXPECTATION, wait.0, "", text);
+        self.add_line(Priority::UNMET_EXPECTATION, request_range.0, "", text);
         self.add_line(
             Priority::UNMET_EXPECTATION,
-            wait.1,
+            request_range.1,
             "",
             format!("the client receives the reply to {request}"),
         );
-        self.show_period(wait);
+        self.show_events_in_range(request_range);
         true
     }
 
-    /// Shows the longest time to a new leader: from the first candidacy, or from the crash of a leader.
-    fn show_longest_election(&mut self, from_crash: bool) -> bool {
-        let (mut since, mut elections) = (None, Vec::new());
-        for (pos, record) in self.records(0, self.measured_until()) {
-            let starts_wait = match from_crash {
-                true => record.what == RecordKind::Crashed && self.was_leader(pos),
+    /// Shows the longest wait for a new leader. The wait starts at a leader's crash if `measure_from_crash` is
+    /// set, and otherwise when the first node becomes candidate.
+    fn show_longest_election(&mut self, measure_from_crash: bool) -> bool {
+        let (mut wait_start_pos, mut elections) = (None, Vec::new());
+        for (pos, record) in self.records(0, self.measurement_end_pos()) {
+            let starts_wait = match measure_from_crash {
+                true => record.what == RecordKind::Crashed && self.was_leader_at_crash(pos),
                 false => record.what == RecordKind::Became(Role::Candidate),
             };
             if starts_wait {
-                since = since.or(Some(pos));
+                wait_start_pos = wait_start_pos.or(Some(pos));
             } else if record.what == RecordKind::Became(Role::Leader) {
-                elections.extend(since.take().map(|since| (since, pos)));
+                elections.extend(wait_start_pos.take().map(|wait_start_pos| (wait_start_pos, pos)));
             }
         }
-        let Some(election) = elections.into_iter().max_by_key(|period| self.duration(*period)) else {
+        let Some(election) = elections.into_iter().max_by_key(|range| self.range_duration(*range)) else {
             return false;
         };
-        let time = format_millis(self.duration(election));
-        let text = format!("the longest wait for a new leader begins here, and takes {time}");
-        self.add_line(Priority::UNMET_EXPECTATION, election.0, "", (Topic::Outcome, text));
-        self.show_period(election);
+        let duration_text = format_millis(self.range_duration(election));
+        let text = format!("the longest wait for a new leader begins here, and takes {duration_text}");
+        self.add_line(Priority::UNMET_EXPECTATION, election.0, "", (Topic::ExpectationOutcome, text));
+        self.show_events_in_range(election);
         self.show_candidacies((election.0, election.1 + 1));
         true
     }
 
-    /// Shows the faults in force during a period, its elections, and the state of the cluster at its end.
-    fn show_period(&mut self, (from, to): Period) {
+    /// Shows the faults and elections in a range of the trace, including faults that were already
+    /// active, and the cluster state at the end of the range.
+    fn show_events_in_range(&mut self, (from_pos, to_pos): TraceRange) {
         let (recording, first_moment, last_moment) =
-            (self.recording, self.recording.moment_before(from), self.recording.moment_before(to));
-        for (pos, partition) in LinkState::after(&recording.trace().records()[..from]).partitions() {
-            self.add_line(Priority::PERIOD_EVENT, pos, "", describe_partition(partition));
+            (self.recording, self.recording.moment_before(from_pos), self.recording.moment_before(to_pos));
+        for (pos, partition) in
+            LinkState::after_records(&recording.trace().records()[..from_pos]).partitions()
+        {
+            self.add_line(Priority::EVENT_IN_FAILING_PERIOD, pos, "", describe_partition(partition));
         }
-        self.show_key_events(Priority::PERIOD_EVENT, (from, to + 1));
+        self.show_faults_and_elections(Priority::EVENT_IN_FAILING_PERIOD, (from_pos, to_pos + 1));
         for node in self.node_ids() {
-            self.add_outage(node, first_moment);
-            self.add_disk_stall(node, from);
-            self.report_backlog(node, last_moment);
+            self.add_node_outage_line(node, first_moment);
+            self.add_disk_stall_line(node, from_pos);
+            self.report_inbox_backlog(node, last_moment);
         }
-        let leaders = self.leaders(last_moment);
+        let leaders = self.leaders_at(last_moment);
         if leaders.is_empty() {
-            self.show_candidacies((from, to));
+            self.show_candidacies((from_pos, to_pos));
         }
         for (leader, term) in leaders {
-            let Some(moment) = self.steps_of(leader).rev().find(|moment| *moment <= last_moment) else {
+            let Some(moment) = self.step_end_moments(leader).rev().find(|moment| *moment <= last_moment)
+            else {
                 continue;
             };
-            let (log, commit_index) = (
+            let (log_end_text, commit_index) = (
                 format_log_end(recording.last_log_id(leader, moment)),
                 recording.state(leader, moment).commit_index,
             );
-            let text =
-                format!("{leader} is leader of term {term}; its log {log}, commitIndex is {commit_index}");
+            let text = format!(
+                "{leader} is leader of term {term}; its log {log_end_text}, commitIndex is {commit_index}"
+            );
             self.add_step_line(Priority::CLUSTER_STATE, leader, moment, "", text);
             self.peers(leader, last_moment)
                 .for_each(|peer| self.report_slow_follower(leader, peer, first_moment, last_moment));
         }
     }
 
-    /// Shows the last candidacy of each node in a period, and how many it had.
-    fn show_candidacies(&mut self, (from, to): Period) {
+    /// For each node, shows the last time that the node became candidate in a range of the trace, with
+    /// the number of attempts.
+    fn show_candidacies(&mut self, (from_pos, to_pos): TraceRange) {
         for node in self.node_ids() {
             let is_candidacy =
                 |record: &Record| record.node == node && record.what == RecordKind::Became(Role::Candidate);
-            let candidacies = self.records(from, to).filter(|(_, record)| is_candidacy(record));
+            let candidacies = self.records(from_pos, to_pos).filter(|(_, record)| is_candidacy(record));
             let Some((earlier_count, (pos, record))) = candidacies.enumerate().last() else { continue };
-            let nth = if earlier_count == 0 {
+            let attempt_clause = if earlier_count == 0 {
                 String::new()
             } else {
-                format!(", its {} attempt", ordinal(earlier_count as u32 + 1))
+                format!(", its {} attempt", format_ordinal(earlier_count as u32 + 1))
             };
-            let text = format!("{node} becomes candidate in term {}{nth}", record.term);
-            self.add_line(Priority::PERIOD_EVENT, pos, "§5.2", (Topic::Vote, text));
+            let text = format!("{node} becomes candidate in term {}{attempt_clause}", record.term);
+            self.add_line(Priority::EVENT_IN_FAILING_PERIOD, pos, "§5.2", (Topic::Vote, text));
         }
     }
 
-    /// Shows the last faults, restarts, administrative requests and new leaders in a period.
-    fn show_key_events(&mut self, priority: Priority, (from, to): Period) {
-        let mut shown = 0;
-        for (pos, record) in self.records(from, to).rev() {
+    /// Shows the most recent faults, restarts, admin requests and newly elected leaders in a range of
+    /// the trace.
+    fn show_faults_and_elections(&mut self, priority: Priority, (from_pos, to_pos): TraceRange) {
+        let mut shown_count = 0;
+        for (pos, record) in self.records(from_pos, to_pos).rev() {
             let node = record.node;
             match (record.what, record.event()) {
-                (RecordKind::Crashed, _) => self.add_crash(priority, pos, None),
-                (RecordKind::Paused, _) => self.add_pause(pos),
+                (RecordKind::Crashed, _) => self.add_crash_line(priority, pos, None),
+                (RecordKind::Paused, _) => self.add_pause_line(pos),
                 (RecordKind::Started, _) if record.time > 0 => {
-                    self.add_line(priority, pos, "", (Topic::Start, self.describe_start(pos)));
+                    self.add_line(priority, pos, "", (Topic::StepStart, self.describe_startup(pos)));
                 }
                 (RecordKind::Became(Role::Leader), _) => {
                     let text = format!("{node} becomes leader of term {}", record.term);
                     self.add_line(priority, pos, "§5.2", (Topic::Election, text));
                 }
                 (RecordKind::Disk(DiskState::Stalled), _) => {
-                    self.add_fault(pos, format!("{node}'s disk stalls"))
+                    self.add_fault_line(pos, format!("{node}'s disk stalls"))
                 }
                 (RecordKind::Disk(DiskState::Full), _) => {
-                    self.add_fault(pos, format!("{node}'s disk is full"))
+                    self.add_fault_line(pos, format!("{node}'s disk is full"))
                 }
                 (RecordKind::Disk(DiskState::Failing), _) => {
-                    self.add_fault(pos, format!("{node}'s disk starts failing"))
+                    self.add_fault_line(pos, format!("{node}'s disk starts failing"))
                 }
                 (RecordKind::Disk(DiskState::Wiped), _) => {
-                    self.add_fault(pos, format!("{node}'s disk is wiped"))
+                    self.add_fault_line(pos, format!("{node}'s disk is wiped"))
                 }
                 (_, TraceEvent::Partitioned { partition }) => {
                     self.add_line(priority, pos, "", describe_partition(partition))
@@ -309,12 +346,12 @@ impl Explainer<'_> {
                 }
                 (_, TraceEvent::TransferAsked { .. } | TraceEvent::ChangeAsked { .. }) => {
                     let text = format!("{node} is {}", format_admin_request(record).unwrap_or_default());
-                    self.add_line(priority, pos, "", (Topic::Start, text));
+                    self.add_line(priority, pos, "", (Topic::StepStart, text));
                 }
                 _ => continue,
             }
-            shown += 1;
-            if shown == MAX_SHOWN_EVENTS {
+            shown_count += 1;
+            if shown_count == MAX_SHOWN_EVENTS {
                 return;
             }
         }

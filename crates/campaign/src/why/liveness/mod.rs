@@ -1,22 +1,23 @@
-//! Explains runs that break no safety property but fail to do something: stalls and unmet expectations.
+//! Explains runs that are safe but do not make the required progress: liveness stalls and unmet
+//! scenario expectations.
 //!
 //! | subject | file |
 //! |---|---|
-//! | a cluster that does not recover | `stalled` |
+//! | a cluster that does not recover | `stalled_cluster` |
 //! | no leader is elected | `no_leader`, `removed_node` |
 //! | a follower keeps rejecting entries | `rejections` |
-//! | a change, transfer or read that does not complete | `stuck_requests` |
-//! | a follower that does not catch up, an election that does not end | `stuck_exchanges` |
-//! | a node that is slow rather than wrong | `backlog` |
-//! | what the recovery check did | `settle` |
+//! | a membership change, leadership transfer or read that does not complete | `stuck_requests` |
+//! | a follower that does not catch up, an election that does not end | `stuck_rpcs` |
+//! | a node that is correct but slow | `slow_nodes` |
+//! | the crashes that the simulator causes after fault injection ends | `recovery_phase` |
 //! | an unmet expectation | `expectations` |
 
-mod backlog;
 pub(super) mod expectations;
 mod no_leader;
+mod recovery_phase;
 mod rejections;
 mod removed_node;
-mod settle;
-mod stalled;
-mod stuck_exchanges;
+mod slow_nodes;
+mod stalled_cluster;
 mod stuck_requests;
+mod stuck_rpcs;

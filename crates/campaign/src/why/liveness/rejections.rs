@@ -1,8 +1,9 @@
-//! Explains a follower that keeps rejecting its leader's entries (§5.3), and finds out which of the two is wrong.
+//! Explains a follower that keeps rejecting AppendEntries (§5.3), and determines whether the
+//! follower or the leader is at fault.
 
 use crate::recording::indexed_trace::sent_kind;
-use crate::why::explainer::{Claim, Explainer, Topic};
-use crate::why::format::{format_log_end, ordinal};
+use crate::why::explainer::{ExplainTask, Explainer, Topic};
+use crate::why::format::{format_log_end, format_ordinal};
 use crate::why::priority::Priority;
 use std::collections::BTreeMap;
 use whitewater_check::observe::{Kind, Role};
@@ -10,38 +11,42 @@ use whitewater_check::types::{Index, NodeId, Term};
 use whitewater_sim::decoded::Payload;
 use whitewater_sim::trace::{DiskState, Record, RecordKind};
 
-/// A leader counts as stuck after this many rejections at one index. A few rejections are normal.
-const STUCK_REJECTIONS: u32 = 20;
+/// A leader counts as stuck once a follower has rejected the same log index this many times. A few
+/// rejections are normal while the leader searches for the matching index.
+const MIN_REJECTIONS_WHEN_STUCK: u32 = 20;
 
 impl Explainer<'_> {
-    /// Counts each follower's rejections of each leader since it last caught up, and determines which
-    /// of the two is at fault.
-    pub(super) fn check_rejections(&mut self, since: usize) {
+    /// For each follower and leader, counts the AppendEntries rejections since the follower last caught
+    /// up, and checks whether the follower or the leader is at fault.
+    pub(super) fn check_append_rejections(&mut self, since_pos: usize) {
         let mut rejections: BTreeMap<(NodeId, NodeId), Vec<usize>> = BTreeMap::new();
-        for (pos, record) in self.records(since, usize::MAX) {
+        for (pos, record) in self.records(since_pos, usize::MAX) {
             let is_reply = record.what == RecordKind::Received(Kind::AppendEntriesReply);
-            let link = (record.peer, record.node);
+            let follower_and_leader = (record.peer, record.node);
             if is_reply && record.granted() == Some(false) {
-                rejections.entry(link).or_default().push(pos);
+                rejections.entry(follower_and_leader).or_default().push(pos);
             } else if is_reply
-                && rejections.get(&link).is_some_and(|positions| self.has_caught_up(pos, positions[0]))
+                && rejections
+                    .get(&follower_and_leader)
+                    .is_some_and(|positions| self.has_caught_up(pos, positions[0]))
             {
-                rejections.remove(&link);
+                rejections.remove(&follower_and_leader);
             }
         }
         for ((node, leader), positions) in rejections.into_iter().filter(|(_, positions)| positions.len() > 1)
         {
-            let Some(arrival) = positions.last().copied() else { continue };
-            let Some(send_pos) = self.recording.trace().send_pos(arrival) else { continue };
+            let Some(arrival_pos) = positions.last().copied() else { continue };
+            let Some(send_pos) = self.recording.trace().send_pos(arrival_pos) else { continue };
             let step = self.recording.trace().records()[send_pos].step;
-            let request = self.recording.trace().step_start(step).and_then(|(pos, _)| self.append_at(pos));
-            let is_follower_blamed = request.is_some_and(|received| self.check_append(&received));
+            let rejected_append =
+                self.recording.trace().step_start(step).and_then(|(pos, _)| self.append_received_at(pos));
+            let is_follower_blamed = rejected_append.is_some_and(|append| self.check_append_rules(&append));
             let moment = self.recording.step_end(step, node);
             let text = (
                 Topic::Log,
                 format!(
                     "{node} rejects {leader}'s AppendEntries ({} time); it is in term {} and its log {}",
-                    ordinal(positions.len() as u32),
+                    format_ordinal(positions.len() as u32),
                     self.recording.state(node, moment).term,
                     format_log_end(self.recording.last_log_id(node, moment))
                 ),
@@ -53,16 +58,16 @@ impl Explainer<'_> {
         }
     }
 
-    /// Returns true if, by the reply at `reply_pos`, the follower has the entry that was last in the leader's
-    /// log at the earlier `rejection_pos`.
+    /// Returns true if the follower has caught up since a rejection: at trace position `reply_pos`, the
+    /// follower holds the entry that ended the leader's log at position `rejection_pos`.
     fn has_caught_up(&self, reply_pos: usize, rejection_pos: usize) -> bool {
-        let (recording, Record { node: leader, peer, .. }) = (self.recording, *self.record(reply_pos));
+        let (recording, Record { node: leader, peer, .. }) = (self.recording, *self.record_at(reply_pos));
         let (index, term) = recording.last_log_id(leader, recording.moment_before(rejection_pos));
         index == 0 || recording.term_at(peer, index, recording.moment_before(reply_pos)) == Some(term)
     }
 
-    /// A leader whose entries are rejected must lower nextIndex (§5.3), but not below an index that the
-    /// follower has acknowledged.
+    /// Blames a leader that does not lower nextIndex after repeated rejections (§5.3). The leader need
+    /// not go below an index that the follower has already acknowledged.
     fn check_next_index_backoff(&mut self, node: NodeId, leader: NodeId, rejections: &[usize]) {
         let recording = self.recording;
         let records = recording.trace().records();
@@ -70,7 +75,8 @@ impl Explainer<'_> {
         let state = recording.state(leader, last_moment);
         let is_current_term = |pos: &usize| Term::from(records[*pos].term) == state.term;
         let positions: Vec<usize> = rejections.iter().copied().filter(is_current_term).collect();
-        // The next request after a rejection. There may be none after the last rejection, because the run ended.
+        // Finds the leader's next AppendEntries to the follower after a rejection. The run may have ended
+        // before the leader could retry.
         let next_request = |pos: usize| {
             let is_append = |record: &Record| {
                 let kind = sent_kind(record.what).map(|(kind, _)| kind);
@@ -88,33 +94,41 @@ impl Explainer<'_> {
             return;
         };
         let rejected_index = |pos: usize| records[pos].event().log_index();
-        let same_index = positions
+        let same_index_rejections = positions
             .iter()
             .filter(|pos| rejected_index(**pos) == rejected_index(positions[positions.len() - 1]));
-        let rejection_count = same_index.count() as u32;
+        let rejection_count = same_index_rejections.count() as u32;
         if state.role != Role::Leader
             || Index::from(prev_index) < rejected_index(pos)
-            || rejection_count < STUCK_REJECTIONS
+            || rejection_count < MIN_REJECTIONS_WHEN_STUCK
         {
             return;
         }
-        let acknowledged =
+        let follower_ack =
             self.acked_indexes(leader, state.term, last_moment).into_iter().find(|(peer, _)| *peer == node);
-        if let Some((_, index)) = acknowledged.filter(|(_, index)| *index >= Index::from(prev_index)) {
+        if let Some((_, index)) = follower_ack.filter(|(_, index)| *index >= Index::from(prev_index)) {
             let text = format!(
                 "{leader} keeps nextIndex for {node} above index {index}, which {node} acked earlier"
             );
             self.check_ack_from_replaced_disk(leader, node, index, last_moment);
-            let is_wiped = self.last_record(node, RecordKind::Disk(DiskState::Wiped), 0, pos).is_some();
-            // Raft lets a leader rely on an ack, unless the system promises to recover wiped followers.
-            if is_wiped && recording.recovers_wiped & leader.bit() != 0 && !self.has_blame() {
+            let was_disk_wiped =
+                self.last_record_pos(node, RecordKind::Disk(DiskState::Wiped), 0, pos).is_some();
+            // Raft lets a leader trust an earlier ack. The leader is at fault only if it has the option
+            // `recover_wiped`, which requires resending the log to a follower whose disk was wiped.
+            if was_disk_wiped
+                && recording.wipe_recovery_node_mask & leader.bit() != 0
+                && !self.has_blamed_step()
+            {
                 let text = format!("{text}; with `recover_wiped` it must resend its log after a rejection");
                 self.blame_at(pos, "§5.3", text);
             } else {
                 self.add_line(Priority::REPEATED_APPEND, pos, "§5.3", text);
             }
-            let reached_at = recording.history(node).first_where(0, |state| state.last_index >= index);
-            return reached_at.into_iter().for_each(|moment| self.enqueue(Claim::Lost(node, index, moment)));
+            let reached_moment =
+                recording.history(node).first_moment_where(0, |state| state.last_index >= index);
+            return reached_moment
+                .into_iter()
+                .for_each(|moment| self.enqueue(ExplainTask::EntryLoss(node, index, moment)));
         }
         let text = format!(
             "{leader} sends {node} prevLogIndex {prev_index} again after {rejection_count} rejections, \

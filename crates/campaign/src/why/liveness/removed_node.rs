@@ -1,5 +1,6 @@
-//! Explains a deadlock: a node stops starting elections before its removal is committed, while the
-//! other nodes need its vote and cannot get it (thesis §4.2.2).
+//! Explains an election deadlock (thesis §4.2.2). A node stops campaigning before its removal from
+//! the cluster is committed. The other nodes still need that node's vote, which it refuses because
+//! its log is more up-to-date.
 
 use crate::recording::Moment;
 use crate::recording::indexed_trace::is_sent;
@@ -13,30 +14,39 @@ use whitewater_check::types::{Index, NodeId, Term};
 use whitewater_sim::trace::{Record, RecordKind};
 
 impl Explainer<'_> {
-    /// Reports how `node`, which has started no election after position `since` of the trace, causes this
-    /// deadlock. Returns false if it does not.
-    pub(in crate::why) fn blocks_election_after_removal(&mut self, node: NodeId, since: usize) -> bool {
+    /// Checks whether `node` blocks all elections: the node stopped campaigning because of its
+    /// uncommitted removal, but the best candidate needs its vote. If so, adds the deadlock to the
+    /// explanation and returns true. The caller must have checked that the node started no election
+    /// after trace position `since_pos`.
+    pub(in crate::why) fn blocks_election_after_removal(&mut self, node: NodeId, since_pos: usize) -> bool {
         let recording = self.recording;
         let last_moment = recording.moments().len().saturating_sub(1);
-        let Some((index, configuration)) = self.uncommitted_removal(node, last_moment) else { return false };
-        let can_campaign = |other: &NodeId| {
-            let state = recording.state(*other, last_moment);
-            state.up && is_voter_in(state.members, *other)
-        };
-        let best =
-            self.node_ids().filter(can_campaign).max_by_key(|other| self.log_rank(*other, last_moment));
-        let Some(candidate) = best.filter(|best| self.needs_vote(*best, node, last_moment)) else {
+        let Some((index, configuration)) = self.find_uncommitted_removal(node, last_moment) else {
             return false;
         };
-        if self.leaders(last_moment).into_iter().next().is_some() {
+        let can_campaign = |other_node: &NodeId| {
+            let state = recording.state(*other_node, last_moment);
+            state.up && is_voter_in(state.members, *other_node)
+        };
+        let best_candidate = self
+            .node_ids()
+            .filter(can_campaign)
+            .max_by_key(|other_node| self.last_term_and_index(*other_node, last_moment));
+        let Some(candidate) = best_candidate
+            .filter(|best_candidate| self.needs_vote_from_newer_log(*best_candidate, node, last_moment))
+        else {
+            return false;
+        };
+        if self.leaders_at(last_moment).into_iter().next().is_some() {
             return false;
         }
-        let removal = recording.entry(node, index, last_moment);
-        let has_removal = |holder: NodeId, moment: Moment| recording.entry(holder, index, moment) == removal;
-        let appended_at = self
-            .steps_of(node)
+        let removal_entry = recording.entry(node, index, last_moment);
+        let has_removal_entry =
+            |log_owner: NodeId, moment: Moment| recording.entry(log_owner, index, moment) == removal_entry;
+        let append_moment = self
+            .step_end_moments(node)
             .rev()
-            .take_while(|moment| has_removal(node, *moment))
+            .take_while(|moment| has_removal_entry(node, *moment))
             .last()
             .unwrap_or(last_moment);
         let text = (
@@ -44,13 +54,13 @@ impl Explainer<'_> {
             format!(
                 "{node} appends entry {index} ({configuration}), which removes it; the entry \
                  remains only on {} and is never committed",
-                join_list(self.node_ids().filter(|holder| has_removal(*holder, last_moment)))
+                join_list(self.node_ids().filter(|log_owner| has_removal_entry(*log_owner, last_moment)))
             ),
         );
-        self.add_step_line(Priority::REMOVAL_DEADLOCK, node, appended_at, "§6", text);
-        self.add_step_down(node, appended_at);
+        self.add_step_line(Priority::NODE_REMOVAL_DEADLOCK, node, append_moment, "§6", text);
+        self.add_step_down_line(node, append_moment);
         let text = (
-            Topic::End,
+            Topic::FinalState,
             format!(
                 "{candidate} still uses {} and cannot win without a vote from a newer log: its \
                  own {}, {node}'s {}",
@@ -60,25 +70,30 @@ impl Explainer<'_> {
             ),
         );
         self.add_step_line(Priority::BLOCKED_CANDIDATE, candidate, last_moment, "§5.4.1", text);
-        self.check_ignored_timeout(node, index, recording.trace_len(appended_at), since);
+        self.check_ignored_timeout(node, index, recording.trace_len(append_moment), since_pos);
         true
     }
 
-    /// The configuration entry that removed the node from the voters, if no node has committed it.
-    fn uncommitted_removal(&self, node: NodeId, last_moment: Moment) -> Option<(Index, Membership)> {
+    /// Returns the index and the configuration of the log entry that removed `node` from the voters, if
+    /// no node has committed that entry.
+    fn find_uncommitted_removal(&self, node: NodeId, last_moment: Moment) -> Option<(Index, Membership)> {
         let (recording, state) = (self.recording, self.recording.state(node, last_moment));
         let config_at = |index| {
             Some((index, Membership::from_command(recording.entry(node, index, last_moment)?.command?)?))
         };
-        let newest_first = (state.covered + 1..=state.last_index).rev().filter_map(config_at);
-        let (index, removal) = newest_first.take_while(|(_, members)| !is_voter_in(*members, node)).last()?;
-        let has_committed =
-            |other| recording.history(other).first_where(0, |state| state.commit_index >= index).is_some();
-        (!is_voter_in(state.members, node) && !self.node_ids().any(has_committed)).then_some((index, removal))
+        let configs_newest_first = (state.covered + 1..=state.last_index).rev().filter_map(config_at);
+        let (index, removal_config) =
+            configs_newest_first.take_while(|(_, members)| !is_voter_in(*members, node)).last()?;
+        let has_committed = |other_node| {
+            recording.history(other_node).first_moment_where(0, |state| state.commit_index >= index).is_some()
+        };
+        (!is_voter_in(state.members, node) && !self.node_ids().any(has_committed))
+            .then_some((index, removal_config))
     }
 
-    /// Reports how a node that led at this moment lost its leadership.
-    fn add_step_down(&mut self, node: NodeId, moment: Moment) {
+    /// If `node` was leader at `moment`, adds an explanation line for the crash or step-down that ended
+    /// the leadership.
+    fn add_step_down_line(&mut self, node: NodeId, moment: Moment) {
         let recording = self.recording;
         let ends_leadership = |record: &Record| {
             record.node == node && matches!(record.what, RecordKind::Became(_) | RecordKind::Crashed)
@@ -90,48 +105,54 @@ impl Explainer<'_> {
             return;
         };
         if record.what == RecordKind::Crashed {
-            return self.add_crash(Priority::REMOVED_LEADER_EXIT, pos, None);
+            return self.add_crash_line(Priority::REMOVED_LEADER_STEP_DOWN, pos, None);
         }
-        let cause = recording
+        let trigger_text = recording
             .trace()
             .step_start(record.step)
             .map(|(_, event)| format_trigger(event))
             .unwrap_or_default();
-        let text = format!("{node} steps down to follower in term {}{cause}", record.term);
-        self.add_line(Priority::REMOVED_LEADER_EXIT, pos, "", text);
+        let text = format!("{node} steps down to follower in term {}{trigger_text}", record.term);
+        self.add_line(Priority::REMOVED_LEADER_STEP_DOWN, pos, "", text);
     }
 
-    /// Orders logs by how up to date they are (§5.4.1).
-    fn log_rank(&self, node: NodeId, moment: Moment) -> (Term, Index) {
+    /// Returns the term and index of `node`'s last log entry. A greater pair means a more up-to-date
+    /// log (§5.4.1).
+    fn last_term_and_index(&self, node: NodeId, moment: Moment) -> (Term, Index) {
         let (index, term) = self.recording.last_log_id(node, moment);
         (term, index)
     }
 
-    /// Returns true if `candidate` has no quorum without voters whose logs are newer, and `voter` is one.
-    fn needs_vote(&self, candidate: NodeId, voter: NodeId, last_moment: Moment) -> bool {
+    /// Returns true if `candidate` cannot reach a quorum without voters whose logs are more up-to-date
+    /// than its own, and `voter` is such a voter.
+    fn needs_vote_from_newer_log(&self, candidate: NodeId, voter: NodeId, last_moment: Moment) -> bool {
         let state = self.recording.state(candidate, last_moment);
-        let rank = |node| self.log_rank(node, last_moment);
-        let supporters = self
-            .node_ids()
-            .filter(|node| self.recording.state(*node, last_moment).up && rank(*node) <= rank(candidate));
+        let log_end_of = |node| self.last_term_and_index(node, last_moment);
+        let supporters = self.node_ids().filter(|node| {
+            self.recording.state(*node, last_moment).up && log_end_of(*node) <= log_end_of(candidate)
+        });
         is_voter_in(state.members, voter)
-            && rank(voter) > rank(candidate)
+            && log_end_of(voter) > log_end_of(candidate)
             && !self.is_quorum(
                 QuorumKind::Election,
                 state.members,
-                supporters.fold(0, |set, node| set | node.bit()),
+                supporters.fold(0, |node_mask, node| node_mask | node.bit()),
             )
     }
 
-    /// Blames the last election timeout after position `append_pos`, if the node ignored it. A node that counts
-    /// ticks or sets no timer has no such step.
-    fn check_ignored_timeout(&mut self, node: NodeId, index: Index, append_pos: usize, since: usize) {
+    /// Blames `node`'s last election timeout after trace position `append_pos`, if the node sent and
+    /// wrote nothing in response. A node that counts ticks or sets no election timer has no such
+    /// timeout, and gets an explanation line without blame.
+    fn check_ignored_timeout(&mut self, node: NodeId, index: Index, append_pos: usize, since_pos: usize) {
         let recording = self.recording;
         let is_timeout = |record: &Record| record.node == node && record.what == RecordKind::ElectionTimeout;
-        let has_effect = |(_, record): (usize, &Record)| is_sent(record) || record.what == RecordKind::Wrote;
-        let timeout = self.records(append_pos, usize::MAX).rfind(|(_, record)| is_timeout(record));
+        let is_send_or_write =
+            |(_, record): (usize, &Record)| is_sent(record) || record.what == RecordKind::Wrote;
+        let last_timeout = self.records(append_pos, usize::MAX).rfind(|(_, record)| is_timeout(record));
         let reason = format!("although its removal (entry {index}) is not committed");
-        match timeout.filter(|(_, record)| !recording.trace().step_records(record.step).any(has_effect)) {
+        match last_timeout
+            .filter(|(_, record)| !recording.trace().step_records(record.step).any(is_send_or_write))
+        {
             Some((pos, _)) => {
                 let text = format!("{node} times out and starts no election, {reason}");
                 self.blame_at(pos, "thesis §4.2.2", text);
@@ -139,8 +160,8 @@ impl Explainer<'_> {
             None => {
                 let text = format!("{node} starts no election from here on, {reason}");
                 self.add_line(
-                    Priority::REMOVAL_DEADLOCK,
-                    since.max(append_pos.saturating_sub(1)),
+                    Priority::NODE_REMOVAL_DEADLOCK,
+                    since_pos.max(append_pos.saturating_sub(1)),
                     "thesis §4.2.2",
                     text,
                 );

@@ -1,8 +1,9 @@
-//! Explains a membership change, transfer or read that does not complete on a healthy cluster. Follows the
-//! request from node to node, and blames the first step that could have advanced it and did not.
+//! Explains a membership change, leadership transfer or read that does not complete on a healthy
+//! cluster. Follows the request from node to node, and blames the first step that could have
+//! advanced the request but did not.
 
 use crate::recording::Moment;
-use crate::recording::indexed_trace::receives;
+use crate::recording::indexed_trace::is_receipt_of;
 use crate::why::explainer::{Explainer, Topic};
 use crate::why::format::format_admin_request;
 use crate::why::priority::Priority;
@@ -13,87 +14,105 @@ use whitewater_sim::stall::Stall;
 use whitewater_sim::trace::{Record, RecordKind};
 
 impl Explainer<'_> {
-    /// Returns true if the stall is a request that does not complete, and a step is blamed for it.
+    /// If the run stalled on a membership change, leadership transfer or read, looks for the step at
+    /// fault. Returns true if a step was blamed.
     pub(in crate::why) fn check_stuck_request(&mut self, last_moment: Moment) -> bool {
-        let Some(finding) = self.verdict.stalled.as_ref().filter(|_| !self.has_blame()) else { return false };
-        let since = self.recording.trace().records().partition_point(|record| record.time < finding.at.time);
-        match Stall::of(finding) {
-            Stall::Joint => self.check_stuck_joint(finding.at.node, last_moment),
-            Stall::Change => self.check_stuck_change(since, last_moment),
-            Stall::Transfer => self.check_stuck_transfer(since),
-            Stall::Read => self.check_stuck_read(finding.at.node, since),
+        let Some(finding) = self.verdict.stalled.as_ref().filter(|_| !self.has_blamed_step()) else {
+            return false;
+        };
+        let since_pos =
+            self.recording.trace().records().partition_point(|record| record.time < finding.at.time);
+        match Stall::from_finding(finding) {
+            Stall::Joint => self.check_stuck_joint_consensus(finding.at.node, last_moment),
+            Stall::Change => self.check_stuck_membership_change(since_pos, last_moment),
+            Stall::Transfer => self.check_stuck_transfer(since_pos),
+            Stall::Read => self.check_stuck_read(finding.at.node, since_pos),
             Stall::Recovery | Stall::CatchUp | _ => {}
         }
-        self.has_blame()
+        self.has_blamed_step()
     }
 
-    /// Adds a line for the admin request at this position.
-    pub(in crate::why) fn add_admin_request(&mut self, pos: usize) {
-        let record = self.record(pos);
-        if let Some(request) = format_admin_request(record) {
+    /// Adds an explanation line for the admin request, such as a membership change, at trace position
+    /// `pos`.
+    pub(in crate::why) fn add_admin_request_line(&mut self, pos: usize) {
+        let record = self.record_at(pos);
+        if let Some(request_text) = format_admin_request(record) {
             self.add_line(
-                Priority::REQUEST,
+                Priority::STUCK_REQUEST,
                 pos,
                 "",
-                (Topic::Start, format!("{} is {request}", record.node)),
+                (Topic::StepStart, format!("{} is {request_text}", record.node)),
             );
         }
     }
 
-    /// Adds the request that is stuck, and returns its position: the first one accepted after `since`, or an
-    /// earlier one that is still open and causes the refusals, or else the last one refused.
+    /// Finds the admin request that is stuck, adds an explanation line for the request, and returns its
+    /// trace position.
+    ///
+    /// In order of preference, picks the first request accepted after position `since_pos`, an earlier
+    /// unfinished request that causes later ones to be refused, or the last refused request.
     pub(in crate::why) fn find_stuck_request(
         &mut self,
         request_kind: AdminEvent,
-        refusal: AdminEvent,
-        since: usize,
+        refusal_event: AdminEvent,
+        since_pos: usize,
     ) -> Option<usize> {
-        let is_request = |record: &Record| AdminEvent::of(record) == Some(request_kind);
+        let is_request = |record: &Record| AdminEvent::from_record(record) == Some(request_kind);
         let (last_pos, last_request) = self.records(0, usize::MAX).rfind(|(_, record)| is_request(record))?;
-        let is_accepted =
-            |(pos, record): &(usize, &Record)| is_request(record) && !self.step_reports(*pos, refusal);
-        let end_events = [
+        let is_accepted = |(pos, record): &(usize, &Record)| {
+            is_request(record) && !self.step_has_admin_event(*pos, refusal_event)
+        };
+        let completion_events = [
             AdminEvent::Changed,
             AdminEvent::TransferEnded(Transferred::Done),
             AdminEvent::TransferEnded(Transferred::GaveUp),
         ];
         let node_records =
-            self.records(0, since).rev().filter(|(_, record)| record.node == last_request.node);
-        let mut open_records = node_records.take_while(|(_, record)| {
+            self.records(0, since_pos).rev().filter(|(_, record)| record.node == last_request.node);
+        let mut records_since_completion = node_records.take_while(|(_, record)| {
             !matches!(record.what, RecordKind::Became(_))
-                && AdminEvent::of(record).is_none_or(|event| !end_events.contains(&event))
+                && AdminEvent::from_record(record).is_none_or(|event| !completion_events.contains(&event))
         });
-        let request =
-            self.records(since, usize::MAX).find(is_accepted).or_else(|| open_records.find(is_accepted));
+        let request = self
+            .records(since_pos, usize::MAX)
+            .find(is_accepted)
+            .or_else(|| records_since_completion.find(is_accepted));
         let pos = request.map_or(last_pos, |(pos, _)| pos);
-        self.add_admin_request(pos);
+        self.add_admin_request_line(pos);
         Some(pos)
     }
 
-    /// Returns true if the step that begins at this position reports this result.
-    pub(in crate::why) fn step_reports(&self, pos: usize, result: AdminEvent) -> bool {
+    /// Returns true if the step that begins at trace position `pos` emits the given admin event, such
+    /// as a refusal.
+    pub(in crate::why) fn step_has_admin_event(&self, pos: usize, admin_event: AdminEvent) -> bool {
         self.recording
             .trace()
-            .step_records(self.record(pos).step)
-            .any(|(_, other)| AdminEvent::of(other) == Some(result))
+            .step_records(self.record_at(pos).step)
+            .any(|(_, other_record)| AdminEvent::from_record(other_record) == Some(admin_event))
     }
 
-    /// The first position from `since` on at which a leader knows that `peer` has acked its log up to
-    /// the index that `required_index` returns.
+    /// Returns the first trace position, at or after `since_pos`, at which the leader has an ack from
+    /// `peer` that covers the index given by `required_index`. The leader is the node of the record at
+    /// `since_pos`.
     pub(in crate::why) fn caught_up_pos(
         &self,
         peer: NodeId,
-        since: usize,
+        since_pos: usize,
         required_index: impl Fn(Moment) -> Index,
     ) -> Option<usize> {
-        let (leader, before) = (self.record(since).node, self.recording.moment_before(since));
-        let acked = self.acked_indexes(leader, self.recording.state(leader, before).term, before);
-        if acked.iter().any(|(follower, index)| *follower == peer && *index >= required_index(before)) {
-            return Some(since);
+        let (leader, start_moment) =
+            (self.record_at(since_pos).node, self.recording.moment_before(since_pos));
+        let acked_indexes =
+            self.acked_indexes(leader, self.recording.state(leader, start_moment).term, start_moment);
+        if acked_indexes
+            .iter()
+            .any(|(follower, index)| *follower == peer && *index >= required_index(start_moment))
+        {
+            return Some(since_pos);
         }
-        let ack = self.records(since, usize::MAX).find(|(pos, record)| {
+        let ack = self.records(since_pos, usize::MAX).find(|(pos, record)| {
             (record.node, record.peer, record.granted()) == (leader, peer, Some(true))
-                && receives(record, "AppendEntries reply")
+                && is_receipt_of(record, "AppendEntries reply")
                 && record.event().log_index() >= required_index(self.recording.moment_before(*pos))
         });
         ack.map(|(pos, _)| pos)

@@ -1,8 +1,9 @@
-//! Explains which configuration a node used (§6, thesis §4.1), and where it came from.
+//! Explains which cluster configuration a node used (§6, thesis §4.1), and whether that
+//! configuration came from a log entry, a snapshot or the initial setup.
 
 use crate::recording::Moment;
 use crate::why::explainer::{Explainer, Topic};
-use crate::why::format::{comma_separated, format_nodes, format_shortfall};
+use crate::why::format::{format_node_list, format_nodes, format_quorum_shortfall};
 use crate::why::priority::Priority;
 use crate::why::quorums::QuorumKind;
 use whitewater_check::membership::Membership;
@@ -12,85 +13,92 @@ use whitewater_check::types::{Index, NodeId};
 use whitewater_sim::admin_requests::AdminEvent;
 
 impl Explainer<'_> {
-    /// Describes the nodes counted towards a quorum, such as `(votes: n1, n3)`. Also names the
-    /// configuration and its source, unless all nodes are voters.
-    pub(in crate::why) fn describe_tally(
+    /// Describes the nodes counted towards a quorum, such as `(votes: n1, n3)`. Unless every node is a
+    /// voter, the text also names the cluster configuration and the entry or snapshot that supplied it.
+    pub(in crate::why) fn describe_quorum_tally(
         &self,
-        quorum: QuorumKind,
-        noun: &str,
+        quorum_kind: QuorumKind,
+        tally_noun: &str,
         (node, moment): (NodeId, Moment),
         members: Membership,
-        supporters: u64,
+        supporter_mask: u64,
     ) -> String {
-        let is_default = members == Membership::of_first(self.recording.nodes().into());
-        let names = comma_separated(supporters);
-        let config = || self.describe_config(node, members, moment);
-        match (self.is_quorum(quorum, members, supporters), is_default) {
-            (true, true) => format!("({noun}: {names})"),
-            (true, false) => format!("({noun}: {names}; {})", config()),
-            (false, _) if supporters == 0 => format!("with no {noun}"),
+        let all_nodes_vote = members == Membership::with_first_voters(self.recording.nodes().into());
+        let supporter_names = format_node_list(supporter_mask);
+        let config_text = || self.describe_config(node, members, moment);
+        match (self.is_quorum(quorum_kind, members, supporter_mask), all_nodes_vote) {
+            (true, true) => format!("({tally_noun}: {supporter_names})"),
+            (true, false) => format!("({tally_noun}: {supporter_names}; {})", config_text()),
+            (false, _) if supporter_mask == 0 => format!("with no {tally_noun}"),
             (false, true) => {
                 format!(
-                    "with only {} of {} {noun} ({names})",
-                    supporters.count_ones(),
+                    "with only {} of {} {tally_noun} ({supporter_names})",
+                    supporter_mask.count_ones(),
                     self.recording.nodes()
                 )
             }
             (false, false) => {
                 format!(
-                    "without a quorum ({noun}: {names}; {}; {})",
-                    format_shortfall(members, supporters),
-                    config()
+                    "without a quorum ({tally_noun}: {supporter_names}; {}; {})",
+                    format_quorum_shortfall(members, supporter_mask),
+                    config_text()
                 )
             }
         }
     }
 
-    /// The configuration in which a node was elected, or committed, in the step that ended at this moment. A
-    /// configuration that the step adopted counts only if it makes `supporters` a quorum.
-    pub(in crate::why) fn deciding_config(
+    /// Returns the cluster configuration under which `node` won an election or committed an entry, in
+    /// the step that ended at `moment`. A configuration adopted during that step is returned only if
+    /// `supporter_mask` form a quorum in it.
+    pub(in crate::why) fn config_for_quorum_decision(
         &self,
-        quorum: QuorumKind,
+        quorum_kind: QuorumKind,
         node: NodeId,
         moment: Moment,
-        supporters: u64,
+        supporter_mask: u64,
     ) -> Membership {
-        let members = self.counting_config(quorum, node, moment, supporters);
+        let members = self.config_for_counting_quorum(quorum_kind, node, moment, supporter_mask);
         self.config_before_step(node, moment)
-            .filter(|_| !self.is_quorum(quorum, members, supporters))
+            .filter(|_| !self.is_quorum(quorum_kind, members, supporter_mask))
             .unwrap_or(members)
     }
 
-    /// Like `deciding_config`, for the commit of an index. Committing a configuration entry may activate the
-    /// next configuration in the same step (§6), which does not apply to the entries up to that one.
-    pub(in crate::why) fn commit_config(
+    /// Returns the cluster configuration under which `node` committed `index`, in the step that ended
+    /// at `moment`. Committing a configuration entry can activate the next configuration within the
+    /// same step (§6), but entries up to the committed configuration entry still need a quorum of the
+    /// earlier configuration.
+    pub(in crate::why) fn config_for_commit(
         &self,
         node: NodeId,
         index: Index,
         moment: Moment,
-        replica_set: u64,
+        replica_mask: u64,
     ) -> Membership {
-        let before = moment.saturating_sub(1);
-        let [old_commit, new_commit] =
-            [before, moment].map(|moment| self.recording.state(node, moment).commit_index);
-        let pending =
-            self.config_entries(node, before).into_iter().find(|(entry_index, _)| *entry_index > old_commit);
-        let precedes_config =
-            pending.is_some_and(|(entry_index, _)| (index..=new_commit).contains(&entry_index));
-        self.config_before_step(node, moment)
-            .filter(|_| precedes_config)
-            .unwrap_or_else(|| self.deciding_config(QuorumKind::Commit, node, moment, replica_set))
+        let previous_moment = moment.saturating_sub(1);
+        let [old_commit_index, new_commit_index] =
+            [previous_moment, moment].map(|moment| self.recording.state(node, moment).commit_index);
+        let pending_config = self
+            .config_entries(node, previous_moment)
+            .into_iter()
+            .find(|(entry_index, _)| *entry_index > old_commit_index);
+        let commits_config_entry =
+            pending_config.is_some_and(|(entry_index, _)| (index..=new_commit_index).contains(&entry_index));
+        self.config_before_step(node, moment).filter(|_| commits_config_entry).unwrap_or_else(|| {
+            self.config_for_quorum_decision(QuorumKind::Commit, node, moment, replica_mask)
+        })
     }
 
-    /// The node's configuration at the start of a step. `None` for a restart or an admin request, which
-    /// set the configuration before any quorum is counted.
+    /// Returns `node`'s cluster configuration just before the step that ended at `moment`. Returns
+    /// `None` if the step is a restart or an admin request, because those set the configuration before
+    /// any quorum is counted.
     fn config_before_step(&self, node: NodeId, moment: Moment) -> Option<Membership> {
-        let before = self.recording.state(node, moment.saturating_sub(1));
+        let state_before = self.recording.state(node, moment.saturating_sub(1));
         let (_, event) = self.recording.step_event(node, moment)?;
-        (before.up && AdminEvent::of(event).is_none()).then_some(before.members)
+        (state_before.up && AdminEvent::from_record(event).is_none()).then_some(state_before.members)
     }
 
-    /// A configuration with its source, such as `voters {n1, n2} from entry 7`.
+    /// Formats a cluster configuration together with the entry or snapshot that supplied it, such as
+    /// `voters {n1, n2} from entry 7`.
     pub(in crate::why) fn describe_config(
         &self,
         node: NodeId,
@@ -98,43 +106,55 @@ impl Explainer<'_> {
         moment: Moment,
     ) -> String {
         let snapshot_index = self.recording.state(node, moment).covered;
-        match self.config_source(node, members, moment) {
+        match self.config_source_index(node, members, moment) {
             Some(index) if index <= snapshot_index => {
                 format!("{members} from its snapshot at index {snapshot_index}")
             }
             Some(index) => format!("{members} from entry {index}"),
             None if members.all_nodes() == 0 => "an empty configuration".to_owned(),
-            None if self.is_initial(members) => format!("initial {members}"),
+            None if self.is_initial_config(members) => format!("initial {members}"),
             None => members.to_string(),
         }
     }
 
-    /// Describes the configuration in which a node is not a voter.
+    /// Returns a sentence saying that `node` is not a voter in its own cluster configuration, and
+    /// naming any newer configuration entry that the node has not adopted.
     pub(in crate::why) fn describe_non_voter(&self, node: NodeId, moment: Moment) -> String {
         let members = self.recording.state(node, moment).members;
-        let unadopted = self.latest_config(node, Index::MAX, moment).filter(|(_, latest)| *latest != members);
-        let unadopted =
-            unadopted.map(|(index, latest)| format!("; it has not adopted entry {index} ({latest})"));
-        let config = self.describe_config(node, members, moment);
-        format!("{node} is not a voter in its own configuration: {config}{}", unadopted.unwrap_or_default())
+        let unadopted_config = self
+            .latest_config(node, Index::MAX, moment)
+            .filter(|(_, newest_config)| *newest_config != members);
+        let unadopted_clause = unadopted_config
+            .map(|(index, newest_config)| format!("; it has not adopted entry {index} ({newest_config})"));
+        let config_text = self.describe_config(node, members, moment);
+        format!(
+            "{node} is not a voter in its own configuration: {config_text}{}",
+            unadopted_clause.unwrap_or_default()
+        )
     }
 
-    /// The entry that a node took a configuration from. The same configuration may occur more than once.
-    fn config_source(&self, node: NodeId, members: Membership, moment: Moment) -> Option<Index> {
+    /// Returns the index of the log entry from which `node` took the configuration `members`. If
+    /// several entries hold that configuration, returns the latest one that the node can have adopted.
+    fn config_source_index(&self, node: NodeId, members: Membership, moment: Moment) -> Option<Index> {
         let configs = self.config_entries(node, moment);
         let commit_index = self.recording.state(node, moment).commit_index;
-        let mut matching =
-            configs.iter().rev().filter(|(_, other)| *other == members).map(|(index, _)| *index);
-        matching.find(|index| *index <= commit_index || self.adopts_on_append() || !self.is_initial(members))
+        let mut matching_indexes = configs
+            .iter()
+            .rev()
+            .filter(|(_, other_config)| *other_config == members)
+            .map(|(index, _)| *index);
+        matching_indexes.find(|index| {
+            *index <= commit_index || self.adopts_config_on_append() || !self.is_initial_config(members)
+        })
     }
 
-    /// Returns true if a node began the run with this configuration.
-    pub(super) fn is_initial(&self, members: Membership) -> bool {
+    /// Returns true if some node started the run with `members` as its cluster configuration.
+    pub(super) fn is_initial_config(&self, members: Membership) -> bool {
         self.node_ids().any(|node| self.initial_config(node) == members)
     }
 
     pub(super) fn initial_config(&self, node: NodeId) -> Membership {
-        self.recording.state(node, self.steps_of(node).next().unwrap_or(0)).members
+        self.recording.state(node, self.step_end_moments(node).next().unwrap_or(0)).members
     }
 
     /// The configuration entries in a node's log, including those that its snapshot covers.
@@ -143,7 +163,8 @@ impl Explainer<'_> {
         log.filter_map(|(index, entry)| Some((index, Membership::from_command(entry.command?)?))).collect()
     }
 
-    /// The last configuration entry in a node's log, up to an index.
+    /// Returns the last configuration entry at or below `max_index` in `node`'s log, with the entry's
+    /// index.
     pub(in crate::why) fn latest_config(
         &self,
         node: NodeId,
@@ -153,27 +174,30 @@ impl Explainer<'_> {
         self.config_entries(node, moment).into_iter().rfind(|(index, _)| *index <= max_index)
     }
 
-    /// Explains the configuration in which a node counted a quorum in the step that ended at this moment.
+    /// Explains the cluster configuration under which `node` counted a quorum in the step that ended at
+    /// `moment`: where the configuration came from, and whether the node's log held a newer one.
     pub(in crate::why) fn explain_quorum_config(
         &mut self,
-        quorum: QuorumKind,
+        quorum_kind: QuorumKind,
         node: NodeId,
         moment: Moment,
         members: Membership,
-        supporters: u64,
+        supporter_mask: u64,
     ) {
-        let before = moment.saturating_sub(1);
-        self.configs_to_check.push((node, before));
-        if let Some(index) = self.config_source(node, members, before) {
-            self.add_config_append(node, index, before);
+        let previous_moment = moment.saturating_sub(1);
+        self.config_check_points.push((node, previous_moment));
+        if let Some(index) = self.config_source_index(node, members, previous_moment) {
+            self.add_config_append_line(node, index, previous_moment);
         }
-        let state = self.recording.state(node, before);
-        let configs = self.config_entries(node, before);
-        let Some(&(index, latest)) = configs.last().filter(|(_, latest)| *latest != state.members) else {
+        let state = self.recording.state(node, previous_moment);
+        let configs = self.config_entries(node, previous_moment);
+        let Some(&(index, newest_config)) =
+            configs.last().filter(|(_, newest_config)| *newest_config != state.members)
+        else {
             return;
         };
         let text = format!(
-            "{node} is not using the latest configuration in its log, entry {index} ({latest}); \
+            "{node} is not using the latest configuration in its log, entry {index} ({newest_config}); \
              it has applied up to index {}",
             state.last_applied
         );
@@ -184,52 +208,65 @@ impl Explainer<'_> {
             "thesis §4.1",
             (Topic::Configuration, text.clone()),
         );
-        // A design that adopts configurations when it applies them may lag by one entry. A second entry
-        // proves that the first is committed.
+        // An implementation that adopts a configuration on apply may legally lag one configuration entry
+        // behind its log, but not two: a leader appends a configuration entry only after the previous one
+        // is committed.
         if let [.., (previous_index, previous_config), _] = configs[..]
-            && !self.is_quorum(quorum, previous_config, supporters)
-            && !self.is_quorum(quorum, latest, supporters)
-            && self.config_source(node, members, before).is_none_or(|source| source < previous_index)
+            && !self.is_quorum(quorum_kind, previous_config, supporter_mask)
+            && !self.is_quorum(quorum_kind, newest_config, supporter_mask)
+            && self
+                .config_source_index(node, members, previous_moment)
+                .is_none_or(|source_index| source_index < previous_index)
         {
-            self.add_restart(node, self.recording.trace_len(moment));
+            self.add_restart_line(node, self.recording.trace_len(moment));
             let text = format!(
                 "{text}, and neither entry {previous_index} nor entry {index} makes {} a quorum",
-                format_nodes(supporters)
+                format_nodes(supporter_mask)
             );
-            self.stale_config_quorum.get_or_insert((node, moment, text));
+            self.stale_config_suspect.get_or_insert((node, moment, text));
         }
     }
 
-    /// Adds the step in which a leader appended the configuration entry that `holder` has at an index.
-    pub(in crate::why) fn add_config_append(&mut self, holder: NodeId, index: Index, until: Moment) {
+    /// Takes the configuration entry at `index` in `log_owner`'s log, and adds an explanation line for the
+    /// step in which a leader originally appended that entry.
+    pub(in crate::why) fn add_config_append_line(
+        &mut self,
+        log_owner: NodeId,
+        index: Index,
+        until_moment: Moment,
+    ) {
         let recording = self.recording;
-        let Some(entry) = recording.entry(holder, index, until) else { return };
-        let appended = self.node_ids().find_map(|node| {
-            let mut changes =
-                recording.history(node).memory.changes.iter().filter(|change| change.from <= index);
-            let change =
-                changes.find(|change| change.entries.get((index - change.from) as usize) == Some(&entry))?;
-            let state = recording.state(node, change.moment);
-            (state.role == Role::Leader && state.term == entry.term).then_some((node, change.moment))
+        let Some(entry) = recording.entry(log_owner, index, until_moment) else { return };
+        let leader_append = self.node_ids().find_map(|node| {
+            let mut log_changes =
+                recording.history(node).memory.changes.iter().filter(|log_change| log_change.from <= index);
+            let log_change = log_changes.find(|log_change| {
+                log_change.entries.get((index - log_change.from) as usize) == Some(&entry)
+            })?;
+            let state = recording.state(node, log_change.moment);
+            (state.role == Role::Leader && state.term == entry.term).then_some((node, log_change.moment))
         });
-        let Some(((node, moment), members)) = appended.zip(entry.command.and_then(Membership::from_command))
+        let Some(((node, moment), members)) =
+            leader_append.zip(entry.command.and_then(Membership::from_command))
         else {
             return;
         };
         let commit_index = recording.state(node, moment).commit_index;
-        let pending = self.latest_config(node, index - 1, moment).filter(|(pending_index, old)| {
-            let continuations = [(members.outgoing, members.voters), (0, members.outgoing)];
-            *pending_index > commit_index && !continuations.contains(&(old.outgoing, old.voters))
-        });
+        let pending_config =
+            self.latest_config(node, index - 1, moment).filter(|(pending_index, old_config)| {
+                let same_change_voter_sets = [(members.outgoing, members.voters), (0, members.outgoing)];
+                *pending_index > commit_index
+                    && !same_change_voter_sets.contains(&(old_config.outgoing, old_config.voters))
+            });
         let text = format!("{node} appends entry {index} ({members})");
-        match pending.filter(|_| !recording.evidence(Property::OneChangeAtATime).is_empty()) {
-            Some((pending_index, old)) => {
+        match pending_config.filter(|_| !recording.evidence(Property::OneChangeAtATime).is_empty()) {
+            Some((pending_index, old_config)) => {
                 let text = format!(
-                    "{text} before the previous configuration, entry {pending_index} ({old}), is committed \
+                    "{text} before the previous configuration, entry {pending_index} ({old_config}), is committed \
                      (commitIndex {commit_index})"
                 );
                 self.blame_step(node, moment, "thesis §4.1", (Topic::Log, text));
-                self.add_config_append(node, pending_index, moment);
+                self.add_config_append_line(node, pending_index, moment);
             }
             None => self.add_step_line(
                 Priority::CONFIGURATION_ENTRY,

@@ -2,9 +2,9 @@
 //!
 //! | subject | file |
 //! |---|---|
-//! | the configuration that a node used, and its source | `configuration` |
-//! | a configuration that does not follow from the log | `wrong_configuration` |
-//! | a change that does not complete | `stuck_change` |
+//! | the cluster configuration that a node used, and where it came from | `configuration` |
+//! | a configuration that contradicts the node's log and snapshot | `wrong_configuration` |
+//! | a membership change that does not complete | `stuck_change` |
 
 mod configuration;
 mod stuck_change;

@@ -1,4 +1,5 @@
-//! Finds the step since which a node's configuration does not follow from its log and snapshot (§6, §7).
+//! Finds the step in which a node's cluster configuration stopped matching the node's log and
+//! snapshot (§6, §7).
 
 use crate::recording::Moment;
 use crate::recording::node_history::NodeState;
@@ -10,35 +11,44 @@ use whitewater_check::types::{Index, NodeId};
 use whitewater_sim::trace::RecordKind;
 
 impl Explainer<'_> {
-    /// Checks every configuration that the explanation depends on.
+    /// For every node whose cluster configuration affected the failure, checks that the configuration
+    /// matches the node's log and snapshot.
     pub(in crate::why) fn check_configurations(&mut self) {
-        for (node, moment) in std::mem::take(&mut self.configs_to_check) {
+        for (node, moment) in std::mem::take(&mut self.config_check_points) {
             self.check_configuration(node, moment);
         }
-        if let Some((node, moment, text)) = self.stale_config_quorum.take().filter(|_| !self.has_blame()) {
+        if let Some((node, moment, text)) =
+            self.stale_config_suspect.take().filter(|_| !self.has_blamed_step())
+        {
             self.blame_step(node, moment, "§6", (Topic::Configuration, text));
         }
     }
 
-    /// Returns true if a follower in this run adopted a configuration as soon as it appended the entry. Other
-    /// designs, such as etcd's, wait until they apply it.
-    pub(super) fn adopts_on_append(&self) -> bool {
-        let adopts = |node| {
-            self.recording.history(node).memory.changes.iter().any(|change| {
-                let [old, new] = self.states_around(node, change.moment);
-                let is_new = old.up && old.members != new.members && new.role == Role::Follower;
+    /// Returns true if some follower in this run adopted a configuration as soon as the entry was
+    /// appended, before the entry was committed. Some implementations, such as etcd, instead wait until
+    /// the entry is applied.
+    pub(super) fn adopts_config_on_append(&self) -> bool {
+        let has_adopted_on_append = |node| {
+            self.recording.history(node).memory.changes.iter().any(|log_change| {
+                let [old_state, new_state] = self.states_around_step(node, log_change.moment);
+                let follower_changed_config = old_state.up
+                    && old_state.members != new_state.members
+                    && new_state.role == Role::Follower;
                 let config_index = || {
-                    let mut configs = self.config_entries(node, change.moment).into_iter();
-                    configs.find(|(_, members)| *members == new.members).map_or(0, |(index, _)| index)
+                    let mut configs = self.config_entries(node, log_change.moment).into_iter();
+                    configs.find(|(_, members)| *members == new_state.members).map_or(0, |(index, _)| index)
                 };
-                is_new && !self.is_initial(new.members) && config_index() > new.commit_index
+                follower_changed_config
+                    && !self.is_initial_config(new_state.members)
+                    && config_index() > new_state.commit_index
             })
         };
-        *self.adopts_on_append_cache.get_or_init(|| self.node_ids().any(adopts))
+        *self.cached_config_adoption_on_append.get_or_init(|| self.node_ids().any(has_adopted_on_append))
     }
 
-    /// Returns true if the node's configuration at the end of a step is wrong, whether the system
-    /// adopts configurations on append or on apply.
+    /// Returns true if `node`'s cluster configuration at `moment` contradicts the node's log and
+    /// snapshot. Allows both for implementations that adopt a configuration on append and for those
+    /// that adopt it on apply.
     fn is_misconfigured(&self, node: NodeId, moment: Moment) -> bool {
         let state = self.recording.state(node, moment);
         if state.members.all_nodes() == 0 && state.covered > 0 {
@@ -49,107 +59,124 @@ impl Explainer<'_> {
             return false;
         }
         let configs = self.config_entries(node, moment);
-        let Some(&(latest_index, latest)) = configs.last() else {
-            return !self.is_initial(state.members)
+        let Some(&(latest_index, newest_config)) = configs.last() else {
+            return !self.is_initial_config(state.members)
                 && state.members.all_nodes() != 0
-                && self.adopts_on_append();
+                && self.adopts_config_on_append();
         };
-        // A single voter can append, commit and compact a configuration in one step, so that no log shows it.
-        if latest.voters.count_ones() == 1 && latest_index < state.covered && state.members.is_joint() {
+        // A sole voter can append, commit and compact a configuration entry within one step. The recording
+        // then never sees the entry, so the configuration cannot be checked.
+        if newest_config.voters.count_ones() == 1 && latest_index < state.covered && state.members.is_joint()
+        {
             return false;
         }
-        let compacted = configs.iter().rposition(|(index, _)| *index <= state.covered);
-        let is_compacted = |i| configs[i..].iter().all(|(_, members)| *members != state.members);
-        latest != state.members && (self.adopts_on_append() || compacted.is_some_and(is_compacted))
+        let last_compacted_config = configs.iter().rposition(|(index, _)| *index <= state.covered);
+        let predates_snapshot = |i| configs[i..].iter().all(|(_, members)| *members != state.members);
+        newest_config != state.members
+            && (self.adopts_config_on_append() || last_compacted_config.is_some_and(predates_snapshot))
     }
 
-    /// The step since which the node has had the wrong configuration that it has at this moment.
+    /// If `node`'s cluster configuration at `moment` is wrong, returns the end of the step in which
+    /// that configuration first became wrong.
     fn misconfigured_since(&self, node: NodeId, moment: Moment) -> Option<Moment> {
         let members = self.recording.state(node, moment).members;
-        let mut last_checked = None;
-        let bad_steps = self.steps_of(node).rev().skip_while(|step| *step > moment).take_while(|step| {
-            let state = self.recording.state(node, *step);
-            last_checked.replace(state) == Some(state)
-                || state.members == members && self.is_misconfigured(node, *step)
-        });
-        bad_steps.last()
+        let mut last_checked_state = None;
+        let misconfigured_moments =
+            self.step_end_moments(node).rev().skip_while(|step_end| *step_end > moment).take_while(
+                |step_end| {
+                    let state = self.recording.state(node, *step_end);
+                    last_checked_state.replace(state) == Some(state)
+                        || state.members == members && self.is_misconfigured(node, *step_end)
+                },
+            );
+        misconfigured_moments.last()
     }
 
-    /// Returns true if the node's configuration at this moment is wrong, and blames the step that made it so.
+    /// If `node`'s cluster configuration at `moment` contradicts the node's log and snapshot, blames
+    /// the step that introduced the error and returns true.
     pub(in crate::why) fn check_configuration(&mut self, node: NodeId, moment: Moment) -> bool {
-        let Some(since) = self.misconfigured_since(node, moment) else { return false };
-        let Some((pos, event)) = self.recording.step_event(node, since) else { return false };
-        if self.lines_of(event.step).any(|ranked| ranked.line.broken) {
+        let Some(wrong_since) = self.misconfigured_since(node, moment) else { return false };
+        let Some((pos, event)) = self.recording.step_event(node, wrong_since) else { return false };
+        if self.lines_of_step(event.step).any(|ranked_line| ranked_line.line.broken) {
             return true;
         }
-        let state = self.recording.state(node, since);
-        let latest = self.latest_config(node, Index::MAX, since);
-        let instead_note = latest.map_or(" instead of the initial one".to_owned(), |(index, members)| {
-            self.add_config_append(node, index, since);
-            format!(" instead of entry {index} ({members})")
-        });
-        let config = config_text(state.members);
-        let text = format!("{node} uses {config}{instead_note}{}", self.describe_trigger(node, since));
-        let origin = self.snapshot_origin(node, state.covered, self.recording.trace_len(since));
-        match origin.filter(|_| self.is_from_snapshot(node, since)) {
-            Some(origin) => {
+        let state = self.recording.state(node, wrong_since);
+        let newest_config = self.latest_config(node, Index::MAX, wrong_since);
+        let expected_config_clause =
+            newest_config.map_or(" instead of the initial one".to_owned(), |(index, members)| {
+                self.add_config_append_line(node, index, wrong_since);
+                format!(" instead of entry {index} ({members})")
+            });
+        let config_name = format_config(state.members);
+        let text = format!(
+            "{node} uses {config_name}{expected_config_clause}{}",
+            self.describe_trigger(node, wrong_since)
+        );
+        let origin_pos = self.snapshot_origin_pos(node, state.covered, self.recording.trace_len(wrong_since));
+        match origin_pos.filter(|_| self.is_config_from_snapshot(node, wrong_since)) {
+            Some(origin_pos) => {
                 self.add_line(Priority::WRONG_CONFIGURATION, pos, "§7", (Topic::Configuration, text));
                 let text = format!(
-                    "{} takes a snapshot at index {} that yields {config}{instead_note}",
-                    self.record(origin).node,
+                    "{} takes a snapshot at index {} that yields {config_name}{expected_config_clause}",
+                    self.record_at(origin_pos).node,
                     state.covered
                 );
-                self.blame_at(origin, "§7", (Topic::Snapshot, text));
+                self.blame_at(origin_pos, "§7", (Topic::Snapshot, text));
             }
             None => self.blame_at(pos, "§6", (Topic::Configuration, text)),
         }
         true
     }
 
-    /// Returns true if the node's snapshot supplied the configuration that it has after a step.
-    fn is_from_snapshot(&self, node: NodeId, moment: Moment) -> bool {
-        let [old, new] = self.states_around(node, moment);
-        let is_restart = !old.up || old.life != new.life;
-        let is_overridden =
-            self.latest_config(node, Index::MAX, moment).is_some_and(|(index, _)| index > new.covered);
-        if new.covered == 0 || is_overridden {
+    /// Returns true if `node`'s cluster configuration at `moment` came from the node's snapshot rather
+    /// than from a log entry.
+    fn is_config_from_snapshot(&self, node: NodeId, moment: Moment) -> bool {
+        let [old_state, new_state] = self.states_around_step(node, moment);
+        let is_restart = !old_state.up || old_state.life != new_state.life;
+        let has_newer_config_entry =
+            self.latest_config(node, Index::MAX, moment).is_some_and(|(index, _)| index > new_state.covered);
+        if new_state.covered == 0 || has_newer_config_entry {
             return false;
         }
-        let metadata = self.recording.snapshot_metadata(node, new.covered).unwrap_or_default();
-        if let Some(stored) = Membership::from_bytes(metadata) {
-            return stored == new.members;
+        let metadata = self.recording.snapshot_metadata(node, new_state.covered).unwrap_or_default();
+        if let Some(snapshot_config) = Membership::from_bytes(metadata) {
+            return snapshot_config == new_state.members;
         }
-        // The format is unknown. The snapshot is the source unless ignoring it gives the same result.
-        let without_snapshot = if is_restart { self.initial_config(node) } else { old.members };
-        metadata.is_empty() && new.members.all_nodes() == 0
-            || new.members != without_snapshot && (is_restart || old.covered != new.covered)
+        // The snapshot metadata is in an unknown format. Assume that the snapshot supplied the
+        // configuration, unless the node would have the same configuration without the snapshot.
+        let config_without_snapshot = if is_restart { self.initial_config(node) } else { old_state.members };
+        metadata.is_empty() && new_state.members.all_nodes() == 0
+            || new_state.members != config_without_snapshot
+                && (is_restart || old_state.covered != new_state.covered)
     }
 
-    /// The state of a node before and after a step. Other moments pass while a step waits for its disk.
-    fn states_around(&self, node: NodeId, moment: Moment) -> [NodeState; 2] {
-        let before = self
+    /// Returns `node`'s state before and after the step that ended at `moment`. The step may have begun
+    /// several moments earlier, because other nodes keep running while it waits for an fsync.
+    fn states_around_step(&self, node: NodeId, moment: Moment) -> [NodeState; 2] {
+        let pre_step_moment = self
             .recording
             .step_event(node, moment)
             .map_or(moment, |(pos, _)| self.recording.moment_before(pos));
-        [before, moment].map(|at| self.recording.state(node, at))
+        [pre_step_moment, moment].map(|state_moment| self.recording.state(node, state_moment))
     }
 
-    /// The position at which the snapshot that a node has was taken, by this node or another.
-    fn snapshot_origin(&self, node: NodeId, index: Index, until: usize) -> Option<usize> {
-        let (pos, write) = self.records(0, until).rfind(|(_, record)| {
+    /// Returns the trace position at which `node`'s snapshot at `index` was originally taken. Follows
+    /// InstallSnapshot messages back to the node that took the snapshot.
+    fn snapshot_origin_pos(&self, node: NodeId, index: Index, end_pos: usize) -> Option<usize> {
+        let (pos, write_record) = self.records(0, end_pos).rfind(|(_, record)| {
             record.node == node
                 && record.what == RecordKind::WroteSnapshot
                 && record.event().log_index() == index
         })?;
-        match self.recording.trace().step_start(write.step)? {
-            (arrival, event) if event.what == RecordKind::Received(Kind::InstallSnapshot) => {
-                self.snapshot_origin(event.peer, index, arrival)
+        match self.recording.trace().step_start(write_record.step)? {
+            (arrival_pos, event) if event.what == RecordKind::Received(Kind::InstallSnapshot) => {
+                self.snapshot_origin_pos(event.peer, index, arrival_pos)
             }
             _ => Some(pos),
         }
     }
 }
 
-fn config_text(members: Membership) -> String {
+fn format_config(members: Membership) -> String {
     if members.all_nodes() == 0 { "an empty configuration".to_owned() } else { members.to_string() }
 }

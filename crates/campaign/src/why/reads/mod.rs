@@ -1,15 +1,15 @@
-//! Explains a read that a node served from its own state (§8, thesis §6.4): whether the node could know that the
-//! state was current, through a quorum or a lease.
+//! Explains a read that a node served from its local state machine (§8, thesis §6.4). Checks
+//! whether the node could know, from a quorum check or a lease, that its state was up to date.
 
 mod follower_reads;
 mod leases;
 mod stuck_read;
 
 use crate::recording::indexed_trace::received_kind;
-use crate::why::explainer::{Claim, Explainer, Topic};
+use crate::why::explainer::{ExplainTask, Explainer, Topic};
 use crate::why::format::{
-    format_message, format_millis, format_nodes, format_shortfall, format_trigger, is_voter_in, message_name,
-    ordinal,
+    format_message, format_millis, format_nodes, format_ordinal, format_quorum_shortfall, format_trigger,
+    is_voter_in, message_name,
 };
 use crate::why::priority::Priority;
 use crate::why::quorums::QuorumKind;
@@ -17,117 +17,130 @@ use whitewater_check::observe::{Kind, Role};
 use whitewater_check::property::Property;
 use whitewater_check::types::{Command, Index, NodeId, Term};
 use whitewater_sim::admin_requests::AdminEvent;
-use whitewater_sim::scene::Leases;
+use whitewater_sim::scene::LeaseStatus;
 use whitewater_sim::trace::{Record, RecordKind};
 
-/// A reply that confirms the leadership of its receiver.
+/// A follower's reply, in the leader's term, that confirms that the leader is still in charge.
 #[derive(Clone, Copy)]
-struct Confirmation {
+struct LeadershipAck {
     peer: NodeId,
-    /// The position at which the leader sent the request, if it is known.
+    /// The trace position at which the leader sent the request that this reply answers, if known.
     request_pos: Option<usize>,
-    arrival: usize,
+    arrival_pos: usize,
 }
 
 impl Explainer<'_> {
-    /// Explains the reply to a read at this position of the trace.
+    /// Explains the reply to the read `command` that a node sent at trace position `pos`.
     pub(super) fn explain_read(&mut self, command: Command, pos: usize, reply: &Record) {
         let (recording, node, index) = (self.recording, reply.node, reply.event().log_index());
-        let before = recording.moment_before(pos);
-        let state = recording.state(node, before);
+        let pre_read_moment = recording.moment_before(pos);
+        let state = recording.state(node, pre_read_moment);
         let text =
             format!("{node} serves read {command}{} at index {index}", self.describe_operation(command));
-        let read_pos = self.read_arrival(command, pos);
-        // The leader may commit its first entry and reply in the same step, so check both ends of it.
-        let has_committed = [before, recording.step_end(reply.step, node)].into_iter().any(|moment| {
-            recording.term_at(node, recording.state(node, moment).commit_index, moment) == Some(state.term)
-        });
+        let read_pos = self.read_arrival_pos(command, pos);
+        // A leader may commit the first entry of its term and serve the read in the same step, so check
+        // commitIndex both before and after the step.
+        let has_committed_in_term =
+            [pre_read_moment, recording.step_end(reply.step, node)].into_iter().any(|moment| {
+                recording.term_at(node, recording.state(node, moment).commit_index, moment)
+                    == Some(state.term)
+            });
         if state.role == Role::Leader {
-            self.enqueue(Claim::Led(node, state.term));
+            self.enqueue(ExplainTask::Election(node, state.term));
         }
         if state.role != Role::Leader {
             self.explain_follower_read(read_pos, pos, &text);
-        } else if has_committed {
+        } else if has_committed_in_term {
             self.explain_leader_read(command, pos, text);
         } else {
-            let quorum_note =
-                if self.is_confirmed(read_pos, pos) { "" } else { ", with no quorum check and" };
-            let text = format!("{text}{quorum_note} before committing any entry in term {}", state.term);
-            self.blame_at(pos, self.read_section(), (Topic::Read, text));
+            let quorum_clause =
+                if self.is_leadership_confirmed(read_pos, pos) { "" } else { ", with no quorum check and" };
+            let text = format!("{text}{quorum_clause} before committing any entry in term {}", state.term);
+            self.blame_at(pos, self.read_rule_section(), (Topic::Read, text));
         }
-        let newer_leaders =
-            self.leaders(before).into_iter().filter(|(other, term)| *other != node && *term > state.term);
-        newer_leaders.for_each(|(other, term)| self.enqueue(Claim::Led(other, term)));
+        let newer_leaders = self
+            .leaders_at(pre_read_moment)
+            .into_iter()
+            .filter(|(other_node, term)| *other_node != node && *term > state.term);
+        newer_leaders.for_each(|(other_node, term)| self.enqueue(ExplainTask::Election(other_node, term)));
     }
 
-    /// The paper and the thesis both have the rules for reads. Returns the section that the heading cites.
-    pub(super) fn read_section(&self) -> &'static str {
-        let first = self.verdict.violations().next().filter(|first| first.property == Property::FreshReads);
-        first.map_or("§8", |first| first.property.section())
+    /// Returns the section to cite for a broken read rule. Both the Raft paper (§8) and the thesis
+    /// state these rules, so this picks the source that the heading of the failure report cites.
+    pub(super) fn read_rule_section(&self) -> &'static str {
+        let first_violation = self
+            .verdict
+            .violations()
+            .next()
+            .filter(|first_violation| first_violation.property == Property::FreshReads);
+        first_violation.map_or("§8", |first_violation| first_violation.property.paper_section())
     }
 
     fn explain_leader_read(&mut self, command: Command, pos: usize, text: String) {
-        let Record { node, step, .. } = *self.record(pos);
-        let before = self.recording.moment_before(pos);
-        let term = self.recording.state(node, before).term;
-        let read_pos = self.read_arrival(command, pos);
-        if self.record(read_pos).step != step {
+        let Record { node, step, .. } = *self.record_at(pos);
+        let pre_read_moment = self.recording.moment_before(pos);
+        let term = self.recording.state(node, pre_read_moment).term;
+        let read_pos = self.read_arrival_pos(command, pos);
+        if self.record_at(read_pos).step != step {
             self.add_line(Priority::READ_REQUEST, read_pos, "", format!("{node} receives read {command}"));
         }
-        self.configs_to_check.push((node, before));
-        let commit_at_arrival =
+        self.config_check_points.push((node, pre_read_moment));
+        let arrival_commit_index =
             self.recording.state(node, self.recording.moment_before(read_pos)).commit_index;
-        let index = self.record(pos).event().log_index();
-        if index < commit_at_arrival {
+        let index = self.record_at(pos).event().log_index();
+        if index < arrival_commit_index {
             let text =
-                format!("{text}, although its commitIndex was {commit_at_arrival} when the read arrived");
+                format!("{text}, although its commitIndex was {arrival_commit_index} when the read arrived");
             return self.blame_at(pos, "thesis §6.4", (Topic::Read, text));
         }
-        if self.recording.term_at(node, index, before).unwrap_or(0) < term
+        if self.recording.term_at(node, index, pre_read_moment).unwrap_or(0) < term
             && index < self.recording.state(node, self.recording.step_end(step, node)).commit_index
         {
             let text = format!("{text}, which precedes its first entry of term {term}");
             return self.blame_at(pos, "thesis §6.4", (Topic::Read, text));
         }
-        if !self.is_confirmed(read_pos, pos) {
-            let renewal_pos = self.report_last_quorum(pos, read_pos);
+        if !self.is_leadership_confirmed(read_pos, pos) {
+            let renewal_pos = self.report_last_quorum_contact(pos, read_pos);
             self.report_partial_quorum(read_pos, renewal_pos, pos);
-            // A lease read does not wait, so a read that is served on a reply relied on that reply.
+            // A lease read is served without waiting. If this read was served on the arrival of a message, the
+            // leader must have mistaken that message for a quorum confirmation.
             let event = self
                 .recording
                 .trace()
                 .step_start(step)
                 .filter(|(_, event)| received_kind(event.what).is_some());
-            let is_stale = self.node_ids().any(|other| self.highest_commit(other, read_pos) > index);
-            if let Some((_, reply)) = event.filter(|_| is_stale) {
+            let is_stale_read =
+                self.node_ids().any(|other_node| self.highest_commit_index(other_node, read_pos) > index);
+            if let Some((_, reply)) = event.filter(|_| is_stale_read) {
                 let text = format!(
                     "{text}{}, before a quorum has answered any message sent after the read arrived",
                     format_trigger(reply)
                 );
                 return self.blame_at(pos, "thesis §6.4", (Topic::Read, text));
             }
-            if self.check_false_confirmations(renewal_pos.unwrap_or(read_pos), pos, term) {
+            if self.check_acks_from_later_term(renewal_pos.unwrap_or(read_pos), pos, term) {
                 return self.add_line(Priority::SERVED_READ, pos, "", (Topic::Read, text));
             }
             return self.explain_unconfirmed_read(pos, renewal_pos, &text);
         }
-        self.check_false_confirmations(read_pos, pos, term);
+        self.check_acks_from_later_term(read_pos, pos, term);
         self.add_line(Priority::SERVED_READ, pos, "§8", (Topic::Read, text + " after a quorum check"));
     }
 
-    /// Returns true, and blames it, if a node in a later term confirmed the leader of `term`.
-    fn check_false_confirmations(&mut self, since: usize, pos: usize, term: Term) -> bool {
-        let node = self.record(pos).node;
-        for Confirmation { peer, arrival, .. } in self.confirmations(since, pos) {
-            let Some(send_pos) = self.recording.trace().send_pos(arrival) else { continue };
+    /// If a follower that was already in a later term confirmed the leader of `term`, blames the
+    /// follower and returns true.
+    fn check_acks_from_later_term(&mut self, since_pos: usize, pos: usize, term: Term) -> bool {
+        let node = self.record_at(pos).node;
+        for LeadershipAck { peer, arrival_pos, .. } in self.leadership_acks(since_pos, pos) {
+            let Some(send_pos) = self.recording.trace().send_pos(arrival_pos) else { continue };
             let peer_term = self.recording.state(peer, self.recording.moment_before(send_pos)).term;
-            let event = self.recording.trace().step_start(self.record(send_pos).step);
-            let is_direct =
+            let event = self.recording.trace().step_start(self.record_at(send_pos).step);
+            let is_direct_reply =
                 event.is_some_and(|(_, event)| event.peer == node && event.event().message().is_some());
-            if peer_term > term && is_direct && self.record(send_pos).granted() != Some(false) {
+            if peer_term > term && is_direct_reply && self.record_at(send_pos).granted() != Some(false) {
                 let text = format!(
                     "{peer} confirms {node} as leader with a {}, although it is in term {peer_term}",
-                    format_message(self.record(send_pos))
+                    format_message(self.record_at(send_pos))
                 );
                 self.blame_at(send_pos, "§5.1", text);
                 return true;
@@ -136,157 +149,187 @@ impl Explainer<'_> {
         false
     }
 
-    /// The highest commitIndex that a node has had before a position of the trace.
-    pub(super) fn highest_commit(&self, node: NodeId, pos: usize) -> Index {
-        let until = self.recording.moment_before(pos);
-        let states = self.recording.history(node).frames.iter().take_while(|(since, _)| *since <= until);
+    /// Returns the highest commitIndex that `node` had at any time before trace position `pos`.
+    pub(super) fn highest_commit_index(&self, node: NodeId, pos: usize) -> Index {
+        let end_moment = self.recording.moment_before(pos);
+        let states = self
+            .recording
+            .history(node)
+            .frames
+            .iter()
+            .take_while(|(state_moment, _)| *state_moment <= end_moment);
         states.map(|(_, state)| state.commit_index).max().unwrap_or(0)
     }
 
-    /// Reports the replies that could confirm a read or renew a lease, if there are some but no quorum.
+    /// Adds an explanation line if some followers, but fewer than a quorum, sent replies that could
+    /// confirm the read or renew the lease.
     fn report_partial_quorum(&mut self, read_pos: usize, renewal_pos: Option<usize>, pos: usize) {
-        let (node, moment) = (self.record(pos).node, self.recording.moment_before(pos));
-        let (first_step, origin) = match (self.recording.leases(), renewal_pos) {
-            (Leases::Off, _) => (self.record(read_pos).step, "since the read arrived".to_owned()),
+        let (node, moment) = (self.record_at(pos).node, self.recording.moment_before(pos));
+        let (first_counted_step, period_text) = match (self.recording.leases(), renewal_pos) {
+            (LeaseStatus::Off, _) => (self.record_at(read_pos).step, "since the read arrived".to_owned()),
             (_, Some(send_pos)) => {
-                (self.record(send_pos).step + 1, format!("after step {}", self.record(send_pos).step))
+                (self.record_at(send_pos).step + 1, format!("after step {}", self.record_at(send_pos).step))
             }
             (_, None) => (0, "in this term".to_owned()),
         };
-        let mut replies = self.confirmations(renewal_pos.unwrap_or(0), pos);
+        let mut replies = self.leadership_acks(renewal_pos.unwrap_or(0), pos);
         replies.retain(|reply| {
-            reply.request_pos.is_some_and(|send_pos| self.record(send_pos).step >= first_step)
+            reply.request_pos.is_some_and(|send_pos| self.record_at(send_pos).step >= first_counted_step)
         });
-        let responders = replies.iter().fold(node.bit(), |set, reply| set | reply.peer.bit());
-        let members = self.counting_config(QuorumKind::Read, node, moment, responders);
-        // A system that has a message for quorum checks probably counts only the replies to it.
-        let kind_of = |reply: &Confirmation| self.record(reply.arrival).what;
+        let responder_mask = replies.iter().fold(node.bit(), |node_mask, reply| node_mask | reply.peer.bit());
+        let members = self.config_for_counting_quorum(QuorumKind::Read, node, moment, responder_mask);
+        // If the system has a dedicated message for quorum checks, the leader probably counts only replies
+        // to that message, so prefer those to AppendEntries replies.
+        let reply_kind = |reply: &LeadershipAck| self.record_at(reply.arrival_pos).what;
         let last_reply = replies
             .iter()
-            .max_by_key(|reply| kind_of(reply) != RecordKind::Received(Kind::AppendEntriesReply));
-        let Some(last_reply) = last_reply.filter(|_| !self.is_quorum(QuorumKind::Read, members, responders))
+            .max_by_key(|reply| reply_kind(reply) != RecordKind::Received(Kind::AppendEntriesReply));
+        let Some(last_reply) =
+            last_reply.filter(|_| !self.is_quorum(QuorumKind::Read, members, responder_mask))
         else {
             return;
         };
-        let duplicate_note = match replies
+        let duplicate_clause = match replies
             .iter()
-            .filter(|reply| (reply.peer, kind_of(reply)) == (last_reply.peer, kind_of(last_reply)))
+            .filter(|reply| (reply.peer, reply_kind(reply)) == (last_reply.peer, reply_kind(last_reply)))
             .count()
         {
             1 => String::new(),
-            count => format!(
+            reply_count => format!(
                 " again ({} {}; a node counts once)",
-                ordinal(count as u32),
-                message_name(self.record(last_reply.arrival))
+                format_ordinal(reply_count as u32),
+                message_name(self.record_at(last_reply.arrival_pos))
             ),
         };
         let text = format!(
-            "{node} hears from {}{duplicate_note}, but only {} answered messages sent {origin}: no quorum \
+            "{node} hears from {}{duplicate_clause}, but only {} answered messages sent {period_text}: no quorum \
              (with {node}, {}; {})",
             last_reply.peer,
-            format_nodes(responders & !node.bit()),
-            format_shortfall(members, responders),
+            format_nodes(responder_mask & !node.bit()),
+            format_quorum_shortfall(members, responder_mask),
             self.describe_config(node, members, moment)
         );
-        self.add_line(Priority::PARTIAL_READ_QUORUM, last_reply.arrival, "", (Topic::Configuration, text));
+        self.add_line(
+            Priority::PARTIAL_READ_QUORUM,
+            last_reply.arrival_pos,
+            "",
+            (Topic::Configuration, text),
+        );
     }
 
-    /// Reports the newest quorum of replies that a leader had when it served the read that arrived at
-    /// `read_pos`. Returns the position at which it sent the oldest message that they answer.
-    fn report_last_quorum(&mut self, pos: usize, read_pos: usize) -> Option<usize> {
-        let node = self.record(pos).node;
+    /// Adds an explanation line for the most recent quorum of replies that the leader had received when
+    /// serving the read at trace position `pos`. Returns the position at which the leader sent the
+    /// oldest request that this quorum answered.
+    fn report_last_quorum_contact(&mut self, pos: usize, read_pos: usize) -> Option<usize> {
+        let node = self.record_at(pos).node;
         let members = self.recording.state(node, self.recording.moment_before(pos)).members;
-        let mut responders = node.bit();
-        let mut replies = self.confirmations(0, pos);
-        if let Some(&Confirmation { peer, request_pos: Some(send_pos), arrival }) = replies.last()
+        let mut responder_mask = node.bit();
+        let mut replies = self.leadership_acks(0, pos);
+        if let Some(&LeadershipAck { peer, request_pos: Some(send_pos), arrival_pos }) = replies.last()
             && send_pos < read_pos
-            && read_pos < arrival
+            && read_pos < arrival_pos
         {
             let text = format!(
                 "{node} receives {peer}'s reply to a message sent in step {}, before the read arrived",
-                self.record(send_pos).step
+                self.record_at(send_pos).step
             );
-            self.add_line(Priority::READ_MESSAGE, arrival, "", (Topic::Start, text));
+            self.add_line(Priority::READ_SAFETY_MESSAGE, arrival_pos, "", (Topic::StepStart, text));
         }
-        replies.sort_by_key(|reply| reply.request_pos.unwrap_or(reply.arrival));
-        let mut counted = Vec::new();
-        let oldest = replies.into_iter().rev().find(|reply| {
-            if responders & reply.peer.bit() == 0 && is_voter_in(members, reply.peer) {
-                counted.push(*reply);
+        replies.sort_by_key(|reply| reply.request_pos.unwrap_or(reply.arrival_pos));
+        let mut counted_replies = Vec::new();
+        let oldest_reply = replies.into_iter().rev().find(|reply| {
+            if responder_mask & reply.peer.bit() == 0 && is_voter_in(members, reply.peer) {
+                counted_replies.push(*reply);
             }
-            responders |= reply.peer.bit();
-            self.is_quorum(QuorumKind::Read, members, responders)
+            responder_mask |= reply.peer.bit();
+            self.is_quorum(QuorumKind::Read, members, responder_mask)
         })?;
-        // The reply to the oldest message need not be the one that completes the quorum.
-        let Confirmation { peer, request_pos, arrival } =
-            counted.into_iter().max_by_key(|reply| reply.arrival).unwrap_or(oldest);
-        let age = |send_pos| format_millis(self.record(arrival).time - self.record(send_pos).time);
+        // Show the reply that arrived last, because that reply completed the quorum. It may differ from the
+        // reply to the oldest request.
+        let LeadershipAck { peer, request_pos, arrival_pos } =
+            counted_replies.into_iter().max_by_key(|reply| reply.arrival_pos).unwrap_or(oldest_reply);
+        let format_age =
+            |send_pos| format_millis(self.record_at(arrival_pos).time - self.record_at(send_pos).time);
         let mut text = match request_pos {
             Some(send_pos) => format!(
                 "{node} last hears from a quorum: {peer} replies to a message sent {} earlier",
-                age(send_pos)
+                format_age(send_pos)
             ),
             None => format!("{node} last hears from a quorum"),
         };
-        let step = |send_pos: usize| self.record(send_pos).step;
+        let step_at = |send_pos: usize| self.record_at(send_pos).step;
         if let Some(send_pos) =
-            oldest.request_pos.filter(|send_pos| Some(step(*send_pos)) != request_pos.map(step))
+            oldest_reply.request_pos.filter(|send_pos| Some(step_at(*send_pos)) != request_pos.map(step_at))
         {
-            text += &format!("; {} answered one sent {} earlier", oldest.peer, age(send_pos));
+            text += &format!("; {} answered one sent {} earlier", oldest_reply.peer, format_age(send_pos));
         }
-        self.add_line(Priority::LAST_QUORUM_CONTACT, arrival, "", (Topic::Start, text));
-        Some(oldest.request_pos.unwrap_or(oldest.arrival))
+        self.add_line(Priority::LAST_QUORUM_CONTACT, arrival_pos, "", (Topic::StepStart, text));
+        Some(oldest_reply.request_pos.unwrap_or(oldest_reply.arrival_pos))
     }
 
-    /// The position at which a read last reached the node that serves it at `pos`.
-    fn read_arrival(&self, command: Command, pos: usize) -> usize {
-        let node = self.record(pos).node;
+    /// Given a read that a node served at trace position `pos`, returns the position at which the
+    /// client's request last reached that node.
+    fn read_arrival_pos(&self, command: Command, pos: usize) -> usize {
+        let node = self.record_at(pos).node;
         let is_arrival = |record: &Record| {
-            record.node == node && record.what == RecordKind::Requested && record.event().is_about(command)
+            record.node == node
+                && record.what == RecordKind::Requested
+                && record.event().concerns_command(command)
         };
         self.records(0, pos).rfind(|(_, record)| is_arrival(record)).map_or(pos, |(pos, _)| pos)
     }
 
-    /// Returns true if, by `pos`, a quorum replied to requests that the leader sent after `since`.
-    pub(super) fn is_confirmed(&self, since: usize, pos: usize) -> bool {
-        let Record { node, step, .. } = *self.record(pos);
-        let replies = self.confirmations(since, pos).into_iter();
-        let fresh = replies.filter(|reply| reply.request_pos.is_none_or(|send_pos| send_pos >= since));
-        let responders = fresh.fold(node.bit(), |set, reply| set | reply.peer.bit());
-        let members =
-            self.counting_config(QuorumKind::Read, node, self.recording.step_end(step, node), responders);
-        self.is_quorum(QuorumKind::Read, members, responders)
+    /// Returns true if, by trace position `pos`, a quorum had replied to requests that the leader sent
+    /// at or after position `since_pos`.
+    pub(super) fn is_leadership_confirmed(&self, since_pos: usize, pos: usize) -> bool {
+        let Record { node, step, .. } = *self.record_at(pos);
+        let replies = self.leadership_acks(since_pos, pos).into_iter();
+        let fresh_replies =
+            replies.filter(|reply| reply.request_pos.is_none_or(|send_pos| send_pos >= since_pos));
+        let responder_mask = fresh_replies.fold(node.bit(), |node_mask, reply| node_mask | reply.peer.bit());
+        let members = self.config_for_counting_quorum(
+            QuorumKind::Read,
+            node,
+            self.recording.step_end(step, node),
+            responder_mask,
+        );
+        self.is_quorum(QuorumKind::Read, members, responder_mask)
     }
 
-    /// The current-term replies that the leader serving the read at `pos` has received since `since`.
-    fn confirmations(&self, since: usize, pos: usize) -> Vec<Confirmation> {
-        let (trace, node) = (self.recording.trace(), self.record(pos).node);
+    /// Returns the replies in the leader's current term that arrived between trace positions `since_pos`
+    /// and `pos`. The leader is the node of the record at `pos`.
+    fn leadership_acks(&self, since_pos: usize, pos: usize) -> Vec<LeadershipAck> {
+        let (trace, node) = (self.recording.trace(), self.record_at(pos).node);
         let term = self.recording.state(node, self.recording.moment_before(pos)).term;
-        let is_forwarded = |record: &Record| {
+        let is_forwarded_read = |record: &Record| {
             message_name(record).contains("Read")
                 && trace
                     .step_start(record.cause)
-                    .is_some_and(|(_, cause)| cause.what == RecordKind::Requested)
+                    .is_some_and(|(_, cause_record)| cause_record.what == RecordKind::Requested)
         };
-        let confirms = |record: &Record| {
+        let is_leadership_ack = |record: &Record| {
             let is_custom_reply = |kind: Kind| {
                 matches!(kind, Kind::Named(_))
                     && !kind.standard_name().starts_with("PreVote")
                     && kind.standard_name() != "ReadIndex"
-                    && AdminEvent::of(record).is_none()
-                    && !is_forwarded(record)
+                    && AdminEvent::from_record(record).is_none()
+                    && !is_forwarded_read(record)
             };
             let is_reply = received_kind(record.what)
                 .is_some_and(|kind| kind == Kind::AppendEntriesReply || is_custom_reply(kind));
             record.node == node && is_reply && Term::from(record.term) == term
         };
-        let confirmation = |(arrival, record): (usize, &Record)| {
-            let event =
-                trace.send_pos(arrival).and_then(|send_pos| trace.step_start(self.record(send_pos).step));
+        let to_leadership_ack = |(arrival_pos, record): (usize, &Record)| {
+            let event = trace
+                .send_pos(arrival_pos)
+                .and_then(|send_pos| trace.step_start(self.record_at(send_pos).step));
             let request_pos =
                 event.filter(|(_, event)| event.peer == node).and_then(|(pos, _)| trace.send_pos(pos));
-            Confirmation { peer: record.peer, request_pos, arrival }
+            LeadershipAck { peer: record.peer, request_pos, arrival_pos }
         };
-        self.records(since, pos + 1).filter(|(_, record)| confirms(record)).map(confirmation).collect()
+        self.records(since_pos, pos + 1)
+            .filter(|(_, record)| is_leadership_ack(record))
+            .map(to_leadership_ack)
+            .collect()
     }
 }

@@ -1,103 +1,133 @@
 //! An acknowledged membership change is committed, and stays durable on a quorum (thesis §4.1).
 
-use crate::checkers::commit_durability::durable_holders;
+use crate::checkers::commit_durability::nodes_with_durable_prefix;
 use crate::checkers::membership::configuration_use::ConfigHistory;
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
-use crate::internal::exercised::Check;
+use crate::internal::exercised::OptionalCheck;
 use crate::membership::Membership;
 use crate::property::Property;
-use crate::state::commits::Commits;
-use crate::state::logs::Log;
-use crate::state::quorums::Quorums;
+use crate::state::commits::CommittedLog;
+use crate::state::logs::TrackedLog;
+use crate::state::quorums::QuorumTracker;
 use crate::types::{At, Index, NodeId};
 
-/// The requested and acknowledged changes.
+/// Tracks requested membership changes, and checks that acknowledged ones are committed and
+/// durable.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct AcknowledgedChanges {
+pub(crate) struct MembershipAckChecker {
     /// The latest request for each configuration at each node, with the node's lastApplied at that time.
-    requests: Vec<(NodeId, Membership, Index)>,
-    /// The acknowledgement with the highest index. Its prefix id covers all earlier ones.
-    highest: Option<(Index, Evidence)>,
+    change_requests: Vec<(NodeId, Membership, Index)>,
+    /// The acknowledged membership change with the highest log index. If that entry is durable, so are
+    /// all earlier entries.
+    highest_ack: Option<(Index, Evidence)>,
 }
 
-/// A configuration entry, and the set of nodes on which it is durable. The default means no entry.
+/// The index of a configuration entry, and a bitmask of the nodes on which the entry is durable.
+/// The default value means that there is no such entry.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct DurableEntry {
+pub(crate) struct ConfigDurability {
     pub(crate) index: Index,
-    pub(crate) holders: u64,
+    pub(crate) durable_nodes: u64,
 }
 
-impl AcknowledgedChanges {
+impl MembershipAckChecker {
     pub(crate) fn reset(&mut self) {
-        self.requests.clear();
-        self.highest = None;
+        self.change_requests.clear();
+        self.highest_ack = None;
     }
 
-    pub(crate) fn on_request(&mut self, node: NodeId, members: Membership, applied: Index) {
+    pub(crate) fn on_request(&mut self, node: NodeId, members: Membership, last_applied: Index) {
         // A retry replaces the earlier request.
         self.take_request(node, members);
-        self.requests.push((node, members, applied));
+        self.change_requests.push((node, members, last_applied));
     }
 
     fn take_request(&mut self, node: NodeId, members: Membership) -> Option<Index> {
-        let position = self.requests.iter().position(|request| (request.0, request.1) == (node, members))?;
-        Some(self.requests.swap_remove(position).2)
+        let position =
+            self.change_requests.iter().position(|request| (request.0, request.1) == (node, members))?;
+        Some(self.change_requests.swap_remove(position).2)
     }
 
-    /// `durable` is the latest entry with this configuration at the moment of the acknowledgement.
+    /// Checks an acknowledged membership change. `durability` describes the matching configuration entry
+    /// at the time of the acknowledgement.
     pub(crate) fn on_acknowledge(
         &mut self,
         at: At,
-        (members, durable): (Membership, DurableEntry),
-        committed: &ConfigHistory<'_>,
-        quorums: &Quorums,
+        (members, durability): (Membership, ConfigDurability),
+        committed_configs: &ConfigHistory<'_>,
+        quorums: &QuorumTracker,
         findings: &mut Findings,
     ) {
-        findings.observe(Property::AcknowledgedMeansKept);
-        findings.exercise(Check::AcknowledgedChanges);
-        // An equal configuration that was superseded before the request does not count.
-        let applied = self.take_request(at.node, members).unwrap_or(0);
-        let claim = Evidence::new(at, Statement::AcknowledgedMembers { members });
-        if let Some((index, _)) = committed.since(applied).find(|config| config.1 == members) {
-            // The step may have synced the entry only after it acknowledged the change.
-            // The initial configuration (index 0) has no entry that could be lost.
-            let is_durable =
-                |index| index == 0 || index <= durable.index && quorums.is_any_quorum(durable.holders);
-            if !committed.since(applied).any(|config| config.1 == members && is_durable(config.0)) {
-                let (disks, nodes) = quorums.tally(if index == durable.index { durable.holders } else { 0 });
+        findings.mark_checked(Property::AcknowledgedMeansKept);
+        findings.mark_exercised(OptionalCheck::AcknowledgedChanges);
+        // Ignore older entries with the same configuration that were superseded before the request.
+        let last_applied = self.take_request(at.node, members).unwrap_or(0);
+        let ack_evidence = Evidence::new(at, Statement::AcknowledgedMembers { members });
+        if let Some((index, _)) =
+            committed_configs.configs_since(last_applied).find(|config| config.1 == members)
+        {
+            // Use the durability at the time of the acknowledgement, because the node may have synced the
+            // entry later in the same step. The initial configuration (index 0) has no entry to lose.
+            let is_durable = |index| {
+                index == 0
+                    || index <= durability.index && quorums.is_quorum_in_any_config(durability.durable_nodes)
+            };
+            if !committed_configs
+                .configs_since(last_applied)
+                .any(|config| config.1 == members && is_durable(config.0))
+            {
+                let (durable_count, voter_count) = quorums.count_voters(if index == durability.index {
+                    durability.durable_nodes
+                } else {
+                    0
+                });
                 findings.report(Property::AcknowledgedMeansKept, at, || {
-                    vec![claim, Evidence::new(at, Statement::DurableOn { index, disks, nodes })]
+                    vec![
+                        ack_evidence,
+                        Evidence::new(
+                            at,
+                            Statement::DurableOn { index, disks: durable_count, nodes: voter_count },
+                        ),
+                    ]
                 });
             }
-            // The highest acknowledged entry covers all earlier ones, so only it is rechecked later.
-            if index > self.highest.map_or(0, |highest| highest.0) {
-                self.highest = Some((index, claim));
+            // Only the highest acknowledged entry is rechecked later, because it covers all earlier entries.
+            if index > self.highest_ack.map_or(0, |highest_ack| highest_ack.0) {
+                self.highest_ack = Some((index, ack_evidence));
             }
             return;
         }
         // The acknowledged configuration is not in the committed log.
-        let (index, members) = committed.at(Index::MAX);
+        let (index, members) = committed_configs.config_at(Index::MAX);
         findings.report(Property::AcknowledgedMeansKept, at, || {
-            vec![claim, Evidence::new(at, Statement::CommittedMembers { members, index })]
+            vec![ack_evidence, Evidence::new(at, Statement::CommittedMembers { members, index })]
         });
     }
 
-    /// Checks that the latest acknowledged change is still durable on a quorum.
+    /// Checks that the latest acknowledged membership change is still durable on a quorum.
     pub(crate) fn check_durable(
         &self,
         at: At,
-        logs: &[Log],
-        commits: &Commits,
-        quorums: &Quorums,
+        logs: &[TrackedLog],
+        commits: &CommittedLog,
+        quorums: &QuorumTracker,
         findings: &mut Findings,
     ) {
-        let Some((index, claim)) = self.highest else { return };
-        let holders = commits.id(index).map_or(0, |id| durable_holders(logs, index, id));
-        if !quorums.is_still_durable(holders) {
-            let (disks, nodes) = quorums.tally(holders);
+        let Some((index, ack_evidence)) = self.highest_ack else { return };
+        let durable_nodes = commits
+            .hash_at(index)
+            .map_or(0, |prefix_hash| nodes_with_durable_prefix(logs, index, prefix_hash));
+        if !quorums.is_still_durable(durable_nodes) {
+            let (durable_count, voter_count) = quorums.count_voters(durable_nodes);
             findings.report(Property::AcknowledgedMeansKept, at, || {
-                vec![claim, Evidence::new(at, Statement::DurableOn { index, disks, nodes })]
+                vec![
+                    ack_evidence,
+                    Evidence::new(
+                        at,
+                        Statement::DurableOn { index, disks: durable_count, nodes: voter_count },
+                    ),
+                ]
             });
         }
     }

@@ -1,7 +1,8 @@
-//! Every configuration entry that any log has held, so that it can be looked up after compaction.
+//! Records every configuration entry seen in any log, so that entries can be looked up after
+//! compaction.
 
 use crate::membership::Membership;
-use crate::state::prefix_ids::{PrefixId, PrefixIds};
+use crate::state::prefix_hashes::{PrefixHash, PrefixHashes};
 use crate::types::{Entry, Index};
 
 /// A configuration and the index of its entry; 0 for the initial configuration.
@@ -9,17 +10,18 @@ pub(crate) type IndexedConfig = (Index, Membership);
 
 /// The configuration entries of all logs.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Configurations {
-    /// Sorted by index. The prefix id tells which logs contain the entry.
-    entries: Vec<(Index, PrefixId, Membership)>,
+pub(crate) struct ConfigEntries {
+    /// The entries, sorted by log index. An entry's prefix hash identifies the logs that contain it.
+    entries: Vec<(Index, PrefixHash, Membership)>,
 }
 
-impl Configurations {
+impl ConfigEntries {
     pub(crate) fn reset(&mut self) {
         self.entries.clear();
     }
 
-    /// Returns true if no log has shown a configuration entry. The system may store them in its own format.
+    /// Returns true if no configuration entry has been recognised in any log. The system under test may
+    /// then encode configurations in its own format.
     pub(crate) fn is_empty(&self) -> bool {
         self.entries.is_empty()
     }
@@ -30,53 +32,63 @@ impl Configurations {
         &mut self,
         index: Index,
         entry: Entry,
-        id: impl FnOnce() -> Option<PrefixId>,
+        prefix_hash: impl FnOnce() -> Option<PrefixHash>,
     ) -> Option<Membership> {
         let members = Membership::from_command(entry.command?)?;
-        let (new, end) = ((index, id()?, members), self.count_up_to(index));
+        let (new_entry, insert_position) = ((index, prefix_hash()?, members), self.count_up_to(index));
         // Every replica reports the same entry; store it only once.
-        if !self.entries[..end].iter().rev().take_while(|old| old.0 == index).any(|old| *old == new) {
-            self.entries.insert(end, new);
+        if !self.entries[..insert_position]
+            .iter()
+            .rev()
+            .take_while(|existing| existing.0 == index)
+            .any(|existing| *existing == new_entry)
+        {
+            self.entries.insert(insert_position, new_entry);
         }
         Some(members)
     }
 
-    /// Returns true if any log has held this configuration.
+    /// Returns true if any log has held an entry with the configuration `members`.
     pub(crate) fn contains(&self, members: Membership) -> bool {
         self.entries.iter().any(|entry| entry.2 == members)
     }
 
-    /// The entries with this configuration in any log, latest first, each with its prefix id.
-    pub(crate) fn entries_with(&self, members: Membership) -> impl Iterator<Item = (Index, PrefixId)> {
+    /// The index and prefix hash of every entry that holds the configuration `members`, latest first.
+    pub(crate) fn entries_with_config(
+        &self,
+        members: Membership,
+    ) -> impl Iterator<Item = (Index, PrefixHash)> {
         self.entries.iter().rev().filter(move |entry| entry.2 == members).map(|entry| (entry.0, entry.1))
     }
 
     /// The last configuration entry of `log` at or before `index`.
-    pub(crate) fn at(&self, log: &PrefixIds, index: Index) -> Option<IndexedConfig> {
-        in_log(&self.entries[..self.count_up_to(index)], log).next_back()
+    pub(crate) fn last_config_at(&self, log: &PrefixHashes, index: Index) -> Option<IndexedConfig> {
+        configs_in_log(&self.entries[..self.count_up_to(index)], log).next_back()
     }
 
     /// The configuration entries of `log` after `index`.
-    pub(crate) fn after(
+    pub(crate) fn configs_after(
         &self,
-        log: &PrefixIds,
+        log: &PrefixHashes,
         index: Index,
     ) -> impl DoubleEndedIterator<Item = IndexedConfig> {
-        in_log(&self.entries[self.count_up_to(index)..], log)
+        configs_in_log(&self.entries[self.count_up_to(index)..], log)
     }
 
     fn count_up_to(&self, index: Index) -> usize {
         match self.entries.last() {
             // Most lookups are at or after the last configuration, and need no binary search.
-            Some(last) if last.0 > index => self.entries.partition_point(|entry| entry.0 <= index),
+            Some(last_entry) if last_entry.0 > index => {
+                self.entries.partition_point(|entry| entry.0 <= index)
+            }
             Some(_) | None => self.entries.len(),
         }
     }
 }
 
-fn in_log(
-    entries: &[(Index, PrefixId, Membership)],
-    log: &PrefixIds,
+fn configs_in_log(
+    entries: &[(Index, PrefixHash, Membership)],
+    log: &PrefixHashes,
 ) -> impl DoubleEndedIterator<Item = IndexedConfig> {
-    entries.iter().filter(|entry| log.id(entry.0) == Some(entry.1)).map(|entry| (entry.0, entry.2))
+    entries.iter().filter(|entry| log.hash_at(entry.0) == Some(entry.1)).map(|entry| (entry.0, entry.2))
 }

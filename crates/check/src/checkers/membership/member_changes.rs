@@ -22,135 +22,153 @@ use crate::observe::{Observe, Role};
 use crate::property::Property;
 use crate::state::logs;
 use crate::state::observations::ObservedStep;
-use crate::state::quorums::Quorums;
+use crate::state::quorums::QuorumTracker;
 use crate::types::{At, Index, Nanos, NodeId, Term};
 
-/// A configuration in a log.
+/// A log entry that holds a cluster configuration.
 struct ConfigEntry {
     index: Index,
     term: Term,
     members: Membership,
 }
 
-/// Tracks removed leaders and unfinished log truncations.
+/// Checks membership changes. Tracks removed leaders and unfinished log truncations.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct MemberChanges {
-    /// For each node, the last term in which it led while knowing that it is not a voter, and since when.
-    removed: Vec<(Term, At)>,
-    /// The followers that have truncated their log and appended nothing since, as a set.
-    truncating: u64,
+pub(crate) struct MembershipChangeChecker {
+    /// For each node, the last term in which it acted as candidate or leader while knowing that it was
+    /// not a voter, and when that began.
+    non_voter_since: Vec<(Term, At)>,
+    /// A bitmask of the followers that have truncated their log and appended nothing since.
+    truncating_nodes: u64,
 }
 
-impl MemberChanges {
-    pub(crate) fn reset(&mut self, nodes: usize) {
-        self.truncating = 0;
-        self.removed.clear();
-        self.removed.resize(nodes, Default::default());
+impl MembershipChangeChecker {
+    pub(crate) fn reset(&mut self, node_count: usize) {
+        self.truncating_nodes = 0;
+        self.non_voter_since.clear();
+        self.non_voter_since.resize(node_count, Default::default());
     }
 
-    /// Returns true if the node may still use a truncated configuration. hashicorp/raft reverts it only once
-    /// the truncation is durable.
+    /// Returns true if the node may still use a configuration whose entry it has truncated. For
+    /// example, hashicorp/raft reverts the configuration only once the truncation is durable.
     pub(crate) fn is_truncating(&self, node: NodeId) -> bool {
-        self.truncating & node.bit() != 0
+        self.truncating_nodes & node.bit() != 0
     }
 
-    /// Returns true if this step completes a truncation.
+    /// Updates the node's truncation state. Returns true if this step completes a log truncation.
     fn ends_truncation(&mut self, step: &ObservedStep) -> bool {
         let node = step.at.node;
-        if !self.is_truncating(node) && !step.change.is_some_and(logs::LogChange::removes_entries) {
+        if !self.is_truncating(node) && !step.log_change.is_some_and(logs::LogChange::removes_entries) {
             return false;
         }
         // A follower may truncate in one step and append in a later one. Until then, it may still use
         // the truncated configuration.
-        let appends = step.change.is_some_and(|change| change.from <= step.after.last_index);
-        let is_complete = appends || step.after.role != Role::Follower;
-        self.truncating =
-            if is_complete { self.truncating & !node.bit() } else { self.truncating | node.bit() };
+        let has_appended =
+            step.log_change.is_some_and(|log_change| log_change.from_index <= step.after.last_index);
+        let is_complete = has_appended || step.after.role != Role::Follower;
+        self.truncating_nodes = if is_complete {
+            self.truncating_nodes & !node.bit()
+        } else {
+            self.truncating_nodes | node.bit()
+        };
         is_complete
     }
 
-    /// Checks a step, given the node's configurations before and after it, and the min election timeout.
+    /// Checks one step of a node, given its configurations before and after the step and its min
+    /// election timeout.
     pub(crate) fn on_step(
         &mut self,
         step: &ObservedStep,
-        (before, current): (Membership, Membership),
-        timeout: Nanos,
+        (previous_config, current_config): (Membership, Membership),
+        election_timeout: Nanos,
         replica: &(impl Observe + ?Sized),
-        quorums: &mut Quorums,
+        quorums: &mut QuorumTracker,
         findings: &mut Findings,
     ) {
-        // Some systems resume as leader after a restart, when their earlier commit index is unknown.
+        // In some implementations a node resumes as leader after a restart. Skip its first step, because
+        // its commit index from before the restart is unknown.
         let is_running_leader = step.is_leader() && step.before.term > 0;
-        let is_single_change = !current.is_joint() && !before.is_joint() && current.voters != before.voters;
-        let from = step.change.map_or(Index::MAX, |change| change.from);
-        for change in config_entries(from, step.after.last_index, replica) {
-            quorums.record(change.index, change.members);
-            // Only check changes that this leader created, not those inherited from earlier terms.
-            if is_running_leader && change.term == step.after.term {
-                check_one_at_a_time(step, &change, replica, findings);
-                // Joint consensus is safe without a commit in this term. A single-node change is not.
-                if is_single_change && change.members == current {
-                    check_after_own_commit(step, &change, replica, findings);
+        let is_single_node_change = !current_config.is_joint()
+            && !previous_config.is_joint()
+            && current_config.voters != previous_config.voters;
+        let changed_from = step.log_change.map_or(Index::MAX, |log_change| log_change.from_index);
+        for config_entry in config_entries(changed_from, step.after.last_index, replica) {
+            quorums.record_config(config_entry.index, config_entry.members);
+            // Check only configuration entries that this leader created, not those from earlier terms.
+            if is_running_leader && config_entry.term == step.after.term {
+                check_one_change_at_a_time(step, &config_entry, replica, findings);
+                // A single-node membership change is safe only after the leader has committed an entry in its
+                // own term. Joint consensus does not need that.
+                if is_single_node_change && config_entry.members == current_config {
+                    check_committed_in_own_term(step, &config_entry, replica, findings);
                 }
             }
         }
-        let truncated = self.ends_truncation(step);
-        // `configuration_use` checks compacted logs.
+        let truncation_ended = self.ends_truncation(step);
+        // Compacted logs are checked in `configuration_use.rs` instead.
         if replica.snapshot().0 == 0 && !self.is_truncating(step.at.node) {
-            let initial = quorums.initial;
-            if truncated {
-                check_config_in_log(step, current, initial, replica, findings);
+            let initial_config = quorums.initial_config;
+            if truncation_ended {
+                check_config_in_log(step, current_config, initial_config, replica, findings);
                 // Without a truncation, a node has no reason to return to an earlier configuration (§6).
-            } else if ![current, initial].contains(&before) && step.before.last_index > 0 {
-                check_no_revert(step, (before, current), replica, findings);
+            } else if ![current_config, initial_config].contains(&previous_config)
+                && step.before.last_index > 0
+            {
+                check_no_revert(step, (previous_config, current_config), replica, findings);
             }
         }
         let started_election = step.after.role == Role::Candidate && step.after.term > step.before.term;
-        // If the configuration changed in this step, the node may have acted under the previous one.
-        if before == current && (started_election || step.stayed_leader()) {
-            self.check_only_voters_lead(step, current, timeout, replica, findings);
+        // Skip a step that changed the configuration: the node may have acted under the old configuration.
+        if previous_config == current_config && (started_election || step.stayed_leader()) {
+            self.check_only_voters_lead(step, current_config, election_timeout, replica, findings);
         }
     }
 
     fn check_only_voters_lead(
         &mut self,
         step: &ObservedStep,
-        current: Membership,
-        timeout: Nanos,
+        current_config: Membership,
+        election_timeout: Nanos,
         replica: &(impl Observe + ?Sized),
         findings: &mut Findings,
     ) {
-        findings.observe(Property::OnlyVotersLead);
-        let removed = &mut self.removed[step.at.node.slot()];
+        findings.mark_checked(Property::OnlyVotersLead);
+        let non_voter_since = &mut self.non_voter_since[step.at.node.slot()];
         // In openraft, a leader that is demoted to learner keeps leading.
-        let eligible = if step.is_leader() { current.all_nodes() } else { current.voters | current.outgoing };
-        let is_eligible = eligible & step.at.node.bit() != 0;
-        // The node may only have learned in this step that it was removed.
+        let eligible_nodes = if step.is_leader() {
+            current_config.all_nodes()
+        } else {
+            current_config.voters | current_config.outgoing
+        };
+        let is_eligible = eligible_nodes & step.at.node.bit() != 0;
+        // Use the commit index from before the step, because the node may have learned of its removal only
+        // during this step.
         let first_uncommitted = step.before.commit_index.saturating_add(1);
         if is_eligible || config_entries(first_uncommitted, step.after.last_index, replica).next().is_some() {
-            *removed = Default::default();
+            *non_voter_since = Default::default();
             return;
         }
-        // Using a configuration that is not in the log is a different violation.
-        let latest = config_entries(1, step.after.last_index, replica).next_back();
-        if latest.is_some_and(|latest| latest.members != current) {
+        // Using a configuration other than the latest one in the log is reported by a separate check.
+        let latest_config = config_entries(1, step.after.last_index, replica).next_back();
+        if latest_config.is_some_and(|latest_config| latest_config.members != current_config) {
             return;
         }
         let term = step.after.term;
-        // Start the grace period once per term, not at every step.
-        if removed.0 != term {
-            *removed = (term, step.before_at);
+        // A removed leader's grace period for stepping down starts once per term, not at every step.
+        if non_voter_since.0 != term {
+            *non_voter_since = (term, step.before_at);
         }
-        let (_, since) = *removed;
+        let (_, grace_start) = *non_voter_since;
         // A removed leader gets one election timeout to broadcast its commit index.
-        if step.is_leader() && step.at.time - since.time < timeout {
+        if step.is_leader() && step.at.time - grace_start.time < election_timeout {
             return;
         }
         findings.report(Property::OnlyVotersLead, step.at, || {
-            let action = if step.is_leader() { Statement::Leads { term } } else { Statement::Stood { term } };
+            let role_statement =
+                if step.is_leader() { Statement::Leads { term } } else { Statement::Stood { term } };
             vec![
-                Evidence::new(since, Statement::KnewMembers { members: current }),
-                Evidence::new(step.at, action),
+                Evidence::new(grace_start, Statement::KnewMembers { members: current_config }),
+                Evidence::new(step.at, role_statement),
             ]
         });
     }
@@ -158,11 +176,11 @@ impl MemberChanges {
 
 /// The configuration entries in this range of a log, except for compacted ones.
 fn config_entries<R: Observe + ?Sized>(
-    from: Index,
-    to: Index,
+    first_index: Index,
+    last_index: Index,
     replica: &R,
 ) -> impl DoubleEndedIterator<Item = ConfigEntry> {
-    (from.max(replica.snapshot().0.saturating_add(1))..=to).filter_map(move |index| {
+    (first_index.max(replica.snapshot().0.saturating_add(1))..=last_index).filter_map(move |index| {
         let entry = replica.entry(index);
         Some(ConfigEntry { index, term: entry.term, members: Membership::from_command(entry.command?)? })
     })
@@ -171,20 +189,20 @@ fn config_entries<R: Observe + ?Sized>(
 /// Checks that after a truncation, the log still contains the configuration that the node uses.
 fn check_config_in_log(
     step: &ObservedStep,
-    current: Membership,
-    initial: Membership,
+    current_config: Membership,
+    initial_config: Membership,
     replica: &(impl Observe + ?Sized),
     findings: &mut Findings,
 ) {
-    findings.observe(Property::MembersFromLog);
-    let last = step.after.last_index;
+    findings.mark_checked(Property::MembersFromLog);
+    let last_index = step.after.last_index;
     // An empty configuration and the initial one have no log entry.
-    if current.voters != 0
-        && current != initial
-        && !config_entries(1, last, replica).any(|change| change.members == current)
+    if current_config.voters != 0
+        && current_config != initial_config
+        && !config_entries(1, last_index, replica).any(|config_entry| config_entry.members == current_config)
     {
         findings.report(Property::MembersFromLog, step.at, || {
-            vec![Evidence::new(step.at, Statement::UsesMembers { members: current, last })]
+            vec![Evidence::new(step.at, Statement::UsesMembers { members: current_config, last: last_index })]
         });
     }
 }
@@ -192,40 +210,41 @@ fn check_config_in_log(
 /// Checks that a node which truncated nothing has not reverted to an earlier configuration.
 fn check_no_revert(
     step: &ObservedStep,
-    (before, current): (Membership, Membership),
+    (previous_config, current_config): (Membership, Membership),
     replica: &(impl Observe + ?Sized),
     findings: &mut Findings,
 ) {
-    findings.observe(Property::MembersFromLog);
-    let mut later =
-        config_entries(1, step.after.last_index, replica).skip_while(|change| change.members != before);
-    if let Some(ConfigEntry { index, .. }) = later.next()
-        && later.all(|change| change.members != current)
+    findings.mark_checked(Property::MembersFromLog);
+    let mut later_configs = config_entries(1, step.after.last_index, replica)
+        .skip_while(|config_entry| config_entry.members != previous_config);
+    if let Some(ConfigEntry { index, .. }) = later_configs.next()
+        && later_configs.all(|config_entry| config_entry.members != current_config)
     {
         findings.report(Property::MembersFromLog, step.at, || {
             vec![Evidence::new(
                 step.at,
-                Statement::ReturnsToMembers { members: current, from: before, index },
+                Statement::ReturnsToMembers { members: current_config, from: previous_config, index },
             )]
         });
     }
 }
 
-fn check_one_at_a_time(
+fn check_one_change_at_a_time(
     step: &ObservedStep,
-    appended: &ConfigEntry,
+    new_config: &ConfigEntry,
     replica: &(impl Observe + ?Sized),
     findings: &mut Findings,
 ) {
-    findings.observe(Property::OneChangeAtATime);
-    let committed = step.after.commit_index;
-    let pending = config_entries(committed.saturating_add(1), appended.index - 1, replica).next_back();
-    // A second pending change could form a quorum that is disjoint from the old one (thesis §4.1).
-    if pending.is_some_and(|earlier| !needs_quorums_of(earlier.members, appended.members)) {
+    findings.mark_checked(Property::OneChangeAtATime);
+    let commit_index = step.after.commit_index;
+    let pending_config =
+        config_entries(commit_index.saturating_add(1), new_config.index - 1, replica).next_back();
+    // With two uncommitted membership changes, the old and new quorums could be disjoint (thesis §4.1).
+    if pending_config.is_some_and(|earlier| !includes_quorums_of(earlier.members, new_config.members)) {
         findings.report(Property::OneChangeAtATime, step.at, || {
             vec![
-                change_evidence(step, appended),
-                Evidence::new(step.at, Statement::HadCommittedOnly { index: committed }),
+                config_append_evidence(step, new_config),
+                Evidence::new(step.at, Statement::HadCommittedOnly { index: commit_index }),
             ]
         });
     }
@@ -233,33 +252,33 @@ fn check_one_at_a_time(
 
 /// Returns true if every quorum of `later` includes a quorum of `earlier`. A leader may then append
 /// `later` before `earlier` is committed.
-fn needs_quorums_of(earlier: Membership, later: Membership) -> bool {
+fn includes_quorums_of(earlier: Membership, later: Membership) -> bool {
     let [earlier, later] = [earlier, later].map(|members| (members.outgoing, members.voters));
     earlier == later || earlier == (0, later.0)
 }
 
-fn check_after_own_commit(
+fn check_committed_in_own_term(
     step: &ObservedStep,
-    appended: &ConfigEntry,
+    new_config: &ConfigEntry,
     replica: &(impl Observe + ?Sized),
     findings: &mut Findings,
 ) {
-    findings.observe(Property::ChangeAfterOwnCommit);
+    findings.mark_checked(Property::ChangeAfterOwnCommit);
     // Terms never decrease along a log, so it is enough to check the last committed entry before
-    // the change.
-    let index = step.after.commit_index.min(appended.index - 1);
+    // the new configuration entry.
+    let index = step.after.commit_index.min(new_config.index - 1);
     let committed_term = replica.term(index).unwrap_or(0);
-    if committed_term != appended.term {
+    if committed_term != new_config.term {
         findings.report(Property::ChangeAfterOwnCommit, step.at, || {
             vec![
-                change_evidence(step, appended),
+                config_append_evidence(step, new_config),
                 Evidence::new(step.at, Statement::HadNothingOfItsTerm { index, of: committed_term }),
             ]
         });
     }
 }
 
-fn change_evidence(step: &ObservedStep, appended: &ConfigEntry) -> Evidence {
-    let ConfigEntry { index, term, members } = *appended;
+fn config_append_evidence(step: &ObservedStep, new_config: &ConfigEntry) -> Evidence {
+    let ConfigEntry { index, term, members } = *new_config;
     Evidence::new(step.at, Statement::ChangedMembers { term, index, members })
 }

@@ -1,8 +1,9 @@
-//! A node that uses PreVote starts an election only on a quorum of pre-votes (thesis §9.6), and abandons them
-//! when it hears from a leader. The target of a leadership transfer needs none.
+//! A node that uses PreVote starts an election only with a quorum of pre-votes (thesis §9.6), and
+//! discards its pre-votes when it hears from a leader. The target of a leadership transfer needs
+//! none.
 //!
-//! A reply counts if it arrives in the node's current term, whichever request it answers: etcd cannot tell
-//! rounds apart either.
+//! A reply counts if it arrives in the node's current term, whichever request it answers, because
+//! etcd does not distinguish pre-vote rounds within a term either.
 
 use crate::checkers::stays_with_leader::LeaderContact;
 use crate::finding::Findings;
@@ -10,52 +11,55 @@ use crate::finding::statement::{Evidence, Statement};
 use crate::observe::{Kind, MessageInfo, Role};
 use crate::property::Property;
 use crate::state::observations::ObservedStep;
-use crate::state::quorums::Quorums;
+use crate::state::quorums::QuorumTracker;
 use crate::types::{At, NodeId, Term};
 use std::mem;
 
-/// The pre-votes of all nodes.
+/// Checks that a node which uses PreVote has a quorum of pre-votes before it starts an election.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct PreVoteQuorum {
-    rounds: Vec<Round>,
-    /// For each node, the highest term in a message received since it started, ignoring pre-vote terms.
+pub(crate) struct PreVoteQuorumChecker {
+    rounds: Vec<PreVoteRound>,
+    /// For each node, the highest term that it has received since it started. The proposed terms in
+    /// pre-vote messages are ignored.
     highest_received_term: Vec<Term>,
-    /// The nodes that have requested a pre-vote, as a set.
-    pre_vote_nodes: u64,
-    /// The nodes that may be holding back a pre-vote request until an fsync ends, as a set.
-    deferring: u64,
-    /// The transfer targets that have not started an election yet, as a set.
+    /// A bitmask of the nodes that have ever requested a pre-vote.
+    nodes_using_pre_vote: u64,
+    /// A bitmask of the nodes that may be holding back a pre-vote request until an fsync completes.
+    nodes_deferring_sends: u64,
+    /// A bitmask of the leadership transfer targets that have not started an election yet.
     transfer_targets: u64,
-    /// Whether the system exposes which replies are grants.
-    shows_grants: bool,
+    /// Whether the system under test exposes if a pre-vote reply is a grant.
+    exposes_grants: bool,
 }
 
-/// What a node has requested and received in its current term.
+/// The pre-vote requests that a node has sent, and the replies it has received, in its current
+/// term.
 #[derive(Clone, Copy, Debug, Default)]
-struct Round {
-    /// The step of its latest request.
-    requested: Option<u32>,
-    granted: u64,
-    /// The step in which it handled the latest reply, and the sender.
-    reply: Option<(u32, NodeId)>,
+struct PreVoteRound {
+    /// The step in which the node last requested pre-votes.
+    request_step: Option<u32>,
+    grant_mask: u64,
+    /// The step in which the node handled the latest pre-vote reply, and the sender of that reply.
+    last_reply: Option<(u32, NodeId)>,
 }
 
-impl PreVoteQuorum {
-    pub(crate) fn reset(&mut self, nodes: usize) {
+impl PreVoteQuorumChecker {
+    pub(crate) fn reset(&mut self, node_count: usize) {
         self.rounds.clear();
-        self.rounds.resize(nodes, Round::default());
+        self.rounds.resize(node_count, PreVoteRound::default());
         self.highest_received_term.clear();
-        self.highest_received_term.resize(nodes, 0);
-        (self.pre_vote_nodes, self.deferring, self.transfer_targets, self.shows_grants) = (0, 0, 0, false);
+        self.highest_received_term.resize(node_count, 0);
+        (self.nodes_using_pre_vote, self.nodes_deferring_sends, self.transfer_targets, self.exposes_grants) =
+            (0, 0, 0, false);
     }
 
     pub(crate) fn on_request(&mut self, at: At) {
-        self.pre_vote_nodes |= at.node.bit();
-        self.rounds[at.node.slot()].requested = Some(at.step);
+        self.nodes_using_pre_vote |= at.node.bit();
+        self.rounds[at.node.slot()].request_step = Some(at.step);
     }
 
-    pub(crate) fn mark_deferring(&mut self, node: NodeId) {
-        self.deferring |= node.bit();
+    pub(crate) fn mark_deferring_sends(&mut self, node: NodeId) {
+        self.nodes_deferring_sends |= node.bit();
     }
 
     pub(crate) fn mark_transfer_target(&mut self, node: NodeId) {
@@ -79,68 +83,76 @@ impl PreVoteQuorum {
 
     /// Records a PreVote reply that a node in `term` is about to handle.
     pub(crate) fn on_reply(&mut self, at: At, from: NodeId, reply: &MessageInfo, term: Term) {
-        self.shows_grants |= reply.granted.is_some();
+        self.exposes_grants |= reply.granted.is_some();
         let round = &mut self.rounds[at.node.slot()];
-        // A reply that hides its result may be a grant, so count it to avoid a false violation.
-        let may_grant = reply.granted != Some(false);
-        round.granted |= if may_grant { from.bit() } else { 0 };
-        // A pre-candidate that adopts the term of a rejection has not started an election.
-        round.reply = (may_grant || reply.term <= term).then_some((at.step, from));
+        // A reply whose result is not exposed may be a grant, so count it to avoid a false violation.
+        let may_be_grant = reply.granted != Some(false);
+        round.grant_mask |= if may_be_grant { from.bit() } else { 0 };
+        // A rejection with a higher term makes the pre-candidate adopt that term. That is not the start of
+        // an election, so do not record such a reply.
+        round.last_reply = (may_be_grant || reply.term <= term).then_some((at.step, from));
     }
 
-    /// Checks a term change in a step that handled `trigger`. `leader` is the node's last contact with an
-    /// active leader before the step.
+    /// Checks a step in which a node's term increased. `handled_message` is the kind of message that the step
+    /// handled. `leader_contact` is the node's last contact with an active leader before the step.
     pub(crate) fn on_term_change(
         &mut self,
-        observed: &ObservedStep,
-        trigger: Option<Kind>,
-        leader: Option<LeaderContact>,
-        quorums: &Quorums,
+        observed_step: &ObservedStep,
+        handled_message: Option<Kind>,
+        leader_contact: Option<LeaderContact>,
+        quorums: &QuorumTracker,
         findings: &mut Findings,
     ) {
-        let (at, bit, term) = (observed.at, observed.at.node.bit(), observed.after.term);
-        let Round { requested, granted, reply } = mem::take(&mut self.rounds[at.node.slot()]);
-        // The request may be for the term after the one that this step entered.
-        self.rounds[at.node.slot()].requested = requested.filter(|step| *step == at.step);
+        let (at, node_bit, term) = (observed_step.at, observed_step.at.node.bit(), observed_step.after.term);
+        let PreVoteRound { request_step, grant_mask, last_reply } =
+            mem::take(&mut self.rounds[at.node.slot()]);
+        // Keep a pre-vote request sent in this step, because it may belong to the next term's round.
+        self.rounds[at.node.slot()].request_step = request_step.filter(|step| *step == at.step);
         // A follower has only adopted another node's term, which needs no pre-votes.
-        if observed.after.role == Role::Follower {
+        if observed_step.after.role == Role::Follower {
             return;
         }
-        let from = reply.filter(|reply| reply.0 == at.step).map(|reply| reply.1);
-        // A node may adopt a message's term, and request pre-votes in the same step or while it persists the term.
-        // It is then still a pre-candidate.
-        let is_requesting = requested.is_some_and(|step| step == at.step || from.is_none());
-        if is_requesting && !observed.is_leader() && term <= self.highest_received_term[at.node.slot()] {
-            self.rounds[at.node.slot()].requested = requested;
+        let replier = last_reply.filter(|last_reply| last_reply.0 == at.step).map(|last_reply| last_reply.1);
+        // A node may adopt a message's term and request pre-votes, either in the same step or while it
+        // persists the term. Such a node is still a pre-candidate and has not started an election.
+        let is_requesting = request_step.is_some_and(|step| step == at.step || replier.is_none());
+        if is_requesting && !observed_step.is_leader() && term <= self.highest_received_term[at.node.slot()] {
+            self.rounds[at.node.slot()].request_step = request_step;
             return;
         }
-        let is_target = self.transfer_targets & bit != 0;
-        self.transfer_targets &= !bit;
-        // Any other message may be the system's own form of TimeoutNow.
-        let is_exempt = from.is_none() && (trigger.is_some() || is_target);
+        let is_transfer_target = self.transfer_targets & node_bit != 0;
+        self.transfer_targets &= !node_bit;
+        // An election triggered by a message other than a pre-vote reply needs no pre-votes, because that
+        // message may be the system's own form of TimeoutNow.
+        let is_exempt = replier.is_none() && (handled_message.is_some() || is_transfer_target);
         // Also skip the check if grants are not visible, the node does not use PreVote, or its own vote
         // is a quorum.
-        if is_exempt || !self.shows_grants || self.pre_vote_nodes & bit == 0 || quorums.elects(at.node, bit) {
+        if is_exempt
+            || !self.exposes_grants
+            || self.nodes_using_pre_vote & node_bit == 0
+            || quorums.is_election_quorum(at.node, node_bit)
+        {
             return;
         }
-        findings.observe(Property::PreVoteByTheRule);
+        findings.mark_checked(Property::PreVoteByTheRule);
         let election_evidence =
             |reason| [Evidence::new(at, Statement::Stood { term }), Evidence::new(at, reason)];
-        // A request that is held back behind an fsync has not been seen, but was not skipped.
-        let evidence = if requested.is_none() && self.deferring & bit == 0 {
+        // A node may have queued its pre-vote request behind an fsync. The request has not been observed
+        // then, but the node did not skip PreVote.
+        let evidence = if request_step.is_none() && self.nodes_deferring_sends & node_bit == 0 {
             election_evidence(Statement::SkippedPreVote)
-        } else if !quorums.elects(at.node, granted | bit) {
+        } else if !quorums.is_election_quorum(at.node, grant_mask | node_bit) {
             election_evidence(Statement::PreVotesFrom {
-                nodes: granted | bit,
+                nodes: grant_mask | node_bit,
                 members: quorums.config_of(at.node),
             })
-        } else if let (Some(from), Some((contact_at, leader, leader_term))) = (from, leader)
-            && requested.is_some_and(|step| step < contact_at.step)
+        } else if let (Some(replier), Some((contact_at, leader, leader_term))) = (replier, leader_contact)
+            && request_step.is_some_and(|step| step < contact_at.step)
         {
             // The node heard from a leader after requesting pre-votes, which should have ended the round.
             [
                 Evidence::new(contact_at, Statement::Heard { leader, term: leader_term }),
-                Evidence::new(at, Statement::StoodOnStalePreVote { term, from }),
+                Evidence::new(at, Statement::StoodOnStalePreVote { term, from: replier }),
             ]
         } else {
             return;
@@ -149,7 +161,7 @@ impl PreVoteQuorum {
     }
 
     pub(crate) fn on_crash(&mut self, node: NodeId) {
-        self.rounds[node.slot()] = Round::default();
+        self.rounds[node.slot()] = PreVoteRound::default();
         self.highest_received_term[node.slot()] = 0;
     }
 }

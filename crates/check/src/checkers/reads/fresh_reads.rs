@@ -1,71 +1,74 @@
 //! Fresh reads (thesis §6.4): a read that bypasses the log sees at least everything that was committed
 //! when the client invoked it.
 //!
-//! Log Order requires this only for operations whose responses clients had received. A read can miss an
-//! entry long before a response proves it, so this property detects bugs more often and sooner.
+//! The Log Order invariant requires a read to see only the operations whose responses clients had
+//! received. A read can miss a committed entry long before a response proves it, so this property
+//! detects bugs more often and sooner.
 //!
-//! A leader that applies entries in the background may read at its applied index, once that covers everything
-//! committed in earlier terms. If another node has shown a later entry to a client, Log Order reports it.
+//! A leader that applies entries in the background may read at its applied index, once that index
+//! covers everything committed in earlier terms. If another node has already shown a later entry to
+//! a client, Log Order reports the read.
 //!
-//! The checker tracks the highest commit index of any node, and for each session its value when the
-//! session's last read was invoked.
+//! The checker tracks the highest commit index of any node, and saves it whenever a session invokes
+//! a read.
 
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
 use crate::history::OperationRecord;
 use crate::operation::Operation;
 use crate::property::Property;
-use crate::state::observations::Nodes;
+use crate::state::observations::ObservedNodes;
 use crate::types::{At, Command, Index, NodeId, Term};
 
-/// The cluster's commit index, currently and at the start of each session's last read.
+/// Checks that a read which bypasses the log sees every entry committed before the read was
+/// invoked.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct FreshReads {
-    committed: Committed,
-    /// The term in which `committed` was reached.
-    term: Term,
+pub(crate) struct ReadFreshnessChecker {
+    highest_commit: HighestCommit,
+    /// The term in which the cluster's highest commit index last advanced.
+    commit_term: Term,
     /// The highest index that was committed in an earlier term.
-    earlier_terms_index: Index,
+    earlier_terms_commit_index: Index,
     /// The last read of each session.
-    last_reads: Vec<Option<Read>>,
+    last_reads: Vec<Option<InvokedRead>>,
 }
 
-/// A read, and the state of the cluster when it began.
+/// A client read, and the cluster's commit state when the read was invoked.
 #[derive(Clone, Copy, Debug)]
-struct Read {
+struct InvokedRead {
     command: Command,
-    committed: Committed,
-    /// The leader that committed last, and the lowest index at which it may serve the read.
-    leader: Option<(NodeId, Index)>,
+    highest_commit: HighestCommit,
+    /// The leader of the latest commit's term, and the lowest index at which it may serve the read.
+    leader_read_floor: Option<(NodeId, Index)>,
 }
 
 /// The highest index that any node knew to be committed, and which node knew it first.
 #[derive(Clone, Copy, Debug, Default)]
-struct Committed {
+struct HighestCommit {
     index: Index,
     at: At,
 }
 
-impl FreshReads {
+impl ReadFreshnessChecker {
     pub(crate) fn reset(&mut self) {
-        self.committed = Committed::default();
-        (self.term, self.earlier_terms_index) = (0, 0);
+        self.highest_commit = HighestCommit::default();
+        (self.commit_term, self.earlier_terms_commit_index) = (0, 0);
         self.last_reads.clear();
     }
 
     /// Records that a node has advanced the cluster's highest commit index.
     #[inline]
     pub(crate) fn on_commit(&mut self, at: At, term: Term, index: Index) {
-        // This is the first commit of a new term, so everything before it is from earlier terms.
-        if term != self.term {
-            (self.term, self.earlier_terms_index) = (term, self.committed.index);
+        // This is the first commit of a new term, so all previous commits are from earlier terms.
+        if term != self.commit_term {
+            (self.commit_term, self.earlier_terms_commit_index) = (term, self.highest_commit.index);
         }
-        self.committed = Committed { index, at };
+        self.highest_commit = HighestCommit { index, at };
     }
 
     /// Records the cluster's commit state when a client invokes a read.
     #[inline]
-    pub(crate) fn on_invoke(&mut self, command: Command, operation: Operation, nodes: &Nodes) {
+    pub(crate) fn on_invoke(&mut self, command: Command, operation: Operation, nodes: &ObservedNodes) {
         if !operation.is_read() {
             return;
         }
@@ -73,12 +76,14 @@ impl FreshReads {
         if session >= self.last_reads.len() {
             self.last_reads.resize(session + 1, None);
         }
-        let state_of = |node: NodeId| &nodes.last[node.slot()].state;
-        // Only the leader of the latest commit's term may lag. It must still have applied everything
-        // that was committed in earlier terms (thesis §6.4).
-        let leader = nodes.leaders_above(0).find(|&node| state_of(node).term == self.term);
-        let leader = leader.map(|node| (node, state_of(node).last_applied.max(self.earlier_terms_index)));
-        self.last_reads[session] = Some(Read { command, committed: self.committed, leader });
+        let state_of = |node: NodeId| &nodes.last_observed[node.slot()].state;
+        // Only the leader of the latest commit's term may serve a read below the commit index. It must
+        // still have applied everything that was committed in earlier terms (thesis §6.4).
+        let leader_node = nodes.leaders_above_term(0).find(|&node| state_of(node).term == self.commit_term);
+        let leader_read_floor =
+            leader_node.map(|node| (node, state_of(node).last_applied.max(self.earlier_terms_commit_index)));
+        self.last_reads[session] =
+            Some(InvokedRead { command, highest_commit: self.highest_commit, leader_read_floor });
     }
 
     /// Checks the first response to a read that bypassed the log.
@@ -86,21 +91,27 @@ impl FreshReads {
     pub(crate) fn on_response(&self, record: &OperationRecord, findings: &mut Findings) {
         let Some(response) = record.answer else { return };
         // A read that went through the log is ordered by its entry, and cannot be stale.
-        let Some(read_at) = response.read_at else { return };
+        let Some(read_index) = response.read_at else { return };
         let command = record.command;
         let last_read = self.last_reads.get(command.client() as usize).copied().flatten();
-        // Only the session's latest read is tracked, so there is nothing to compare an older one with.
-        let Some(Read { committed, leader, .. }) = last_read.filter(|read| read.command == command) else {
+        // Only each session's latest read is tracked, so a response to an older read cannot be checked.
+        let Some(InvokedRead { highest_commit, leader_read_floor, .. }) =
+            last_read.filter(|read| read.command == command)
+        else {
             return;
         };
-        findings.observe(Property::FreshReads);
+        findings.mark_checked(Property::FreshReads);
         // A leader that applies in the background may read behind its commit index; see the module docs.
-        let is_leader_read = leader.is_some_and(|(node, index)| node == response.at.node && read_at >= index);
-        if read_at < committed.index && !is_leader_read {
+        let is_allowed_leader_read = leader_read_floor
+            .is_some_and(|(node, min_index)| node == response.at.node && read_index >= min_index);
+        if read_index < highest_commit.index && !is_allowed_leader_read {
             findings.report(Property::FreshReads, response.at, || {
-                let was_committed = Statement::CommittedBefore { index: committed.index, command };
-                let read = Statement::ReadAsOf { command, index: read_at };
-                vec![Evidence::new(committed.at, was_committed), Evidence::new(response.at, read)]
+                let commit_statement = Statement::CommittedBefore { index: highest_commit.index, command };
+                let read_statement = Statement::ReadAsOf { command, index: read_index };
+                vec![
+                    Evidence::new(highest_commit.at, commit_statement),
+                    Evidence::new(response.at, read_statement),
+                ]
             });
         }
     }

@@ -1,114 +1,125 @@
-//! A leader serves a read only if a quorum confirmed its leadership after the read began (thesis §6.4), or
-//! backed its lease at that time (§6.4.1). This finds a bug without waiting for another leader to commit.
+//! A leader serves a read only if a quorum confirmed its leadership after the read began
+//! (thesis §6.4), or backed its lease at that time (§6.4.1). This finds a bug without waiting for
+//! another leader to commit.
 //!
-//! The checker assumes the most that the leader could know. Any message that a peer sent after the read
-//! began counts as a confirmation. Any message from the leader counts as a promise by its receiver not
-//! to vote for the min election timeout, unless that peer votes in a later term. A follower or learner
-//! needs the same confirmations, which any nodes may relay.
+//! The checker credits the leader with everything that it could know. Any message that a peer sent
+//! after the read began counts as a confirmation. A peer that receives any message from the leader
+//! backs the leader's lease for the min election timeout, unless the peer votes in a later term. A
+//! read on a follower or learner needs the same confirmations, which may be relayed through any
+//! nodes.
 
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
 use crate::history::OperationRecord;
-use crate::internal::exercised::Check;
+use crate::internal::exercised::OptionalCheck;
 use crate::membership::Membership;
 use crate::property::Property;
-use crate::state::quorums::Quorums;
+use crate::state::quorums::QuorumTracker;
 use crate::types::{At, Nanos, NodeId};
 
 /// The message history between all pairs of nodes, for checking read confirmations and leases.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct ReadQuorum {
-    nodes: Vec<NodeState>,
-    /// One row for each receiver and one column for each sender. Empty unless reads are checked.
-    links: Vec<Link>,
+pub(crate) struct ReadQuorumChecker {
+    nodes: Vec<NodeLeaseState>,
+    /// A matrix with one row per receiver and one column per sender. Empty unless reads are checked.
+    links: Vec<PeerLink>,
     /// The configurations that nodes have stopped using, in time order.
     past_configs: Vec<(At, Membership)>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-struct NodeState {
-    /// Its min election timeout, in virtual time.
-    timeout: Nanos,
-    /// The step in which it last became leader.
+struct NodeLeaseState {
+    /// The node's min election timeout, in virtual time.
+    election_timeout: Nanos,
+    /// The step in which the node last became leader.
     elected_step: u32,
-    /// Its first TimeoutNow since then, and the target.
-    timeout_now: Option<(At, NodeId)>,
+    /// The first TimeoutNow that the node has sent since it became leader, and the transfer target.
+    first_timeout_now: Option<(At, NodeId)>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-struct Link {
-    /// The latest step that sent a message which the receiver has handled.
-    sent_in: u32,
-    /// Until when the receiver supports the sender's lease.
-    promise_until: Nanos,
-    /// Until when the receiver may assume that the sender supports its lease.
-    lease_until: Nanos,
+struct PeerLink {
+    /// The latest step in which the sender sent a message that the receiver has handled.
+    last_send_step: u32,
+    /// The time until which the receiver backs the sender's lease.
+    lease_granted_until: Nanos,
+    /// The time until which the receiver may assume that the sender backs the receiver's lease.
+    lease_held_until: Nanos,
 }
 
-impl ReadQuorum {
-    pub(crate) fn reset(&mut self, nodes: usize) {
+impl ReadQuorumChecker {
+    pub(crate) fn reset(&mut self, node_count: usize) {
         self.nodes.clear();
-        self.nodes.resize(nodes, NodeState::default());
+        self.nodes.resize(node_count, NodeLeaseState::default());
         self.links.clear();
         self.past_configs.clear();
     }
 
     pub(crate) fn enable(&mut self) {
-        self.links.resize(self.nodes.len().pow(2), Link::default());
+        self.links.resize(self.nodes.len().pow(2), PeerLink::default());
     }
 
     pub(crate) fn is_enabled(&self) -> bool {
         !self.links.is_empty()
     }
 
-    /// Sets a node's min election timeout. If it changes with the clock rate, the expiry of the node's
-    /// earlier promises is unknown, so they are treated as never expiring.
-    pub(crate) fn set_timeout(&mut self, node: NodeId, timeout: Nanos) {
-        let before = std::mem::replace(&mut self.nodes[node.slot()].timeout, timeout);
-        if before != 0 && before != timeout && self.is_enabled() {
-            let count = self.nodes.len();
-            for peer in 0..count {
-                self.links[node.slot() * count + peer].promise_until = Nanos::MAX;
-                self.links[peer * count + node.slot()].lease_until = Nanos::MAX;
+    /// Sets a node's min election timeout. If a change of the clock rate changes the timeout, it is
+    /// unknown when the node stops backing existing leases, so those leases are treated as never
+    /// expiring.
+    pub(crate) fn set_election_timeout(&mut self, node: NodeId, election_timeout: Nanos) {
+        let previous_timeout =
+            std::mem::replace(&mut self.nodes[node.slot()].election_timeout, election_timeout);
+        if previous_timeout != 0 && previous_timeout != election_timeout && self.is_enabled() {
+            let node_count = self.nodes.len();
+            for peer in 0..node_count {
+                self.links[node.slot() * node_count + peer].lease_granted_until = Nanos::MAX;
+                self.links[peer * node_count + node.slot()].lease_held_until = Nanos::MAX;
             }
         }
     }
 
     pub(crate) fn on_elected(&mut self, at: At) {
         let node = &mut self.nodes[at.node.slot()];
-        (node.elected_step, node.timeout_now) = (at.step, None);
+        (node.elected_step, node.first_timeout_now) = (at.step, None);
     }
 
-    pub(crate) fn sent_timeout_now(&mut self, at: At, to: NodeId) {
-        self.nodes[at.node.slot()].timeout_now.get_or_insert((at, to));
+    pub(crate) fn on_send_timeout_now(&mut self, at: At, to: NodeId) {
+        self.nodes[at.node.slot()].first_timeout_now.get_or_insert((at, to));
     }
 
-    pub(crate) fn retire_config(&mut self, at: At, members: Membership) {
+    pub(crate) fn record_past_config(&mut self, at: At, members: Membership) {
         if self.is_enabled() {
             self.past_configs.push((at, members));
         }
     }
 
     #[inline]
-    pub(crate) fn on_receive(&mut self, at: At, from: NodeId, sent_in: u32) {
-        let (count, node, from) = (self.nodes.len(), at.node.slot(), from.slot());
-        // The sender's last promise to this node bounds the lease that this node may now assume. There
-        // are no links unless reads are checked.
-        let Some(&Link { promise_until: lease_until, .. }) = self.links.get(from * count + node) else {
+    pub(crate) fn on_receive(&mut self, at: At, from: NodeId, send_step: u32) {
+        let (node_count, node, from) = (self.nodes.len(), at.node.slot(), from.slot());
+        // This node's lease from the sender lasts only as long as the sender currently backs it. The lookup
+        // fails if read checking is disabled, because the link matrix is then empty.
+        let Some(&PeerLink { lease_granted_until: lease_held_until, .. }) =
+            self.links.get(from * node_count + node)
+        else {
             return;
         };
-        let promise_until = at.time.saturating_add(self.nodes[node].timeout);
-        let link = &mut self.links[node * count + from];
+        let lease_granted_until = at.time.saturating_add(self.nodes[node].election_timeout);
+        let link = &mut self.links[node * node_count + from];
         // Messages can be reordered, so keep the latest send step.
-        *link = Link { sent_in: sent_in.max(link.sent_in), promise_until, lease_until };
+        *link = PeerLink {
+            last_send_step: send_step.max(link.last_send_step),
+            lease_granted_until,
+            lease_held_until,
+        };
     }
 
-    /// Ends the node's support for the lease of `leader`, because it has voted for another candidate.
-    pub(crate) fn revoke_promise(&mut self, at: At, leader: NodeId) {
-        let (count, node, leader) = (self.nodes.len(), at.node.slot(), leader.slot());
-        let expire = |until: &mut Nanos| *until = at.time.min(*until);
-        expire(&mut self.links[node * count + leader].promise_until);
-        expire(&mut self.links[leader * count + node].lease_until);
+    /// Stops the node from backing the lease of `leader`, because the node has voted for another
+    /// candidate.
+    pub(crate) fn revoke_lease_grant(&mut self, at: At, leader: NodeId) {
+        let (node_count, node, leader) = (self.nodes.len(), at.node.slot(), leader.slot());
+        let expire_now = |expiry: &mut Nanos| *expiry = at.time.min(*expiry);
+        expire_now(&mut self.links[node * node_count + leader].lease_granted_until);
+        expire_now(&mut self.links[leader * node_count + node].lease_held_until);
     }
 
     /// Checks a read served by a follower or learner, in a cluster without leases.
@@ -116,45 +127,51 @@ impl ReadQuorum {
         &self,
         at: At,
         read: &OperationRecord,
-        quorums: &Quorums,
+        quorums: &QuorumTracker,
         findings: &mut Findings,
     ) {
-        let OperationRecord { command, operation, invoked, .. } = *read;
-        findings.exercise(Check::ReadConfirmation);
-        let nodes = self.confirming_nodes(at.node, invoked.step);
-        let has_confirmed = |node: &NodeId| nodes & node.bit() != 0;
+        let OperationRecord { command, operation, invoked: invoked_at, .. } = *read;
+        findings.mark_exercised(OptionalCheck::ReadConfirmation);
+        let confirmers = self.confirming_nodes(at.node, invoked_at.step);
+        let has_confirmed = |node: &NodeId| confirmers & node.bit() != 0;
         let current_configs =
             (0..self.nodes.len() as u8).map(NodeId).filter(has_confirmed).map(|node| quorums.config_of(node));
         // A configuration also counts if a confirming node used it at any time since the read began.
         let earlier_configs =
-            self.past_configs.iter().rev().take_while(|(until, _)| until.time >= invoked.time);
-        let earlier_configs =
-            earlier_configs.filter(|(until, _)| has_confirmed(&until.node)).map(|(_, members)| *members);
+            self.past_configs.iter().rev().take_while(|(retired_at, _)| retired_at.time >= invoked_at.time);
+        let earlier_configs = earlier_configs
+            .filter(|(retired_at, _)| has_confirmed(&retired_at.node))
+            .map(|(_, members)| *members);
         let mut configs = current_configs.chain(earlier_configs).filter(|members| members.voters != 0);
-        let members = configs.clone().next().unwrap_or(quorums.initial);
-        // Any of these nodes may have counted the quorum, and may have left joint consensus in a step
-        // that has not been observed yet.
-        if configs.any(|members| quorums.sizes.blocks_elections(Membership { outgoing: 0, ..members }, nodes))
+        let members = configs.clone().next().unwrap_or(quorums.initial_config);
+        // Any confirming node may be the one that counted the quorum. That node may have left joint
+        // consensus in a step that has not been observed yet, so the old voters are not required.
+        if configs
+            .any(|members| quorums.sizes.blocks_elections(Membership { outgoing: 0, ..members }, confirmers))
         {
             return;
         }
         findings.report(Property::FreshReads, at, || {
-            let served = Statement::ServedUnconfirmed { command, nodes, members };
-            vec![Evidence::new(invoked, Statement::Asked { command, operation }), Evidence::new(at, served)]
+            let served_statement = Statement::ServedUnconfirmed { command, nodes: confirmers, members };
+            vec![
+                Evidence::new(invoked_at, Statement::Asked { command, operation }),
+                Evidence::new(at, served_statement),
+            ]
         });
     }
 
-    /// The set of `node` and all nodes that are linked to it by a chain of messages sent after `step`.
+    /// Returns a bitmask of `node` and of every node that it has heard from, directly or indirectly,
+    /// through messages sent after `step`.
     fn confirming_nodes(&self, node: NodeId, step: u32) -> u64 {
-        let (count, mut found, mut visited) = (self.nodes.len(), node.bit(), 0);
-        while found != visited {
-            let next = (found & !visited).trailing_zeros() as usize;
-            visited |= 1 << next;
-            for (peer, link) in self.links[next * count..][..count].iter().enumerate() {
-                found |= u64::from(link.sent_in > step) << peer;
+        let (node_count, mut reachable, mut visited) = (self.nodes.len(), node.bit(), 0);
+        while reachable != visited {
+            let next_node = (reachable & !visited).trailing_zeros() as usize;
+            visited |= 1 << next_node;
+            for (peer, link) in self.links[next_node * node_count..][..node_count].iter().enumerate() {
+                reachable |= u64::from(link.last_send_step > step) << peer;
             }
         }
-        found
+        reachable
     }
 
     /// Checks that a quorum confirmed a read served by a leader, or supported its lease.
@@ -162,48 +179,66 @@ impl ReadQuorum {
         &self,
         at: At,
         read: &OperationRecord,
-        quorums: &Quorums,
+        quorums: &QuorumTracker,
         has_lease: bool,
         findings: &mut Findings,
     ) {
-        let OperationRecord { command, operation, invoked, .. } = *read;
-        let NodeState { timeout, elected_step, timeout_now } = self.nodes[at.node.slot()];
-        // An earlier leader may have confirmed the read.
-        if elected_step > invoked.step {
+        let OperationRecord { command, operation, invoked: invoked_at, .. } = *read;
+        let NodeLeaseState { election_timeout, elected_step, first_timeout_now } = self.nodes[at.node.slot()];
+        // This node was elected after the read began, so an earlier leader may have confirmed the read.
+        if elected_step > invoked_at.step {
             return;
         }
-        findings.exercise(if has_lease { Check::LeaseExpiry } else { Check::ReadConfirmation });
+        findings.mark_exercised(if has_lease {
+            OptionalCheck::LeaseExpiry
+        } else {
+            OptionalCheck::ReadConfirmation
+        });
         let members = quorums.config_of(at.node);
-        // A TimeoutNow voids the lease, because voters do not ignore the transfer target.
-        let voiding_transfer = timeout_now.filter(|(sent, _)| has_lease && sent.step <= invoked.step);
-        let is_leased = has_lease && voiding_transfer.is_none();
+        // Sending TimeoutNow voids the lease, because voters grant the transfer target their vote even
+        // while they have an active leader.
+        let lease_voiding_transfer =
+            first_timeout_now.filter(|(sent_at, _)| has_lease && sent_at.step <= invoked_at.step);
+        let has_valid_lease = has_lease && lease_voiding_transfer.is_none();
         // A message sent before the read began proves nothing about leadership, except through a lease.
-        let is_confirming =
-            |link: &Link| link.sent_in > invoked.step || is_leased && link.lease_until >= invoked.time;
-        let row = &self.links[at.node.slot() * self.nodes.len()..][..self.nodes.len()];
-        let nodes = row
+        let is_confirming = |link: &PeerLink| {
+            link.last_send_step > invoked_at.step
+                || has_valid_lease && link.lease_held_until >= invoked_at.time
+        };
+        let peer_links = &self.links[at.node.slot() * self.nodes.len()..][..self.nodes.len()];
+        let confirmers = peer_links
             .iter()
             .enumerate()
-            .fold(at.node.bit(), |set, (peer, link)| set | u64::from(is_confirming(link)) << peer);
-        // A lease outlives the configuration that granted it. The factor allows for a change of the clock rate.
-        let since = invoked.time.saturating_sub(if is_leased { timeout.saturating_mul(2) } else { 0 });
-        let mut earlier_configs = self.past_configs.iter().rev().take_while(|(until, _)| until.time >= since);
-        // The read is safe if no other leader could have been elected without one of these nodes.
-        if quorums.sizes.blocks_elections(members, nodes)
-            || earlier_configs
-                .any(|(until, old)| until.node == at.node && quorums.sizes.blocks_elections(*old, nodes))
+            .fold(at.node.bit(), |mask, (peer, link)| mask | u64::from(is_confirming(link)) << peer);
+        // A lease outlives the configuration that granted it, so also accept recent configurations. Look
+        // back two election timeouts, to allow for a change of the clock rate.
+        let window_start = invoked_at.time.saturating_sub(if has_valid_lease {
+            election_timeout.saturating_mul(2)
+        } else {
+            0
+        });
+        let mut earlier_configs =
+            self.past_configs.iter().rev().take_while(|(retired_at, _)| retired_at.time >= window_start);
+        // The read is safe if every election quorum includes at least one confirming node.
+        if quorums.sizes.blocks_elections(members, confirmers)
+            || earlier_configs.any(|(retired_at, old_config)| {
+                retired_at.node == at.node && quorums.sizes.blocks_elections(*old_config, confirmers)
+            })
         {
             return;
         }
-        let invocation = Evidence::new(invoked, Statement::Asked { command, operation });
-        let (first, served) = match voiding_transfer {
-            Some((sent, to)) => (
-                Evidence::new(sent, Statement::SentTimeoutNow { to }),
+        let invocation = Evidence::new(invoked_at, Statement::Asked { command, operation });
+        let (first_evidence, served_statement) = match lease_voiding_transfer {
+            Some((sent_at, to)) => (
+                Evidence::new(sent_at, Statement::SentTimeoutNow { to }),
                 Statement::ServedAfterTimeoutNow { command },
             ),
-            None if has_lease => (invocation, Statement::ServedWithoutLease { command, nodes, members }),
-            None => (invocation, Statement::ServedUnconfirmed { command, nodes, members }),
+            None if has_lease => {
+                (invocation, Statement::ServedWithoutLease { command, nodes: confirmers, members })
+            }
+            None => (invocation, Statement::ServedUnconfirmed { command, nodes: confirmers, members }),
         };
-        findings.report(Property::FreshReads, at, || vec![first, Evidence::new(at, served)]);
+        findings
+            .report(Property::FreshReads, at, || vec![first_evidence, Evidence::new(at, served_statement)]);
     }
 }

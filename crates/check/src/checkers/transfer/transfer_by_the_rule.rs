@@ -1,42 +1,43 @@
-//! The transfer rules (thesis §3.10): a leader sends TimeoutNow only to a node that has its whole log,
-//! and a node acts on it only if it is from the leader of the current term.
+//! The leadership transfer rules (thesis §3.10): a leader sends TimeoutNow only to a node that has
+//! the leader's whole log, and a node acts on TimeoutNow only if it comes from the current term's
+//! leader.
 //!
 //! The checker reads the leader's own matchIndex for the target, so a system that does not expose its
 //! progress is not checked.
 
 use crate::finding::Findings;
 use crate::finding::statement::{Evidence, Statement};
-use crate::internal::exercised::Check;
+use crate::internal::exercised::OptionalCheck;
 use crate::observe::{Kind, MessageInfo, Observation, Observe, Role};
 use crate::property::Property;
 use crate::types::{At, NodeId, Term};
 
-/// The TimeoutNow messages that unfinished steps have sent or received.
+/// Checks the TimeoutNow messages that a node sent or received, once the node's step has ended.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct TransferByTheRule {
+pub(crate) struct TimeoutNowChecker {
     sent_timeout_nows: Vec<(NodeId, NodeId)>,
-    /// The TimeoutNow messages of earlier terms that unfinished steps are handling.
-    stale: Vec<StaleTimeoutNow>,
+    /// The TimeoutNow messages from earlier terms that nodes are currently handling.
+    stale_timeout_nows: Vec<StaleTimeoutNow>,
 }
 
 /// A TimeoutNow that arrived after its term had ended.
 #[derive(Clone, Copy, Debug)]
 struct StaleTimeoutNow {
     node: NodeId,
-    /// The receiver's term when it arrived.
+    /// The receiver's term when the TimeoutNow arrived.
     term: Term,
     leader: NodeId,
-    /// The term in which the leader sent it.
+    /// The term in which the leader sent the TimeoutNow.
     leader_term: Term,
 }
 
-impl TransferByTheRule {
+impl TimeoutNowChecker {
     pub(crate) fn reset(&mut self) {
         self.sent_timeout_nows.clear();
-        self.stale.clear();
+        self.stale_timeout_nows.clear();
     }
 
-    /// Records a sent extension message. Returns true if it is a TimeoutNow.
+    /// Records an outgoing non-standard message. Returns true if the message is a TimeoutNow.
     pub(crate) fn on_send(&mut self, at: At, to: NodeId, kind: Kind) -> bool {
         let is_timeout_now = kind.standard_name() == "TimeoutNow";
         if is_timeout_now {
@@ -45,13 +46,18 @@ impl TransferByTheRule {
         is_timeout_now
     }
 
-    /// Records an extension message that a node in `term` is about to handle. Returns true if it is a stale
-    /// TimeoutNow.
+    /// Records a non-standard message that a node in `term` is about to handle. Returns true if the
+    /// message is a TimeoutNow from an earlier term.
     pub(crate) fn on_receive(&mut self, at: At, from: NodeId, info: &MessageInfo, term: Term) -> bool {
-        // In hashicorp/raft this message has no term, so the receiver cannot tell that it is stale.
+        // In hashicorp/raft, TimeoutNow carries no term (0), so the receiver cannot tell that it is stale.
         let is_stale = (1..term).contains(&info.term) && info.kind.standard_name() == "TimeoutNow";
         if is_stale {
-            self.stale.push(StaleTimeoutNow { node: at.node, term, leader: from, leader_term: info.term });
+            self.stale_timeout_nows.push(StaleTimeoutNow {
+                node: at.node,
+                term,
+                leader: from,
+                leader_term: info.term,
+            });
         }
         is_stale
     }
@@ -65,9 +71,13 @@ impl TransferByTheRule {
         findings: &mut Findings,
     ) -> bool {
         self.check_sent_timeout_now(at, state, replica, findings);
-        let Some(position) = self.stale.iter().position(|stale| stale.node == at.node) else { return false };
-        let StaleTimeoutNow { term, leader, leader_term, .. } = self.stale.swap_remove(position);
-        findings.observe(Property::TransferByTheRule);
+        let Some(position) =
+            self.stale_timeout_nows.iter().position(|timeout_now| timeout_now.node == at.node)
+        else {
+            return false;
+        };
+        let StaleTimeoutNow { term, leader, leader_term, .. } = self.stale_timeout_nows.swap_remove(position);
+        findings.mark_checked(Property::TransferByTheRule);
         let started_election = state.term > term && state.role != Role::Follower;
         if started_election {
             findings.report(Property::TransferByTheRule, at, || {
@@ -91,15 +101,17 @@ impl TransferByTheRule {
         };
         let (_, to) = self.sent_timeout_nows.swap_remove(position);
         // Without the leader's matchIndex for the target, there is nothing to check.
-        let Some(target) = replica.progress(to).filter(|_| state.role == Role::Leader) else { return };
-        findings.observe(Property::TransferByTheRule);
-        findings.exercise(Check::TimeoutNow);
+        let Some(target_progress) = replica.progress(to).filter(|_| state.role == Role::Leader) else {
+            return;
+        };
+        findings.mark_checked(Property::TransferByTheRule);
+        findings.mark_exercised(OptionalCheck::TimeoutNow);
         // A target that lacks entries may fail the up-to-date check and lose the election (§5.4.1).
-        if target.match_index < state.last_index {
+        if target_progress.match_index < state.last_index {
             findings.report(Property::TransferByTheRule, at, || {
-                let log_end = Statement::LeadsWithLog { term: state.term, last: state.last_index };
-                let statement = Statement::HandsOver { to, matches: target.match_index };
-                vec![Evidence::new(at, log_end), Evidence::new(at, statement)]
+                let log_end_statement = Statement::LeadsWithLog { term: state.term, last: state.last_index };
+                let statement = Statement::HandsOver { to, matches: target_progress.match_index };
+                vec![Evidence::new(at, log_end_statement), Evidence::new(at, statement)]
             });
         }
     }
@@ -107,6 +119,6 @@ impl TransferByTheRule {
     /// Discards the crashed node's unfinished step.
     pub(crate) fn on_crash(&mut self, node: NodeId) {
         self.sent_timeout_nows.retain(|(from, _)| *from != node);
-        self.stale.retain(|stale| stale.node != node);
+        self.stale_timeout_nows.retain(|timeout_now| timeout_now.node != node);
     }
 }

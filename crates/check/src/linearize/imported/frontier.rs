@@ -1,58 +1,61 @@
-//! A bounded set of partial linearizations.
+//! The search frontier: a bounded set of partial linearizations.
 //!
-//! A partial linearization is a state and a set of constraints on the future. If two have the same state and
-//! the constraints of one are a subset of the other's, the other is redundant.
+//! A partial linearization is a state of the key and a set of constraints on the operations in
+//! flight. If two have the same state, and the constraints of the first are a subset of those of
+//! the second, the second is redundant.
 
-use super::Undecided;
-use super::states::State;
+use super::BudgetExhausted;
+use super::states::ValueClass;
 use std::collections::BTreeMap;
 
-/// The units of work in a step. One unit is about one comparison of two small sets.
-pub(super) const UNITS_PER_STEP: usize = 32;
+/// The work units in one step of the search budget. A unit is about one comparison of two small bit
+/// sets.
+pub(super) const WORK_UNITS_PER_STEP: usize = 32;
 
-/// The fixed cost, in units, of creating or looking up one partial linearization.
-pub(super) const VISIT_COST: usize = UNITS_PER_STEP / 4;
+/// The fixed cost, in work units, of creating or looking up one partial linearization.
+pub(super) const WORK_UNITS_PER_VISIT: usize = WORK_UNITS_PER_STEP / 4;
 
-/// The words of a set that one unit of work compares.
-const WORDS_PER_UNIT: usize = 8;
+/// The number of 64-bit words of a constraint set that can be compared in one work unit.
+const WORDS_PER_WORK_UNIT: usize = 8;
 
 const WORD_BITS: usize = u64::BITS as usize;
 
-/// Limits the constraints of one frontier to 128 MiB.
-const MAX_WORDS: usize = 1 << 24;
+/// Limits the memory for the constraint sets of one search frontier to 128 MiB.
+const MAX_FRONTIER_WORDS: usize = 1 << 24;
 
-/// The work that a search may still do.
-pub(super) struct Budget(u64);
+/// The number of work units that a linearization search may still spend.
+pub(super) struct WorkBudget(u64);
 
-impl Budget {
+impl WorkBudget {
     pub(super) fn new(steps: u64) -> Self {
-        Self(steps.saturating_mul(UNITS_PER_STEP as u64))
+        Self(steps.saturating_mul(WORK_UNITS_PER_STEP as u64))
     }
 
-    pub(super) fn steps(&self) -> u64 {
-        self.0 / UNITS_PER_STEP as u64
+    pub(super) fn remaining_steps(&self) -> u64 {
+        self.0 / WORK_UNITS_PER_STEP as u64
     }
 
-    pub(super) fn spend(&mut self, units: usize) -> Result<(), Undecided> {
-        self.0 = self.0.saturating_sub(units as u64);
-        if self.0 == 0 { Err(Undecided) } else { Ok(()) }
+    pub(super) fn spend(&mut self, work_units: usize) -> Result<(), BudgetExhausted> {
+        self.0 = self.0.saturating_sub(work_units as u64);
+        if self.0 == 0 { Err(BudgetExhausted) } else { Ok(()) }
     }
 }
 
-/// A set of constraints, one bit each.
+/// A bit set of constraints on the operations in flight: which must still take effect, and which
+/// already have.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Constraints(Box<[u64]>);
+pub(super) struct ConstraintSet(Box<[u64]>);
 
-impl Constraints {
-    pub(super) fn none(bits: usize) -> Self {
-        Self(vec![0; bits.div_ceil(WORD_BITS)].into())
+impl ConstraintSet {
+    pub(super) fn empty(bit_count: usize) -> Self {
+        Self(vec![0; bit_count.div_ceil(WORD_BITS)].into())
     }
 
-    pub(super) fn has(&self, bit: usize) -> bool {
+    pub(super) fn contains(&self, bit: usize) -> bool {
         self.0[bit / WORD_BITS] >> (bit % WORD_BITS) & 1 == 1
     }
 
-    pub(super) fn add(&mut self, bit: usize) {
+    pub(super) fn insert(&mut self, bit: usize) {
         self.0[bit / WORD_BITS] |= 1 << (bit % WORD_BITS);
     }
 
@@ -60,7 +63,7 @@ impl Constraints {
         self.0[bit / WORD_BITS] &= !(1 << (bit % WORD_BITS));
     }
 
-    fn count(&self) -> u32 {
+    fn constraint_count(&self) -> u32 {
         self.0.iter().map(|word| word.count_ones()).sum()
     }
 
@@ -68,91 +71,102 @@ impl Constraints {
         self.0.iter().zip(&other.0).all(|(a, b)| a & !b == 0)
     }
 
-    fn distance(&self, other: &Self) -> u32 {
+    fn hamming_distance(&self, other: &Self) -> u32 {
         self.0.iter().zip(&other.0).map(|(a, b)| (a ^ b).count_ones()).sum()
     }
 }
 
 /// What happens when a state has too many partial linearizations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Overflow {
-    /// Two are replaced by their common constraints. No linearization is lost, so a violation is certain.
+pub(super) enum OverflowPolicy {
+    /// Replaces two partial linearizations by the intersection of their constraints. No valid
+    /// linearization is lost, so a violation that is found is real.
     Merge,
-    /// The most constrained one is dropped. No linearization is invented, so a pass is certain.
+    /// Drops the most constrained partial linearization. No invalid linearization is added, so a
+    /// history that passes is linearizable.
     Drop,
 }
 
-/// The limits of one sweep.
-pub(super) struct Limits<'a> {
+/// The memory and work limits of one search pass over a history.
+pub(super) struct SweepLimits<'a> {
     /// The max number of partial linearizations per state.
-    pub(super) width: usize,
-    pub(super) overflow: Overflow,
-    /// If the width was never exceeded, either result is certain.
-    pub(super) overflowed: bool,
-    pub(super) budget: &'a mut Budget,
+    pub(super) max_per_state: usize,
+    pub(super) overflow_policy: OverflowPolicy,
+    /// Whether some state exceeded its max number of partial linearizations. If none did, the verdict
+    /// is exact.
+    pub(super) has_overflowed: bool,
+    pub(super) budget: &'a mut WorkBudget,
 }
 
-/// Partial linearizations by state.
+/// The partial linearizations that are still possible, grouped by the state of the key.
 #[derive(Default)]
 pub(super) struct Frontier {
-    by_state: BTreeMap<State, Vec<Constraints>>,
-    /// The size of all constraints that were ever stored.
-    words: usize,
+    constraints_by_state: BTreeMap<ValueClass, Vec<ConstraintSet>>,
+    /// The total size, in 64-bit words, of all constraint sets that were ever stored.
+    total_words: usize,
 }
 
 impl Frontier {
     /// Adds a partial linearization. Returns the constraints that were stored, if any.
     pub(super) fn insert(
         &mut self,
-        state: State,
-        new: &Constraints,
-        limits: &mut Limits<'_>,
-    ) -> Result<Option<&Constraints>, Undecided> {
-        let existing = self.by_state.entry(state).or_default();
-        limits.budget.spend(VISIT_COST + (existing.len() + 1) * new.0.len().div_ceil(WORDS_PER_UNIT))?;
-        // A partial linearization with fewer constraints allows every future that this one does.
-        if existing.iter().any(|old| old.is_subset(new)) {
+        state: ValueClass,
+        new_set: &ConstraintSet,
+        limits: &mut SweepLimits<'_>,
+    ) -> Result<Option<&ConstraintSet>, BudgetExhausted> {
+        let stored_sets = self.constraints_by_state.entry(state).or_default();
+        limits.budget.spend(
+            WORK_UNITS_PER_VISIT + (stored_sets.len() + 1) * new_set.0.len().div_ceil(WORDS_PER_WORK_UNIT),
+        )?;
+        // The new partial linearization is redundant if a stored one has a subset of its constraints.
+        if stored_sets.iter().any(|old_set| old_set.is_subset(new_set)) {
             return Ok(None);
         }
-        existing.retain(|old| !new.is_subset(old));
-        let mut new = new.clone();
-        if existing.len() >= limits.width {
-            limits.overflowed = true;
-            let rows = 0..existing.len();
-            match limits.overflow {
-                Overflow::Merge => {
-                    // Merging with the nearest set discards the fewest constraints.
-                    let nearest = rows.min_by_key(|&row| existing[row].distance(&new)).expect("width > 0");
-                    new.0.iter_mut().zip(&existing[nearest].0).for_each(|(a, b)| *a &= b);
-                    existing.retain(|old| !new.is_subset(old));
+        stored_sets.retain(|old_set| !new_set.is_subset(old_set));
+        let mut new_set = new_set.clone();
+        if stored_sets.len() >= limits.max_per_state {
+            limits.has_overflowed = true;
+            let positions = 0..stored_sets.len();
+            match limits.overflow_policy {
+                OverflowPolicy::Merge => {
+                    // Merge with the most similar constraint set, which discards the fewest constraints.
+                    let nearest_position = positions
+                        .min_by_key(|&position| stored_sets[position].hamming_distance(&new_set))
+                        .expect("width > 0");
+                    new_set.0.iter_mut().zip(&stored_sets[nearest_position].0).for_each(|(a, b)| *a &= b);
+                    stored_sets.retain(|old_set| !new_set.is_subset(old_set));
                 }
-                Overflow::Drop => {
-                    let worst = rows.max_by_key(|&row| existing[row].count()).expect("width > 0");
-                    // The new one is the most constrained, so it is the one to drop.
-                    if existing[worst].count() <= new.count() {
+                OverflowPolicy::Drop => {
+                    let most_constrained = positions
+                        .max_by_key(|&position| stored_sets[position].constraint_count())
+                        .expect("width > 0");
+                    // If the new constraint set is the most constrained, drop it instead of a stored set.
+                    if stored_sets[most_constrained].constraint_count() <= new_set.constraint_count() {
                         return Ok(None);
                     }
-                    existing.swap_remove(worst);
+                    stored_sets.swap_remove(most_constrained);
                 }
             }
         }
-        self.words += new.0.len();
+        self.total_words += new_set.0.len();
         // Give up rather than exhaust memory.
-        if self.words > MAX_WORDS {
-            return Err(Undecided);
+        if self.total_words > MAX_FRONTIER_WORDS {
+            return Err(BudgetExhausted);
         }
-        existing.push(new);
-        Ok(existing.last())
+        stored_sets.push(new_set);
+        Ok(stored_sets.last())
     }
 
-    pub(super) fn contains(&self, state: State, constraints: &Constraints) -> bool {
-        self.by_state.get(&state).is_some_and(|existing| existing.contains(constraints))
+    pub(super) fn contains(&self, state: ValueClass, constraints: &ConstraintSet) -> bool {
+        self.constraints_by_state.get(&state).is_some_and(|stored_sets| stored_sets.contains(constraints))
     }
 
-    pub(super) fn into_vec(self) -> Vec<(State, Constraints)> {
-        self.by_state
+    pub(super) fn into_vec(self) -> Vec<(ValueClass, ConstraintSet)> {
+        self.constraints_by_state
             .into_iter()
-            .flat_map(|(state, sets)| sets.into_iter().map(move |set| (state, set)))
+            .flat_map(|(state, constraint_sets)| {
+                constraint_sets.into_iter().map(move |constraints| (state, constraints))
+            })
             .collect()
     }
 }

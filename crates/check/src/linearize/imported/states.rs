@@ -1,158 +1,186 @@
-//! Reduces the values of a key to the states that a history can tell apart.
+//! Reduces the values of a key to the classes that a history can tell apart. These classes are the
+//! states of the linearization search.
 //!
-//! A value matters only while an operation can still observe it, or appends can extend it to an observed
-//! value. All other values are one state, so the order of unobserved writes and appends is never searched.
+//! A value matters only while an operation can still observe it, or appends can extend it to an
+//! observed value. All other values form one class, so the order of unobserved writes and appends
+//! is never searched.
 
-use super::{Action, Op, Text};
+use super::{RegisterAction, RegisterValue, TimedOp};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The max number of lookups spent on computing when a state expires.
-const MAX_LOOKUPS: usize = 256;
+/// The max number of lookups spent on computing the last time at which a value can still be
+/// observed.
+const MAX_EXPIRY_LOOKUPS: usize = 256;
 
-/// A class of values.
+/// A class of values of a key that no operation in the history can tell apart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum State {
+pub(super) enum ValueClass {
     Nil,
-    /// The first `len` bytes that the observed values `from..to` share.
+    /// A prefix of observed values: the first `prefix_len` bytes, which are shared by the sorted
+    /// observed values in `range_start..range_end`.
     Prefix {
-        from: usize,
-        to: usize,
-        len: usize,
+        range_start: usize,
+        range_end: usize,
+        prefix_len: usize,
     },
-    /// Nothing can observe the key until it is overwritten.
+    /// A value that no operation can observe, even after appends.
     Unobserved,
 }
 
-/// An action on states.
-pub(super) type Transition<'a> = Action<'a, State>;
+/// A read, write, swap or append whose values are replaced by their equivalence classes.
+pub(super) type Transition<'a> = RegisterAction<'a, ValueClass>;
 
-/// The states of one history.
-pub(super) struct States<'a> {
+/// Maps the values in one history to their equivalence classes.
+pub(super) struct ValueClasses<'a> {
     /// The observed values in sorted order, each with the last time at which it can be observed.
-    observed: Vec<(&'a [u8], u64)>,
+    observed_values: Vec<(&'a [u8], u64)>,
     /// The last time at which each suffix can be appended.
-    suffixes: BTreeMap<&'a [u8], u64>,
+    append_deadlines: BTreeMap<&'a [u8], u64>,
     suffix_lengths: BTreeSet<usize>,
-    expiries: BTreeMap<State, u64>,
+    expiry_times: BTreeMap<ValueClass, u64>,
 }
 
-impl<'a> States<'a> {
-    pub(super) fn new(ops: impl Iterator<Item = Op<'a>>) -> Self {
-        let (mut observed, mut suffixes) = (BTreeMap::new(), BTreeMap::new());
+impl<'a> ValueClasses<'a> {
+    pub(super) fn new(ops: impl Iterator<Item = TimedOp<'a>>) -> Self {
+        let (mut observed_values, mut append_deadlines) = (BTreeMap::new(), BTreeMap::new());
         for op in ops {
-            let extend = |last: &mut u64| *last = op.deadline().max(*last);
-            if let Some(Some(value)) = op.action.observed() {
-                extend(observed.entry(value.as_bytes()).or_default());
+            let extend_deadline = |deadline: &mut u64| *deadline = op.deadline().max(*deadline);
+            if let Some(Some(value)) = op.action.observed_value() {
+                extend_deadline(observed_values.entry(value.as_bytes()).or_default());
             }
-            if let Action::Append(suffix, _) = op.action {
-                extend(suffixes.entry(suffix.as_bytes()).or_default());
+            if let RegisterAction::Append(suffix, _) = op.action {
+                extend_deadline(append_deadlines.entry(suffix.as_bytes()).or_default());
             }
         }
-        let suffix_lengths = suffixes.keys().map(|suffix| suffix.len()).collect();
-        Self { observed: observed.into_iter().collect(), suffixes, suffix_lengths, expiries: BTreeMap::new() }
+        let suffix_lengths = append_deadlines.keys().map(|suffix| suffix.len()).collect();
+        Self {
+            observed_values: observed_values.into_iter().collect(),
+            append_deadlines,
+            suffix_lengths,
+            expiry_times: BTreeMap::new(),
+        }
     }
 
-    pub(super) fn state_of(&self, value: Text<'_>) -> State {
-        value.map_or(State::Nil, |value| self.append(State::Nil, value))
+    pub(super) fn class_of(&self, value: RegisterValue<'_>) -> ValueClass {
+        value.map_or(ValueClass::Nil, |value| self.append(ValueClass::Nil, value))
     }
 
-    pub(super) fn transition(&self, action: Action<'a>) -> Transition<'a> {
+    pub(super) fn to_transition(&self, action: RegisterAction<'a>) -> Transition<'a> {
         match action {
-            Action::Read(value) => Action::Read(self.state_of(value)),
-            Action::Write(value) => Action::Write(self.state_of(value)),
+            RegisterAction::Read(value) => RegisterAction::Read(self.class_of(value)),
+            RegisterAction::Write(value) => RegisterAction::Write(self.class_of(value)),
             // A swap to the same value changes nothing, and reads are cheaper to linearize.
-            Action::Swap(old, new) if old == new => Action::Read(self.state_of(old)),
-            Action::Swap(old, new) => Action::Swap(self.state_of(old), self.state_of(new)),
-            Action::Append(suffix, result) => {
-                Action::Append(suffix, result.map(|value| self.state_of(value)))
+            RegisterAction::Swap(old_value, new_value) if old_value == new_value => {
+                RegisterAction::Read(self.class_of(old_value))
+            }
+            RegisterAction::Swap(old_value, new_value) => {
+                RegisterAction::Swap(self.class_of(old_value), self.class_of(new_value))
+            }
+            RegisterAction::Append(suffix, result) => {
+                RegisterAction::Append(suffix, result.map(|value| self.class_of(value)))
             }
         }
     }
 
     /// The state after a transition; `None` if the transition is impossible in this state.
-    pub(super) fn apply(&self, state: State, transition: Transition<'_>) -> Option<State> {
+    pub(super) fn apply(&self, state: ValueClass, transition: Transition<'_>) -> Option<ValueClass> {
         match transition {
-            Action::Read(read) => (read == state).then_some(state),
-            Action::Write(new) => Some(new),
-            Action::Swap(old, new) => (old == state).then_some(new),
-            Action::Append(suffix, result) => {
-                Some(self.append(state, suffix)).filter(|&new| result.is_none_or(|result| result == new))
-            }
+            RegisterAction::Read(read_state) => (read_state == state).then_some(state),
+            RegisterAction::Write(new_state) => Some(new_state),
+            RegisterAction::Swap(old_state, new_state) => (old_state == state).then_some(new_state),
+            RegisterAction::Append(suffix, result) => Some(self.append(state, suffix))
+                .filter(|&new_state| result.is_none_or(|result| result == new_state)),
         }
     }
 
-    /// The state, or `Unobserved` if no operation can use it at this time or later.
-    pub(super) fn state_at(&mut self, state: State, time: u64) -> State {
-        let State::Prefix { from, to, len } = state else { return state };
-        let values = &self.observed[from..to];
-        let mut expiry = if values[0].0.len() == len { values[0].1 } else { 0 };
+    /// Returns `state`, or `Unobserved` if no operation can observe or usefully extend its value from
+    /// `time` on.
+    pub(super) fn class_at_time(&mut self, state: ValueClass, time: u64) -> ValueClass {
+        let ValueClass::Prefix { range_start, range_end, prefix_len } = state else { return state };
+        let values = &self.observed_values[range_start..range_end];
+        let mut expiry = if values[0].0.len() == prefix_len { values[0].1 } else { 0 };
         // The value itself can no longer be observed, but an append may extend it to one that can.
-        if expiry < time && !self.suffixes.is_empty() {
-            expiry = *self.expiries.entry(state).or_insert_with(|| {
-                // Too expensive to compute. Keeping the state alive is always sound.
-                if values.len() * self.suffix_lengths.len() > MAX_LOOKUPS {
+        if expiry < time && !self.append_deadlines.is_empty() {
+            expiry = *self.expiry_times.entry(state).or_insert_with(|| {
+                // The expiry time is too expensive to compute. Assuming that the value never expires is always
+                // sound.
+                if values.len() * self.suffix_lengths.len() > MAX_EXPIRY_LOOKUPS {
                     return u64::MAX;
                 }
-                let continuations = values.iter().flat_map(|(value, _)| {
-                    self.suffix_lengths.iter().filter_map(move |extra_len| value.get(len..len + extra_len))
+                let possible_suffixes = values.iter().flat_map(|(value, _)| {
+                    self.suffix_lengths
+                        .iter()
+                        .filter_map(move |extra_len| value.get(prefix_len..prefix_len + extra_len))
                 });
-                continuations.filter_map(|suffix| self.suffixes.get(suffix).copied()).max().unwrap_or(0)
+                possible_suffixes
+                    .filter_map(|suffix| self.append_deadlines.get(suffix).copied())
+                    .max()
+                    .unwrap_or(0)
             });
         }
-        if expiry < time { State::Unobserved } else { state }
+        if expiry < time { ValueClass::Unobserved } else { state }
     }
 
-    fn append(&self, state: State, suffix: &str) -> State {
-        let (from, to, len) = match state {
-            State::Nil => (0, self.observed.len(), 0),
-            State::Prefix { from, to, len } => (from, to, len),
-            State::Unobserved => return state,
+    fn append(&self, state: ValueClass, suffix: &str) -> ValueClass {
+        let (range_start, range_end, prefix_len) = match state {
+            ValueClass::Nil => (0, self.observed_values.len(), 0),
+            ValueClass::Prefix { range_start, range_end, prefix_len } => (range_start, range_end, prefix_len),
+            ValueClass::Unobserved => return state,
         };
         let suffix = suffix.as_bytes();
         // The observed values are sorted, so those with the longer prefix form a subrange.
-        let from = from + self.observed[from..to].partition_point(|(value, _)| &value[len..] < suffix);
-        let to =
-            from + self.observed[from..to].partition_point(|(value, _)| value[len..].starts_with(suffix));
-        if from == to { State::Unobserved } else { State::Prefix { from, to, len: len + suffix.len() } }
+        let range_start = range_start
+            + self.observed_values[range_start..range_end]
+                .partition_point(|(value, _)| &value[prefix_len..] < suffix);
+        let range_end = range_start
+            + self.observed_values[range_start..range_end]
+                .partition_point(|(value, _)| value[prefix_len..].starts_with(suffix));
+        if range_start == range_end {
+            ValueClass::Unobserved
+        } else {
+            ValueClass::Prefix { range_start, range_end, prefix_len: prefix_len + suffix.len() }
+        }
     }
 }
 
 /// The positions of the operations that can affect the verdict.
-pub(super) fn relevant_ops(ops: &[Op<'_>]) -> Vec<usize> {
-    let has_appends = ops.iter().any(|op| matches!(op.action, Action::Append(..)));
-    let mut optional: BTreeMap<Option<&[u8]>, Vec<usize>> = BTreeMap::new();
-    let mut relevant = Vec::new();
-    // A write that precedes all observations hides everything before it.
-    let required = ops.iter().filter(|op| op.required);
+pub(super) fn relevant_ops(ops: &[TimedOp<'_>]) -> Vec<usize> {
+    let has_appends = ops.iter().any(|op| matches!(op.action, RegisterAction::Append(..)));
+    let mut optional_writes: BTreeMap<Option<&[u8]>, Vec<usize>> = BTreeMap::new();
+    let mut relevant_positions = Vec::new();
+    // A write that completes before any value is observed overwrites all earlier operations, so skip
+    // those.
+    let required_ops = ops.iter().filter(|op| op.is_required);
     let first_observation =
-        required.clone().filter(|op| op.action.observed().is_some()).map(|op| op.invoked).min();
-    let masking_writes =
-        required.filter(|op| matches!(op.action, Action::Write(_)) && op.completed < first_observation);
-    let start = masking_writes.map(|op| op.invoked).max().unwrap_or(0);
-    for (position, op) in ops.iter().enumerate().filter(|(_, op)| op.deadline() >= start) {
-        if op.required || matches!(op.action, Action::Append(_, None)) {
-            relevant.push(position);
-        } else if let Some(value) = op.action.written() {
-            optional.entry(bytes(value)).or_default().push(position);
+        required_ops.clone().filter(|op| op.action.observed_value().is_some()).map(|op| op.invoked_at).min();
+    let initial_writes = required_ops
+        .filter(|op| matches!(op.action, RegisterAction::Write(_)) && op.completed_at < first_observation);
+    let start_time = initial_writes.map(|op| op.invoked_at).max().unwrap_or(0);
+    for (position, op) in ops.iter().enumerate().filter(|(_, op)| op.deadline() >= start_time) {
+        if op.is_required || matches!(op.action, RegisterAction::Append(_, None)) {
+            relevant_positions.push(position);
+        } else if let Some(value) = op.action.written_value() {
+            optional_writes.entry(value_bytes(value)).or_default().push(position);
         }
     }
-    // An optional write matters only if a relevant operation observes its value. It may observe
-    // a value itself, so repeat until nothing is added.
-    let mut next = 0;
-    while let Some(&position) = relevant.get(next) {
-        next += 1;
-        let Some(mut value) = ops[position].action.observed().map(bytes) else { continue };
-        relevant.extend(optional.remove(&value).unwrap_or_default());
-        // With appends, a write of any prefix can lead to the value.
-        while has_appends && let Some((&smaller, _)) = optional.range(..=value).next_back() {
-            value =
-                value.zip(smaller).map(|(a, b)| &a[..a.iter().zip(b).take_while(|(a, b)| a == b).count()]);
-            relevant.extend(optional.remove(&value).unwrap_or_default());
+    // An optional write matters only if a relevant operation observes its value. The write may itself
+    // observe a value, as a swap does, so repeat until no more writes are added.
+    let mut cursor = 0;
+    while let Some(&position) = relevant_positions.get(cursor) {
+        cursor += 1;
+        let Some(mut value) = ops[position].action.observed_value().map(value_bytes) else { continue };
+        relevant_positions.extend(optional_writes.remove(&value).unwrap_or_default());
+        // With appends, a write of any prefix of the observed value may have contributed to that value.
+        while has_appends && let Some((&preceding_value, _)) = optional_writes.range(..=value).next_back() {
+            value = value
+                .zip(preceding_value)
+                .map(|(a, b)| &a[..a.iter().zip(b).take_while(|(a, b)| a == b).count()]);
+            relevant_positions.extend(optional_writes.remove(&value).unwrap_or_default());
         }
     }
-    relevant
+    relevant_positions
 }
 
-fn bytes(value: Text<'_>) -> Option<&[u8]> {
+fn value_bytes(value: RegisterValue<'_>) -> Option<&[u8]> {
     value.map(str::as_bytes)
 }

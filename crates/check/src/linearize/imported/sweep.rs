@@ -1,271 +1,321 @@
-//! Moves a frontier of partial linearizations through a history, one event at a time.
+//! Sweeps a frontier (a set of partial linearizations) through a history, one event at a time.
 //!
-//! Operations are linearized only when one of them completes. If the frontier becomes empty, that one is the
-//! offender. An operation in flight has two constraints: it is *owed* while it must still take effect, and
-//! *spent* once it has. Three rules keep the frontier small without losing a linearization:
+//! Operations are linearized only when one of them completes. If the frontier becomes empty, that
+//! operation cannot be linearized. An operation in flight has two constraint bits: *must apply* is
+//! set while it must still take effect, and *applied* once it has. Three rules keep the frontier
+//! small without losing a linearization:
 //!
 //! - A read takes effect as soon as its value is stored.
-//! - After a write, no write or blind append in flight is owed: it may have been overwritten unobserved.
-//! - Of equal operations, the one with the earliest deadline goes first.
+//! - After a write, no write or blind append in flight must still apply: it may have been
+//!   overwritten unobserved.
+//! - Of equal operations, the one that completes first is linearized first.
 
-use super::frontier::{Budget, Constraints, Frontier, Limits, Overflow, UNITS_PER_STEP, VISIT_COST};
-use super::states::{State, States, Transition, relevant_ops};
-use super::{Action, Op, Text, Undecided};
+use super::frontier::{
+    ConstraintSet, Frontier, OverflowPolicy, SweepLimits, WORK_UNITS_PER_STEP, WORK_UNITS_PER_VISIT,
+    WorkBudget,
+};
+use super::states::{Transition, ValueClass, ValueClasses, relevant_ops};
+use super::{BudgetExhausted, RegisterAction, RegisterValue, TimedOp};
 use std::collections::{BTreeMap, VecDeque};
 
-/// The factor by which the frontier widens after an inconclusive sweep.
-const WIDTH_GROWTH: usize = 4;
+/// The factor by which the limit on partial linearizations per state grows after an inconclusive
+/// pass.
+const FRONTIER_GROWTH_FACTOR: usize = 4;
 
-/// The position of an operation at whose completion the history is not linearizable, if there is one.
-/// Approximates from both sides with a growing width until one side is certain.
-pub(super) fn find_offender(
-    initial: Text<'_>,
-    ops: &[Op<'_>],
-    budget: &mut Budget,
-) -> Result<Option<usize>, Undecided> {
-    budget.spend(ops.len() * UNITS_PER_STEP)?;
-    let mut sweep = Sweep::new(initial, ops);
-    let mut width = 1;
+/// Returns the position of an operation at whose completion the history stops being linearizable,
+/// if any. Alternates an over-approximation and an under-approximation, with a growing frontier,
+/// until one of them is conclusive.
+pub(super) fn find_failing_op(
+    initial_value: RegisterValue<'_>,
+    ops: &[TimedOp<'_>],
+    budget: &mut WorkBudget,
+) -> Result<Option<usize>, BudgetExhausted> {
+    budget.spend(ops.len() * WORK_UNITS_PER_STEP)?;
+    let mut sweep = HistorySweep::new(initial_value, ops);
+    let mut max_per_state = 1;
     loop {
-        for overflow in [Overflow::Merge, Overflow::Drop] {
-            let mut limits = Limits { width, overflow, overflowed: false, budget };
-            let offender = sweep.run(&mut limits)?;
-            // Merging only adds linearizations and dropping only removes them, so a violation under
-            // `Merge` or a pass under `Drop` is certain.
-            if !limits.overflowed || offender.is_some() == (overflow == Overflow::Merge) {
-                return Ok(offender);
+        for overflow_policy in [OverflowPolicy::Merge, OverflowPolicy::Drop] {
+            let mut limits = SweepLimits { max_per_state, overflow_policy, has_overflowed: false, budget };
+            let failing_op = sweep.run(&mut limits)?;
+            // Merging partial linearizations can only make the check more lenient, and dropping them can only
+            // make it stricter. So a violation under `Merge`, or a pass under `Drop`, is conclusive.
+            if !limits.has_overflowed || failing_op.is_some() == (overflow_policy == OverflowPolicy::Merge) {
+                return Ok(failing_op);
             }
         }
-        width *= WIDTH_GROWTH;
+        max_per_state *= FRONTIER_GROWTH_FACTOR;
     }
 }
 
-/// An operation and the bits of its constraints.
+/// An operation in the linearization search, with the position of its bits in the constraint sets.
 #[derive(Clone, Copy)]
-struct Entry<'a> {
+struct TrackedOp<'a> {
     position: usize,
     transition: Transition<'a>,
-    completed: Option<u64>,
-    required: bool,
-    spent_bit: usize,
+    completed_at: Option<u64>,
+    is_required: bool,
+    applied_bit: usize,
 }
 
-impl Entry<'_> {
-    /// Only operations that complete have this bit.
-    fn owed_bit(&self) -> usize {
-        self.spent_bit + 1
+impl TrackedOp<'_> {
+    /// The constraint bit that is set while the operation must still take effect. Only operations that
+    /// complete have this bit.
+    fn must_apply_bit(&self) -> usize {
+        self.applied_bit + 1
     }
 }
 
-/// Equal operations in flight.
+/// The in-flight operations that perform the same state transition, and so are interchangeable.
 #[derive(Default)]
-struct Group<'a> {
-    /// Those that will complete, by deadline.
-    completing: Vec<Entry<'a>>,
-    /// Those that never complete, by invocation. They are spent in this order.
-    indeterminate: Vec<Entry<'a>>,
+struct EquivalentOps<'a> {
+    /// The operations that will complete, sorted by completion time.
+    completing_ops: Vec<TrackedOp<'a>>,
+    /// The operations that never complete, sorted by invocation time. They take effect in this order.
+    timed_out_ops: Vec<TrackedOp<'a>>,
 }
 
-impl<'a> Group<'a> {
-    /// The first operation that is owed, and the first unspent one if that is another.
-    fn candidates(&self, constraints: &Constraints) -> (Option<&Entry<'a>>, Option<&Entry<'a>>) {
-        let is_spent = |entry: &Entry<'_>| constraints.has(entry.spent_bit);
-        let is_owed = |entry: &&Entry<'_>| constraints.has(entry.owed_bit());
-        let optional = match self.completing.iter().find(|entry| !is_spent(entry)) {
-            Some(first) => Some(first).filter(|first| !is_owed(first)),
-            None => self.indeterminate.get(self.indeterminate.partition_point(is_spent)),
+impl<'a> EquivalentOps<'a> {
+    /// Returns the first operation that must still take effect, and the first operation that has not
+    /// taken effect, if that one is optional.
+    fn next_candidates(
+        &self,
+        constraints: &ConstraintSet,
+    ) -> (Option<&TrackedOp<'a>>, Option<&TrackedOp<'a>>) {
+        let is_applied = |op: &TrackedOp<'_>| constraints.contains(op.applied_bit);
+        let must_apply = |op: &&TrackedOp<'_>| constraints.contains(op.must_apply_bit());
+        let optional_op = match self.completing_ops.iter().find(|op| !is_applied(op)) {
+            Some(first_op) => Some(first_op).filter(|first_op| !must_apply(first_op)),
+            None => self.timed_out_ops.get(self.timed_out_ops.partition_point(is_applied)),
         };
-        (self.completing.iter().find(is_owed), optional)
+        (self.completing_ops.iter().find(must_apply), optional_op)
     }
 }
 
-/// A history that is prepared for sweeping.
-pub(super) struct Sweep<'a> {
-    states: States<'a>,
-    start: (State, Constraints),
+/// A history of one key, prepared for an event-by-event search for a linearization.
+pub(super) struct HistorySweep<'a> {
+    value_classes: ValueClasses<'a>,
+    initial_linearization: (ValueClass, ConstraintSet),
     /// Each invocation (`false`) and completion (`true`), in order.
-    events: Vec<(bool, Entry<'a>)>,
+    events: Vec<(bool, TrackedOp<'a>)>,
     /// The operations in flight that will complete.
-    completing: Vec<Entry<'a>>,
+    completing_ops: Vec<TrackedOp<'a>>,
     /// The operations in flight that change the state.
-    groups: BTreeMap<Transition<'a>, Group<'a>>,
+    ops_by_transition: BTreeMap<Transition<'a>, EquivalentOps<'a>>,
 }
 
-impl<'a> Sweep<'a> {
-    pub(super) fn new(initial: Text<'_>, ops: &[Op<'a>]) -> Self {
-        let relevant = relevant_ops(ops);
-        let states = States::new(relevant.iter().map(|&position| ops[position]));
-        let end = ops.iter().filter(|op| op.required).map(Op::deadline).max().unwrap_or(0);
-        let mut times = Vec::new();
-        for position in relevant {
-            times.push((ops[position].invoked, false, position));
-            times.extend(ops[position].completed.map(|time| (time, true, position)));
+impl<'a> HistorySweep<'a> {
+    pub(super) fn new(initial_value: RegisterValue<'_>, ops: &[TimedOp<'a>]) -> Self {
+        let relevant_positions = relevant_ops(ops);
+        let value_classes = ValueClasses::new(relevant_positions.iter().map(|&position| ops[position]));
+        let end_time = ops.iter().filter(|op| op.is_required).map(TimedOp::deadline).max().unwrap_or(0);
+        let mut timed_events = Vec::new();
+        for position in relevant_positions {
+            timed_events.push((ops[position].invoked_at, false, position));
+            timed_events.extend(ops[position].completed_at.map(|time| (time, true, position)));
         }
         // Events after the last required completion cannot change the verdict.
-        times.retain(|&(time, ..)| time <= end);
+        timed_events.retain(|&(time, ..)| time <= end_time);
         // At equal times invocations sort first, so intervals that touch are concurrent.
-        times.sort_unstable();
+        timed_events.sort_unstable();
         let (mut bit_count, mut free_bits, mut in_flight) =
-            (0, Vec::new(), BTreeMap::<usize, Entry<'a>>::new());
-        let event = |(_, _, position): (u64, bool, usize)| {
-            if let Some(entry) = in_flight.remove(&position) {
-                free_bits.push(entry.spent_bit);
-                return (true, entry);
+            (0, Vec::new(), BTreeMap::<usize, TrackedOp<'a>>::new());
+        let to_event = |(_, _, position): (u64, bool, usize)| {
+            if let Some(op) = in_flight.remove(&position) {
+                free_bits.push(op.applied_bit);
+                return (true, op);
             }
-            let Op { action, completed, required, .. } = ops[position];
+            let TimedOp { action, completed_at, is_required, .. } = ops[position];
             // Reuse the bits of completed operations to keep the constraint sets small.
-            let spent_bit = completed.and_then(|_| free_bits.pop()).unwrap_or(bit_count);
-            bit_count = bit_count.max(spent_bit + 1 + usize::from(completed.is_some()));
-            let entry =
-                Entry { position, transition: states.transition(action), completed, required, spent_bit };
-            in_flight.insert(position, entry);
-            (false, entry)
+            let applied_bit = completed_at.and_then(|_| free_bits.pop()).unwrap_or(bit_count);
+            bit_count = bit_count.max(applied_bit + 1 + usize::from(completed_at.is_some()));
+            let op = TrackedOp {
+                position,
+                transition: value_classes.to_transition(action),
+                completed_at,
+                is_required,
+                applied_bit,
+            };
+            in_flight.insert(position, op);
+            (false, op)
         };
-        let events = times.into_iter().map(event).collect();
-        let start = (states.state_of(initial), Constraints::none(bit_count));
-        Self { states, start, events, completing: Vec::new(), groups: BTreeMap::new() }
+        let events = timed_events.into_iter().map(to_event).collect();
+        let initial_linearization = (value_classes.class_of(initial_value), ConstraintSet::empty(bit_count));
+        Self {
+            value_classes,
+            initial_linearization,
+            events,
+            completing_ops: Vec::new(),
+            ops_by_transition: BTreeMap::new(),
+        }
     }
 
-    /// Returns the position of the operation whose completion empties the frontier.
-    pub(super) fn run(&mut self, limits: &mut Limits<'_>) -> Result<Option<usize>, Undecided> {
-        self.completing.clear();
-        self.groups.clear();
-        let mut frontier = vec![self.start.clone()];
-        for event in 0..self.events.len() {
-            limits.budget.spend(frontier.len() + self.completing.len() + self.groups.len())?;
-            match self.events[event] {
-                (true, entry @ Entry { completed: Some(time), .. }) => {
-                    frontier = self.complete(&entry, time, frontier, limits)?;
+    /// Makes one pass over the history. Returns the position of the first operation at whose completion
+    /// no partial linearization remains.
+    pub(super) fn run(&mut self, limits: &mut SweepLimits<'_>) -> Result<Option<usize>, BudgetExhausted> {
+        self.completing_ops.clear();
+        self.ops_by_transition.clear();
+        let mut frontier = vec![self.initial_linearization.clone()];
+        for event_index in 0..self.events.len() {
+            limits.budget.spend(frontier.len() + self.completing_ops.len() + self.ops_by_transition.len())?;
+            match self.events[event_index] {
+                (true, op @ TrackedOp { completed_at: Some(time), .. }) => {
+                    frontier = self.on_completion(&op, time, frontier, limits)?;
                     if frontier.is_empty() {
-                        return Ok(Some(entry.position));
+                        return Ok(Some(op.position));
                     }
-                    self.retire(&entry, time);
+                    self.forget_completed_op(&op, time);
                 }
-                (_, entry) => self.invoke(entry, &mut frontier),
+                (_, op) => self.on_invocation(op, &mut frontier),
             }
         }
         Ok(None)
     }
 
-    fn invoke(&mut self, entry: Entry<'a>, frontier: &mut [(State, Constraints)]) {
+    fn on_invocation(&mut self, op: TrackedOp<'a>, frontier: &mut [(ValueClass, ConstraintSet)]) {
         for (state, constraints) in frontier {
-            // A read of the current value takes effect immediately, so it is never owed.
-            if entry.required && entry.transition != Action::Read(*state) {
-                constraints.add(entry.owed_bit());
+            // A read of the current value takes effect immediately, so it needs no must-apply constraint.
+            if op.is_required && op.transition != RegisterAction::Read(*state) {
+                constraints.insert(op.must_apply_bit());
             }
         }
-        self.completing.extend(entry.completed.map(|_| entry));
+        self.completing_ops.extend(op.completed_at.map(|_| op));
         // Reads are never tried as transitions: they take effect when their value is stored.
-        if matches!(entry.transition, Action::Read(_)) {
+        if matches!(op.transition, RegisterAction::Read(_)) {
             return;
         }
-        let Group { completing, indeterminate } = self.groups.entry(entry.transition).or_default();
-        let rank = |entry: &Entry<'_>| (entry.completed, entry.position);
-        match entry.completed {
-            None => indeterminate.push(entry),
-            Some(_) => {
-                completing.insert(completing.partition_point(|other| rank(other) < rank(&entry)), entry)
-            }
+        let EquivalentOps { completing_ops, timed_out_ops } =
+            self.ops_by_transition.entry(op.transition).or_default();
+        let sort_key = |op: &TrackedOp<'_>| (op.completed_at, op.position);
+        match op.completed_at {
+            None => timed_out_ops.push(op),
+            Some(_) => completing_ops
+                .insert(completing_ops.partition_point(|other_op| sort_key(other_op) < sort_key(&op)), op),
         }
     }
 
-    /// Forgets a completed operation, and the indeterminate ones that can no longer be observed.
-    fn retire(&mut self, entry: &Entry<'a>, time: u64) {
-        self.completing.retain(|other| other.position != entry.position);
-        self.groups.retain(|transition, group| {
-            group.completing.retain(|other| other.position != entry.position);
-            let is_live = |state| self.states.state_at(state, time) != State::Unobserved;
-            !group.completing.is_empty()
-                || !group.indeterminate.is_empty() && transition.written().is_none_or(is_live)
+    /// Forgets a completed operation, and the timed-out operations whose values can no longer be
+    /// observed.
+    fn forget_completed_op(&mut self, op: &TrackedOp<'a>, time: u64) {
+        self.completing_ops.retain(|other_op| other_op.position != op.position);
+        self.ops_by_transition.retain(|transition, group| {
+            group.completing_ops.retain(|other_op| other_op.position != op.position);
+            let is_observable =
+                |state| self.value_classes.class_at_time(state, time) != ValueClass::Unobserved;
+            !group.completing_ops.is_empty()
+                || !group.timed_out_ops.is_empty() && transition.written_value().is_none_or(is_observable)
         });
     }
 
-    /// Extends each partial linearization in every way that allows `target` to complete.
-    fn complete(
+    /// Extends each partial linearization in every way that allows `target_op` to complete.
+    fn on_completion(
         &mut self,
-        target: &Entry<'a>,
+        target_op: &TrackedOp<'a>,
         time: u64,
-        frontier: Vec<(State, Constraints)>,
-        limits: &mut Limits<'_>,
-    ) -> Result<Vec<(State, Constraints)>, Undecided> {
+        frontier: Vec<(ValueClass, ConstraintSet)>,
+        limits: &mut SweepLimits<'_>,
+    ) -> Result<Vec<(ValueClass, ConstraintSet)>, BudgetExhausted> {
         let mut search = CompletionSearch::default();
         for (state, constraints) in frontier {
-            search.visit(target, self.states.state_at(state, time), constraints, true, limits)?;
+            search.visit(
+                target_op,
+                self.value_classes.class_at_time(state, time),
+                constraints,
+                true,
+                limits,
+            )?;
         }
-        while let Some((state, before)) = search.queue.pop_front() {
-            let was_owed = before.has(target.owed_bit());
-            // Skip a queued linearization that a less constrained one has replaced.
-            if !search.visited[usize::from(was_owed)].contains(state, &before) {
+        while let Some((state, old_constraints)) = search.queue.pop_front() {
+            let had_to_apply = old_constraints.contains(target_op.must_apply_bit());
+            // Skip a queued partial linearization that has since been replaced by a less constrained one.
+            if !search.visited[usize::from(had_to_apply)].contains(state, &old_constraints) {
                 continue;
             }
-            limits.budget.spend(2 * self.groups.len() + self.completing.len())?;
-            for (&transition, group) in &self.groups {
-                let Some(state) = self.states.apply(state, transition) else { continue };
-                let state = self.states.state_at(state, time);
-                let (owed, optional) = group.candidates(&before);
+            limits.budget.spend(2 * self.ops_by_transition.len() + self.completing_ops.len())?;
+            for (&transition, group) in &self.ops_by_transition {
+                let Some(state) = self.value_classes.apply(state, transition) else { continue };
+                let state = self.value_classes.class_at_time(state, time);
+                let (required_op, optional_op) = group.next_candidates(&old_constraints);
                 // An optional operation whose result is never observed cannot help, so skip it.
-                for entry in owed.into_iter().chain(optional.filter(|_| state != State::Unobserved)) {
-                    limits.budget.spend(VISIT_COST + self.completing.len() / 2)?;
-                    let is_due = was_owed || entry.position == target.position;
-                    search.visit(target, state, self.linearize(entry, state, &before), is_due, limits)?;
+                for op in
+                    required_op.into_iter().chain(optional_op.filter(|_| state != ValueClass::Unobserved))
+                {
+                    limits.budget.spend(WORK_UNITS_PER_VISIT + self.completing_ops.len() / 2)?;
+                    let cannot_postpone = had_to_apply || op.position == target_op.position;
+                    search.visit(
+                        target_op,
+                        state,
+                        self.constraints_after(op, state, &old_constraints),
+                        cannot_postpone,
+                        limits,
+                    )?;
                 }
             }
         }
-        Ok(search.next.into_vec())
+        Ok(search.next_frontier.into_vec())
     }
 
-    /// The constraints after `entry` has taken effect and left `state`.
-    fn linearize(&self, entry: &Entry<'a>, state: State, before: &Constraints) -> Constraints {
-        let mut after = before.clone();
-        after.add(entry.spent_bit);
-        // A write in flight may have been overwritten unobserved just before this one, so it is no
-        // longer owed.
-        let masks_writes = state == State::Unobserved || matches!(entry.transition, Action::Write(_));
-        for other in &self.completing {
-            let is_settled = match other.transition {
-                Action::Read(read) => read == state,
-                Action::Write(_) | Action::Append(_, None) => masks_writes,
-                Action::Swap(..) | Action::Append(_, Some(_)) => false,
+    /// Returns the constraints after `op` has taken effect and changed the key to `state`.
+    fn constraints_after(
+        &self,
+        op: &TrackedOp<'a>,
+        state: ValueClass,
+        old_constraints: &ConstraintSet,
+    ) -> ConstraintSet {
+        let mut new_constraints = old_constraints.clone();
+        new_constraints.insert(op.applied_bit);
+        // Another write in flight may have taken effect just before this operation and been overwritten
+        // unobserved, so that write no longer has to take effect.
+        let hides_earlier_writes =
+            state == ValueClass::Unobserved || matches!(op.transition, RegisterAction::Write(_));
+        for other_op in &self.completing_ops {
+            let is_satisfied = match other_op.transition {
+                RegisterAction::Read(read_state) => read_state == state,
+                RegisterAction::Write(_) | RegisterAction::Append(_, None) => hides_earlier_writes,
+                RegisterAction::Swap(..) | RegisterAction::Append(_, Some(_)) => false,
             };
-            if is_settled || other.position == entry.position {
-                after.remove(other.owed_bit());
+            if is_satisfied || other_op.position == op.position {
+                new_constraints.remove(other_op.must_apply_bit());
             }
         }
-        after
+        new_constraints
     }
 }
 
-/// The search at one completion.
+/// The breadth-first search that extends the partial linearizations when one operation completes.
 #[derive(Default)]
 struct CompletionSearch {
-    queue: VecDeque<(State, Constraints)>,
-    /// What was queued, by whether the target is owed. Merging across the two would lose successors.
+    queue: VecDeque<(ValueClass, ConstraintSet)>,
+    /// The partial linearizations queued so far, split by whether the completing operation must still
+    /// take effect. Merging across the two groups would lose successors.
     visited: [Frontier; 2],
-    next: Frontier,
+    next_frontier: Frontier,
 }
 
 impl CompletionSearch {
-    /// `is_due` is false if the last operation could as well be linearized after the target completes.
+    /// Queues a partial linearization, and adds it to the next frontier if it lets `target_op` complete.
+    /// `cannot_postpone` is false if its last operation could equally be linearized after `target_op` completes.
     fn visit(
         &mut self,
-        target: &Entry<'_>,
-        state: State,
-        mut constraints: Constraints,
-        is_due: bool,
-        limits: &mut Limits<'_>,
-    ) -> Result<(), Undecided> {
-        let is_owed = constraints.has(target.owed_bit());
-        let may_write = !matches!(target.transition, Action::Read(_)) && !constraints.has(target.spent_bit);
-        // Keep searching only while the target must, or still may, take effect.
-        if (is_owed || may_write)
-            && let Some(stored) = self.visited[usize::from(is_owed)].insert(state, &constraints, limits)?
+        target_op: &TrackedOp<'_>,
+        state: ValueClass,
+        mut constraints: ConstraintSet,
+        cannot_postpone: bool,
+        limits: &mut SweepLimits<'_>,
+    ) -> Result<(), BudgetExhausted> {
+        let must_apply = constraints.contains(target_op.must_apply_bit());
+        let may_write = !matches!(target_op.transition, RegisterAction::Read(_))
+            && !constraints.contains(target_op.applied_bit);
+        // Keep searching only while the completing operation must, or still may, take effect.
+        if (must_apply || may_write)
+            && let Some(stored_constraints) =
+                self.visited[usize::from(must_apply)].insert(state, &constraints, limits)?
         {
-            self.queue.push_back((state, stored.clone()));
+            self.queue.push_back((state, stored_constraints.clone()));
         }
-        if is_due && !is_owed {
-            // The target's bits are reused by later operations, so clear them.
-            constraints.remove(target.spent_bit);
-            self.next.insert(state, &constraints, limits)?;
+        if cannot_postpone && !must_apply {
+            // Later operations reuse the completing operation's constraint bits, so clear them.
+            constraints.remove(target_op.applied_bit);
+            self.next_frontier.insert(state, &constraints, limits)?;
         }
         Ok(())
     }

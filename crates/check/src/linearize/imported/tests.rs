@@ -1,168 +1,216 @@
 //! Compares the search with brute force, on seeded random histories.
 
-use super::explain::{minimal_core, require_only};
-use super::frontier::{Budget, Limits, Overflow};
-use super::sweep::{Sweep, find_offender};
-use super::{Action, Op, Text, Undecided, violation};
+use super::frontier::{OverflowPolicy, SweepLimits, WorkBudget};
+use super::shrink::{minimal_required_ops, require_only};
+use super::sweep::{HistorySweep, find_failing_op};
+use super::{BudgetExhausted, RegisterAction, RegisterValue, TimedOp, find_violation};
 
-const STEPS: u64 = 1 << 22;
+const STEP_BUDGET: u64 = 1 << 22;
 
 /// Values that are prefixes and concatenations of each other. Writing nil is a delete.
-const VALUES: [Text<'static>; 6] = [Some("a"), Some("b"), None, Some("ab"), Some(""), Some("aa")];
+const SAMPLE_VALUES: [RegisterValue<'static>; 6] =
+    [Some("a"), Some("b"), None, Some("ab"), Some(""), Some("aa")];
 
-struct Random(u64);
+struct TestRng(u64);
 
-impl Random {
-    fn below(&mut self, limit: u64) -> u64 {
+impl TestRng {
+    fn next_below(&mut self, limit: u64) -> u64 {
         self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         (self.0 >> 33) % limit
     }
 
-    fn value(&mut self, choices: u64) -> Text<'static> {
-        VALUES[self.below(choices) as usize]
+    fn next_value(&mut self, choice_count: u64) -> RegisterValue<'static> {
+        SAMPLE_VALUES[self.next_below(choice_count) as usize]
     }
 }
 
 /// The reference model: the value after an action, if the action is possible.
-fn apply(stored: Text<'_>, action: Action<'_>) -> Option<Option<String>> {
+fn apply_action(stored_value: RegisterValue<'_>, action: RegisterAction<'_>) -> Option<Option<String>> {
     match action {
-        Action::Read(read) => (read == stored).then(|| stored.map(String::from)),
-        Action::Write(new) => Some(new.map(String::from)),
-        Action::Swap(old, new) => (old == stored).then(|| new.map(String::from)),
-        Action::Append(suffix, result) => {
-            let new = stored.unwrap_or("").to_owned() + suffix;
-            result.is_none_or(|result| result == Some(&new)).then_some(Some(new))
+        RegisterAction::Read(read_value) => {
+            (read_value == stored_value).then(|| stored_value.map(String::from))
+        }
+        RegisterAction::Write(new_value) => Some(new_value.map(String::from)),
+        RegisterAction::Swap(old_value, new_value) => {
+            (old_value == stored_value).then(|| new_value.map(String::from))
+        }
+        RegisterAction::Append(suffix, result) => {
+            let new_value = stored_value.unwrap_or("").to_owned() + suffix;
+            result.is_none_or(|result| result == Some(&new_value)).then_some(Some(new_value))
         }
     }
 }
 
-/// Tries every order of every subset that contains the required operations.
-fn is_linearizable(stored: Text<'_>, ops: &[Op<'_>]) -> bool {
-    let can_go_first = |first: usize| {
-        let mut rest = ops.to_vec();
-        let op = rest.remove(first);
-        let skips_required = rest.iter().any(|other| other.required && other.deadline() < op.invoked);
-        rest.retain(|other| other.deadline() > op.invoked);
-        !skips_required && apply(stored, op.action).is_some_and(|new| is_linearizable(new.as_deref(), &rest))
+/// Checks linearizability by brute force: tries every order of every subset of the operations that
+/// includes all required ones.
+fn is_linearizable(stored_value: RegisterValue<'_>, ops: &[TimedOp<'_>]) -> bool {
+    let can_go_first = |position: usize| {
+        let mut remaining_ops = ops.to_vec();
+        let op = remaining_ops.remove(position);
+        let skips_required =
+            remaining_ops.iter().any(|other| other.is_required && other.deadline() < op.invoked_at);
+        remaining_ops.retain(|other| other.deadline() > op.invoked_at);
+        !skips_required
+            && apply_action(stored_value, op.action)
+                .is_some_and(|new_value| is_linearizable(new_value.as_deref(), &remaining_ops))
     };
-    ops.iter().all(|op| !op.required) || (0..ops.len()).any(can_go_first)
+    ops.iter().all(|op| !op.is_required) || (0..ops.len()).any(can_go_first)
 }
 
 struct Workload {
-    length: u64,
-    overlap: u64,
-    values: u64,
-    appends: bool,
-    /// The percentages of operations that time out, and that act on an old value.
-    timeouts: u64,
-    stale: u64,
+    op_count: u64,
+    max_overlap: u64,
+    value_count: u64,
+    has_appends: bool,
+    /// The percentages of operations that time out and that use a stale value, respectively.
+    timeout_percent: u64,
+    stale_percent: u64,
 }
 
-fn random_history(random: &mut Random, initial: Text<'static>, workload: &Workload) -> Vec<Op<'static>> {
-    let &Workload { length, overlap, values, appends, timeouts, stale } = workload;
-    let mut versions = vec![initial];
-    let op = |n: u64| {
-        let age = if random.below(100) < stale { random.below(versions.len() as u64) } else { 0 };
-        let (stored, value) = (versions[versions.len() - 1 - age as usize], random.value(values));
-        let times_out = random.below(100) < timeouts;
-        let mut action = match random.below(if appends { 9 } else { 6 }) {
-            0..3 => Action::Read(stored),
-            3..5 => Action::Write(value),
-            5 => Action::Swap(stored, value),
-            _ => Action::Append(value.unwrap_or("a"), None),
+fn random_history(
+    rng: &mut TestRng,
+    initial_value: RegisterValue<'static>,
+    workload: &Workload,
+) -> Vec<TimedOp<'static>> {
+    let &Workload { op_count, max_overlap, value_count, has_appends, timeout_percent, stale_percent } =
+        workload;
+    let mut past_values = vec![initial_value];
+    let random_op = |op_number: u64| {
+        let versions_behind =
+            if rng.next_below(100) < stale_percent { rng.next_below(past_values.len() as u64) } else { 0 };
+        let (stored_value, value) =
+            (past_values[past_values.len() - 1 - versions_behind as usize], rng.next_value(value_count));
+        let times_out = rng.next_below(100) < timeout_percent;
+        let mut action = match rng.next_below(if has_appends { 9 } else { 6 }) {
+            0..3 => RegisterAction::Read(stored_value),
+            3..5 => RegisterAction::Write(value),
+            5 => RegisterAction::Swap(stored_value, value),
+            _ => RegisterAction::Append(value.unwrap_or("a"), None),
         };
-        let new = apply(stored, action).unwrap().map(|new| &*new.leak());
-        if let Action::Append(_, result) = &mut action {
-            *result = (!times_out && random.below(4) == 0).then_some(new);
+        let new_value = apply_action(stored_value, action).unwrap().map(|new_value| &*new_value.leak());
+        if let RegisterAction::Append(_, result) = &mut action {
+            *result = (!times_out && rng.next_below(4) == 0).then_some(new_value);
         }
-        if !times_out || random.below(2) == 0 {
-            versions.push(new);
+        if !times_out || rng.next_below(2) == 0 {
+            past_values.push(new_value);
         }
-        let invoked = 2 * (n + overlap - random.below(overlap)) * length + n;
-        let completed = (2 * (n + overlap + random.below(overlap)) + 1) * length + n;
-        Op::new(action, invoked, (!times_out).then_some(completed))
+        let invoked_at = 2 * (op_number + max_overlap - rng.next_below(max_overlap)) * op_count + op_number;
+        let completed_at =
+            (2 * (op_number + max_overlap + rng.next_below(max_overlap)) + 1) * op_count + op_number;
+        TimedOp::new(action, invoked_at, (!times_out).then_some(completed_at))
     };
-    (0..length).map(op).collect()
+    (0..op_count).map(random_op).collect()
 }
 
-fn small_history(seed: u64) -> (Text<'static>, Vec<Op<'static>>) {
-    let mut random = Random(seed);
-    let initial = random.value(6);
+fn small_history(seed: u64) -> (RegisterValue<'static>, Vec<TimedOp<'static>>) {
+    let mut rng = TestRng(seed);
+    let initial_value = rng.next_value(6);
     let workload = Workload {
-        length: 4 + random.below(7),
-        overlap: 1 + random.below(4),
-        values: 2 + random.below(5),
-        appends: random.below(2) == 0,
-        timeouts: 15 * random.below(3),
-        stale: 70,
+        op_count: 4 + rng.next_below(7),
+        max_overlap: 1 + rng.next_below(4),
+        value_count: 2 + rng.next_below(5),
+        has_appends: rng.next_below(2) == 0,
+        timeout_percent: 15 * rng.next_below(3),
+        stale_percent: 70,
     };
-    (initial, random_history(&mut random, initial, &workload))
+    (initial_value, random_history(&mut rng, initial_value, &workload))
 }
 
 #[test]
-fn sweep_matches_brute_force_and_approximation_errors_are_one_sided() {
-    let (mut verdicts, mut wrong_verdicts) = ([0; 2], [0; 2]);
+fn linearizability_verdict_matches_brute_force_on_random_histories() {
+    let (mut verdict_counts, mut wrong_verdict_counts) = ([0; 2], [0; 2]);
     for seed in 0..20_000 {
-        let (initial, ops) = small_history(seed);
-        let expected = is_linearizable(initial, &ops);
-        verdicts[usize::from(expected)] += 1;
-        assert_eq!(violation(initial, &ops, STEPS).unwrap().is_none(), expected, "seed {seed}: {ops:?}");
-        for width in [1, 2, usize::MAX] {
-            for overflow in [Overflow::Merge, Overflow::Drop] {
-                let mut limits =
-                    Limits { width, overflow, overflowed: false, budget: &mut Budget::new(STEPS) };
-                let passed = Sweep::new(initial, &ops).run(&mut limits).unwrap().is_none();
-                let may_err = limits.overflowed && passed == (overflow == Overflow::Merge);
-                assert!(passed == expected || may_err, "seed {seed}, {overflow:?} at {width}: {ops:?}");
-                wrong_verdicts[usize::from(passed)] += usize::from(passed != expected);
+        let (initial_value, ops) = small_history(seed);
+        let expected = is_linearizable(initial_value, &ops);
+        verdict_counts[usize::from(expected)] += 1;
+        assert_eq!(
+            find_violation(initial_value, &ops, STEP_BUDGET).unwrap().is_none(),
+            expected,
+            "seed {seed}: {ops:?}"
+        );
+        for max_per_state in [1, 2, usize::MAX] {
+            for overflow_policy in [OverflowPolicy::Merge, OverflowPolicy::Drop] {
+                let mut limits = SweepLimits {
+                    max_per_state,
+                    overflow_policy,
+                    has_overflowed: false,
+                    budget: &mut WorkBudget::new(STEP_BUDGET),
+                };
+                let passed = HistorySweep::new(initial_value, &ops).run(&mut limits).unwrap().is_none();
+                let may_be_wrong =
+                    limits.has_overflowed && passed == (overflow_policy == OverflowPolicy::Merge);
+                assert!(
+                    passed == expected || may_be_wrong,
+                    "seed {seed}, {overflow_policy:?} at {max_per_state}: {ops:?}"
+                );
+                wrong_verdict_counts[usize::from(passed)] += usize::from(passed != expected);
             }
         }
     }
-    assert!(verdicts.iter().all(|&count| count > 3_000), "{verdicts:?}");
-    assert!(wrong_verdicts.iter().all(|&count| count > 10), "{wrong_verdicts:?}");
+    assert!(verdict_counts.iter().all(|&count| count > 3_000), "{verdict_counts:?}");
+    assert!(wrong_verdict_counts.iter().all(|&count| count > 10), "{wrong_verdict_counts:?}");
 }
 
 #[test]
-fn shrunk_violation_is_sufficient_and_minimal() {
+fn shrunk_history_is_minimal_and_still_not_linearizable() {
     for seed in 0..5_000 {
-        let (initial, ops) = small_history(seed);
-        let Some(offender) = find_offender(initial, &ops, &mut Budget::new(STEPS)).unwrap() else { continue };
-        let kept = minimal_core(initial, &ops, offender, STEPS);
-        assert!(!is_linearizable(initial, &require_only(&ops, &kept)), "seed {seed}");
-        for row in 0..kept.len() {
-            let subset = [&kept[..row], &kept[row + 1..]].concat();
-            assert!(is_linearizable(initial, &require_only(&ops, &subset)), "seed {seed}");
+        let (initial_value, ops) = small_history(seed);
+        let Some(failing_op) =
+            find_failing_op(initial_value, &ops, &mut WorkBudget::new(STEP_BUDGET)).unwrap()
+        else {
+            continue;
+        };
+        let kept_ops = minimal_required_ops(initial_value, &ops, failing_op, STEP_BUDGET);
+        assert!(!is_linearizable(initial_value, &require_only(&ops, &kept_ops)), "seed {seed}");
+        for omitted_position in 0..kept_ops.len() {
+            let subset = [&kept_ops[..omitted_position], &kept_ops[omitted_position + 1..]].concat();
+            assert!(is_linearizable(initial_value, &require_only(&ops, &subset)), "seed {seed}");
         }
     }
 }
 
 #[test]
-fn small_budget_never_gives_wrong_verdict() {
-    let mut undecided = 0;
+fn small_search_budget_never_gives_wrong_linearizability_verdict() {
+    let mut undecided_count = 0;
     for seed in 0..3_000 {
-        let (initial, ops) = small_history(seed);
-        match violation(initial, &ops, seed % 100) {
-            Ok(None) => assert!(is_linearizable(initial, &ops), "seed {seed}"),
-            Ok(Some(mut kept)) => {
-                kept.retain(|&position| ops[position].required);
-                assert!(!is_linearizable(initial, &require_only(&ops, &kept)), "seed {seed}");
+        let (initial_value, ops) = small_history(seed);
+        match find_violation(initial_value, &ops, seed % 100) {
+            Ok(None) => assert!(is_linearizable(initial_value, &ops), "seed {seed}"),
+            Ok(Some(mut kept_ops)) => {
+                kept_ops.retain(|&position| ops[position].is_required);
+                assert!(!is_linearizable(initial_value, &require_only(&ops, &kept_ops)), "seed {seed}");
             }
-            Err(Undecided) => undecided += 1,
+            Err(BudgetExhausted) => undecided_count += 1,
         }
     }
-    assert!(undecided > 100, "{undecided}");
+    assert!(undecided_count > 100, "{undecided_count}");
 }
 
 #[test]
 fn stale_read_after_long_history_shrinks_to_three_operations() {
-    for (seed, (overlap, timeouts, appends)) in
+    for (seed, (max_overlap, timeout_percent, has_appends)) in
         (0..).zip([(5, 0, false), (5, 5, false), (12, 0, false), (4, 0, true)])
     {
-        let workload = Workload { length: 2_000, overlap, values: 5, appends, timeouts, stale: 0 };
-        let mut ops = random_history(&mut Random(seed), None, &workload);
-        assert_eq!(violation(None, &ops, STEPS), Ok(None), "seed {seed}");
-        let stale = [Action::Write(Some("x")), Action::Write(Some("y")), Action::Read(Some("x"))];
-        ops.extend((1 << 40..).zip(stale).map(|(n, action)| Op::new(action, 2 * n, Some(2 * n + 1))));
-        assert_eq!(violation(None, &ops, 500_000), Ok(Some(vec![2_000, 2_001, 2_002])), "seed {seed}");
+        let workload = Workload {
+            op_count: 2_000,
+            max_overlap,
+            value_count: 5,
+            has_appends,
+            timeout_percent,
+            stale_percent: 0,
+        };
+        let mut ops = random_history(&mut TestRng(seed), None, &workload);
+        assert_eq!(find_violation(None, &ops, STEP_BUDGET), Ok(None), "seed {seed}");
+        let stale_read_actions = [
+            RegisterAction::Write(Some("x")),
+            RegisterAction::Write(Some("y")),
+            RegisterAction::Read(Some("x")),
+        ];
+        ops.extend(
+            (1 << 40..)
+                .zip(stale_read_actions)
+                .map(|(op_number, action)| TimedOp::new(action, 2 * op_number, Some(2 * op_number + 1))),
+        );
+        assert_eq!(find_violation(None, &ops, 500_000), Ok(Some(vec![2_000, 2_001, 2_002])), "seed {seed}");
     }
 }

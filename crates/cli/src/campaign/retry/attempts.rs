@@ -1,145 +1,167 @@
-//! Decides whether a saved failure still occurs. Campaigns and regression tests both use this.
+//! Decides whether a saved failure still occurs, for both campaigns and regression tests.
 //!
-//! A shrunk capsule ends right after its violation and scripts every event, so an unrelated change can make it
-//! pass while the bug remains. It counts as no longer reproducing only after every [`Attempt`] has passed.
+//! A shrunk capsule (saved failing run) scripts every event and ends right after its violation, so
+//! an unrelated code change can make it pass while the bug remains. The failure therefore counts
+//! as no longer reproducing only after every [`RetryStrategy`] has passed.
 
-use crate::campaign::retry::nearby::{is_within_fault_model, variation};
 use crate::campaign::retry::rerun::{RerunResult, rerun_with_causes};
+use crate::campaign::retry::variations::{is_within_fault_model, vary_plan};
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use whitewater_campaign::batch::{Overrides, RunnerFactory};
-use whitewater_campaign::capsule::single_run;
+use whitewater_campaign::capsule::single_run_plan;
 use whitewater_campaign::fuzz::{CauseCounts, FuzzOptions, Job};
 use whitewater_campaign::internal::undecided_runs;
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_check::exemptions::{Cause, Exemptions};
-use whitewater_check::property::{Class, Property};
+use whitewater_check::property::{Property, PropertyClass};
 use whitewater_report::format::pluralize;
 use whitewater_scenario::internal::from_plan;
 use whitewater_scenario::plan::Plan;
 use whitewater_scenario::scenario::capsule::RecordedFailure;
 use whitewater_scenario::scenario::{Scenario, Seeds};
 
-/// The step budget for variations of a capsule, and the min and max number of variations.
-const VARIATION_STEPS: u64 = 6_000;
+/// The total number of simulated steps to spend on timing variations of one saved failing run.
+const VARIATION_STEP_BUDGET: u64 = 6_000;
+/// The min and max number of timing variations of one saved failing run.
 const VARIATION_COUNT_RANGE: (u64, u64) = (2, 48);
 
-/// The step budget for other seeds of the original run, and the min and max number of seeds.
-const SEED_STEPS: u64 = 30_000;
+/// The total number of simulated steps to spend on rerunning a failure's scenario with other
+/// seeds.
+const OTHER_SEEDS_STEP_BUDGET: u64 = 30_000;
+/// The min and max number of other seeds with which a failure's scenario is rerun.
 const SEED_COUNT_RANGE: (u64, u64) = (2, 32);
 
-/// A way to reproduce a saved failure.
+/// A strategy for reproducing a saved failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Attempt {
-    /// Runs the capsule unchanged.
-    Recorded,
-    /// Runs the capsule for twice as long, and for at least one more election timeout.
-    Extended,
-    /// The run that found the failure, before shrinking.
+pub(crate) enum RetryStrategy {
+    /// Replays the saved run unchanged.
+    AsRecorded,
+    /// Replays the saved run, extended by its own duration or by one election timeout, whichever is
+    /// longer.
+    ExtendedDuration,
+    /// Repeats the unshrunk run that found the failure.
     OriginalSeed,
-    /// Variations of the capsule, and other seeds of the original run.
-    Nearby,
+    /// Runs timing variations of the saved run, and the unshrunk scenario with other seeds.
+    NearbySchedules,
 }
 
-/// The combined outcome of the attempts.
+/// The combined outcome of all retries of one saved failure.
 #[derive(Default)]
-pub(crate) enum Outcome {
+pub(crate) enum RetryOutcome {
     /// No run has failed.
     #[default]
     Passed,
-    /// The attempt and job in which a run failed, hung or was nondeterministic.
-    Failed(Attempt, Box<(Job, RerunResult)>),
-    /// The system or the parser rejected a run, for this reason.
+    /// A run failed, hung or was nondeterministic. Holds the strategy, the job and the job's result.
+    Failed(RetryStrategy, Box<(Job, RerunResult)>),
+    /// The system under test or the scenario parser rejected a run. Holds the reason.
     Rejected(String),
     Interrupted,
 }
 
-/// A saved failure, with its plans for the system under test.
+/// A saved failure, with the run plans that retry it on the system under test.
 pub(crate) struct SavedFailure {
-    /// `None` for a scenario that is not a capsule, such as that of a hang.
+    /// The recorded violation. `None` if the file is a plain scenario, such as one saved for a hung
+    /// run.
     pub(crate) failure: Option<RecordedFailure>,
-    pub(crate) recorded: Plan,
-    pub(crate) original: Option<Plan>,
-    pub(crate) runner: RunnerFactory,
-    /// The current waivers and known failures, not those of the capsule.
+    pub(crate) recorded_plan: Plan,
+    pub(crate) original_plan: Option<Plan>,
+    pub(crate) runner_factory: RunnerFactory,
+    /// The waivers and known failures that apply now, rather than those recorded with the failure.
     pub(crate) exemptions: Exemptions,
 }
 
-/// The results of the attempts for one saved failure.
+/// The results of all retries of one saved failure.
 #[derive(Default)]
 pub(crate) struct AttemptResults {
-    pub(crate) outcome: Outcome,
-    /// The number of runs and steps of each attempt that was made.
-    costs: Vec<(Attempt, u64, u64)>,
-    /// The causes of the failures that occurred, known or not.
+    pub(crate) outcome: RetryOutcome,
+    /// For each strategy that was tried: the strategy, its number of runs and its number of steps.
+    costs_by_strategy: Vec<(RetryStrategy, u64, u64)>,
+    /// The causes of the failures seen during the retries, including accepted known failures.
     causes: Vec<Cause>,
-    /// Known failures of other properties that ended a run early, and the number of such runs.
-    masking_causes: BTreeSet<Cause>,
-    masked_runs: u64,
+    /// The accepted known failures that ended a run before the saved failure could occur.
+    masking_known_failures: BTreeSet<Cause>,
+    /// The number of runs that an accepted known failure ended early.
+    masked_run_count: u64,
 }
 
 impl AttemptResults {
-    /// The causes of the failures that occurred, including the known ones that ended a run.
+    /// Returns the causes of all failures seen during the retries, including the known failures that
+    /// ended a run early.
     pub(crate) fn into_causes(self) -> Vec<Cause> {
-        self.causes.into_iter().chain(self.masking_causes).collect()
+        self.causes.into_iter().chain(self.masking_known_failures).collect()
     }
 
-    /// Explains why the passing runs are inconclusive, if a known failure ended one before the saved
-    /// failure could occur.
+    /// Returns the reason why the passing retries are inconclusive, if an accepted known failure ended
+    /// a run before the saved failure could occur.
     pub(crate) fn inconclusive_reason(&self) -> Option<String> {
-        let cause = self.masking_causes.first()?;
-        let suffix = if self.masking_causes.len() > 1 { ", and others" } else { "" };
-        let (masked, runs) = (self.masked_runs.min(self.runs()), pluralize(self.runs(), "run"));
-        Some(format!("inconclusive: a known failure ended {masked} of {runs} ({cause}{suffix})"))
+        let cause = self.masking_known_failures.first()?;
+        let suffix = if self.masking_known_failures.len() > 1 { ", and others" } else { "" };
+        let (masked_count, runs) =
+            (self.masked_run_count.min(self.total_runs()), pluralize(self.total_runs(), "run"));
+        Some(format!("inconclusive: a known failure ended {masked_count} of {runs} ({cause}{suffix})"))
     }
 
-    pub(crate) fn runs(&self) -> u64 {
-        self.costs.iter().map(|(_, runs, _)| runs).sum()
+    pub(crate) fn total_runs(&self) -> u64 {
+        self.costs_by_strategy.iter().map(|(_, runs, _)| runs).sum()
     }
 
-    /// The number of runs of the length seen in `attempt` that fit into `steps`. An unshrunk capsule has
-    /// no separate original run, so the first attempt is the fallback.
-    fn runs_within_budget(&self, attempt: Attempt, steps: u64, (min, max): (u64, u64)) -> u64 {
-        let steps_per_run =
-            self.costs.iter().find(|cost| cost.0 == attempt).or(self.costs.first()).map_or(0, |cost| cost.2);
-        (steps / steps_per_run.max(1)).clamp(min, max)
+    /// Returns how many runs fit into a budget of `step_budget`, clamped to `min..=max`. The length of a run
+    /// is taken from `strategy`, or from the first strategy tried if `strategy` did not run.
+    fn runs_within_budget(&self, strategy: RetryStrategy, step_budget: u64, (min, max): (u64, u64)) -> u64 {
+        let steps_per_run = self
+            .costs_by_strategy
+            .iter()
+            .find(|cost| cost.0 == strategy)
+            .or(self.costs_by_strategy.first())
+            .map_or(0, |cost| cost.2);
+        (step_budget / steps_per_run.max(1)).clamp(min, max)
     }
 }
 
-/// Runs the attempts in order for each failure, stopping at the first that does not pass.
-pub(crate) fn attempt_all(
+/// Retries each saved failure with each strategy in turn, until a strategy does not pass.
+pub(crate) fn retry_failures(
     failures: &[SavedFailure],
-    attempts: &[Attempt],
+    strategies: &[RetryStrategy],
     options: FuzzOptions,
-    stop: &AtomicBool,
+    stop_flag: &AtomicBool,
 ) -> Vec<AttemptResults> {
-    // Causes are counted for all runs together, so a known failure could be attributed to the wrong capsule.
-    if failures.len() > 1 && failures.iter().any(|saved| !saved.exemptions.known_failures().is_empty()) {
-        return failures.chunks(1).flat_map(|single| attempt_all(single, attempts, options, stop)).collect();
+    // Failure causes are counted over all runs of a batch. With known failures configured, retry one
+    // saved failure at a time, so that no cause is attributed to the wrong one.
+    if failures.len() > 1
+        && failures.iter().any(|saved_failure| !saved_failure.exemptions.known_failures().is_empty())
+    {
+        return failures
+            .chunks(1)
+            .flat_map(|single_failure| retry_failures(single_failure, strategies, options, stop_flag))
+            .collect();
     }
     let mut results: Vec<AttemptResults> = failures.iter().map(|_| AttemptResults::default()).collect();
-    for &attempt in attempts {
-        let (mut jobs, mut counts) = (Vec::new(), Vec::new());
-        for (saved, result) in failures.iter().zip(&mut results) {
-            let new_jobs = saved.jobs(attempt, result).unwrap_or_else(|reason| {
-                result.outcome = Outcome::Rejected(reason);
+    for &strategy in strategies {
+        let (mut jobs, mut job_counts) = (Vec::new(), Vec::new());
+        for (saved_failure, result) in failures.iter().zip(&mut results) {
+            let new_jobs = saved_failure.jobs_for_strategy(strategy, result).unwrap_or_else(|reason| {
+                result.outcome = RetryOutcome::Rejected(reason);
                 Vec::new()
             });
-            counts.push(new_jobs.len());
+            job_counts.push(new_jobs.len());
             jobs.extend(new_jobs);
         }
         jobs.iter_mut().enumerate().for_each(|(index, job)| job.file = index.to_string());
-        // Each thread starts its own copy of an external program.
-        let threads =
-            if attempt == Attempt::Nearby { options.threads } else { options.threads.min(jobs.len()) };
-        let (runs, causes) = rerun_with_causes(&jobs, FuzzOptions { threads, ..options }, stop);
+        // Each thread starts its own copy of an external program, so avoid idle threads.
+        let threads = if strategy == RetryStrategy::NearbySchedules {
+            options.threads
+        } else {
+            options.threads.min(jobs.len())
+        };
+        let (runs, causes) = rerun_with_causes(&jobs, FuzzOptions { threads, ..options }, stop_flag);
         let mut runs = jobs.into_iter().zip(runs);
-        for ((saved, result), count) in
-            failures.iter().zip(&mut results).zip(counts).filter(|entry| entry.1 > 0)
+        for ((saved_failure, result), job_count) in
+            failures.iter().zip(&mut results).zip(job_counts).filter(|pair| pair.1 > 0)
         {
-            saved.record_results(attempt, runs.by_ref().take(count).collect(), &causes, result);
-            if stop.load(Ordering::Relaxed) && matches!(result.outcome, Outcome::Passed) {
-                result.outcome = Outcome::Interrupted;
+            saved_failure.record_results(strategy, runs.by_ref().take(job_count).collect(), &causes, result);
+            if stop_flag.load(Ordering::Relaxed) && matches!(result.outcome, RetryOutcome::Passed) {
+                result.outcome = RetryOutcome::Interrupted;
             }
         }
     }
@@ -151,63 +173,88 @@ impl SavedFailure {
         self.failure.as_ref().map(|failure| failure.property)
     }
 
-    /// Returns true if the test is about the plan's expectations, which are valid only for its original
-    /// length and timing.
+    /// Returns true if the saved run tests the scenario's `expect` conditions. Those conditions hold
+    /// only for the original duration and timing.
     fn tests_expectations(&self) -> bool {
-        self.failure.as_ref().map_or(self.recorded.has_expectations(), RecordedFailure::is_unmet_expectation)
+        self.failure
+            .as_ref()
+            .map_or(self.recorded_plan.has_expectations(), RecordedFailure::is_unmet_expectation)
     }
 
-    /// Returns true if the capsule records an unmet expectation of a scenario that has changed since. Editing
-    /// the scenario is one way to correct such a failure, so the old copy must not fail forever.
-    pub(crate) fn is_outdated(&self) -> bool {
+    /// Returns true if the saved failure is an unmet expectation and its scenario has since been
+    /// edited. The edit may be the fix, so the saved copy of the old scenario must not keep failing.
+    pub(crate) fn has_outdated_scenario(&self) -> bool {
         self.failure.as_ref().is_some_and(RecordedFailure::is_unmet_expectation)
-            && self.original.as_ref().is_some_and(|plan| single_run(plan) != single_run(&self.recorded))
+            && self
+                .original_plan
+                .as_ref()
+                .is_some_and(|plan| single_run_plan(plan) != single_run_plan(&self.recorded_plan))
     }
 
-    /// Returns true if the recorded run is the original one.
-    fn is_original(&self) -> bool {
-        self.original.as_ref().is_some_and(|plan| single_run(plan) == single_run(&self.recorded))
+    /// Returns true if the recorded run equals the run that first found the failure.
+    fn is_unshrunk_run(&self) -> bool {
+        self.original_plan
+            .as_ref()
+            .is_some_and(|plan| single_run_plan(plan) == single_run_plan(&self.recorded_plan))
     }
 
-    /// The jobs for an attempt. Empty if it does not apply, or if an earlier attempt did not pass.
-    fn jobs(&self, attempt: Attempt, results: &AttemptResults) -> Result<Vec<Job>, String> {
-        let plan = &self.recorded;
-        let can_vary = !self.tests_expectations() && is_within_fault_model(plan);
-        let plan = match attempt {
-            _ if !matches!(results.outcome, Outcome::Passed) => None,
-            Attempt::Recorded => (!self.is_outdated()).then(|| plan.clone()),
-            Attempt::OriginalSeed => self.original.clone().filter(|_| !self.is_original()),
-            Attempt::Extended | Attempt::Nearby if !can_vary => None,
-            Attempt::Extended => {
+    /// Builds the jobs for one retry strategy. Returns no jobs if the strategy does not apply, or if
+    /// an earlier strategy did not pass.
+    fn jobs_for_strategy(
+        &self,
+        strategy: RetryStrategy,
+        results: &AttemptResults,
+    ) -> Result<Vec<Job>, String> {
+        let plan = &self.recorded_plan;
+        let can_vary_schedule = !self.tests_expectations() && is_within_fault_model(plan);
+        let plan = match strategy {
+            _ if !matches!(results.outcome, RetryOutcome::Passed) => None,
+            RetryStrategy::AsRecorded => (!self.has_outdated_scenario()).then(|| plan.clone()),
+            RetryStrategy::OriginalSeed => self.original_plan.clone().filter(|_| !self.is_unshrunk_run()),
+            RetryStrategy::ExtendedDuration | RetryStrategy::NearbySchedules if !can_vary_schedule => None,
+            RetryStrategy::ExtendedDuration => {
                 let run_for = plan.run_for.saturating_add(plan.run_for.max(plan.timing.election_timeout_max));
-                return Ok(Vec::from_iter(self.job(&Plan { run_for, ..plan.clone() }).ok()));
+                return Ok(Vec::from_iter(self.job_for_plan(&Plan { run_for, ..plan.clone() }).ok()));
             }
-            Attempt::Nearby => return Ok(self.nearby_jobs(results)),
+            RetryStrategy::NearbySchedules => return Ok(self.nearby_schedule_jobs(results)),
         };
-        plan.iter().map(|plan| self.job(&single_run(plan))).collect()
+        plan.iter().map(|plan| self.job_for_plan(&single_run_plan(plan))).collect()
     }
 
-    fn nearby_jobs(&self, results: &AttemptResults) -> Vec<Job> {
-        // A recovery deadline may be valid only for the exact schedule, unless it was written for any seed.
-        let is_stall = self.property() == Some(Property::Progress);
-        let count = if is_stall {
+    fn nearby_schedule_jobs(&self, results: &AttemptResults) -> Vec<Job> {
+        // The recovery deadline of a liveness failure may hold only for the exact recorded schedule. Such
+        // a failure gets no timing variations, and other seeds only if its scenario is valid for any
+        // seed.
+        let is_liveness_failure = self.property() == Some(Property::Progress);
+        let count = if is_liveness_failure {
             0
         } else {
-            results.runs_within_budget(Attempt::Recorded, VARIATION_STEPS, VARIATION_COUNT_RANGE)
+            results.runs_within_budget(
+                RetryStrategy::AsRecorded,
+                VARIATION_STEP_BUDGET,
+                VARIATION_COUNT_RANGE,
+            )
         };
-        let variations = (0..count).filter_map(|index| self.job(&variation(&self.recorded, index)).ok());
-        let original =
-            self.original.iter().filter(|plan| is_within_fault_model(plan) && (plan.free || !is_stall));
-        let other_seeds = original.filter_map(|plan| {
-            let count = results.runs_within_budget(Attempt::OriginalSeed, SEED_STEPS, SEED_COUNT_RANGE);
-            let first = plan.seed % (u64::MAX - SEED_COUNT_RANGE.1) + 1;
-            let job = self.job(&Plan { free: true, ..plan.clone() }).ok()?;
-            Some(Job { seeds: SeedRange::new(first, first + count - 1)?, ..job })
+        let variations =
+            (0..count).filter_map(|index| self.job_for_plan(&vary_plan(&self.recorded_plan, index)).ok());
+        let reusable_original = self
+            .original_plan
+            .iter()
+            .filter(|plan| is_within_fault_model(plan) && (plan.free || !is_liveness_failure));
+        let other_seed_jobs = reusable_original.filter_map(|plan| {
+            let count = results.runs_within_budget(
+                RetryStrategy::OriginalSeed,
+                OTHER_SEEDS_STEP_BUDGET,
+                SEED_COUNT_RANGE,
+            );
+            let first_seed = plan.seed % (u64::MAX - SEED_COUNT_RANGE.1) + 1;
+            let job = self.job_for_plan(&Plan { free: true, ..plan.clone() }).ok()?;
+            Some(Job { seeds: SeedRange::new(first_seed, first_seed + count - 1)?, ..job })
         });
-        variations.chain(other_seeds).collect()
+        variations.chain(other_seed_jobs).collect()
     }
 
-    fn job(&self, plan: &Plan) -> Result<Job, String> {
+    fn job_for_plan(&self, plan: &Plan) -> Result<Job, String> {
         let scenario =
             from_plan(plan, "A run of a saved failure.").map_err(|errors| errors[0].message.clone())?;
         Ok(Job {
@@ -215,7 +262,7 @@ impl SavedFailure {
             file: String::new(),
             seeds: SeedRange::single(plan.seed),
             overrides: Overrides::default(),
-            runner: self.runner,
+            runner: self.runner_factory,
             schema: None,
         })
     }
@@ -230,135 +277,149 @@ impl SavedFailure {
         }
     }
 
-    fn has_failed(&self, attempt: Attempt, run: &RerunResult) -> bool {
+    fn has_failed(&self, strategy: RetryStrategy, run: &RerunResult) -> bool {
         let summary = &run.summary;
-        // A capsule may miss expectations that were meant for another length or for many seeds.
-        let is_unmet = match attempt {
-            Attempt::Recorded if self.failure.is_some() && !self.is_original() => undecided_runs(summary) > 0,
-            Attempt::Recorded | Attempt::OriginalSeed => summary.unmet > 0,
-            Attempt::Extended | Attempt::Nearby => false,
+        // A shrunk or varied run may miss expectations that were written for another duration or for many
+        // seeds, so an unmet expectation counts as a failure only for the original run.
+        let has_unmet_expectation = match strategy {
+            RetryStrategy::AsRecorded if self.failure.is_some() && !self.is_unshrunk_run() => {
+                undecided_runs(summary) > 0
+            }
+            RetryStrategy::AsRecorded | RetryStrategy::OriginalSeed => summary.unmet > 0,
+            RetryStrategy::ExtendedDuration | RetryStrategy::NearbySchedules => false,
         };
-        self.shows_same_failure(run) || is_unmet || summary.violated > 0 || summary.differing > 0 || run.hung
+        self.shows_same_failure(run)
+            || has_unmet_expectation
+            || summary.violated > 0
+            || summary.differing > 0
+            || run.has_hung_run
     }
 
     fn record_results(
         &self,
-        attempt: Attempt,
+        strategy: RetryStrategy,
         runs: Vec<(Job, RerunResult)>,
         causes: &CauseCounts,
         result: &mut AttemptResults,
     ) {
-        let totals = || runs.iter().map(|(_, run)| &run.summary.totals);
-        result.costs.push((
-            attempt,
-            totals().map(|total| total.runs).sum(),
-            totals().map(|total| total.steps).sum(),
+        let run_totals = || runs.iter().map(|(_, run)| &run.summary.totals);
+        result.costs_by_strategy.push((
+            strategy,
+            run_totals().map(|total| total.runs).sum(),
+            run_totals().map(|total| total.steps).sum(),
         ));
-        let rejection = runs.iter().find_map(|(_, run)| run.summary.refused.clone());
-        let is_unfinished = totals().any(|total| total.runs == 0);
-        let failed = runs.into_iter().filter(|(_, run)| self.has_failed(attempt, run));
-        let failed = failed.min_by_key(|(_, run)| !self.shows_same_failure(run));
+        let rejection_reason = runs.iter().find_map(|(_, run)| run.summary.refused.clone());
+        let is_unfinished = run_totals().any(|total| total.runs == 0);
+        let failed_runs = runs.into_iter().filter(|(_, run)| self.has_failed(strategy, run));
+        let failed_run = failed_runs.min_by_key(|(_, run)| !self.shows_same_failure(run));
         for (cause, count) in causes.known.iter().filter(|(cause, _)| self.can_be_masked_by(cause)) {
-            result.masking_causes.insert(cause.clone());
-            result.masked_runs += count.runs;
+            result.masking_known_failures.insert(cause.clone());
+            result.masked_run_count += count.runs;
         }
         for cause in causes.known.keys().chain(causes.new.keys()) {
             let is_relevant = self.property().is_none_or(|property| property == cause.property())
-                || failed.iter().any(|(_, run)| run.summary.found.contains_key(&cause.property()));
+                || failed_run.iter().any(|(_, run)| run.summary.found.contains_key(&cause.property()));
             if is_relevant
-                && (failed.is_some() || self.exemptions.is_known(cause))
+                && (failed_run.is_some() || self.exemptions.is_known(cause))
                 && !result.causes.contains(cause)
             {
                 result.causes.push(cause.clone());
             }
         }
-        result.outcome = match (failed, rejection) {
-            (Some(failed), _) => Outcome::Failed(attempt, Box::new(failed)),
-            (None, Some(reason)) => Outcome::Rejected(reason),
-            (None, None) if is_unfinished => Outcome::Interrupted,
-            (None, None) => Outcome::Passed,
+        result.outcome = match (failed_run, rejection_reason) {
+            (Some(failed_run), _) => RetryOutcome::Failed(strategy, Box::new(failed_run)),
+            (None, Some(reason)) => RetryOutcome::Rejected(reason),
+            (None, None) if is_unfinished => RetryOutcome::Interrupted,
+            (None, None) => RetryOutcome::Passed,
         };
     }
 
     /// Returns true if a failure with this cause can end a run before the saved failure occurs.
     fn can_be_masked_by(&self, cause: &Cause) -> bool {
         if cause.property() != Property::Progress {
-            return cause.property().class() == Class::Outcome;
+            return cause.property().class() == PropertyClass::Outcome;
         }
-        // A stall ends only the recovery check, which follows `run_for`.
+        // A liveness failure ends the run during the recovery phase, which starts after `run_for`. It can
+        // therefore mask only a failure that was recorded in that phase.
         self.failure
             .as_ref()
             .and_then(|failure| failure.time)
-            .is_some_and(|time| time > self.recorded.run_for)
+            .is_some_and(|time| time > self.recorded_plan.run_for)
     }
 
-    /// The waiver or known failure because of which passing runs do not prove the bug fixed, if any.
+    /// Returns why passing retries do not prove the bug fixed, if the property is waived or the
+    /// failure is accepted as a known failure.
     pub(crate) fn exemption_reason(&self, result: &AttemptResults) -> Option<String> {
         let is_waived = |property: &Property| {
-            self.job(&self.recorded).is_ok_and(|job| job.batch().exemptions().waives(*property))
+            self.job_for_plan(&self.recorded_plan).is_ok_and(|job| job.batch().exemptions().waives(*property))
         };
-        let waived =
+        let waiver_reason =
             self.property().filter(is_waived).map(|property| format!("{} is waived", property.name()));
-        waived.or_else(|| (!result.causes.is_empty()).then(|| "known failure".to_owned()))
+        waiver_reason.or_else(|| (!result.causes.is_empty()).then(|| "known failure".to_owned()))
     }
 
     fn original_seed(&self) -> u64 {
-        self.original.as_ref().unwrap_or(&self.recorded).seed
+        self.original_plan.as_ref().unwrap_or(&self.recorded_plan).seed
     }
 
-    /// Describes which run failed, and how. `current` is the property that this run violated.
-    pub(crate) fn failure_evidence(
+    /// Describes which retry failed, and how. `violated_property` is the property that the retry violated.
+    pub(crate) fn describe_failed_retry(
         &self,
-        attempt: Attempt,
+        strategy: RetryStrategy,
         run: &RerunResult,
-        current: Option<Property>,
+        violated_property: Option<Property>,
     ) -> String {
-        let description = match current {
+        let description = match violated_property {
             _ if self.shows_same_failure(run) => "still reproduces".to_owned(),
             Some(property) => format!("now violates {}", property.name()),
-            None if run.hung => "a step does not return".to_owned(),
+            None if run.has_hung_run => "a step does not return".to_owned(),
             None if run.summary.differing > 0 => "its run is nondeterministic".to_owned(),
             None => "fails".to_owned(),
         };
-        match attempt {
-            Attempt::Recorded => description,
-            Attempt::Extended => format!("{description} when run past its recorded end"),
-            Attempt::OriginalSeed => format!("{description} with its original seed {}", self.original_seed()),
-            Attempt::Nearby => format!("{description} in a nearby schedule"),
+        match strategy {
+            RetryStrategy::AsRecorded => description,
+            RetryStrategy::ExtendedDuration => format!("{description} when run past its recorded end"),
+            RetryStrategy::OriginalSeed => {
+                format!("{description} with its original seed {}", self.original_seed())
+            }
+            RetryStrategy::NearbySchedules => format!("{description} in a nearby schedule"),
         }
     }
 
-    /// Describes which runs passed.
-    pub(crate) fn pass_evidence(&self, result: &AttemptResults) -> String {
+    /// Describes the retries that passed, for the report.
+    pub(crate) fn describe_passed_retries(&self, result: &AttemptResults) -> String {
         let seed = self.original_seed();
-        if self.is_outdated() {
+        if self.has_outdated_scenario() {
             return format!("its scenario has changed, and seed {seed} passes now");
         }
-        let describe = |&(attempt, runs, _): &(Attempt, u64, u64)| match attempt {
-            Attempt::Recorded => "as recorded".to_owned(),
-            Attempt::Extended => "past its recorded end".to_owned(),
-            Attempt::OriginalSeed => format!("with its original seed {seed}"),
-            Attempt::Nearby => format!("in {runs} nearby schedules"),
+        let describe = |&(strategy, runs, _): &(RetryStrategy, u64, u64)| match strategy {
+            RetryStrategy::AsRecorded => "as recorded".to_owned(),
+            RetryStrategy::ExtendedDuration => "past its recorded end".to_owned(),
+            RetryStrategy::OriginalSeed => format!("with its original seed {seed}"),
+            RetryStrategy::NearbySchedules => format!("in {runs} nearby schedules"),
         };
-        let descriptions = match &result.costs.iter().map(describe).collect::<Vec<_>>()[..] {
-            [first @ .., last] if first.len() > 1 => format!("{}, and {last}", first.join(", ")),
+        let descriptions = match &result.costs_by_strategy.iter().map(describe).collect::<Vec<_>>()[..] {
+            [all_but_last @ .., last] if all_but_last.len() > 1 => {
+                format!("{}, and {last}", all_but_last.join(", "))
+            }
             short_list => short_list.join(" and "),
         };
         format!("no longer reproduces (run {descriptions})")
     }
 
-    /// Returns the failure and the capsule text of a failed run.
-    pub(crate) fn current_capsule(
+    /// Returns the failure of a failed retry, and the text of a capsule (replayable file) for that
+    /// retry.
+    pub(crate) fn capsule_of_failed_run(
         &self,
-        attempt: Attempt,
+        strategy: RetryStrategy,
         run: &RerunResult,
     ) -> Option<(RecordedFailure, String)> {
-        let capsule = Scenario::parse("capsule", run.capsule.as_ref()?).ok()?;
-        let shrunk_from = match attempt {
-            Attempt::Recorded | Attempt::Extended => {
+        let capsule = Scenario::parse("capsule", run.capsule_text.as_ref()?).ok()?;
+        let shrunk_from = match strategy {
+            RetryStrategy::AsRecorded | RetryStrategy::ExtendedDuration => {
                 self.failure.as_ref().and_then(|failure| failure.shrunk_from.clone())
             }
-            Attempt::OriginalSeed | Attempt::Nearby => None,
+            RetryStrategy::OriginalSeed | RetryStrategy::NearbySchedules => None,
         };
         let failure = RecordedFailure { shrunk_from, ..capsule.recorded_failure()?.clone() };
         let text = capsule.resolved_text(&default_plan(&capsule), Some(&failure));
@@ -366,7 +427,7 @@ impl SavedFailure {
     }
 }
 
-/// The plan of a scenario for its own seed, or for seed 1 if it has none.
+/// Returns the run plan of a scenario, using the seed in the scenario file, or seed 1 by default.
 pub(crate) fn default_plan(scenario: &Scenario) -> Plan {
     match scenario.seeds() {
         Seeds::Fixed(seed) | Seeds::Free(Some(seed)) => scenario.plan(seed),
@@ -374,15 +435,16 @@ pub(crate) fn default_plan(scenario: &Scenario) -> Plan {
     }
 }
 
-/// The plan of the current scenario `origin` for the seed that found the failure in `capsule`.
-pub(crate) fn original_plan(capsule: &Scenario, origin: &Job) -> Plan {
-    origin.batch().plan(
+/// Returns the plan that runs the current scenario of `origin_job` with the seed that first found the
+/// failure saved in `capsule`.
+pub(crate) fn plan_for_original_seed(capsule: &Scenario, origin_job: &Job) -> Plan {
+    origin_job.batch().plan(
         match (
-            origin.scenario.seeds(),
-            capsule.recorded_failure().and_then(|found| found.shrunk_from.as_ref()),
+            origin_job.scenario.seeds(),
+            capsule.recorded_failure().and_then(|failure| failure.shrunk_from.as_ref()),
         ) {
             (Seeds::Fixed(seed), _) => seed,
-            (Seeds::Free(_), Some(source)) => source.seed,
+            (Seeds::Free(_), Some(original_run)) => original_run.seed,
             (Seeds::Free(_), None) => default_plan(capsule).seed,
         },
     )

@@ -11,26 +11,27 @@ use whitewater_campaign::summary::Summary;
 use whitewater_check::property::Property;
 use whitewater_sim::run::Settings;
 
-/// The result of one job.
+/// The result of rerunning all seeds of one job.
 pub(crate) struct RerunResult {
     pub(crate) summary: Summary,
-    /// Whether a run hung.
-    pub(crate) hung: bool,
-    /// The seed of a run that hung.
+    pub(crate) has_hung_run: bool,
+    /// The lowest seed whose run hung.
     pub(crate) hung_seed: Option<u64>,
-    /// The text of a capsule, if a run failed. A violation takes precedence.
-    pub(crate) capsule: Option<String>,
+    /// The text of the capsule (replayable file) of a failed run, if any. A safety violation is
+    /// preferred to a liveness failure or an unmet expectation.
+    pub(crate) capsule_text: Option<String>,
 }
 
-/// Stores capsules in memory, using each capsule's index as its path.
+/// Keeps capsules (saved failing runs) in memory. A capsule's position in the list serves as its
+/// path.
 #[derive(Default)]
-struct InMemoryRecords(Mutex<Vec<String>>);
+struct InMemoryCapsules(Mutex<Vec<String>>);
 
-impl FuzzListener for InMemoryRecords {
+impl FuzzListener for InMemoryCapsules {
     fn capsule(&self, _: &str, text: &str) -> std::io::Result<String> {
-        let mut texts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        texts.push(text.to_owned());
-        Ok((texts.len() - 1).to_string())
+        let mut capsule_texts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        capsule_texts.push(text.to_owned());
+        Ok((capsule_texts.len() - 1).to_string())
     }
 
     fn begins(&self, _: usize, _: &Job, _: u64) {}
@@ -38,16 +39,17 @@ impl FuzzListener for InMemoryRecords {
     fn failed(&self, _: &FailureGroup) {}
 }
 
-/// Runs all seeds of these jobs, whose `file`s must differ.
-pub(crate) fn rerun(jobs: &[Job], options: FuzzOptions, stop: &AtomicBool) -> Vec<RerunResult> {
-    rerun_with_causes(jobs, options, stop).0
+/// Runs all seeds of each job. Every job must have a distinct `file`, which identifies its
+/// failures.
+pub(crate) fn rerun(jobs: &[Job], options: FuzzOptions, stop_flag: &AtomicBool) -> Vec<RerunResult> {
+    rerun_with_causes(jobs, options, stop_flag).0
 }
 
-/// Like [`rerun`], with the counts of the causes of all failures.
+/// Like [`rerun`], but also returns how often each failure cause occurred.
 pub(crate) fn rerun_with_causes(
     jobs: &[Job],
     options: FuzzOptions,
-    stop: &AtomicBool,
+    stop_flag: &AtomicBool,
 ) -> (Vec<RerunResult>, CauseCounts) {
     if jobs.is_empty() {
         return Default::default();
@@ -57,22 +59,26 @@ pub(crate) fn rerun_with_causes(
         settings: Settings { stop_early: false, ..options.settings },
         ..options
     };
-    let records = Arc::new(InMemoryRecords::default());
-    let campaign = Fuzz::start(jobs.to_vec(), options, records.clone());
+    let capsule_store = Arc::new(InMemoryCapsules::default());
+    let campaign = Fuzz::start(jobs.to_vec(), options, capsule_store.clone());
     let causes = campaign.causes();
-    let (results, hung) = supervise(campaign, stop, None, CampaignProgress::silent(), &mut ());
-    let texts = records.0.lock().unwrap_or_else(PoisonError::into_inner);
-    let capsule = |job: &Job| {
+    let (results, hung_workers) = supervise(campaign, stop_flag, None, CampaignProgress::silent(), &mut ());
+    let capsule_texts = capsule_store.0.lock().unwrap_or_else(PoisonError::into_inner);
+    let capsule_text_of = |job: &Job| {
         let groups = results.groups.iter().filter(|group| group.scenario == job.file);
         let group = groups
             .min_by_key(|group| (group.property == Property::Progress, group.is_unmet_expectation()))?;
-        texts.get(group.capsule.as_ref()?.parse::<usize>().ok()?).cloned()
+        capsule_texts.get(group.capsule.as_ref()?.parse::<usize>().ok()?).cloned()
     };
-    let rerun = |(index, summary)| RerunResult {
+    let build_result = |(job_index, summary)| RerunResult {
         summary,
-        hung: hung.iter().any(|worker| worker.job == index),
-        hung_seed: hung.iter().filter(|worker| worker.job == index).map(|worker| worker.seed).min(),
-        capsule: capsule(&jobs[index]),
+        has_hung_run: hung_workers.iter().any(|worker| worker.job == job_index),
+        hung_seed: hung_workers
+            .iter()
+            .filter(|worker| worker.job == job_index)
+            .map(|worker| worker.seed)
+            .min(),
+        capsule_text: capsule_text_of(&jobs[job_index]),
     };
-    (results.summaries.into_iter().enumerate().map(rerun).collect(), causes.counts())
+    (results.summaries.into_iter().enumerate().map(build_result).collect(), causes.counts())
 }

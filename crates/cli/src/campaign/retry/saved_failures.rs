@@ -1,10 +1,12 @@
-//! Retries the saved failures of a campaign's scenarios, systems and bugs before the campaign starts.
+//! Before a campaign starts, retries the failures that earlier campaigns saved for the same
+//! scenarios, system and planted bugs.
 
 use crate::campaign::retry::attempts::{
-    Attempt, AttemptResults, Outcome, SavedFailure, attempt_all, default_plan, original_plan,
+    AttemptResults, RetryOutcome, RetryStrategy, SavedFailure, default_plan, plan_for_original_seed,
+    retry_failures,
 };
-use crate::error::Error;
-use crate::files::{find, read};
+use crate::error::CliError;
+use crate::files::{find_scenarios, read};
 use crate::output::capsule_store::{CapsuleSize, ProtectedCapsule, file_name};
 use crate::output::eprint;
 use crate::output::report_folder::ReportFolder;
@@ -18,116 +20,137 @@ use whitewater_report::failure_groups::{RetriedFailure, RetryResult};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_scenario::scenario::capsule::RecordedFailure;
 
-/// Nearby schedules are omitted, because the campaign that follows covers them.
-const ATTEMPTS: [Attempt; 3] = [Attempt::Recorded, Attempt::Extended, Attempt::OriginalSeed];
+/// The strategies for retrying a saved failure before a campaign. Timing variations and other
+/// seeds are omitted, because the campaign itself explores those.
+const RETRY_STRATEGIES: [RetryStrategy; 3] =
+    [RetryStrategy::AsRecorded, RetryStrategy::ExtendedDuration, RetryStrategy::OriginalSeed];
 
-/// The result for a saved failure.
+/// The result of retrying one capsule (saved failing run).
 pub(crate) struct RetriedCapsule {
     pub(crate) result: RetriedFailure,
-    /// A description of the runs that support the result.
-    pub(crate) evidence: Option<String>,
-    /// Protects the capsule from being overwritten. `None` if the capsule itself is known not to reproduce.
-    pub(crate) protected: Option<ProtectedCapsule>,
-    /// The causes of the failures that occurred, known or not.
+    /// Describes which retries passed or failed, for the report.
+    pub(crate) retry_description: Option<String>,
+    /// Keeps the campaign from overwriting the saved file. `None` if the saved run no longer
+    /// reproduces.
+    pub(crate) overwrite_protection: Option<ProtectedCapsule>,
+    /// The causes of the failures seen during the retries, including accepted known failures.
     pub(crate) causes: Vec<Cause>,
 }
 
-/// A capsule from the folder.
-struct Capsule {
+/// A capsule (saved failing run) found in the report folder.
+struct StoredCapsule {
     path: String,
     failure: RecordedFailure,
     size: CapsuleSize,
 }
 
-/// Retries the capsules that a campaign of these jobs could have written. The results are sorted by name.
-pub(crate) fn retry(
+/// Retries each saved failure whose scenario, system and planted bugs match one of `jobs`. The
+/// results are sorted by file name.
+pub(crate) fn retry_saved_failures(
     folder: &ReportFolder,
     jobs: &[Job],
     options: FuzzOptions,
-    stop: &AtomicBool,
-) -> Result<Vec<RetriedCapsule>, Error> {
-    let mut pending: (Vec<Capsule>, Vec<SavedFailure>) = Default::default();
-    for file in find(&[folder.failures()]).sources {
-        pending.extend(load(&file.path)?.and_then(|scenario| Capsule::new(&file.path, &scenario, jobs)));
+    stop_flag: &AtomicBool,
+) -> Result<Vec<RetriedCapsule>, CliError> {
+    let mut to_retry: (Vec<StoredCapsule>, Vec<SavedFailure>) = Default::default();
+    for file in find_scenarios(&[folder.failures_dir()]).sources {
+        to_retry.extend(
+            load_capsule_file(&file.path)?
+                .and_then(|scenario| StoredCapsule::new(&file.path, &scenario, jobs)),
+        );
     }
-    let (capsules, failures) = pending;
-    let attempts = capsules.iter().zip(&failures).zip(attempt_all(&failures, &ATTEMPTS, options, stop));
-    let mut results: Vec<RetriedCapsule> =
-        attempts.map(|((capsule, saved), attempt)| capsule.retry_result(saved, attempt, folder)).collect();
+    let (capsules, failures) = to_retry;
+    let retried =
+        capsules.iter().zip(&failures).zip(retry_failures(&failures, &RETRY_STRATEGIES, options, stop_flag));
+    let mut results: Vec<RetriedCapsule> = retried
+        .map(|((capsule, saved_failure), retry_results)| {
+            capsule.retry_result(saved_failure, retry_results, folder)
+        })
+        .collect();
     results.sort_by(|a, b| a.result.capsule.cmp(&b.result.capsule));
     Ok(results)
 }
 
-impl Capsule {
+impl StoredCapsule {
     fn new(path: &Path, scenario: &Scenario, jobs: &[Job]) -> Option<(Self, SavedFailure)> {
         let failure = scenario.recorded_failure()?.clone();
-        let origin = jobs.iter().find(|job| job.scenario.name() == scenario.name())?;
-        let (recorded, original) = (default_plan(scenario), original_plan(scenario, origin));
-        let is_same_system = recorded.system.name == original.system.name
-            && recorded.system.bugs().collect::<BTreeSet<_>>() == original.system.bugs().collect();
-        let saved = SavedFailure {
+        let origin_job = jobs.iter().find(|job| job.scenario.name() == scenario.name())?;
+        let (recorded_plan, unshrunk_plan) =
+            (default_plan(scenario), plan_for_original_seed(scenario, origin_job));
+        let is_same_system = recorded_plan.system.name == unshrunk_plan.system.name
+            && recorded_plan.system.bugs().collect::<BTreeSet<_>>() == unshrunk_plan.system.bugs().collect();
+        let saved_failure = SavedFailure {
             failure: Some(failure.clone()),
-            recorded,
-            original: Some(original),
-            runner: origin.runner,
-            exemptions: origin.scenario.exemptions().clone(),
+            recorded_plan,
+            original_plan: Some(unshrunk_plan),
+            runner_factory: origin_job.runner,
+            exemptions: origin_job.scenario.exemptions().clone(),
         };
         is_same_system.then(|| {
             (
-                Self { path: path.display().to_string(), failure, size: CapsuleSize::of(scenario.text()) },
-                saved,
+                Self {
+                    path: path.display().to_string(),
+                    failure,
+                    size: CapsuleSize::of_capsule_text(scenario.text()),
+                },
+                saved_failure,
             )
         })
     }
 
     fn retry_result(
         &self,
-        saved: &SavedFailure,
+        saved_failure: &SavedFailure,
         results: AttemptResults,
         folder: &ReportFolder,
     ) -> RetriedCapsule {
         let (mut path, mut property) = (self.path.clone(), self.failure.property);
-        let (status, evidence, is_protected) = match &results.outcome {
-            Outcome::Passed => {
-                match saved.exemption_reason(&results).or_else(|| results.inconclusive_reason()) {
+        let (status, retry_description, is_protected) = match &results.outcome {
+            RetryOutcome::Passed => {
+                match saved_failure.exemption_reason(&results).or_else(|| results.inconclusive_reason()) {
                     Some(reason) => (RetryResult::Refused(reason), None, false),
-                    None if saved.is_outdated() => {
-                        (RetryResult::Refused(saved.pass_evidence(&results)), None, false)
+                    None if saved_failure.has_outdated_scenario() => {
+                        (RetryResult::Refused(saved_failure.describe_passed_retries(&results)), None, false)
                     }
-                    None => (RetryResult::Fixed, Some(saved.pass_evidence(&results)), false),
+                    None => {
+                        (RetryResult::Fixed, Some(saved_failure.describe_passed_retries(&results)), false)
+                    }
                 }
             }
-            Outcome::Rejected(reason) => (RetryResult::Refused(reason.clone()), None, false),
-            Outcome::Interrupted => (RetryResult::Refused("its run was interrupted".to_owned()), None, true),
-            Outcome::Failed(attempt, failed) => {
-                let (_, run) = &**failed;
-                let current = saved.current_capsule(*attempt, run);
-                let current_property = current.as_ref().map(|(failure, _)| failure.property);
-                if let Some(stored) = current.and_then(|(failure, text)| self.store(&failure, &text, folder))
+            RetryOutcome::Rejected(reason) => (RetryResult::Refused(reason.clone()), None, false),
+            RetryOutcome::Interrupted => {
+                (RetryResult::Refused("its run was interrupted".to_owned()), None, true)
+            }
+            RetryOutcome::Failed(strategy, failed_run) => {
+                let (_, run) = &**failed_run;
+                let current_capsule = saved_failure.capsule_of_failed_run(*strategy, run);
+                let current_property = current_capsule.as_ref().map(|(failure, _)| failure.property);
+                if let Some(path_and_property) = current_capsule
+                    .and_then(|(failure, text)| self.store_current_run(&failure, &text, folder))
                 {
-                    (path, property) = stored;
+                    (path, property) = path_and_property;
                 }
                 let is_protected = current_property.is_none()
-                    || saved.shows_same_failure(run) && *attempt != Attempt::OriginalSeed;
+                    || saved_failure.shows_same_failure(run) && *strategy != RetryStrategy::OriginalSeed;
                 (
                     RetryResult::Fails,
-                    Some(saved.failure_evidence(*attempt, run, current_property)),
+                    Some(saved_failure.describe_failed_retry(*strategy, run, current_property)),
                     is_protected,
                 )
             }
         };
-        let protected = is_protected.then(|| ProtectedCapsule {
+        let overwrite_protection = is_protected.then(|| ProtectedCapsule {
             size: self.size,
             path: path.clone(),
-            is_provisional: false,
+            compare_after_shrinking: false,
         });
         let result = RetriedFailure { capsule: file_name(&self.path), path, property, fate: status };
-        RetriedCapsule { result, evidence, protected, causes: results.into_causes() }
+        RetriedCapsule { result, retry_description, overwrite_protection, causes: results.into_causes() }
     }
 
-    /// Stores the capsule of a failed attempt, unless the saved one records the same run. Returns its path and
-    /// property.
-    fn store(
+    /// Saves the run of a failed retry as a separate file, unless it is identical to the run already
+    /// saved. Returns the path of the new file and the violated property.
+    fn store_current_run(
         &self,
         failure: &RecordedFailure,
         text: &str,
@@ -138,21 +161,22 @@ impl Capsule {
             return None;
         }
         let name = file_name(&self.path);
-        let warn = |error| eprint(format_args!("warning: cannot save the current run of {name}: {error}"));
-        Some((folder.save_side_copy(&name, text).map_err(warn).ok()?, failure.property))
+        let print_warning =
+            |error| eprint(format_args!("warning: cannot save the current run of {name}: {error}"));
+        Some((folder.save_separate_copy(&name, text).map_err(print_warning).ok()?, failure.property))
     }
 }
 
-/// Reads a file of the folder. A damaged capsule is an error, because it could hide a failure. Any other file that is
-/// not a scenario gets a warning.
-fn load(path: &Path) -> Result<Option<Scenario>, Error> {
+/// Parses a file in the failures folder. An unreadable capsule (saved failing run) is an error,
+/// because it could hide a failure. Any other invalid file gets only a warning.
+fn load_capsule_file(path: &Path) -> Result<Option<Scenario>, CliError> {
     let (file, text) = (path.display().to_string(), read(path).map_err(|error| error.to_string()));
     let name = file_name(path).replace('-', "_");
     let is_capsule = Property::ALL.iter().any(|property| name.starts_with(property.name()))
         || text.as_ref().is_ok_and(|text| text.contains("\"found\""));
     match text.and_then(|text| Scenario::parse(&file, &text).map_err(|errors| errors[0].to_string())) {
         Ok(scenario) => Ok(Some(scenario)),
-        Err(reason) if is_capsule => Err(Error::diagnostics([reason])
+        Err(reason) if is_capsule => Err(CliError::diagnostics([reason])
             .with_help(format!("the saved failure {file} cannot be retried; repair or delete it"))),
         Err(reason) => {
             eprint(format_args!("warning: ignoring {file}: not a capsule"));

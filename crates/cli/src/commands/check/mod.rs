@@ -2,109 +2,125 @@
 
 pub(crate) mod protocol;
 
-use crate::args::choices::Format;
-use crate::args::{Check, GlobalArgs};
+use crate::args::choices::OutputFormat;
+use crate::args::{CheckArgs, GlobalArgs};
 use crate::commands::check::protocol::check_protocol;
-use crate::error::Error;
+use crate::error::CliError;
 use crate::exit::Exit;
 use crate::files::error::FileError;
 use crate::input::load::{LoadRequest, LoadResult, LoadedScenario, ScenarioReader, no_scenarios_message};
 use crate::input::overrides::ScenarioOverrides;
 use crate::input::systems::support_errors;
-use crate::output::{Output, eprint, escape_ci_commands, print_error, protect_inputs};
-use crate::{getting_started, missing_scenario};
+use crate::output::{Output, eprint, escape_ci_commands, print_error, refuse_to_overwrite_input};
+use crate::{getting_started_help, missing_scenario_error};
 use std::sync::atomic::{AtomicBool, Ordering};
 use whitewater_campaign::batch::Overrides;
 use whitewater_report::check::{CheckedFile, document, json_summary_line, lines, summary_line};
 use whitewater_report::format::printable;
 use whitewater_systems::{SystemEntry, program};
 
-/// Runs the command `check`.
+/// Runs the `whitewater check` subcommand.
 pub(crate) fn check(
-    check: &Check,
-    common: &GlobalArgs,
-    command: &str,
+    args: &CheckArgs,
+    global_args: &GlobalArgs,
+    program_name: &str,
     systems: &[SystemEntry],
-    stop: &AtomicBool,
-) -> Result<Exit, Error> {
-    let project = common.project.as_ref().filter(|_| check.scenarios.is_empty());
-    let external = systems.iter().find(|system| system.name == program::NAME && check.scenarios.is_empty());
-    if check.scenarios.is_empty() && project.is_none() && external.is_none() {
-        return Err(missing_scenario(&getting_started(command, systems)));
+    stop_flag: &AtomicBool,
+) -> Result<Exit, CliError> {
+    let project = global_args.project.as_ref().filter(|_| args.scenarios.is_empty());
+    let external_system =
+        systems.iter().find(|system| system.name == program::NAME && args.scenarios.is_empty());
+    if args.scenarios.is_empty() && project.is_none() && external_system.is_none() {
+        return Err(missing_scenario_error(&getting_started_help(program_name, systems)));
     }
-    if external.is_some() && check.results.format != Format::Human {
-        return Err(Error::usage("`check --program` supports only `--format human`"));
+    if external_system.is_some() && args.results.format != OutputFormat::Human {
+        return Err(CliError::usage("`check --program` supports only `--format human`"));
     }
-    let overrides = ScenarioOverrides::from_args(&check.changes, systems)?;
-    let paths = project.map_or(&check.scenarios, |project| &project.scenarios);
-    let file = check.results.output.as_deref();
-    protect_inputs(file, paths)?;
-    let mut output = Output::open(file, common.color)?;
-    if let (Some(project), Format::Human) = (project, check.results.format) {
-        output.text(&format!("  ok   {}\n", printable(&project.file.display().to_string())));
+    let overrides = ScenarioOverrides::from_args(&args.changes, systems)?;
+    let paths = project.map_or(&args.scenarios, |project| &project.scenario_paths);
+    let file = args.results.output.as_deref();
+    refuse_to_overwrite_input(file, paths)?;
+    let mut output = Output::open(file, global_args.color)?;
+    if let (Some(project), OutputFormat::Human) = (project, args.results.format) {
+        output.write_text(&format!("  ok   {}\n", printable(&project.file.display().to_string())));
     }
-    match external.map(|external| check_protocol(&overrides, external, stop)).transpose() {
-        Ok(line) => output.text(&escape_ci_commands(&line.unwrap_or_default())),
-        // The lines so far are still written to a file.
+    match external_system
+        .map(|external_system| check_protocol(&overrides, external_system, stop_flag))
+        .transpose()
+    {
+        Ok(line) => output.write_text(&escape_ci_commands(&line.unwrap_or_default())),
+        // Finish the output anyway, so that the lines printed before the error reach the output file.
         Err(error) => return output.finish_with(print_error(error)),
     }
-    if paths.is_empty() && check.results.format == Format::Human {
+    if paths.is_empty() && args.results.format == OutputFormat::Human {
         return output.finish_with(Exit::Held);
     }
-    let interrupted = || stop.load(Ordering::Relaxed);
-    let selection = LoadRequest { paths, overrides: Some(&overrides), only: &[] };
-    let mut reader = ScenarioReader::new(selection);
-    let files = reader.by_ref().take_while(|_| !interrupted());
+    let is_interrupted = || stop_flag.load(Ordering::Relaxed);
+    let load_request = LoadRequest { paths, overrides: Some(&overrides), name_filters: &[] };
+    let mut reader = ScenarioReader::new(load_request);
+    let files = reader.by_ref().take_while(|_| !is_interrupted());
     let files: Vec<CheckedFile> = files
-        .map(|result| report_file(check_support(result, command, systems), check.results.format))
+        .map(|result| {
+            report_checked_file(check_system_support(result, program_name, systems), args.results.format)
+        })
         .collect();
-    if !common.quiet {
+    if !global_args.quiet {
         reader.print_skipped();
     }
-    if files.is_empty() && !paths.is_empty() && !interrupted() {
-        eprint(no_scenarios_message(selection));
+    if files.is_empty() && !paths.is_empty() && !is_interrupted() {
+        eprint(no_scenarios_message(load_request));
     }
     let invalid_count = files.iter().filter(|file| !file.is_valid()).count();
-    let exit =
-        if paths.is_empty() { Exit::Held } else { Exit::of_files(files.len(), invalid_count, interrupted()) };
-    match check.results.format {
-        Format::Human => {
-            if !common.quiet {
+    let exit = if paths.is_empty() {
+        Exit::Held
+    } else {
+        Exit::of_files(files.len(), invalid_count, is_interrupted())
+    };
+    match args.results.format {
+        OutputFormat::Human => {
+            if !global_args.quiet {
                 output.write_styled(&lines(&files));
             }
             output.write_styled(&summary_line(&files));
         }
-        Format::Json => output.text(&document(&files, exit.code())),
-        Format::Ndjson => {
-            files.iter().for_each(|file| output.text(&file.json_line()));
-            output.text(&json_summary_line(&files, exit.code()));
+        OutputFormat::Json => output.write_text(&document(&files, exit.code())),
+        OutputFormat::Ndjson => {
+            files.iter().for_each(|file| output.write_text(&file.json_line()));
+            output.write_text(&json_summary_line(&files, exit.code()));
         }
     }
     output.finish_with(exit)
 }
 
 /// Checks that the available systems support the features that the scenario needs.
-fn check_support((file, loaded): LoadResult, program: &str, systems: &[SystemEntry]) -> LoadResult {
-    let loaded = loaded.and_then(|loaded| {
-        let errors = support_errors(&loaded, &Overrides::default(), program, systems);
-        if let Some(reason) = &loaded.skip_reason {
+fn check_system_support(
+    (file, loaded_scenario): LoadResult,
+    program: &str,
+    systems: &[SystemEntry],
+) -> LoadResult {
+    let loaded_scenario = loaded_scenario.and_then(|loaded_scenario| {
+        let errors = support_errors(&loaded_scenario, &Overrides::default(), program, systems);
+        if let Some(reason) = &loaded_scenario.skip_reason {
             eprint(format_args!("warning: {file} would be skipped: {reason}"));
         }
-        if errors.is_empty() { Ok(loaded) } else { Err(errors) }
+        if errors.is_empty() { Ok(loaded_scenario) } else { Err(errors) }
     });
-    (file, loaded)
+    (file, loaded_scenario)
 }
 
 /// Builds the result for a file. In the human-readable format, also prints its errors and warnings.
-fn report_file((file, loaded): LoadResult, format: Format) -> CheckedFile {
-    let warnings = |loaded: &LoadedScenario| loaded.warnings().collect::<Vec<FileError>>();
-    let errors = loaded.as_ref().map_or_else(Clone::clone, warnings);
-    if format == Format::Human {
+fn report_checked_file((file, loaded_scenario): LoadResult, format: OutputFormat) -> CheckedFile {
+    let collect_warnings =
+        |loaded_scenario: &LoadedScenario| loaded_scenario.warnings().collect::<Vec<FileError>>();
+    let errors = loaded_scenario.as_ref().map_or_else(Clone::clone, collect_warnings);
+    if format == OutputFormat::Human {
         errors.iter().for_each(eprint);
     }
-    let diagnostics = errors.into_iter().map(|error| error.summary).collect();
-    match loaded {
-        Ok(loaded) => CheckedFile::valid(&file, &loaded.name, &loaded.scenario, diagnostics),
+    let diagnostics = errors.into_iter().map(|error| error.diagnostic).collect();
+    match loaded_scenario {
+        Ok(loaded_scenario) => {
+            CheckedFile::valid(&file, &loaded_scenario.name, &loaded_scenario.scenario, diagnostics)
+        }
         Err(_) => CheckedFile::invalid(&file, diagnostics),
     }
 }

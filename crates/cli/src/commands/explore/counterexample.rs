@@ -1,11 +1,12 @@
-//! Writes the capsule of a counterexample, and explains it.
+//! Saves a counterexample found by `explore` as a capsule (replayable failing run), and explains
+//! it.
 
-use crate::error::Error;
+use crate::error::CliError;
 use crate::exit::Exit;
 use crate::input::load::load_file;
 use crate::input::single_run;
 use crate::output::report_folder::ReportFolder;
-use crate::output::{print_error, report_write_error};
+use crate::output::{print_error, write_error};
 use crate::replay::capsule::explain_capsule;
 use std::fs;
 use std::path::Path;
@@ -27,23 +28,24 @@ use whitewater_sim::explore::fingerprint;
 use whitewater_sim::run::Settings;
 use whitewater_systems::SystemEntry;
 
-/// How far an earlier capsule is run past its end, in case its violation now comes later.
+/// Extra simulated time for replaying a previously saved counterexample, in case its violation
+/// occurs later than recorded.
 const EXTRA_RUN_TIME: Nanos = 1_000_000_000;
 
-/// Writes the capsule of a counterexample. If a smaller capsule that may still reproduce has its name, the
-/// new one gets a suffix.
+/// Saves a counterexample as a capsule (replayable failing run). If the file name is taken by a
+/// smaller capsule that may still reproduce, adds a hash to the new file's name.
 pub(super) fn save_capsule(
     violation: &Violation,
-    runner: RunnerFactory,
+    runner_factory: RunnerFactory,
     exemptions: &Exemptions,
     folder: &ReportFolder,
-) -> Result<Counterexample, Error> {
+) -> Result<Counterexample, CliError> {
     let property = violation.finding.property;
-    let description = format!("Counterexample found by `explore`: {}.", property.heading());
-    let Some((text, step)) =
-        explored_capsule_with(&violation.plan, property, runner, &description, exemptions)
+    let description = format!("Counterexample found by `explore`: {}.", property.violation_heading());
+    let Some((text, violation_step)) =
+        explored_capsule_with(&violation.plan, property, runner_factory, &description, exemptions)
     else {
-        return Err(Error::new(
+        return Err(CliError::new(
             Exit::NotReproduced,
             format!(
                 "the search found a violation of {} that did not reproduce; the system \
@@ -54,25 +56,34 @@ pub(super) fn save_capsule(
         ));
     };
     let mut name = format!("{}-{}", violation.plan.name.replace('/', "-"), property.name());
-    let read = |name: &str| fs::read_to_string(folder.failures().join(format!("{name}.json")));
-    while read(&name).is_ok_and(|old| must_keep_old(&old, &text, runner, exemptions)) {
+    let read_capsule = |name: &str| fs::read_to_string(folder.failures_dir().join(format!("{name}.json")));
+    while read_capsule(&name)
+        .is_ok_and(|old_capsule| must_keep_old_capsule(&old_capsule, &text, runner_factory, exemptions))
+    {
         name += &format!("-{:08x}", fingerprint(&text) as u32);
     }
     let capsule = folder.save_capsule(&format!("{name}.json"), &text);
     let capsule =
-        capsule.map_err(|error| report_write_error(&folder.failures().display().to_string(), &error))?;
-    Ok(Counterexample { property, step, capsule })
+        capsule.map_err(|error| write_error(&folder.failures_dir().display().to_string(), &error))?;
+    Ok(Counterexample { property, step: violation_step, capsule })
 }
 
-/// Returns true if capsule `old` is smaller than `new`, and still reproduces or is for another system.
-fn must_keep_old(old: &str, new: &str, runner: RunnerFactory, exemptions: &Exemptions) -> bool {
-    let (Some((plan, failure)), Some((new_plan, new_failure))) = (parse_capsule(old), parse_capsule(new))
+/// Returns true if the saved run `old_capsule` must not be overwritten by `new`: it is smaller, and either
+/// still reproduces or was recorded with another system.
+fn must_keep_old_capsule(
+    old_capsule: &str,
+    new_capsule: &str,
+    runner_factory: RunnerFactory,
+    exemptions: &Exemptions,
+) -> bool {
+    let (Some((plan, failure)), Some((new_plan, new_failure))) =
+        (parse_capsule(old_capsule), parse_capsule(new_capsule))
     else {
         return false;
     };
     let reproduces = |extra_time: Nanos| {
         let plan = Plan { run_for: plan.run_for + extra_time, ..plan.clone() };
-        let mut runner = runner();
+        let mut runner = runner_factory();
         runner.exempt(exemptions);
         let verdict = runner.run(plan, &Settings::default());
         verdict.is_ok_and(|verdict| verdict.failure_of(failure.property).is_some())
@@ -87,24 +98,28 @@ fn parse_capsule(capsule: &str) -> Option<(Plan, RecordedFailure)> {
     Some((scenario.plan(seed), scenario.recorded_failure()?.clone()))
 }
 
-/// Explains a counterexample, or falls back to the violation's details. Both end with the command
-/// that reproduces it.
+/// Explains a counterexample. If no explanation can be built, shows the violation's details
+/// instead. In both cases the text ends with the command that reproduces the run.
 pub(super) fn explain_counterexample(
     violation: &Violation,
-    saved: &Counterexample,
+    counterexample: &Counterexample,
     program: &str,
     systems: &[SystemEntry],
 ) -> StyledText {
-    let file = Path::new(&saved.capsule);
-    let explain = || {
-        let loaded = load_file(file, None).map_err(print_error).ok()?;
+    let file = Path::new(&counterexample.capsule);
+    let render_explanation = || {
+        let loaded_scenario = load_file(file, None).map_err(print_error).ok()?;
         let (verdict, explanation) = explain_capsule(file, program, systems)?;
         let options = CommandOptions { program: program.to_owned(), ..CommandOptions::default() };
-        let subject = single_run::subject(&loaded, verdict.seed, options);
-        Some(ExplainedRun { subject: &subject, verdict: &verdict, story: &explanation }.render())
+        let scenario_info = single_run::scenario_info(&loaded_scenario, verdict.seed, options);
+        Some(ExplainedRun { subject: &scenario_info, verdict: &verdict, story: &explanation }.render())
     };
-    // An explanation takes several runs, and each would wait for a program that hangs.
+    // Do not explain a failure of the external program itself. An explanation takes several runs, and
+    // each would wait for a timeout if the program hangs.
     let program_failed =
-        saved.property == Property::Panicked && violation.plan.system.name == EXTERNAL_SYSTEM;
-    (!program_failed).then(explain).flatten().unwrap_or_else(|| saved.render(&violation.finding, program))
+        counterexample.property == Property::Panicked && violation.plan.system.name == EXTERNAL_SYSTEM;
+    (!program_failed)
+        .then(render_explanation)
+        .flatten()
+        .unwrap_or_else(|| counterexample.render(&violation.finding, program))
 }

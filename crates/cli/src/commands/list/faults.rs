@@ -1,26 +1,28 @@
-//! The actions that a timeline can contain, each with its description from the JSON Schema and an example.
+//! The data for `list faults`: every action that a scenario's timeline can contain, with its
+//! description from the JSON Schema and an example.
 
 use serde_json::Value;
 use whitewater_scenario::scenario::{EXAMPLES, schema};
 
-/// An action with its description and an example.
-pub(crate) struct Fault {
+/// The name, description and JSON example of a fault or other timeline action.
+pub(crate) struct FaultDoc {
     pub(crate) name: &'static str,
     pub(crate) description: String,
     pub(crate) example: &'static str,
 }
 
-/// All timeline actions.
-pub(crate) fn faults() -> Vec<Fault> {
+/// Returns the documentation of every action that a scenario's timeline can contain.
+pub(crate) fn fault_docs() -> Vec<FaultDoc> {
     let schema: Value = serde_json::from_str(&schema()).expect("the schema is JSON");
-    let actions = schema.pointer("/$defs/Act/oneOf").and_then(Value::as_array);
-    let describe = |name: &str| {
+    let action_schemas = schema.pointer("/$defs/Act/oneOf").and_then(Value::as_array);
+    let description_of = |name: &str| {
         let has_name = |action: &&Value| action["const"] == name || action["required"][0] == name;
-        let action = actions.into_iter().flatten().find(has_name)?;
+        let action = action_schemas.into_iter().flatten().find(has_name)?;
         action["description"].as_str().map(|description| description.replace('\n', " "))
     };
-    let fault = |&(name, example)| Fault { name, description: describe(name).unwrap_or_default(), example };
-    EXAMPLES.iter().map(fault).collect()
+    let to_fault_doc =
+        |&(name, example)| FaultDoc { name, description: description_of(name).unwrap_or_default(), example };
+    EXAMPLES.iter().map(to_fault_doc).collect()
 }
 
 #[cfg(test)]
@@ -28,18 +30,18 @@ mod tests {
     use super::*;
     use whitewater_scenario::scenario::Scenario;
 
-    fn scenario_with_entry(entry: &str) -> String {
+    fn scenario_with_timeline_entry(timeline_entry: &str) -> String {
         format!(
-            r#"{{ "version": 1, "name": "a", "about": "A.", "nodes": 3, "run_for": "8s", "beyond_raft": true, "timeline": [{entry}] }}"#
+            r#"{{ "version": 1, "name": "a", "about": "A.", "nodes": 3, "run_for": "8s", "beyond_raft": true, "timeline": [{timeline_entry}] }}"#
         )
     }
 
     #[test]
-    fn every_action_has_a_description_and_a_valid_example() {
-        for Fault { name, description, example } in faults() {
+    fn every_timeline_action_has_a_description_and_a_valid_example() {
+        for FaultDoc { name, description, example } in fault_docs() {
             assert!(!description.is_empty(), "{name}");
             assert!(example.contains(&format!("\"{name}\"")), "{name}: {example}");
-            Scenario::parse("a.json", &scenario_with_entry(example))
+            Scenario::parse("a.json", &scenario_with_timeline_entry(example))
                 .unwrap_or_else(|errors| panic!("{name}: {}", errors[0]));
         }
     }

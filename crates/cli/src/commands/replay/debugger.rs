@@ -1,13 +1,13 @@
-//! The options `-i`, `--exec`, `--to` and `--break` of `replay`: a debugger for one run.
+//! The debugger front end, for the `replay` options `-i`, `--exec`, `--to` and `--break`.
 //!
-//! This module reads commands, from a terminal with line editing, from a pipe or from the command line, and prints the
-//! answers. The debugger itself is in the crate `whitewater_campaign`.
+//! This module reads debugger commands from a terminal (with line editing), a pipe or the command
+//! line, and prints the responses. The debugger itself is in the crate `whitewater_campaign`.
 
-use crate::args::Replay;
-use crate::commands::replay::completion::Completion;
-use crate::error::Error;
-use crate::output::destination::Destination;
-use crate::output::{Output, print_error, protect_inputs};
+use crate::args::ReplayArgs;
+use crate::commands::replay::completion::DebuggerCompleter;
+use crate::error::CliError;
+use crate::output::destination::OutputDestination;
+use crate::output::{Output, print_error, refuse_to_overwrite_input};
 use rustyline::error::ReadlineError;
 use rustyline::history::DefaultHistory;
 use rustyline::{CompletionType, Config, Editor};
@@ -16,117 +16,126 @@ use std::path::Path;
 use std::slice;
 use whitewater_campaign::debug::command::{Command, GotoTarget};
 use whitewater_campaign::debug::{Debugger, Input, Response};
-use whitewater_report::debugger::{answer, command_error, prompt, response, syntax_error};
+use whitewater_report::debugger::{command_error, format_response, prompt, response, syntax_error};
 use whitewater_report::styled::{Style, StyledText};
 use whitewater_scenario::predicate::SyntaxError;
 
-/// The hint that is printed above the first prompt.
-const HINT: &str = "  Type `why` for an explanation, `g violation` to jump to it, or `help`.";
+/// The hint printed above the first debugger prompt if the run has a violation.
+const FAILING_RUN_HINT: &str = "  Type `why` for an explanation, `g violation` to jump to it, or `help`.";
 
-/// The hint for a run without a violation.
-const PASSING_HINT: &str = "  Type `s` to step, `g STEP` to jump, `p` to see the nodes, or `help`.";
+/// The hint printed above the first debugger prompt if the run has no violation.
+const PASSING_RUN_HINT: &str = "  Type `s` to step, `g STEP` to jump, `p` to see the nodes, or `help`.";
 
 /// The debugger commands from the command line. They are parsed before anything runs.
-pub(crate) struct Script {
-    /// The commands that move to the initial position, from `--break` and `--to`.
-    setup: Vec<Input>,
-    /// The `--exec` commands to run from there, each with its source text.
-    exec: Vec<(String, Input)>,
+pub(crate) struct DebuggerScript {
+    /// The debugger commands, derived from `--break` and `--to`, that move to the starting step.
+    setup_commands: Vec<Input>,
+    /// The debugger commands of `--exec`, each with its source text. They run after the setup
+    /// commands.
+    exec_commands: Vec<(String, Input)>,
     /// Whether to read more commands from standard input.
     interactive: bool,
 }
 
 /// Returns true if the arguments ask for the debugger.
-pub(crate) fn wants_debugger(replay: &Replay) -> bool {
-    replay.interactive || replay.exec.is_some() || replay.to.is_some() || replay.break_at.is_some()
+pub(crate) fn wants_debugger(args: &ReplayArgs) -> bool {
+    args.interactive || args.exec.is_some() || args.to.is_some() || args.break_at.is_some()
 }
 
-impl Script {
+impl DebuggerScript {
     /// Parses the arguments, for a cluster with `nodes` nodes.
     ///
     /// # Errors
     ///
     /// Returns an error if an argument is not valid.
-    pub(crate) fn parse(replay: &Replay, nodes: u8) -> Result<Self, Error> {
-        let mut setup = Vec::new();
-        if let Some(text) = &replay.break_at {
+    pub(crate) fn parse(args: &ReplayArgs, node_count: u8) -> Result<Self, CliError> {
+        let mut setup_commands = Vec::new();
+        if let Some(text) = &args.break_at {
             let breakpoint =
-                Input::breakpoint(text, nodes).map_err(|error| usage_error("--break", text, &error))?;
-            setup.extend([breakpoint, Command::Go(GotoTarget::Hit(1)).into()]);
+                Input::breakpoint(text, node_count).map_err(|error| usage_error("--break", text, &error))?;
+            setup_commands.extend([breakpoint, Command::Go(GotoTarget::Hit(1)).into()]);
         }
-        setup.extend(replay.to.map(|step| Input::from(Command::Go(GotoTarget::Step(step)))));
-        let exec = replay.exec.as_deref().unwrap_or("").split(';');
-        let exec = exec.filter_map(|text| {
+        setup_commands.extend(args.to.map(|step| Input::from(Command::Go(GotoTarget::Step(step)))));
+        let exec_commands = args.exec.as_deref().unwrap_or("").split(';');
+        let exec_commands = exec_commands.filter_map(|text| {
             let text = text.trim();
-            let parsed = Input::parse(text, nodes).map_err(|error| usage_error("--exec", text, &error));
-            parsed.transpose().map(|parsed| parsed.map(|command| (text.to_owned(), command)))
+            let parse_result =
+                Input::parse(text, node_count).map_err(|error| usage_error("--exec", text, &error));
+            parse_result
+                .transpose()
+                .map(|parse_result| parse_result.map(|command| (text.to_owned(), command)))
         });
-        Ok(Self { setup, exec: exec.collect::<Result<_, _>>()?, interactive: replay.interactive })
+        Ok(Self {
+            setup_commands,
+            exec_commands: exec_commands.collect::<Result<_, _>>()?,
+            interactive: args.interactive,
+        })
     }
 }
 
-fn usage_error(option: &str, text: &str, error: &SyntaxError) -> Error {
-    Error::usage(format!("{option}:\n{}", syntax_error(text, error)))
+fn usage_error(option: &str, text: &str, error: &SyntaxError) -> CliError {
+    CliError::usage(format!("{option}:\n{}", syntax_error(text, error)))
 }
 
 /// An interactive or scripted debugger session.
-pub(crate) struct Session<'a> {
+pub(crate) struct DebuggerSession<'a> {
     debugger: Debugger,
     output: &'a mut Output,
-    /// The capsule, which must never be overwritten.
-    capsule: &'a Path,
+    /// The file of the run being debugged. The debugger's `save FILE` command must never overwrite
+    /// this file.
+    input_path: &'a Path,
     /// The command that an empty line repeats.
     last_command: Option<Input>,
 }
 
-impl<'a> Session<'a> {
+impl<'a> DebuggerSession<'a> {
     /// Starts a session.
-    pub(crate) fn new(debugger: Debugger, output: &'a mut Output, capsule: &'a Path) -> Self {
-        Self { debugger, output, capsule, last_command: None }
+    pub(crate) fn new(debugger: Debugger, output: &'a mut Output, input_path: &'a Path) -> Self {
+        Self { debugger, output, input_path, last_command: None }
     }
 
     /// Executes the commands of the script, then those from standard input.
-    pub(crate) fn run(mut self, script: &Script) {
-        for command in &script.setup {
+    pub(crate) fn run(mut self, script: &DebuggerScript) {
+        for command in &script.setup_commands {
             if let reply @ Response::Cannot(_) = self.debugger.execute(command) {
-                self.output.write_styled(&answer(&self.debugger, &reply));
+                self.output.write_styled(&format_response(&self.debugger, &reply));
             }
         }
-        if !script.setup.is_empty() && script.exec.is_empty() {
+        if !script.setup_commands.is_empty() && script.exec_commands.is_empty() {
             self.print_position(script.interactive);
         }
-        for (text, command) in &script.exec {
-            self.echo(text);
+        for (text, command) in &script.exec_commands {
+            self.echo_command(text);
             if self.execute(command) {
                 return;
             }
         }
         if script.interactive {
             match io::stdin().is_terminal() && io::stdout().is_terminal() && self.output.is_stdout() {
-                true => self.edit_lines(),
-                false => self.read_lines(),
+                true => self.read_from_terminal(),
+                false => self.read_from_pipe(),
             }
         }
     }
 
     /// Prints the position and state that `--break` or `--to` reached.
     fn print_position(&mut self, interactive: bool) {
-        let lines = if interactive { 0 } else { usize::MAX };
-        for command in [Command::Trace(lines), Command::Where, Command::Print(None)] {
+        let trace_line_count = if interactive { 0 } else { usize::MAX };
+        for command in [Command::Trace(trace_line_count), Command::Where, Command::Print(None)] {
             self.execute(&command.into());
         }
     }
 
-    /// Reads lines from a terminal.
-    fn edit_lines(&mut self) {
+    /// Reads and executes debugger commands from a terminal, with line editing.
+    fn read_from_terminal(&mut self) {
         let config = Config::builder().completion_type(CompletionType::List).auto_add_history(true).build();
-        let Ok(mut editor) = Editor::<Completion, DefaultHistory>::with_config(config) else {
-            return self.read_lines();
+        let Ok(mut editor) = Editor::<DebuggerCompleter, DefaultHistory>::with_config(config) else {
+            return self.read_from_pipe();
         };
-        editor.set_helper(Some(Completion::new(self.debugger.plan().nodes)));
+        editor.set_helper(Some(DebuggerCompleter::new(self.debugger.plan().nodes)));
         let mut hint = StyledText::new();
-        let has_failed = self.debugger.stop_index().verdict.failures().next().is_some();
-        hint.add(Style::Dim, if has_failed { HINT } else { PASSING_HINT }).end_line();
+        let has_failed = self.debugger.stop_table().verdict.failures().next().is_some();
+        hint.add(Style::Dim, if has_failed { FAILING_RUN_HINT } else { PASSING_RUN_HINT }).end_line();
         self.output.write_styled(&hint);
         loop {
             match editor.readline(&prompt(&self.debugger)) {
@@ -141,34 +150,35 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// Reads lines from a pipe. Each is printed after a prompt, as with `--exec`.
-    fn read_lines(&mut self) {
+    /// Reads and executes debugger commands from a pipe. Each line is echoed after a prompt, as with
+    /// `--exec`.
+    fn read_from_pipe(&mut self) {
         for line in io::stdin().lock().split(b'\n') {
             let Ok(line) = line else { return };
             let line = String::from_utf8_lossy(&line).trim().to_owned();
-            self.echo(&line);
+            self.echo_command(&line);
             if self.execute_line(&line) || self.output.is_closed() {
                 return;
             }
         }
     }
 
-    fn echo(&mut self, text: &str) {
+    fn echo_command(&mut self, text: &str) {
         let mut output = StyledText::new();
         output.add(Style::Dim, "> ").add(Style::Strong, text.replace(char::is_control, " ")).end_line();
         self.output.write_styled(&output);
     }
 
     /// Parses and executes a line. Returns true if it ends the session.
-    fn execute_line(&mut self, execute_line: &str) -> bool {
-        match Input::parse(execute_line, self.debugger.plan().nodes) {
+    fn execute_line(&mut self, line: &str) -> bool {
+        match Input::parse(line, self.debugger.plan().nodes) {
             Ok(Some(command)) => {
                 self.last_command = Some(command.clone());
                 self.execute(&command)
             }
             Ok(None) => self.last_command.clone().is_some_and(|last_command| self.execute(&last_command)),
             Err(error) => {
-                self.output.write_styled(&syntax_error(execute_line, &error));
+                self.output.write_styled(&syntax_error(line, &error));
                 false
             }
         }
@@ -178,7 +188,7 @@ impl<'a> Session<'a> {
     fn execute(&mut self, command: &Input) -> bool {
         let reply = self.debugger.execute(command);
         let save_error = if let Response::Save(file, text) = &reply {
-            self.save(Path::new(file), text).err()
+            self.save_scenario(Path::new(file), text).err()
         } else {
             None
         };
@@ -188,19 +198,22 @@ impl<'a> Session<'a> {
         reply == Response::Quit
     }
 
-    /// Writes a scenario to a new file. It never overwrites the capsule or another file.
-    fn save(&self, file: &Path, text: &str) -> Result<(), String> {
-        if protect_inputs(Some(file), slice::from_ref(&self.capsule.to_owned())).map_err(print_error).is_err()
+    /// Writes a scenario to a new file. Refuses to overwrite the debugger's input or any other
+    /// existing file.
+    fn save_scenario(&self, file: &Path, text: &str) -> Result<(), String> {
+        if refuse_to_overwrite_input(Some(file), slice::from_ref(&self.input_path.to_owned()))
+            .map_err(print_error)
+            .is_err()
         {
             return Err("cannot overwrite the capsule; choose another file name".to_owned());
         }
         if file.is_file() {
             return Err(format!("{} already exists; choose another file name", file.display()));
         }
-        let written = Destination::open(Some(file)).and_then(|mut destination| {
+        let write_result = OutputDestination::open(Some(file)).and_then(|mut destination| {
             destination.write(text.as_bytes())?;
             destination.finish()
         });
-        written.map_err(|error| format!("cannot write {}: {error}", file.display()))
+        write_result.map_err(|error| format!("cannot write {}: {error}", file.display()))
     }
 }

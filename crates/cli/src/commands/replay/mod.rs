@@ -1,20 +1,21 @@
-//! `replay`: runs a capsule again and checks that the run is identical, or opens any run in a debugger.
+//! `replay`: reruns a capsule (saved failing run) and checks that it behaves identically, or opens
+//! any run in a debugger.
 
 pub(crate) mod completion;
 pub(crate) mod debugger;
 mod pause;
 
-use crate::args::choices::{Format, trace_detail};
-use crate::args::{GlobalArgs, Replay};
-use crate::commands::replay::debugger::{Script, Session, wants_debugger};
-use crate::error::Error;
+use crate::args::choices::{OutputFormat, select_trace_mode};
+use crate::args::{GlobalArgs, ReplayArgs};
+use crate::commands::replay::debugger::{DebuggerScript, DebuggerSession, wants_debugger};
+use crate::error::CliError;
 use crate::exit::Exit;
 use crate::input::single_run;
 use crate::input::systems::unsupported_message;
-use crate::output::{Output, protect_inputs};
-use crate::replay::capsule::{Capsule, describe_required_faults, into_capsule};
-use crate::replay::node_logs::{collect_logs, note_hidden_lines};
-use crate::replay::selection::{Selection, exemption_notes, verdict_exit};
+use crate::output::{Output, refuse_to_overwrite_input};
+use crate::replay::capsule::{FailureCapsule, describe_required_faults, into_capsule};
+use crate::replay::node_logs::{collect_node_logs, print_hidden_stderr_note};
+use crate::replay::selection::{SelectedRun, exemption_notes, exit_code_for_verdict};
 use std::slice;
 use whitewater_campaign::batch::{Batch, Overrides};
 use whitewater_campaign::debug::Debugger;
@@ -23,7 +24,7 @@ use whitewater_campaign::summary::Summary;
 use whitewater_report::debugger::result;
 use whitewater_report::failure::{TraceMode, failure_sections_with_logs};
 use whitewater_report::replay::ReplayReport;
-use whitewater_report::scenario::{Verbosity, result_with_logs};
+use whitewater_report::scenario::{Verbosity, scenario_result_with_logs};
 use whitewater_report::scenario_line::Columns;
 use whitewater_report::subject::Subject;
 use whitewater_report::test_report::{Status, TestReport};
@@ -31,69 +32,74 @@ use whitewater_sim::internal::memory;
 use whitewater_sim::verdict::Verdict;
 use whitewater_systems::SystemEntry;
 
-/// Runs the command `replay`.
+/// Runs the `whitewater replay` subcommand.
 pub(crate) fn replay(
-    replay: &Replay,
-    common: &GlobalArgs,
+    args: &ReplayArgs,
+    global_args: &GlobalArgs,
     program: &str,
     systems: &[SystemEntry],
-) -> Result<Exit, Error> {
-    let file = replay.results.output.as_deref();
-    let is_debugging = wants_debugger(replay);
-    if (is_debugging || replay.pause_at.is_some()) && replay.results.format != Format::Human {
-        return Err(Error::usage("the debugger supports only `--format human`"));
+) -> Result<Exit, CliError> {
+    let file = args.results.output.as_deref();
+    let is_debugging = wants_debugger(args);
+    if (is_debugging || args.pause_at.is_some()) && args.results.format != OutputFormat::Human {
+        return Err(CliError::usage("the debugger supports only `--format human`"));
     }
-    protect_inputs(file, slice::from_ref(&replay.which.file))?;
-    let selection = Selection::load(&replay.which, common.quiet, systems)?;
-    if let Some(step) = replay.pause_at {
-        let batch = selection.batch(program, systems)?;
-        return pause::run(&selection, &batch, step, program, Output::open(file, common.color)?);
+    refuse_to_overwrite_input(file, slice::from_ref(&args.which.file))?;
+    let selection = SelectedRun::load(&args.which, global_args.quiet, systems)?;
+    if let Some(step) = args.pause_at {
+        let batch = selection.prepare_run(program, systems)?;
+        return pause::run_with_pause(
+            &selection,
+            &batch,
+            step,
+            program,
+            Output::open(file, global_args.color)?,
+        );
     }
     if is_debugging && !selection.is_capsule() {
-        return debug_scenario(replay, &selection, common, program, systems);
+        return debug_scenario(args, &selection, global_args, program, systems);
     }
-    let capsule = into_capsule(selection.loaded, true, program)?;
+    let capsule = into_capsule(selection.loaded_scenario, true, program)?;
     let overrides = Overrides::default();
-    let batch = capsule.batch(&overrides, program, systems)?;
-    let script = Script::parse(replay, batch.plan(capsule.seed).nodes)?;
-    let mut output = Output::open(file, common.color)?;
-    let replayed = replay_plan(&batch, &capsule.failure, capsule.ladder.as_ref());
-    let mut replayed = replayed.map_err(|refusal| {
-        single_run::usage_error(&capsule.loaded, &unsupported_message(refusal, &batch, program))
-    })?;
-    replayed.story.needs = describe_required_faults(&capsule, &batch);
-    let exit = if replayed.is_identical() {
+    let batch = capsule.prepare_run(&overrides, program, systems)?;
+    let script = DebuggerScript::parse(args, batch.plan(capsule.seed).nodes)?;
+    let mut output = Output::open(file, global_args.color)?;
+    let replay_result = replay_plan(&batch, &capsule.failure, capsule.step_digests.as_ref());
+    let unsupported_error = |unsupported| {
+        single_run::usage_error(&capsule.loaded_scenario, &unsupported_message(unsupported, &batch, program))
+    };
+    let mut replay_result = replay_result.map_err(unsupported_error)?;
+    replay_result.story.needs = describe_required_faults(&capsule, &batch);
+    let exit = if replay_result.is_identical() {
         Exit::of_failure(capsule.failure.property)
     } else {
         Exit::NotReproduced
     };
     if is_debugging {
-        let debugger = Debugger::from_batch(&batch, replayed.ended_early);
-        let debugger = debugger.map_err(|refusal| {
-            single_run::usage_error(&capsule.loaded, &unsupported_message(refusal, &batch, program))
-        })?;
+        let debugger = Debugger::from_batch(&batch, replay_result.ended_early).map_err(unsupported_error)?;
         output.write_styled(&exemption_notes(&batch));
-        output.write_styled(&build_report(&capsule, &capsule.subject(program), &replayed).render());
-        Session::new(debugger, &mut output, &replay.which.file).run(&script);
+        output
+            .write_styled(&build_report(&capsule, &capsule.scenario_info(program), &replay_result).render());
+        DebuggerSession::new(debugger, &mut output, &args.which.file).run(&script);
         return output.finish().map(|()| exit);
     }
-    if matches!(trace_detail(replay.trace, common.verbose), TraceMode::All(_))
-        && !memory::can_render(&replayed.verdict)
+    if matches!(select_trace_mode(args.trace, global_args.verbose), TraceMode::All(_))
+        && !memory::has_memory_to_render_trace(&replay_result.verdict)
     {
         return Err(single_run::usage_error(
-            &capsule.loaded,
+            &capsule.loaded_scenario,
             "out of memory for the whole trace; remove --trace",
         ));
     }
     let mut summary = Summary::for_batch(&batch);
-    summary.add(replayed.verdict.clone());
-    summary.stories.insert(replayed.verdict.seed, replayed.story.clone());
-    let subject = capsule.subject(program);
+    summary.add(replay_result.verdict.clone());
+    summary.stories.insert(replay_result.verdict.seed, replay_result.story.clone());
+    let scenario_info = capsule.scenario_info(program);
     print_result(
-        replay,
-        common,
+        args,
+        global_args,
         output,
-        build_report(&capsule, &subject, &replayed),
+        build_report(&capsule, &scenario_info, &replay_result),
         &batch,
         &summary,
         exit,
@@ -102,74 +108,84 @@ pub(crate) fn replay(
 }
 
 fn build_report<'a>(
-    capsule: &'a Capsule,
-    subject: &'a Subject,
-    replay: &'a ReplayResult,
+    capsule: &'a FailureCapsule,
+    scenario_info: &'a Subject,
+    replay_result: &'a ReplayResult,
 ) -> ReplayReport<'a> {
-    ReplayReport { subject, found: &capsule.failure, replay, version: env!("CARGO_PKG_VERSION") }
+    ReplayReport {
+        subject: scenario_info,
+        found: &capsule.failure,
+        replay: replay_result,
+        version: env!("CARGO_PKG_VERSION"),
+    }
 }
 
 /// Opens the debugger on one seed of a scenario. The exit code is that of the unmodified run.
 fn debug_scenario(
-    replay: &Replay,
-    selection: &Selection,
-    common: &GlobalArgs,
+    args: &ReplayArgs,
+    selection: &SelectedRun,
+    global_args: &GlobalArgs,
     program: &str,
     systems: &[SystemEntry],
-) -> Result<Exit, Error> {
-    let batch = selection.batch(program, systems)?;
-    let script = Script::parse(replay, batch.plan(selection.seed).nodes)?;
-    let mut output = Output::open(replay.results.output.as_deref(), common.color)?;
+) -> Result<Exit, CliError> {
+    let batch = selection.prepare_run(program, systems)?;
+    let script = DebuggerScript::parse(args, batch.plan(selection.seed).nodes)?;
+    let mut output = Output::open(args.results.output.as_deref(), global_args.color)?;
     let debugger = Debugger::from_batch(&batch, false)
-        .map_err(|refusal| selection.report_unsupported(refusal, &batch, program))?;
-    let exit = verdict_exit(&debugger.stop_index().verdict);
+        .map_err(|unsupported| selection.unsupported_error(unsupported, &batch, program))?;
+    let exit = exit_code_for_verdict(&debugger.stop_table().verdict);
     output.write_styled(&exemption_notes(&batch));
-    output.write_styled(&result(&debugger.stop_index().verdict));
-    Session::new(debugger, &mut output, &replay.which.file).run(&script);
+    output.write_styled(&result(&debugger.stop_table().verdict));
+    DebuggerSession::new(debugger, &mut output, &args.which.file).run(&script);
     output.finish().map(|()| exit)
 }
 
 fn print_result(
-    replay: &Replay,
-    common: &GlobalArgs,
+    args: &ReplayArgs,
+    global_args: &GlobalArgs,
     mut output: Output,
     report: ReplayReport<'_>,
     batch: &Batch<'_>,
     summary: &Summary,
     exit: Exit,
-) -> Result<(), Error> {
-    let (subject, detail) = (report.subject, trace_detail(replay.trace, common.verbose));
-    match replay.results.format {
-        Format::Human => {
-            let verbosity = Verbosity::from_flags(common.quiet, common.verbose, 1);
+) -> Result<(), CliError> {
+    let (scenario_info, trace_mode) = (report.subject, select_trace_mode(args.trace, global_args.verbose));
+    match args.results.format {
+        OutputFormat::Human => {
+            let verbosity = Verbosity::from_flags(global_args.quiet, global_args.verbose, 1);
             output.write_styled(&report.system());
-            let logs =
-                |_: &Subject, verdict: &Verdict| collect_logs(batch, verdict, report.replay.ended_early);
-            output.write_styled(&result_with_logs(
-                subject,
+            let node_logs =
+                |_: &Subject, verdict: &Verdict| collect_node_logs(batch, verdict, report.replay.ended_early);
+            output.write_styled(&scenario_result_with_logs(
+                scenario_info,
                 summary,
-                Columns::of([subject]),
-                detail,
+                Columns::of([scenario_info]),
+                trace_mode,
                 verbosity,
-                &logs,
+                &node_logs,
             ));
-            output.write_styled(&failure_sections_with_logs(&[(subject, summary)], detail, &logs));
+            output.write_styled(&failure_sections_with_logs(
+                &[(scenario_info, summary)],
+                trace_mode,
+                &node_logs,
+            ));
             output.write_styled(&exemption_notes(batch));
-            if !common.quiet && replay.trace.is_none() {
-                note_hidden_lines();
+            if !global_args.quiet && args.trace.is_none() {
+                print_hidden_stderr_note();
             }
             output.write_styled(&report.render());
         }
-        Format::Json => output.text(&report.document(summary, detail, exit.code())),
-        Format::Ndjson => output.text(&report.line(summary, detail, exit.code())),
+        OutputFormat::Json => output.write_text(&report.document(summary, trace_mode, exit.code())),
+        OutputFormat::Ndjson => output.write_text(&report.line(summary, trace_mode, exit.code())),
     }
-    let stdout_is_structured = replay.results.format != Format::Human && output.is_stdout();
+    let stdout_is_structured = args.results.format != OutputFormat::Human && output.is_stdout();
     output.finish()?;
-    let result = TestReport::of_scenarios(vec![subject.clone()], vec![summary.clone()]);
-    // A replay that differs from its capsule is not a pass, even if nothing failed in it.
-    if result.status() == Status::Passed {
+    let test_report = TestReport::of_scenarios(vec![scenario_info.clone()], vec![summary.clone()]);
+    // A replay that diverges from the saved run is not a pass, even if it has no failure. Never
+    // publish such a replay to GitHub as passing.
+    if test_report.status() == Status::Passed {
         Ok(())
     } else {
-        common.github.publish(stdout_is_structured, &result)
+        global_args.github.publish(stdout_is_structured, &test_report)
     }
 }

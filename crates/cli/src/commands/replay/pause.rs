@@ -1,11 +1,11 @@
 //! `replay --pause-at`: executes a run exactly once, and stops before a step for pdb, Delve or gdb.
 
-use crate::error::Error;
+use crate::error::CliError;
 use crate::exit::Exit;
 use crate::input::single_run::usage_error;
 use crate::output::{Output, eprint};
 use crate::program::attach::{trap_if_debugged, wait_for_debugger};
-use crate::replay::selection::{Selection, exemption_notes, verdict_exit};
+use crate::replay::selection::{SelectedRun, exemption_notes, exit_code_for_verdict};
 use std::ops::ControlFlow;
 use whitewater_campaign::batch::Batch;
 use whitewater_campaign::finding::matching_finding;
@@ -16,18 +16,18 @@ use whitewater_sim::run::Settings;
 use whitewater_sim::scene::{ClusterState, RunObserver};
 use whitewater_systems::program::{NAME, pause_at_next_event};
 
-struct Pause {
+struct PauseObserver {
     step: u32,
-    is_external: bool,
+    is_external_program: bool,
 }
 
-impl RunObserver for Pause {
+impl RunObserver for PauseObserver {
     fn sees(&mut self, _: &dyn ClusterState) -> ControlFlow<()> {
         ControlFlow::Continue(())
     }
 
     fn breakpoint(&self) -> Option<(u32, fn(At))> {
-        Some((self.step, if self.is_external { pause_program } else { pause_this_process }))
+        Some((self.step, if self.is_external_program { pause_external_program } else { pause_this_process }))
     }
 }
 
@@ -35,7 +35,7 @@ fn print_pause_notice(At { time, step, node }: At) {
     eprint(format_args!("Paused before step {step}: {node} at {}. Timeouts are off.", format_duration(time)));
 }
 
-fn pause_program(position: At) {
+fn pause_external_program(position: At) {
     print_pause_notice(position);
     pause_at_next_event();
 }
@@ -47,30 +47,31 @@ fn pause_this_process(position: At) {
     }
 }
 
-/// Runs the selection with a pause before `step`, and prints its result.
-pub(super) fn run(
-    selection: &Selection,
+/// Runs the selected scenario and seed, pausing before `step`, and prints the result.
+pub(super) fn run_with_pause(
+    selection: &SelectedRun,
     batch: &Batch<'_>,
     step: u32,
     program: &str,
     mut output: Output,
-) -> Result<Exit, Error> {
+) -> Result<Exit, CliError> {
     let plan = batch.plan(selection.seed);
-    let pause = Pause { step, is_external: plan.system.name == NAME };
-    let verdict = batch.new_runner().watched(plan, &Settings::default(), Box::new(pause));
-    let verdict = verdict.map_err(|refusal| selection.report_unsupported(refusal, batch, program))?;
+    let observer = PauseObserver { step, is_external_program: plan.system.name == NAME };
+    let verdict = batch.new_runner().watched(plan, &Settings::default(), Box::new(observer));
+    let verdict = verdict.map_err(|unsupported| selection.unsupported_error(unsupported, batch, program))?;
     output.write_styled(&exemption_notes(batch));
     output.write_styled(&result(&verdict));
     output.finish()?;
     if verdict.steps < step {
         let message =
             format!("the run ends at step {}; choose an earlier step for --pause-at", verdict.steps);
-        return Err(usage_error(&selection.loaded, &message));
+        return Err(usage_error(&selection.loaded_scenario, &message));
     }
-    let Some(failure) = selection.loaded.scenario.recorded_failure() else {
-        return Ok(verdict_exit(&verdict));
+    let Some(failure) = selection.loaded_scenario.scenario.recorded_failure() else {
+        return Ok(exit_code_for_verdict(&verdict));
     };
-    // Digests are not compared: for a capsule recorded with `--stop early`, that would take a second run.
+    // Compare only the property and the step. Comparing digests would need a second run if the
+    // failure was recorded with `--stop early`.
     if matching_finding(&verdict, failure)
         .is_some_and(|violation| u64::from(violation.at.step.max(1)) == failure.step)
     {

@@ -1,18 +1,20 @@
-//! `try_test`: runs scenarios and prints the result of each.
+//! `run`: runs scenarios and prints the result of each.
 
 pub(crate) mod event_files;
 pub(crate) mod printer;
 
-use crate::args::choices::{StopAt, Trace};
-use crate::args::{GlobalArgs, Run};
-use crate::commands::run::event_files::Exports;
-use crate::commands::run::printer::Printer;
-use crate::error::Error;
+use crate::args::choices::{StopCondition, TraceDetail};
+use crate::args::{GlobalArgs, RunCommandArgs};
+use crate::commands::run::event_files::RunExportFiles;
+use crate::commands::run::printer::ResultPrinter;
+use crate::error::CliError;
 use crate::exit::Exit;
-use crate::input::batches::{DEFAULT_SEED_COUNT, ScenarioRow, build_rows, load_scenarios, requested_seeds};
+use crate::input::batches::{
+    DEFAULT_SEED_COUNT, PreparedScenario, load_scenarios, prepare_scenarios, requested_seeds,
+};
 use crate::output::campaign::run_env;
-use crate::output::progress::Progress;
-use crate::output::{Output, eprint, print_early, print_error};
+use crate::output::progress::RunProgress;
+use crate::output::{Output, eprint, print_and_silence, print_error};
 use crate::replay::node_logs;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
@@ -22,104 +24,112 @@ use whitewater_campaign::run::{RunEvent, RunOptions, run_with_causes};
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_campaign::summary::Summary;
 use whitewater_report::run_json::CommandSummary;
-use whitewater_report::subject::{CommandOptions, announcement};
+use whitewater_report::subject::{CommandOptions, start_message};
 use whitewater_report::test_report::TestReport;
 use whitewater_sim::run::Settings;
-use whitewater_sim::trace::Keep;
+use whitewater_sim::trace::TraceRetention;
 use whitewater_systems::SystemEntry;
 
-/// Runs the command `run`.
-pub(crate) fn try_test(
-    run: &Run,
-    common: &GlobalArgs,
+/// Runs the `whitewater run` subcommand.
+pub(crate) fn run_scenarios(
+    args: &RunCommandArgs,
+    global_args: &GlobalArgs,
     program: &str,
     systems: &[SystemEntry],
-    stop: &AtomicBool,
-) -> Result<Exit, Error> {
-    let started = Instant::now();
-    let command_options = CommandOptions { judge: run.judge, ..run.runs.command_options(program) };
-    // Random seeds are announced even after an error in the scenarios.
-    let loaded = load_scenarios(&run.runs, common, program, systems).map_err(print_early);
+    stop_flag: &AtomicBool,
+) -> Result<Exit, CliError> {
+    let start_time = Instant::now();
+    let command_options = CommandOptions { judge: args.judge, ..args.runs.command_options(program) };
+    // Print a load error now but return it later, so that a randomly chosen first seed is still
+    // printed.
+    let scenarios = load_scenarios(&args.runs, global_args, program, systems).map_err(print_and_silence);
     let seeds =
-        run.seed.map(SeedRange::single).or_else(|| requested_seeds(run.seeds, Some(DEFAULT_SEED_COUNT)));
-    let loaded = loaded?;
-    let rows = build_rows(&loaded, seeds, &command_options, systems)?;
-    let exports = Exports::open(run, &rows)?;
-    let output = Output::open(run.runs.results.output.as_deref(), common.color)?;
-    let mut printer = Printer::new(&rows, run, common, output);
-    let explains = run.trace != Some(Trace::None);
+        args.seed.map(SeedRange::single).or_else(|| requested_seeds(args.seeds, Some(DEFAULT_SEED_COUNT)));
+    let scenarios = scenarios?;
+    let rows = prepare_scenarios(&scenarios, seeds, &command_options, systems)?;
+    let export_files = RunExportFiles::open(args, &rows)?;
+    let output = Output::open(args.runs.results.output.as_deref(), global_args.color)?;
+    let mut printer = ResultPrinter::new(&rows, args, global_args, output);
+    let should_explain = args.trace != Some(TraceDetail::None);
     let options = RunOptions {
-        settings: run_settings(run),
-        twice: run.twice,
-        tells_why: explains,
-        threads: run.runs.threads.count(),
+        settings: run_settings(args),
+        twice: args.twice,
+        tells_why: should_explain,
+        threads: args.runs.threads.count(),
     };
-    if !common.quiet {
-        note_hidden_traces(run, &rows);
+    if !global_args.quiet {
+        print_hidden_trace_note(args, &rows);
     }
-    let (summaries, causes) = run_batches(&rows, &options, common, stop, &mut printer);
-    if !common.quiet && run.trace.is_none() && run.events.is_none() && run.seeds.is_none() {
-        node_logs::note_hidden_lines();
+    let (summaries, causes) = run_batches(&rows, &options, global_args, stop_flag, &mut printer);
+    if !global_args.quiet && args.trace.is_none() && args.events.is_none() && args.seeds.is_none() {
+        node_logs::print_hidden_stderr_note();
     }
-    let exported = exports.write(&rows, &summaries, &options.settings);
+    let export_result = export_files.write(&rows, &summaries, &options.settings);
     let mut report =
-        TestReport::of_scenarios(rows.iter().map(|row| row.subject.clone()).collect(), summaries);
+        TestReport::of_scenarios(rows.iter().map(|row| row.scenario_info.clone()).collect(), summaries);
     report.causes = causes;
-    report.suggests_known_failures = common.project.is_some() || common.verbose;
-    report.interrupted = stop.load(Ordering::Relaxed);
-    let exit = exported.map_or_else(print_error, |()| report.status().into());
-    let run_end =
-        CommandSummary::from_report(&report, run.twice, exit.code(), run_env(options.threads, started));
-    printer.finish(&report, run_end).map(|()| exit)
+    report.suggests_known_failures = global_args.project.is_some() || global_args.verbose;
+    report.interrupted = stop_flag.load(Ordering::Relaxed);
+    let exit = export_result.map_or_else(print_error, |()| report.status().into());
+    let command_summary =
+        CommandSummary::from_report(&report, args.twice, exit.code(), run_env(options.threads, start_time));
+    printer.finish(&report, command_summary).map(|()| exit)
 }
 
-fn run_settings(run: &Run) -> Settings {
-    let traced = run.events.is_some() || matches!(run.trace, Some(Trace::Short | Trace::Full));
-    let keep = if traced { Keep::All } else { Keep::Nothing };
-    let (stop_early, history) = (run.runs.stop == StopAt::Early, run.history.is_some());
-    Settings { keep, stop_early, history, judge: run.judge, ..Settings::default() }
+fn run_settings(args: &RunCommandArgs) -> Settings {
+    let needs_trace =
+        args.events.is_some() || matches!(args.trace, Some(TraceDetail::Short | TraceDetail::Full));
+    let keep = if needs_trace { TraceRetention::All } else { TraceRetention::Nothing };
+    let (stop_early, records_history) = (args.runs.stop == StopCondition::Early, args.history.is_some());
+    Settings { keep, stop_early, history: records_history, judge: args.judge, ..Settings::default() }
 }
 
-/// Prints the reason why a requested trace is not shown.
-fn note_hidden_traces(run: &Run, rows: &[ScenarioRow<'_>]) {
-    let wants_trace = matches!(run.trace, Some(Trace::Short | Trace::Full));
-    if wants_trace && rows.iter().any(|row| row.subject.seeds.count() > 1) {
+/// Prints a note if `--trace` is combined with several seeds, where only failing runs show a
+/// trace.
+fn print_hidden_trace_note(args: &RunCommandArgs, rows: &[PreparedScenario<'_>]) {
+    let wants_trace = matches!(args.trace, Some(TraceDetail::Short | TraceDetail::Full));
+    if wants_trace && rows.iter().any(|row| row.scenario_info.seeds.count() > 1) {
         eprint("note: --trace needs a single seed; with many, only failures show a trace");
     }
 }
 
-/// Runs all rows that can be run. Prints each as soon as it and all rows before it have ended.
+/// Runs every scenario that the system supports. Prints the results in order, each as soon as that
+/// scenario and all earlier ones have finished.
 fn run_batches(
-    rows: &[ScenarioRow<'_>],
+    rows: &[PreparedScenario<'_>],
     options: &RunOptions,
-    common: &GlobalArgs,
-    stop: &AtomicBool,
-    printer: &mut Printer<'_>,
+    global_args: &GlobalArgs,
+    stop_flag: &AtomicBool,
+    printer: &mut ResultPrinter<'_>,
 ) -> (Vec<Summary>, CauseCounts) {
     let batches: Vec<Batch<'_>> = rows.iter().filter_map(|row| row.batch.as_ref().ok().copied()).collect();
-    let total: u128 = batches.iter().map(|batch| batch.seeds.count()).sum();
+    let total_runs: u128 = batches.iter().map(|batch| batch.seeds.count()).sum();
     if let Some(batch) = batches.iter().find(|batch| batch.seeds.count() > 1)
-        && !common.quiet
+        && !global_args.quiet
     {
-        let subjects: Vec<_> = rows.iter().filter(|row| row.batch.is_ok()).map(|row| &row.subject).collect();
-        eprint(format_args!("{}, {}", announcement(&subjects), batch.seeds));
+        let runnable_scenarios: Vec<_> =
+            rows.iter().filter(|row| row.batch.is_ok()).map(|row| &row.scenario_info).collect();
+        eprint(format_args!("{}, {}", start_message(&runnable_scenarios), batch.seeds));
     }
-    let mut progress = Progress::new(total, common);
-    let (summaries, causes) = run_with_causes(&batches, options, stop, &mut |event| match event {
-        RunEvent::Run { done, total, failed } => progress.update(done, total, failed),
+    let mut progress = RunProgress::new(total_runs, global_args);
+    let (summaries, causes) = run_with_causes(&batches, options, stop_flag, &mut |event| match event {
+        RunEvent::Run { done: finished_runs, total, failed: failed_runs } => {
+            progress.update(finished_runs, total, failed_runs)
+        }
         RunEvent::Leg(_, summary) => {
-            progress.suspend(|| printer.print_batch(summary));
-            // A closed pipe does not stop the runs, because the exit code must still be accurate.
-            if printer.has_failed() {
-                stop.store(true, Ordering::Relaxed);
+            progress.suspend(|| printer.print_next_result(summary));
+            // Stop on an output error. A closed pipe does not count as an error: the runs continue, so that
+            // the exit code is accurate.
+            if printer.has_write_error() {
+                stop_flag.store(true, Ordering::Relaxed);
             }
         }
     });
     drop(progress);
     let mut summaries = summaries.into_iter();
-    let summary = |row: &ScenarioRow<'_>| match &row.batch {
+    let summary_of = |row: &PreparedScenario<'_>| match &row.batch {
         Ok(_) => summaries.next().expect("every batch has a summary"),
         Err(reason) => row.skipped_summary(reason),
     };
-    (rows.iter().map(summary).collect(), causes)
+    (rows.iter().map(summary_of).collect(), causes)
 }

@@ -1,147 +1,157 @@
 //! Prints the results of `run`: a line for each scenario, in order, as soon as it ends; then the failures.
 
-use crate::args::choices::{RunFormat, trace_detail};
-use crate::args::{GithubEnv, GlobalArgs, Run};
-use crate::error::Error;
-use crate::input::batches::ScenarioRow;
+use crate::args::choices::{RunFormat, select_trace_mode};
+use crate::args::{GithubEnv, GlobalArgs, RunCommandArgs};
+use crate::error::CliError;
+use crate::input::batches::PreparedScenario;
 use crate::output::Output;
 use crate::output::campaign::finish_report;
-use crate::replay::node_logs::collect_logs;
+use crate::replay::node_logs::collect_node_logs;
 use whitewater_campaign::summary::Summary;
 use whitewater_report::admin_requests::admin_request_totals;
 use whitewater_report::failure::{TraceMode, failure_sections_with_logs};
 use whitewater_report::internal::TestReportExt;
 use whitewater_report::junit;
 use whitewater_report::run_json::{CommandSummary, Document, end_line, scenario_line};
-use whitewater_report::scenario::{Verbosity, result_with_logs};
+use whitewater_report::scenario::{Verbosity, scenario_result_with_logs};
 use whitewater_report::scenario_line::Columns;
 use whitewater_report::styled::StyledText;
 use whitewater_report::subject::Subject;
 use whitewater_report::test_report::TestReport;
-use whitewater_report::totals::{determinism_summary, sum, totals_text};
+use whitewater_report::totals::{determinism_summary, sum_totals, totals_text};
 use whitewater_report::trace::LogSource;
 use whitewater_sim::trace::NodeLog;
 use whitewater_sim::verdict::Verdict;
 
-/// Prints results in order.
-pub(crate) struct Printer<'a> {
-    rows: &'a [ScenarioRow<'a>],
+/// Prints the result of each scenario, in the order in which the scenarios were given.
+pub(crate) struct ResultPrinter<'a> {
+    rows: &'a [PreparedScenario<'a>],
     columns: Columns,
-    detail: TraceMode,
+    trace_mode: TraceMode,
     verbosity: Verbosity,
     format: RunFormat,
     output: Output,
     github: &'a GithubEnv,
     /// The number of rows printed so far.
-    printed: usize,
+    printed_rows: usize,
 }
 
-impl<'a> Printer<'a> {
+impl<'a> ResultPrinter<'a> {
     pub(crate) fn new(
-        rows: &'a [ScenarioRow<'a>],
-        run: &Run,
-        common: &'a GlobalArgs,
+        rows: &'a [PreparedScenario<'a>],
+        args: &RunCommandArgs,
+        global_args: &'a GlobalArgs,
         output: Output,
     ) -> Self {
-        let detail = trace_detail(run.trace, common.verbose);
-        let verbosity = Verbosity::from_flags(common.quiet, common.verbose, rows.len());
-        let columns = Columns::of(rows.iter().map(|row| &row.subject));
+        let trace_mode = select_trace_mode(args.trace, global_args.verbose);
+        let verbosity = Verbosity::from_flags(global_args.quiet, global_args.verbose, rows.len());
+        let columns = Columns::of(rows.iter().map(|row| &row.scenario_info));
         Self {
             rows,
             columns,
-            detail,
+            trace_mode,
             verbosity,
-            format: run.runs.results.format,
+            format: args.runs.results.format,
             output,
-            github: &common.github,
-            printed: 0,
+            github: &global_args.github,
+            printed_rows: 0,
         }
     }
 
-    /// Prints the result of the next batch. Before it, prints the rows that cannot be run.
-    pub(crate) fn print_batch(&mut self, summary: &Summary) {
-        while let Err(reason) = &self.rows[self.printed].batch {
-            let skipped = self.rows[self.printed].skipped_summary(reason);
-            self.print_row(&skipped);
+    /// Prints the result of the next scenario that ran, preceded by any skipped scenarios before it.
+    pub(crate) fn print_next_result(&mut self, summary: &Summary) {
+        while let Err(reason) = &self.rows[self.printed_rows].batch {
+            let skipped_summary = self.rows[self.printed_rows].skipped_summary(reason);
+            self.print_row(&skipped_summary);
         }
         self.print_row(summary);
     }
 
     /// Returns true if the output could not be written.
-    pub(crate) fn has_failed(&self) -> bool {
-        self.output.has_failed()
+    pub(crate) fn has_write_error(&self) -> bool {
+        self.output.has_write_error()
     }
 
     fn print_row(&mut self, summary: &Summary) {
-        let subject = &self.rows[self.printed].subject;
-        self.printed += 1;
+        let scenario_info = &self.rows[self.printed_rows].scenario_info;
+        self.printed_rows += 1;
         match self.format {
             RunFormat::Human => {
-                self.output.write_styled(&result_with_logs(
-                    subject,
+                self.output.write_styled(&scenario_result_with_logs(
+                    scenario_info,
                     summary,
                     self.columns,
-                    self.detail,
+                    self.trace_mode,
                     self.verbosity,
-                    &log_source(self.rows),
+                    &node_log_collector(self.rows),
                 ));
             }
             RunFormat::Json | RunFormat::Junit | RunFormat::Github => {}
-            RunFormat::Ndjson => self.output.text(&scenario_line(subject, summary, self.detail)),
+            RunFormat::Ndjson => {
+                self.output.write_text(&scenario_line(scenario_info, summary, self.trace_mode))
+            }
         }
     }
 
     /// Prints the remaining results and the final summary.
-    pub(crate) fn finish(mut self, report: &TestReport, end: CommandSummary) -> Result<(), Error> {
-        for summary in &report.record.summaries[self.printed..] {
+    pub(crate) fn finish(
+        mut self,
+        report: &TestReport,
+        command_summary: CommandSummary,
+    ) -> Result<(), CliError> {
+        for summary in &report.record.summaries[self.printed_rows..] {
             self.print_row(summary);
         }
         let results = report.record.results();
         match self.format {
             RunFormat::Human => self.output.write_styled(&final_summary(
                 report,
-                end.twice,
-                self.detail,
+                command_summary.twice,
+                self.trace_mode,
                 self.verbosity,
-                &log_source(self.rows),
+                &node_log_collector(self.rows),
             )),
-            RunFormat::Json => self.output.text(&Document::new(&results, self.detail, end).to_json()),
-            RunFormat::Ndjson => self.output.text(&end_line(end)),
-            RunFormat::Junit => self.output.text(&junit::report(report)),
-            RunFormat::Github => self.output.text(&self.github.document(report)),
+            RunFormat::Json => {
+                self.output.write_text(&Document::new(&results, self.trace_mode, command_summary).to_json())
+            }
+            RunFormat::Ndjson => self.output.write_text(&end_line(command_summary)),
+            RunFormat::Junit => self.output.write_text(&junit::report(report)),
+            RunFormat::Github => self.output.write_text(&self.github.format_report(report)),
         }
         finish_report(self.output, self.format, self.github, report)
     }
 }
 
-/// Returns a function that collects the node logs for any run of these rows.
-fn log_source(rows: &[ScenarioRow<'_>]) -> impl Fn(&Subject, &Verdict) -> NodeLog {
-    |subject, verdict| {
-        let row = rows.iter().find(|row| row.subject.file == subject.file);
+/// Returns a function that collects the nodes' log output for a run of any of these scenarios.
+fn node_log_collector(rows: &[PreparedScenario<'_>]) -> impl Fn(&Subject, &Verdict) -> NodeLog {
+    |scenario_info, verdict| {
+        let row = rows.iter().find(|row| row.scenario_info.file == scenario_info.file);
         let batch = row.and_then(|row| row.batch.as_ref().ok());
-        batch.map_or_else(NodeLog::default, |batch| collect_logs(batch, verdict, subject.asked.stop_early))
+        batch.map_or_else(NodeLog::default, |batch| {
+            collect_node_logs(batch, verdict, scenario_info.asked.stop_early)
+        })
     }
 }
 
 fn final_summary(
     report: &TestReport,
-    twice: bool,
-    detail: TraceMode,
+    ran_twice: bool,
+    trace_mode: TraceMode,
     verbosity: Verbosity,
     logs: LogSource<'_>,
 ) -> StyledText {
     let summaries = &report.record.summaries;
     let mut text = StyledText::new();
     if verbosity == Verbosity::Verbose {
-        text.append(totals_text(&sum(summaries)))
+        text.append(totals_text(&sum_totals(summaries)))
             .append(admin_request_totals(summaries))
             .append(report.omitted_probe_lines());
     }
-    if twice && verbosity > Verbosity::Quiet {
+    if ran_twice && verbosity > Verbosity::Quiet {
         text.append(determinism_summary(summaries));
     }
     text.append(report.suggested_known_failures(verbosity == Verbosity::Verbose));
-    text.append(failure_sections_with_logs(&report.record.results(), detail, logs))
+    text.append(failure_sections_with_logs(&report.record.results(), trace_mode, logs))
         .append(report.closing_lines());
     text
 }

@@ -1,13 +1,13 @@
-//! Turns the argument of `shrink` into a capsule, and chooses the file for the result.
+//! Turns the argument of `shrink` into a capsule (saved failing run), and chooses the output file.
 
-use crate::args::{GlobalArgs, Shrink};
+use crate::args::{GlobalArgs, ShrinkArgs};
 use crate::atomic_file::write;
-use crate::error::Error;
+use crate::error::CliError;
 use crate::exit::Exit;
 use crate::input::load::LoadedScenario;
 use crate::input::single_run::usage_error;
-use crate::output::{protect_inputs, report_write_error};
-use crate::replay::selection::Selection;
+use crate::output::{refuse_to_overwrite_input, write_error};
+use crate::replay::selection::SelectedRun;
 use std::fs::create_dir_all;
 use std::path::{Path, PathBuf};
 use std::slice;
@@ -17,85 +17,92 @@ use whitewater_sim::run::Settings;
 use whitewater_sim::verdict::Outcome;
 use whitewater_systems::SystemEntry;
 
-/// The default folder for capsules that are shrunk from scenarios.
-const SHRUNK_DIR: &str = "reports/shrunk";
+/// The default output folder when `shrink` is given a scenario and a seed.
+const SHRUNK_OUTPUT_DIR: &str = "reports/shrunk";
 
-/// The file for the shrunk capsule. It is never the scenario itself.
-pub(super) fn destination(
-    shrink: &Shrink,
-    selection: &Selection,
-    common: &GlobalArgs,
-) -> Result<PathBuf, Error> {
-    let Some(path) = &shrink.output else {
+/// Chooses the file for the shrunk run. A saved failing run is shrunk in place by default, but a
+/// scenario file is never overwritten.
+pub(super) fn output_path(
+    args: &ShrinkArgs,
+    selection: &SelectedRun,
+    global_args: &GlobalArgs,
+) -> Result<PathBuf, CliError> {
+    let Some(path) = &args.output else {
         return Ok(if selection.is_capsule() {
-            PathBuf::from(&selection.loaded.file)
+            PathBuf::from(&selection.loaded_scenario.file)
         } else {
-            unused_path(selection, common)
+            unused_path(selection, global_args)
         });
     };
     if path == Path::new("-") || path.exists() && !path.is_file() {
-        return Err(Error::usage(format!(
+        return Err(CliError::usage(format!(
             "-o {}: not a regular file; give the capsule a file name",
             path.display()
         )));
     }
     if !selection.is_capsule() {
-        protect_inputs(Some(path), slice::from_ref(&shrink.which.file))?;
+        refuse_to_overwrite_input(Some(path), slice::from_ref(&args.which.file))?;
     }
     Ok(path.clone())
 }
 
-fn unused_path(selection: &Selection, common: &GlobalArgs) -> PathBuf {
-    let name = selection.loaded.name.replace(|c: char| !c.is_alphanumeric(), "-");
-    let folder =
-        common.project.as_ref().map_or_else(|| SHRUNK_DIR.into(), |project| project.folder.join(SHRUNK_DIR));
-    let path = |suffix: &str| folder.join(format!("{name}-seed-{}{suffix}.json", selection.seed));
-    let (mut candidate, mut counter) = (path(""), 1);
+fn unused_path(selection: &SelectedRun, global_args: &GlobalArgs) -> PathBuf {
+    let name = selection.loaded_scenario.name.replace(|c: char| !c.is_alphanumeric(), "-");
+    let folder = global_args
+        .project
+        .as_ref()
+        .map_or_else(|| SHRUNK_OUTPUT_DIR.into(), |project| project.folder.join(SHRUNK_OUTPUT_DIR));
+    let path_with_suffix = |suffix: &str| folder.join(format!("{name}-seed-{}{suffix}.json", selection.seed));
+    let (mut candidate, mut counter) = (path_with_suffix(""), 1);
     while candidate.exists() {
         counter += 1;
-        candidate = path(&format!("-{counter}"));
+        candidate = path_with_suffix(&format!("-{counter}"));
     }
     candidate
 }
 
-/// Runs a scenario and returns the capsule of its failure. A capsule is returned as it is.
+/// Runs the selected scenario and returns its failure as a capsule (replayable failing run). If
+/// the selection is already a capsule, returns it unchanged.
 pub(super) fn record_failure(
-    selection: Selection,
+    selection: SelectedRun,
     program: &str,
     systems: &[SystemEntry],
-) -> Result<LoadedScenario, Error> {
+) -> Result<LoadedScenario, CliError> {
     if selection.is_capsule() {
-        return Ok(selection.loaded);
+        return Ok(selection.loaded_scenario);
     }
-    let Selection { loaded, seed, .. } = &selection;
-    let batch = selection.batch(program, systems)?;
+    let SelectedRun { loaded_scenario, seed, .. } = &selection;
+    let batch = selection.prepare_run(program, systems)?;
     let plan = batch.plan(*seed);
     let verdict = batch.new_runner().run(plan.clone(), &Settings { ladder: true, ..Settings::default() });
-    let verdict = verdict.map_err(|refusal| selection.report_unsupported(refusal, &batch, program))?;
+    let verdict = verdict.map_err(|unsupported| selection.unsupported_error(unsupported, &batch, program))?;
     let violation = match verdict.outcome() {
-        Outcome::Unmet => verdict.stalled.as_ref().ok_or_else(|| reject_unmet_expectation(&loaded.file))?,
+        Outcome::Unmet => {
+            verdict.stalled.as_ref().ok_or_else(|| unmet_expectation_error(&loaded_scenario.file))?
+        }
         Outcome::Held | Outcome::Violated => verdict.failures().next().ok_or_else(|| {
             usage_error(
-                loaded,
+                loaded_scenario,
                 &format!("seed {seed} passes, so there is nothing to shrink; pass a failing --seed"),
             )
         })?,
     };
     let text = capsule(&batch, &plan, &verdict, violation, None);
-    let scenario =
-        Scenario::parse(&loaded.file, &text).map_err(|errors| Error::verbatim(Exit::Internal, errors))?;
-    Ok(LoadedScenario { scenario, ..selection.loaded })
+    let scenario = Scenario::parse(&loaded_scenario.file, &text)
+        .map_err(|errors| CliError::verbatim(Exit::Internal, errors))?;
+    Ok(LoadedScenario { scenario, ..selection.loaded_scenario })
 }
 
-/// Writes the capsule before shrinking starts, so that an interrupt does not lose it.
-pub(super) fn save(path: &Path, text: &str) -> Result<(), Error> {
-    let written = path.parent().map_or(Ok(()), create_dir_all).and_then(|()| write(path, text));
-    written.map_err(|error| report_write_error(&path.display().to_string(), &error))
+/// Writes the failing run before shrinking starts, so that the run is not lost on an interrupt.
+pub(super) fn save_unshrunk_capsule(path: &Path, text: &str) -> Result<(), CliError> {
+    let write_result = path.parent().map_or(Ok(()), create_dir_all).and_then(|()| write(path, text));
+    write_result.map_err(|error| write_error(&path.display().to_string(), &error))
 }
 
-/// The error that says why a run that only misses an expectation cannot be shrunk.
-pub(super) fn reject_unmet_expectation(file: &str) -> Error {
+/// Returns the usage error for an attempt to shrink a run whose only failure is an unmet
+/// expectation.
+pub(super) fn unmet_expectation_error(file: &str) -> CliError {
     let help =
         "the expectation was written for this scenario, and a correct Raft could miss it in a smaller one";
-    Error::usage(format!("{file}: an unmet expectation cannot be shrunk")).with_help(help)
+    CliError::usage(format!("{file}: an unmet expectation cannot be shrunk")).with_help(help)
 }

@@ -1,15 +1,16 @@
-//! `shrink`: makes a failing run smaller. It replaces a capsule, and writes a new one for a scenario.
+//! `shrink`: reduces a failing run to a smaller one. A capsule (saved failing run) is replaced in
+//! place; for a scenario and seed, a new capsule is written.
 
 mod input;
 
 use crate::args::choices::ShrinkFormat;
-use crate::args::{GlobalArgs, Shrink};
-use crate::campaign::shrink::Capsule;
-use crate::error::Error;
+use crate::args::{GlobalArgs, ShrinkArgs};
+use crate::campaign::shrink::ShrinkableCapsule;
+use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::{Output, eprint};
-use crate::program::COMMAND_SHRINK_TIME;
-use crate::replay::selection::{Selection, exemption_notes};
+use crate::program::SHRINK_COMMAND_TIME_LIMIT;
+use crate::replay::selection::{SelectedRun, exemption_notes};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use whitewater_campaign::shrink::ShrinkOptions;
@@ -17,59 +18,67 @@ use whitewater_report::format::pluralize;
 use whitewater_report::shrunk::{summarize, summary_with_replay, to_json};
 use whitewater_systems::SystemEntry;
 
-/// Runs the command `shrink`.
+/// Runs the `whitewater shrink` subcommand.
 pub(crate) fn shrink(
-    shrink: &Shrink,
-    common: &GlobalArgs,
+    args: &ShrinkArgs,
+    global_args: &GlobalArgs,
     program: &str,
     systems: &[SystemEntry],
-    stop: &AtomicBool,
-) -> Result<Exit, Error> {
-    let selection = Selection::load(&shrink.which, true, systems)?;
-    let notes = exemption_notes(&selection.batch(program, systems)?);
-    let (file, path) = (selection.loaded.file.clone(), input::destination(shrink, &selection, common)?);
-    let capsule = Capsule::new(input::record_failure(selection, program, systems)?, &path, program, systems)?;
+    stop_flag: &AtomicBool,
+) -> Result<Exit, CliError> {
+    let selection = SelectedRun::load(&args.which, true, systems)?;
+    let exemption_text = exemption_notes(&selection.prepare_run(program, systems)?);
+    let (input_file, output_path) =
+        (selection.loaded_scenario.file.clone(), input::output_path(args, &selection, global_args)?);
+    let capsule = ShrinkableCapsule::new(
+        input::record_failure(selection, program, systems)?,
+        &output_path,
+        program,
+        systems,
+    )?;
     if capsule.is_unmet_expectation {
-        return Err(input::reject_unmet_expectation(&file));
+        return Err(input::unmet_expectation_error(&input_file));
     }
     if !capsule.reproduces {
-        return Err(Error::new(
+        return Err(CliError::new(
             Exit::NotReproduced,
             format!(
-                "{file}: the failure does not reproduce; `{program} replay` shows where the run diverges"
+                "{input_file}: the failure does not reproduce; `{program} replay` shows where the run diverges"
             ),
         ));
     }
-    if path != Path::new(&file) {
-        input::save(&path, &capsule.text)?;
+    if output_path != Path::new(&input_file) {
+        input::save_unshrunk_capsule(&output_path, &capsule.text)?;
     }
-    let mut output = Output::open(None, common.color)?;
-    let options = ShrinkOptions { budget: shrink.budget, threads: shrink.threads.count() };
-    let shrunk = capsule
-        .shrink(&options, false, COMMAND_SHRINK_TIME, stop)
-        .map_err(|error| Error::new(Exit::Output, format!("{}: {error}", capsule.file())))?;
-    let Some(shrunk) = shrunk else {
-        return Err(Error::new(
+    let mut output = Output::open(None, global_args.color)?;
+    let options = ShrinkOptions { budget: args.budget, threads: args.threads.count() };
+    let shrink_result = capsule
+        .shrink(&options, false, SHRINK_COMMAND_TIME_LIMIT, stop_flag)
+        .map_err(|error| CliError::new(Exit::Output, format!("{}: {error}", capsule.file())))?;
+    let Some(shrink_result) = shrink_result else {
+        return Err(CliError::new(
             Exit::NotReproduced,
             format!("{}: the run does not violate {}", capsule.file(), capsule.property.name()),
         ));
     };
-    if options.is_exhausted_by(shrunk.spent) && !common.quiet {
+    if options.is_exhausted_by(shrink_result.spent) && !global_args.quiet {
         let steps = pluralize(options.budget, "step");
         eprint(format_args!("note: stopped after {steps}; a larger --budget may shrink it further"));
     }
-    let exit = if stop.load(Ordering::Relaxed) { Exit::Interrupted } else { Exit::Held };
-    match shrink.format {
+    let exit = if stop_flag.load(Ordering::Relaxed) { Exit::Interrupted } else { Exit::Held };
+    match args.format {
         ShrinkFormat::Human => {
-            output.write_styled(&notes);
+            output.write_styled(&exemption_text);
             output.write_styled(&summary_with_replay(
-                &summarize(&shrunk),
+                &summarize(&shrink_result),
                 capsule.property,
                 program,
                 &capsule.file(),
             ));
         }
-        ShrinkFormat::Json => output.text(&to_json(&summarize(&shrunk), &capsule.file(), exit.code())),
+        ShrinkFormat::Json => {
+            output.write_text(&to_json(&summarize(&shrink_result), &capsule.file(), exit.code()))
+        }
     }
     output.finish()?;
     Ok(exit)

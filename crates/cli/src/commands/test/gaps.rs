@@ -1,12 +1,14 @@
-//! Lists the features and options that a suite does not test, and what to declare to get them tested.
+//! Lists the Raft features and options that the test suite leaves untested, with hints on how the
+//! system under test can declare support for them.
 
-use crate::input::batches::ScenarioRow;
-use crate::suite::Probe;
+use crate::input::batches::PreparedScenario;
+use crate::suite::FeatureProbe;
 use whitewater_report::test_report::Suite;
 use whitewater_systems::{SystemEntry, program};
 
-/// The options that enable parts of the suite, with the feature that each one tests.
-const FEATURES: [(&str, &str); 8] = [
+/// Pairs of a system option and the Raft feature that the suite can test if the system has that
+/// option.
+const FEATURES_BY_OPTION: [(&str, &str); 8] = [
     ("entries_per_append", "small batches"),
     ("snapshot_every", "frequent snapshots"),
     ("members", "membership changes"),
@@ -18,21 +20,24 @@ const FEATURES: [(&str, &str); 8] = [
 ];
 
 /// Records in the suite which features of the system these scenarios do not test.
-pub(super) fn record_gaps(
+pub(super) fn record_untested_features(
     suite: &mut Suite,
-    rows: &[ScenarioRow<'_>],
+    scenario_rows: &[PreparedScenario<'_>],
     system: &SystemEntry,
-    probe: &mut Probe,
+    probe: &mut FeatureProbe,
 ) {
-    let is_program = system.name == program::NAME;
-    let used_options = Suite::options(rows.iter().filter(|row| row.batch.is_ok()).map(|row| &row.subject));
-    let unset = FEATURES.into_iter().filter(|(option, _)| !used_options.contains_key(*option));
-    let (options, features): (Vec<_>, Vec<_>) = unset.filter(|(option, _)| !probe.has_option(option)).unzip();
+    let is_external_program = system.name == program::NAME;
+    let used_options =
+        Suite::options(scenario_rows.iter().filter(|row| row.batch.is_ok()).map(|row| &row.scenario_info));
+    let unused_features =
+        FEATURES_BY_OPTION.into_iter().filter(|(option, _)| !used_options.contains_key(*option));
+    let (options, features): (Vec<_>, Vec<_>) =
+        unused_features.filter(|(option, _)| !probe.supports_option(option)).unzip();
     if !options.is_empty() {
         let options = options.join(", ");
-        let hint = if is_program {
+        let hint = if is_external_program {
             format!("if implemented, add to `options` in `hello`: {options}")
-        } else if probe.ignores_options {
+        } else if probe.accepts_unknown_options {
             "`System::configure` accepts any option; reject unknown ones so that the rest are drawn"
                 .to_owned()
         } else {
@@ -40,29 +45,30 @@ pub(super) fn record_gaps(
         };
         suite.omit(features.join(", "), hint);
     }
-    if !probe.has_action("transfer") {
-        let declaration = if is_program { "`transfer` in `hello`" } else { "`Ability::Transfer`" };
+    if !probe.supports_action("transfer") {
+        let declaration = if is_external_program { "`transfer` in `hello`" } else { "`Ability::Transfer`" };
         suite.omit("leadership transfer", format!("if implemented, declare {declaration}"));
     }
-    if probe.refuses_timeout() {
+    if probe.rejects_forced_timeouts() {
         suite.omit("forced election timeouts", "the election timer is declared unforceable");
     }
     for (option, feature) in
-        FEATURES.into_iter().filter(|(option, _)| used_options.get(*option) == Some(&(0, 0)))
+        FEATURES_BY_OPTION.into_iter().filter(|(option, _)| used_options.get(*option) == Some(&(0, 0)))
     {
         suite.omit(feature, format!("{option} is always 0; allow other values"));
     }
     let mut unused_options = declared_options(system, probe);
     unused_options.retain(|option| !used_options.contains_key(*option));
     if !unused_options.is_empty() {
-        let gap = format!("other values of {}", unused_options.join(", "));
-        suite.omit(gap, "list values or a range under [options] in whitewater.toml");
+        let gap_description = format!("other values of {}", unused_options.join(", "));
+        suite.omit(gap_description, "list values or a range under [options] in whitewater.toml");
     }
 }
 
-/// The options that a system declares. A program lists them; for an adapter, they are the words in
-/// `SystemEntry::supports` that it accepts.
-fn declared_options(system: &SystemEntry, probe: &mut Probe) -> Vec<&'static str> {
+/// Returns the options that the system under test declares. An external program lists them in its
+/// handshake. For a Rust adapter, they are the words in `SystemEntry::supports` that it accepts as
+/// options.
+fn declared_options(system: &SystemEntry, probe: &mut FeatureProbe) -> Vec<&'static str> {
     if system.name == program::NAME {
         return program::declared_options().iter().map(String::as_str).collect();
     }
@@ -71,6 +77,6 @@ fn declared_options(system: &SystemEntry, probe: &mut Probe) -> Vec<&'static str
     words.sort_unstable();
     words.dedup();
     // `honest_after` and `honest_in` control planted bugs, not the node.
-    words.retain(|word| !word.starts_with("honest_") && probe.has_option(word));
+    words.retain(|word| !word.starts_with("honest_") && probe.supports_option(word));
     words
 }

@@ -1,203 +1,255 @@
-//! `test`: runs the saved regressions, the project's scenarios and the suite as one campaign.
+//! `test`: runs the saved regression tests, the project's own scenarios and the built-in scenario
+//! suite as one campaign.
 
 mod budget;
 mod gaps;
-mod record;
+mod known_failures;
 
-use crate::args::{GlobalArgs, Test};
-use crate::campaign::engine::{Campaign, Hooks, build_jobs};
+use crate::args::{GlobalArgs, TestArgs};
+use crate::campaign::engine::{Campaign, CampaignHooks, build_jobs};
 use crate::campaign::retry::regressions::{self, RegressionResults, RegressionTarget};
-use crate::commands::test::budget::Budget;
-use crate::error::Error;
+use crate::commands::test::budget::TestBudget;
+use crate::error::CliError;
 use crate::exit::Exit;
-use crate::input::batches::{ScenarioRow, build_rows, load_scenarios, require_unique_names};
+use crate::input::batches::{PreparedScenario, load_scenarios, prepare_scenarios, require_unique_names};
 use crate::input::load::LoadedScenario;
-use crate::input::overrides::{custom_system, has_default_conditions};
+use crate::input::overrides::{custom_binary_system, has_default_conditions};
 use crate::input::systems::select_system;
 use crate::output::eprint;
 use crate::project::Project;
-use crate::suite::{self, ENTRIES, Probe, SuiteEntry};
+use crate::suite::{self, FeatureProbe, SUITE_SCENARIOS, SuiteScenario};
 use std::sync::atomic::AtomicBool;
 use whitewater_campaign::fuzz::FuzzOptions;
 use whitewater_campaign::shard::Shard;
 use whitewater_report::format::pluralize;
 use whitewater_report::internal::SuiteExt;
-use whitewater_report::subject::{announcement, quoted};
+use whitewater_report::subject::{shell_quote, start_message};
 use whitewater_report::test_report::{Suite, TestReport};
-use whitewater_scenario::predicate::nearest;
-use whitewater_scenario::scenario::{Seeds, fields};
+use whitewater_scenario::predicate::closest_match;
+use whitewater_scenario::scenario::{Seeds, top_level_fields};
 use whitewater_systems::SystemEntry;
 
-/// Runs the command `test`.
+/// Runs the `whitewater test` subcommand.
 pub(crate) fn test(
-    test: &Test,
-    common: &GlobalArgs,
+    test_args: &TestArgs,
+    global_args: &GlobalArgs,
     program: &str,
     systems: &[SystemEntry],
-    stop: &AtomicBool,
-) -> Result<Exit, Error> {
-    let project = common.project.as_ref();
-    if test.record_known_failures && project.is_none() {
-        return Err(Error::usage("--record-known-failures needs a project file")
+    stop_flag: &AtomicBool,
+) -> Result<Exit, CliError> {
+    let project = global_args.project.as_ref();
+    if test_args.record_known_failures && project.is_none() {
+        return Err(CliError::usage("--record-known-failures needs a project file")
             .with_help("create whitewater.toml, or pass --project"));
     }
-    let system = system_under_test(test, common, systems)?;
-    let budget = Budget::new(test, project, system.name)?;
-    let mut probe = Probe::new(system);
-    let mut entries: Vec<&SuiteEntry> =
-        ENTRIES.iter().filter(|entry| entry.missing_feature(&mut probe).is_none()).collect();
-    let (total_shares, supported) = (entries.iter().map(|entry| entry.share).sum(), entries.len());
-    // `--set` only has to be valid for the selected scenarios.
-    entries.retain(|entry| test.changes.settings.is_empty() || is_selected(test, &entry.path()));
-    let project_scenarios = project.into_iter().flat_map(|project| project.scenarios.iter().cloned());
-    let args =
-        test.fuzz_args(project_scenarios.chain(entries.iter().map(|entry| entry.path().into())).collect());
-    let loaded = load_scenarios(&args.runs, common, program, systems)?;
-    reject_capsules(&loaded)?;
-    let mut loaded = require_unique_names(loaded)?;
-    for scenario in loaded.iter_mut().filter(|scenario| suite::contains(&scenario.file)) {
+    let system = system_under_test(test_args, global_args, systems)?;
+    let budget = TestBudget::new(test_args, project, system.name)?;
+    let mut probe = FeatureProbe::new(system);
+    let mut suite_entries: Vec<&SuiteScenario> = SUITE_SCENARIOS
+        .iter()
+        .filter(|suite_entry| suite_entry.missing_feature(&mut probe).is_none())
+        .collect();
+    let total_shares = suite_entries.iter().map(|suite_entry| suite_entry.budget_share).sum();
+    let supported_count = suite_entries.len();
+    // With `--set`, load only the selected scenarios, because the override may be invalid for the
+    // others.
+    suite_entries.retain(|suite_entry| {
+        test_args.changes.settings.is_empty() || is_selected(test_args, &suite_entry.qualified_name())
+    });
+    let project_scenarios = project.into_iter().flat_map(|project| project.scenario_paths.iter().cloned());
+    let suite_scenarios = suite_entries.iter().map(|suite_entry| suite_entry.qualified_name().into());
+    let fuzz_args = test_args.fuzz_args(project_scenarios.chain(suite_scenarios).collect());
+    let scenarios = load_scenarios(&fuzz_args.runs, global_args, program, systems)?;
+    reject_capsules(&scenarios)?;
+    let mut scenarios = require_unique_names(scenarios)?;
+    for scenario in scenarios.iter_mut().filter(|scenario| suite::has_scenario(&scenario.file)) {
         // A suite scenario that the user's options rule out is reported as skipped, not as an error.
-        (scenario.name, scenario.is_explicit) = (scenario.file.clone(), false);
+        (scenario.name, scenario.is_named_explicitly) = (scenario.file.clone(), false);
     }
-    project.map_or(Ok(()), |project| check_skipped_names(project, &loaded))?;
-    let command_options = args.runs.command_options(program);
-    let mut rows = build_rows(&loaded, None, &command_options, systems)?;
-    let all_jobs = build_jobs(&rows, &test.folder.report_dir);
-    let mut suite = Suite::new(&test.profile, budget.steps, budget.first_seed);
-    gaps::record_gaps(&mut suite, &rows, system, &mut probe);
-    if project.is_some_and(|project| project.ordered_links) {
-        suite.omit("reordering on a link", "remove `ordered_links` if your transport can reorder");
-    }
-    if project.is_some_and(|project| project.ordered_writes) {
-        suite.omit("reordering of unsynced writes", "remove `ordered_writes` if your storage can reorder");
-    }
-    assign_seeds(&mut rows, &budget, total_shares, test.only.is_empty(), &mut suite);
-    if test.regressions {
+    project.map_or(Ok(()), |project| check_skipped_names(project, &scenarios))?;
+    let command_options = fuzz_args.runs.command_options(program);
+    let mut rows = prepare_scenarios(&scenarios, None, &command_options, systems)?;
+    let all_jobs = build_jobs(&rows, &test_args.folder.report_dir);
+    let mut suite = Suite::new(&test_args.profile, budget.steps, budget.first_seed);
+    gaps::record_untested_features(&mut suite, &rows, system, &mut probe);
+    project.into_iter().for_each(|project| record_assumptions(&mut suite, project));
+    assign_seeds(&mut rows, &budget, total_shares, test_args.only.is_empty(), &mut suite);
+    if test_args.regressions {
         rows.clear();
     } else {
-        filter_scenarios(&mut rows, supported - entries.len(), test, &budget, &mut suite)?;
-        check_name_filters(test, &loaded)?;
-        print_plan(&rows, test, &budget, common);
+        filter_scenarios(&mut rows, supported_count - suite_entries.len(), test_args, &budget, &mut suite)?;
+        check_name_filters(test_args, &scenarios)?;
+        print_test_plan(&rows, test_args, &budget, global_args);
     }
-    let has_bounds = |row: &ScenarioRow<'_>| {
-        suite::entry(&row.subject.file).is_some_and(|entry| entry.has_performance_bounds(system.name))
+    let has_performance_bounds = |row: &PreparedScenario<'_>| {
+        suite::find_scenario(&row.scenario_info.file)
+            .is_some_and(|suite_entry| suite_entry.has_performance_bounds(system.name))
     };
-    if !has_default_conditions(&test.changes) && rows.iter().any(has_bounds) {
+    if !has_default_conditions(&test_args.changes) && rows.iter().any(has_performance_bounds) {
         suite.omit("performance bounds", "they apply only without [options], [assume] and --set");
     }
-    // This comes last, so that it is the line above the result.
-    if let Some(file) = &common.unused_project {
-        let file = quoted(&file.to_string_lossy());
-        suite.omit(format!("THE SYSTEM IN {file}"), format!("pass --project {file}"));
-    }
+    // Add this warning last, so that it is printed directly above the final result.
+    record_unused_project(&mut suite, global_args);
     let target = RegressionTarget {
         command_options: &command_options,
         system,
-        common,
-        overrides: &test.changes,
+        global_args,
+        overrides: &test_args.changes,
         jobs: &all_jobs,
-        report_dir: &test.folder.report_dir,
+        report_dir: &test_args.folder.report_dir,
     };
-    let record_to = project.filter(|_| test.record_known_failures).map(|project| (project, budget.steps));
-    let mut hooks =
-        RegressionHooks { target, regressions_only: test.regressions, stop, results: None, record_to };
-    let suite = (!test.regressions).then_some(suite);
-    Campaign { args: &args, rows: &rows, suite, common, program, systems, stop }.run(&mut hooks)
+    let known_failure_target =
+        project.filter(|_| test_args.record_known_failures).map(|project| (project, budget.steps));
+    let mut hooks = RegressionHooks {
+        target,
+        regressions_only: test_args.regressions,
+        stop_flag,
+        results: None,
+        known_failure_target,
+    };
+    let suite = (!test_args.regressions).then_some(suite);
+    Campaign { args: &fuzz_args, scenario_rows: &rows, suite, global_args, program, systems, stop_flag }
+        .run(&mut hooks)
+}
+
+/// Lists the faults that the project's `[assume]` table rules out as not tested.
+fn record_assumptions(suite: &mut Suite, project: &Project) {
+    if project.assumes_ordered_links {
+        suite.omit("reordering on a link", "remove `ordered_links` if your transport can reorder");
+    }
+    if project.assumes_ordered_writes {
+        suite.omit("reordering of unsynced writes", "remove `ordered_writes` if your storage can reorder");
+    }
+}
+
+/// Lists the system of a project file that was found in a subfolder, but not used, as not tested.
+fn record_unused_project(suite: &mut Suite, global_args: &GlobalArgs) {
+    if let Some(file) = &global_args.unused_project {
+        let file = shell_quote(&file.to_string_lossy());
+        suite.omit(format!("THE SYSTEM IN {file}"), format!("pass --project {file}"));
+    }
 }
 
 fn system_under_test<'a>(
-    test: &Test,
-    common: &GlobalArgs,
+    test_args: &TestArgs,
+    global_args: &GlobalArgs,
     systems: &'a [SystemEntry],
-) -> Result<&'a SystemEntry, Error> {
-    let chosen = test.changes.system.as_deref().or_else(|| common.project.as_ref()?.system_name());
-    let chosen = chosen.or(custom_system(systems));
-    if chosen.is_none() && test.changes.bugs.is_empty() {
+) -> Result<&'a SystemEntry, CliError> {
+    let chosen_system =
+        test_args.changes.system.as_deref().or_else(|| global_args.project.as_ref()?.system_name());
+    let chosen_system = chosen_system.or(custom_binary_system(systems));
+    if chosen_system.is_none() && test_args.changes.bugs.is_empty() {
         let reason =
-            if common.project.is_some() { "the project names no system" } else { "no whitewater.toml" };
-        let level =
-            if common.project.is_some() || common.project_flags.no_project { "note" } else { "warning" };
-        eprint(format_args!("{level}: {reason}, so this tests the built-in Raft"));
-        // A project file in a subfolder gets its own hint.
-        if common.unused_project.is_none() {
+            if global_args.project.is_some() { "the project names no system" } else { "no whitewater.toml" };
+        let severity = if global_args.project.is_some() || global_args.project_flags.no_project {
+            "note"
+        } else {
+            "warning"
+        };
+        eprint(format_args!("{severity}: {reason}, so this tests the built-in Raft"));
+        // If there is a project file in a subfolder, a more specific hint is printed elsewhere.
+        if global_args.unused_project.is_none() {
             eprint("help: to test your own, put `program = \"COMMAND\"` in whitewater.toml");
         }
     }
-    select_system(&test.changes, systems)
+    select_system(&test_args.changes, systems)
 }
 
-/// Divides the budget among the scenarios. With `may_omit`, drops optional ones that get no run.
+/// Divides the step budget among the scenarios. If `may_drop_optional` is set, drops each optional scenario
+/// whose share is too small for one run.
 fn assign_seeds(
-    rows: &mut Vec<ScenarioRow<'_>>,
-    budget: &Budget,
+    rows: &mut Vec<PreparedScenario<'_>>,
+    budget: &TestBudget,
     total_shares: u64,
-    may_omit: bool,
+    may_drop_optional: bool,
     suite: &mut Suite,
 ) {
-    let entries = || rows.iter().filter_map(|row| suite::entry(&row.subject.file));
-    let total = rows.len();
-    let project_count = (total - entries().count()) as u64;
-    rows.retain_mut(|ScenarioRow { subject, batch }| {
-        subject.seeds = match (subject.scenario.seeds(), suite::entry(&subject.file)) {
-            (Seeds::Fixed(_), _) => return true,
-            (Seeds::Free(_), None) => budget.project_seeds(&subject.scenario, project_count),
-            (Seeds::Free(_), Some(entry)) => {
-                match budget.runs(entry.cost(budget.system), entry.share, total_shares) {
-                    0 if entry.is_optional && may_omit => return false,
-                    runs => budget.seeds(&subject.scenario, runs),
+    let suite_entries = || rows.iter().filter_map(|row| suite::find_scenario(&row.scenario_info.file));
+    let total_count = rows.len();
+    let project_scenario_count = (total_count - suite_entries().count()) as u64;
+    rows.retain_mut(|PreparedScenario { scenario_info, batch }| {
+        scenario_info.seeds =
+            match (scenario_info.scenario.seeds(), suite::find_scenario(&scenario_info.file)) {
+                (Seeds::Fixed(_), _) => return true,
+                (Seeds::Free(_), None) => {
+                    budget.project_scenario_seeds(&scenario_info.scenario, project_scenario_count)
                 }
-            }
-        };
-        batch.iter_mut().for_each(|batch| batch.seeds = subject.seeds);
+                (Seeds::Free(_), Some(suite_entry)) => {
+                    match budget.affordable_runs(
+                        suite_entry.estimated_steps(budget.system),
+                        suite_entry.budget_share,
+                        total_shares,
+                    ) {
+                        0 if suite_entry.is_optional && may_drop_optional => return false,
+                        runs => budget.seed_range(&scenario_info.scenario, runs),
+                    }
+                }
+            };
+        batch.iter_mut().for_each(|batch| batch.seeds = scenario_info.seeds);
         true
     });
-    if rows.len() < total {
-        let gap = pluralize((total - rows.len()) as u64, "longer scenario");
-        suite.omit(gap, "use a larger --profile or --budget");
+    if rows.len() < total_count {
+        let gap_description = pluralize((total_count - rows.len()) as u64, "longer scenario");
+        suite.omit(gap_description, "use a larger --profile or --budget");
     }
 }
 
-fn is_selected(test: &Test, name: &str) -> bool {
-    test.only.is_empty() || test.only.iter().any(|word| name.contains(word))
+fn is_selected(test_args: &TestArgs, name: &str) -> bool {
+    test_args.only.is_empty() || test_args.only.iter().any(|word| name.contains(word))
 }
 
 /// Checks that every word of `--only` occurs in the name of a scenario.
-fn check_name_filters(test: &Test, loaded: &[LoadedScenario]) -> Result<(), Error> {
-    let names =
-        || loaded.iter().map(|scenario| scenario.name.clone()).chain(ENTRIES.iter().map(SuiteEntry::path));
-    match test.only.iter().find(|word| names().all(|name| !name.contains(*word))) {
-        None => Ok(()),
-        Some(word) => Err(Error::usage(format!("--only {word} matches no scenario; `test -v` lists them"))),
-    }
-}
-
-/// Rejects capsules: run as a scenario, a capsule would pass while its bug exists.
-fn reject_capsules(loaded: &[LoadedScenario]) -> Result<(), Error> {
-    let is_capsule = |scenario: &&LoadedScenario| {
-        fields(scenario.scenario.text()).unwrap_or_default().iter().any(|field| field.name == "found")
+fn check_name_filters(test_args: &TestArgs, scenarios: &[LoadedScenario]) -> Result<(), CliError> {
+    let names = || {
+        scenarios
+            .iter()
+            .map(|scenario| scenario.name.clone())
+            .chain(SUITE_SCENARIOS.iter().map(SuiteScenario::qualified_name))
     };
-    match loaded.iter().find(is_capsule) {
+    match test_args.only.iter().find(|word| names().all(|name| !name.contains(*word))) {
         None => Ok(()),
-        Some(scenario) => {
-            Err(Error::usage(format!("{} is a capsule; move it to the regressions folder", scenario.file)))
+        Some(word) => {
+            Err(CliError::usage(format!("--only {word} matches no scenario; `test -v` lists them")))
         }
     }
 }
 
-/// Checks that every `skip` names a scenario.
-fn check_skipped_names(project: &Project, loaded: &[LoadedScenario]) -> Result<(), Error> {
-    let known = || {
-        loaded.iter().map(|scenario| scenario.name.as_str()).chain(ENTRIES.iter().map(|entry| entry.name()))
+/// Rejects capsules (saved failing runs) among the scenarios. A capsule expects its violation, so
+/// as a scenario it would pass as long as the bug exists.
+fn reject_capsules(scenarios: &[LoadedScenario]) -> Result<(), CliError> {
+    let is_capsule = |scenario: &&LoadedScenario| {
+        top_level_fields(scenario.scenario.text())
+            .unwrap_or_default()
+            .iter()
+            .any(|field| field.name == "found")
     };
-    for (profile, table) in &project.profiles {
-        let is_unknown = |name: &&String| !suite::contains(name) && known().all(|known| known != *name);
-        if let Some(name) = table.skip.iter().find(is_unknown) {
-            let help = nearest(name, known()).map_or_else(
+    match scenarios.iter().find(is_capsule) {
+        None => Ok(()),
+        Some(scenario) => {
+            Err(CliError::usage(format!("{} is a capsule; move it to the regressions folder", scenario.file)))
+        }
+    }
+}
+
+/// Checks that every name in a profile's `skip` list is an existing scenario.
+fn check_skipped_names(project: &Project, scenarios: &[LoadedScenario]) -> Result<(), CliError> {
+    let known_names = || {
+        scenarios
+            .iter()
+            .map(|scenario| scenario.name.as_str())
+            .chain(SUITE_SCENARIOS.iter().map(|suite_entry| suite_entry.name()))
+    };
+    for (profile, profile_settings) in &project.profiles {
+        let is_unknown = |name: &&String| {
+            !suite::has_scenario(name) && known_names().all(|known_name| known_name != *name)
+        };
+        if let Some(name) = profile_settings.skipped_scenarios.iter().find(is_unknown) {
+            let help = closest_match(name, known_names()).map_or_else(
                 || "`test -v` lists the scenarios".to_owned(),
                 |suggestion| format!("did you mean `{suggestion}`?"),
             );
             let key = format!("profile.{profile}.skip");
-            return Err(Error::diagnostics([project.error(
+            return Err(CliError::diagnostics([project.error_at_key(
                 &key,
                 &format!("unknown scenario `{name}`"),
                 Some(help),
@@ -207,74 +259,92 @@ fn check_skipped_names(project: &Project, loaded: &[LoadedScenario]) -> Result<(
     Ok(())
 }
 
-/// Applies the profile's `skip` and `--only`, and records what they leave out.
+/// Removes the scenarios excluded by the profile's `skip` list or by `--only`, and records the
+/// omissions in the suite's report.
 fn filter_scenarios(
-    rows: &mut Vec<ScenarioRow<'_>>,
-    not_loaded: usize,
-    test: &Test,
-    budget: &Budget,
+    rows: &mut Vec<PreparedScenario<'_>>,
+    unloaded_count: usize,
+    test_args: &TestArgs,
+    budget: &TestBudget,
     suite: &mut Suite,
-) -> Result<(), Error> {
-    let is_skipped = |row: &mut ScenarioRow<'_>| {
-        let name = &row.subject.name;
-        budget.skip.iter().any(|skip| skip == name || name.strip_prefix("suite/") == Some(skip))
+) -> Result<(), CliError> {
+    let is_skipped = |row: &mut PreparedScenario<'_>| {
+        let name = &row.scenario_info.name;
+        budget
+            .skipped_scenarios
+            .iter()
+            .any(|skipped_name| skipped_name == name || name.strip_prefix("suite/") == Some(skipped_name))
     };
-    let skipped: Vec<String> = rows.extract_if(.., is_skipped).map(|row| row.subject.name).collect();
-    if !skipped.is_empty() {
-        suite.omit(skipped.join(", "), format!("remove from `skip` in [profile.{}]", test.profile));
+    let skipped_names: Vec<String> =
+        rows.extract_if(.., is_skipped).map(|row| row.scenario_info.name).collect();
+    if !skipped_names.is_empty() {
+        suite
+            .omit(skipped_names.join(", "), format!("remove from `skip` in [profile.{}]", test_args.profile));
     }
-    let total = rows.len() + not_loaded;
-    rows.retain(|row| is_selected(test, &row.subject.name));
+    let total_count = rows.len() + unloaded_count;
+    rows.retain(|row| is_selected(test_args, &row.scenario_info.name));
     if rows.is_empty() {
         let message = "nothing ran: no scenario is selected; `test -v` lists them";
-        return Err(Error::verbatim(Exit::NothingRan, [message]));
+        return Err(CliError::verbatim(Exit::NothingRan, [message]));
     }
-    if rows.len() < total {
-        suite.filter((total - rows.len()) as u64);
+    if rows.len() < total_count {
+        suite.filter((total_count - rows.len()) as u64);
     }
     Ok(())
 }
 
-fn print_plan(rows: &[ScenarioRow<'_>], test: &Test, budget: &Budget, common: &GlobalArgs) {
-    if budget.is_random {
+fn print_test_plan(
+    rows: &[PreparedScenario<'_>],
+    test_args: &TestArgs,
+    budget: &TestBudget,
+    global_args: &GlobalArgs,
+) {
+    if budget.has_random_seeds {
         eprint(format_args!("random seeds; to reproduce: --first-seed {}", budget.first_seed));
     }
-    if !common.quiet {
-        let subjects: Vec<_> = rows.iter().map(|row| &row.subject).collect();
-        let shard = test.shard.filter(|shard| *shard != Shard::WHOLE).map(|shard| format!(", shard {shard}"));
+    if !global_args.quiet {
+        let scenarios: Vec<_> = rows.iter().map(|row| &row.scenario_info).collect();
+        let shard =
+            test_args.shard.filter(|shard| *shard != Shard::WHOLE).map(|shard| format!(", shard {shard}"));
         eprint(format_args!(
             "{}, profile {}{}",
-            announcement(&subjects),
-            test.profile,
+            start_message(&scenarios),
+            test_args.profile,
             shard.unwrap_or_default()
         ));
     }
 }
 
-/// Retries the regressions before the campaign, and saves new ones after it.
+/// Runs the regression tests before the campaign, and saves new failures as regression tests
+/// afterwards.
 struct RegressionHooks<'a> {
     target: RegressionTarget<'a>,
     regressions_only: bool,
-    stop: &'a AtomicBool,
+    stop_flag: &'a AtomicBool,
     results: Option<RegressionResults>,
-    /// The project whose known failures are recorded, and the budget of the suite.
-    record_to: Option<(&'a Project, u64)>,
+    /// With `--record-known-failures`: the project whose file is updated, and the suite's step budget.
+    known_failure_target: Option<(&'a Project, u64)>,
 }
 
-impl Hooks for RegressionHooks<'_> {
-    fn before(&mut self, options: FuzzOptions) -> bool {
+impl CampaignHooks for RegressionHooks<'_> {
+    fn before_campaign(&mut self, options: FuzzOptions) -> bool {
         self.results
-            .insert(regressions::run_regressions(&self.target, self.regressions_only, options, self.stop))
+            .insert(regressions::run_regressions(
+                &self.target,
+                self.regressions_only,
+                options,
+                self.stop_flag,
+            ))
             .has_failure()
     }
 
-    fn after(&mut self, report: &mut TestReport) -> Result<(), Error> {
+    fn after_campaign(&mut self, report: &mut TestReport) -> Result<(), CliError> {
         if let Some(results) = self.results.take() {
-            results.add_to(report);
+            results.add_to_report(report);
         }
-        if let Some((project, budget)) = self.record_to {
-            record::record_known_failures(report, project, budget)?;
+        if let Some((project, budget)) = self.known_failure_target {
+            known_failures::record_known_failures(report, project, budget)?;
         }
-        regressions::save_regressions(report, self.target.common)
+        regressions::save_regressions(report, self.target.global_args)
     }
 }

@@ -1,5 +1,5 @@
-//! A fake system whose result for each seed is scripted by a letter in the scenario's name, and a
-//! project folder to run it in.
+//! A fake system under test, and a temporary project folder for running the CLI against it.
+//! The scenario's name scripts the fake system's results, with one letter per seed.
 
 use crate::common::{path_str, temp_dir};
 use crate::exit_codes::passing_verdict;
@@ -12,13 +12,14 @@ use whitewater_check::property::Property;
 use whitewater_check::types::At;
 use whitewater_cli::command;
 use whitewater_scenario::plan::Plan;
-use whitewater_sim::expectations::{JUDGE_DECIDES, SETTLES};
+use whitewater_sim::expectations::{RECOVERY_EXPECTATION_KEY, SEARCH_FINISHES_KEY};
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Runner, Settings};
 use whitewater_sim::verdict::{ExpectationResult, RecoveryOutcome, Verdict};
 use whitewater_systems::SystemEntry;
 
-/// A runner that delegates to a function. It refuses scenarios whose name starts with `refused`.
+/// A runner that gets each verdict from the wrapped function instead of simulating. Scenarios whose
+/// name starts with "refused" are reported as unsupported.
 pub(crate) struct FakeRunner(pub(crate) fn(&Plan) -> Result<Verdict, Unsupported>);
 
 impl Runner for FakeRunner {
@@ -31,18 +32,27 @@ impl Runner for FakeRunner {
     }
 }
 
-/// Returns the verdict scripted for the plan's seed. Seed N uses the N-th letter after the `-` in
-/// the scenario's name: **p**ass, **v**iolation, **u**nmet expectation, **l**iveness failure,
-/// **s**kip, **e**xcused from the liveness check, un**d**ecided, or **n** for a missed `sometimes`.
+/// Returns the verdict scripted for the plan's seed. Seed N uses the N-th letter after the last `-`
+/// in the scenario's name:
+///
+/// - `p`: the run passes.
+/// - `v`: the run violates a safety property.
+/// - `u`: the run does not meet an expectation of the scenario.
+/// - `l`: the run fails the liveness check.
+/// - `s`: the run is skipped.
+/// - `e`: the liveness check is skipped because recovery is impossible.
+/// - `d`: the linearizability check is undecided.
+/// - `n`: the run never satisfies a "sometimes" expectation.
 pub(crate) fn scripted_verdict(plan: &Plan) -> Result<Verdict, Unsupported> {
-    let letters = plan.name.rsplit('-').next().unwrap_or_default();
-    verdict_for(plan, letters.chars().nth(plan.seed as usize - 1).unwrap_or('p'))
+    let outcome_letters = plan.name.rsplit('-').next().unwrap_or_default();
+    verdict_for_letter(plan, outcome_letters.chars().nth(plan.seed as usize - 1).unwrap_or('p'))
 }
 
-pub(crate) fn verdict_for(plan: &Plan, letter: char) -> Result<Verdict, Unsupported> {
-    let at = At { time: 2, step: 2, ..At::default() };
-    let finding = |property| Some(Finding { property, at, facts: vec![Fact::new(at, "no")] });
-    let unmet = |description: &str, over_seeds| {
+pub(crate) fn verdict_for_letter(plan: &Plan, outcome_letter: char) -> Result<Verdict, Unsupported> {
+    let position = At { time: 2, step: 2, ..At::default() };
+    let violation_of =
+        |property| Some(Finding { property, at: position, facts: vec![Fact::new(position, "no")] });
+    let unmet_results = |description: &str, over_seeds| {
         vec![ExpectationResult {
             what: description.to_owned(),
             measured: "no".to_owned(),
@@ -50,14 +60,14 @@ pub(crate) fn verdict_for(plan: &Plan, letter: char) -> Result<Verdict, Unsuppor
             over_seeds,
         }]
     };
-    Ok(match letter {
-        'v' => Verdict { violation: finding(Property::LogMatching), ..passing_verdict(plan) },
-        'u' => Verdict { expected: unmet("finally done", false), ..passing_verdict(plan) },
-        'n' => Verdict { expected: unmet("sometimes seen", true), ..passing_verdict(plan) },
-        'd' => Verdict { expected: unmet(JUDGE_DECIDES, false), ..passing_verdict(plan) },
+    Ok(match outcome_letter {
+        'v' => Verdict { violation: violation_of(Property::LogMatching), ..passing_verdict(plan) },
+        'u' => Verdict { expected: unmet_results("finally done", false), ..passing_verdict(plan) },
+        'n' => Verdict { expected: unmet_results("sometimes seen", true), ..passing_verdict(plan) },
+        'd' => Verdict { expected: unmet_results(SEARCH_FINISHES_KEY, false), ..passing_verdict(plan) },
         'l' => Verdict {
-            expected: unmet(SETTLES, false),
-            stalled: finding(Property::Progress),
+            expected: unmet_results(RECOVERY_EXPECTATION_KEY, false),
+            stalled: violation_of(Property::Progress),
             settling: RecoveryOutcome::Stalled,
             ..passing_verdict(plan)
         },
@@ -67,98 +77,100 @@ pub(crate) fn verdict_for(plan: &Plan, letter: char) -> Result<Verdict, Unsuppor
     })
 }
 
-/// The text of a scenario for the fake system.
+/// Returns the JSON of a minimal scenario that runs on the fake system.
 pub(crate) fn fake_scenario(name: &str) -> String {
     format!(
         r#"{{ "version": 1, "name": "{name}", "about": "A.", "nodes": 3, "run_for": "1s", "system": "fake" }}"#
     )
 }
 
-/// A temporary project: a folder with a `scenarios` subfolder, and the runner to test.
-pub(crate) struct Project {
+/// A temporary project folder with a `scenarios` subfolder, and the fake runner that the CLI uses.
+pub(crate) struct TempProject {
     pub(crate) root: PathBuf,
-    pub(crate) runner: fn() -> Box<dyn Runner>,
-    pub(crate) stop: AtomicBool,
+    pub(crate) new_runner: fn() -> Box<dyn Runner>,
+    pub(crate) stop_requested: AtomicBool,
 }
 
-impl Project {
-    pub(crate) fn new(test: &str, names: &[impl AsRef<str>]) -> Self {
+impl TempProject {
+    pub(crate) fn new(test_name: &str, scenario_names: &[impl AsRef<str>]) -> Self {
         let project = Self {
-            root: temp_dir(test),
-            runner: || Box::new(FakeRunner(scripted_verdict)),
-            stop: false.into(),
+            root: temp_dir(test_name),
+            new_runner: || Box::new(FakeRunner(scripted_verdict)),
+            stop_requested: false.into(),
         };
-        names.iter().for_each(|name| project.add_scenario(name.as_ref()));
+        scenario_names.iter().for_each(|name| project.add_scenario(name.as_ref()));
         project
     }
 
     pub(crate) fn add_scenario(&self, name: &str) {
-        self.write(&format!("scenarios/{name}.json"), &fake_scenario(name));
+        self.write_file(&format!("scenarios/{name}.json"), &fake_scenario(name));
     }
 
-    pub(crate) fn write(&self, file: &str, text: &str) {
+    pub(crate) fn write_file(&self, file: &str, text: &str) {
         let file = self.root.join(file);
         fs::create_dir_all(file.with_file_name(""))
             .and_then(|()| fs::write(file, text))
             .expect("it can be written");
     }
 
-    pub(crate) fn read(&self, file: &str) -> String {
+    pub(crate) fn read_file(&self, file: &str) -> String {
         fs::read_to_string(self.root.join(file)).unwrap_or_else(|error| panic!("{file}: {error}"))
     }
 
-    /// Runs a command line, replacing `@` with the project root. Returns the exit code and the output.
-    pub(crate) fn run(&self, line: &str) -> (u8, String) {
-        self.write("out", "");
-        let system = if line.contains("@/scenarios") { "--system fake" } else { "" };
-        let line = format!("whitewater {line} {system} -q -o @/out");
-        let args = line.split_whitespace().map(|arg| OsString::from(arg.replace('@', path_str(&self.root))));
-        let system = SystemEntry {
+    /// Runs a CLI command line in this process, with each `@` replaced by the project's root folder.
+    /// Returns the exit code and the output.
+    pub(crate) fn run(&self, command_line: &str) -> (u8, String) {
+        self.write_file("out", "");
+        let system_flag = if command_line.contains("@/scenarios") { "--system fake" } else { "" };
+        let command_line = format!("whitewater {command_line} {system_flag} -q -o @/out");
+        let args =
+            command_line.split_whitespace().map(|arg| OsString::from(arg.replace('@', path_str(&self.root))));
+        let fake_system = SystemEntry {
             name: "fake",
             about: "Scripted.",
             version: "1",
             supports: &[],
-            runner: self.runner,
+            runner: self.new_runner,
         };
-        (command(args, &[system], &self.stop).code(), self.read("out"))
+        (command(args, &[fake_system], &self.stop_requested).code(), self.read_file("out"))
     }
 
-    /// Fuzzes all scenarios, writing to the report folder `reports`.
-    pub(crate) fn fuzz(&self, reports: &str, extra: &str) -> (u8, String) {
-        self.run(&format!("fuzz @/scenarios --no-shrink --report-dir @/{reports} {extra}"))
+    /// Fuzzes all scenarios of the project, and writes the reports to the subfolder `report_dir`.
+    pub(crate) fn fuzz(&self, report_dir: &str, extra_args: &str) -> (u8, String) {
+        self.run(&format!("fuzz @/scenarios --no-shrink --report-dir @/{report_dir} {extra_args}"))
     }
 
-    /// Merges all reports under `shards`.
-    pub(crate) fn merge(&self, extra: &str) -> (u8, String) {
-        self.run(&format!("merge @/shards --report-dir @/merged {extra}"))
+    /// Merges the campaign reports in the project's "shards" folder into its "merged" folder.
+    pub(crate) fn merge(&self, extra_args: &str) -> (u8, String) {
+        self.run(&format!("merge @/shards --report-dir @/merged {extra_args}"))
     }
 }
 
-/// Runs a command in every format, and asserts that all agree with the exit code and name the system. Returns the exit
-/// code and the JSON field `result`.
-pub(crate) fn assert_formats_agree(run: impl Fn(&str) -> (u8, String)) -> (u8, serde_json::Value) {
-    let (code, json) = run("--format json");
-    let output = |format: &str| {
-        let (other_code, text) = run(&format!("--format {format}"));
+/// Calls `run` once per output format, and asserts that every format names the fake system and is
+/// consistent with the exit code. Returns the exit code and the "result" field of the JSON output.
+pub(crate) fn assert_formats_agree(run_with_flags: impl Fn(&str) -> (u8, String)) -> (u8, serde_json::Value) {
+    let (exit_code, json) = run_with_flags("--format json");
+    let output_as = |format: &str| {
+        let (format_exit_code, text) = run_with_flags(&format!("--format {format}"));
         assert!(
-            other_code == code && text.contains("fake"),
-            "{format}: exit {other_code}, not {code}: {text}"
+            format_exit_code == exit_code && text.contains("fake"),
+            "{format}: exit {format_exit_code}, not {exit_code}: {text}"
         );
         text
     };
-    let parse = |text: &str| serde_json::from_str::<serde_json::Value>(text).expect("it is JSON");
+    let parse_json = |text: &str| serde_json::from_str::<serde_json::Value>(text).expect("it is JSON");
     let last_line = |text: String| text.lines().last().unwrap_or_default().to_owned();
-    for document in [parse(&json), parse(&last_line(output("ndjson")))] {
-        assert_eq!(document["exit"], code);
-        assert_eq!(document["result"]["status"] == "passed", code == 0, "{document}");
+    for document in [parse_json(&json), parse_json(&last_line(output_as("ndjson")))] {
+        assert_eq!(document["exit"], exit_code);
+        assert_eq!(document["result"]["status"] == "passed", exit_code == 0, "{document}");
         assert_eq!(document["result"]["systems"][0], "fake");
     }
-    let line = last_line(output("human"));
-    assert_eq!(line.starts_with("PASSED fake"), code == 0, "{line}");
-    let junit = output("junit");
-    let tree = roxmltree::Document::parse(&junit).expect("it is XML");
-    assert_eq!(tree.root_element().attribute("failures") == Some("0"), code == 0, "{junit}");
-    assert!(code != 1 || junit.contains("type=\"violated\""), "{junit}");
-    assert_eq!(output("github").contains("::error "), code != 0);
-    (code, parse(&json)["result"].take())
+    let result_line = last_line(output_as("human"));
+    assert_eq!(result_line.starts_with("PASSED fake"), exit_code == 0, "{result_line}");
+    let junit = output_as("junit");
+    let xml_tree = roxmltree::Document::parse(&junit).expect("it is XML");
+    assert_eq!(xml_tree.root_element().attribute("failures") == Some("0"), exit_code == 0, "{junit}");
+    assert!(exit_code != 1 || junit.contains("type=\"violated\""), "{junit}");
+    assert_eq!(output_as("github").contains("::error "), exit_code != 0);
+    (exit_code, parse_json(&json)["result"].take())
 }

@@ -1,7 +1,9 @@
-//! `fuzz`: results are deterministic, and report files stay intact after errors and interruptions.
+//! Tests of `whitewater fuzz`: results are deterministic, and report files stay intact after errors
+//! and interruptions.
 
 use crate::common::{
-    CALM_JSON, SCENARIOS, cli_command, path_str, stderr, stdout, temp_dir, temp_dir_with, whitewater,
+    FAULT_FREE_JSON, SCENARIOS_DIR, cli_command, path_str, stderr, stdout, temp_dir, temp_dir_with,
+    whitewater,
 };
 use crate::exit_codes::STUB_SYSTEMS;
 use serde_json::Value;
@@ -17,9 +19,9 @@ use whitewater_report::format::pluralize;
 use whitewater_scenario::scenario::{Scenario, Seeds};
 
 /// A planted bug that fails a few seeds in a hundred.
-const BUG: [&str; 2] = ["--bug", "votes-by-index-only"];
+const BUG_ARGS: [&str; 2] = ["--bug", "votes-by-index-only"];
 
-/// A campaign that is killed when it is dropped, so that it does not outlive a failed test.
+/// A child process that is killed on drop, so that a campaign cannot outlive a failed test.
 pub(crate) struct KillOnDrop(pub(crate) Child);
 
 impl Drop for KillOnDrop {
@@ -29,28 +31,33 @@ impl Drop for KillOnDrop {
     }
 }
 
-fn small_scenario() -> String {
-    format!("{SCENARIOS}/campaign/small.json")
+fn small_scenario_path() -> String {
+    format!("{SCENARIOS_DIR}/campaign/small.json")
 }
 
-/// Fuzzes the calm scenario on the stub system. Returns the exit status, the output and the report
-/// folder.
-fn fuzz(test: &str, args: &[&str]) -> (Exit, String, PathBuf) {
-    let folder = temp_dir_with(test, &[("calm.json", CALM_JSON)]);
-    let (out, reports) = (folder.join("out"), folder.join("reports"));
-    let (exit, printed) = fuzz_in(&folder, &reports, args);
-    assert!(out.exists(), "{test} has no results");
-    (exit, printed, reports)
+/// Fuzzes a fault-free scenario on the stub system. Returns the exit status, the printed output and
+/// the report folder.
+fn fuzz_stub(test_name: &str, args: &[&str]) -> (Exit, String, PathBuf) {
+    let folder = temp_dir_with(test_name, &[("calm.json", FAULT_FREE_JSON)]);
+    let (output_file, report_dir) = (folder.join("out"), folder.join("reports"));
+    let (exit, printed) = fuzz_stub_in(&folder, &report_dir, args);
+    assert!(output_file.exists(), "{test_name} has no results");
+    (exit, printed, report_dir)
 }
 
-fn fuzz_in(folder: &Path, reports: &Path, args: &[&str]) -> (Exit, String) {
-    let out = folder.join("out");
+fn fuzz_stub_in(folder: &Path, report_dir: &Path, args: &[&str]) -> (Exit, String) {
+    let output_file = folder.join("out");
     let mut argv: Vec<OsString> =
         ["whitewater", "fuzz", "--system", "obedient", "--seeds", "1..20", "-o"].map(OsString::from).to_vec();
-    argv.extend([out.clone().into(), folder.join("calm.json").into(), "--report-dir".into(), reports.into()]);
+    argv.extend([
+        output_file.clone().into(),
+        folder.join("calm.json").into(),
+        "--report-dir".into(),
+        report_dir.into(),
+    ]);
     argv.extend(args.iter().map(OsString::from));
     let exit = command(argv, STUB_SYSTEMS, &AtomicBool::new(false));
-    (exit, fs::read_to_string(out).unwrap_or_default())
+    (exit, fs::read_to_string(output_file).unwrap_or_default())
 }
 
 pub(crate) fn file_names(folder: &Path) -> Vec<String> {
@@ -61,46 +68,50 @@ pub(crate) fn file_names(folder: &Path) -> Vec<String> {
     names
 }
 
-fn read_capsules(reports: &Path) -> Vec<Scenario> {
-    let failures = reports.join("failures");
-    let names = file_names(&failures).into_iter().filter(|name| name.ends_with(".json"));
-    let read = |name: String| {
-        let text = fs::read_to_string(failures.join(&name)).expect("it can be read");
+fn read_saved_failures(report_dir: &Path) -> Vec<Scenario> {
+    let failures_dir = report_dir.join("failures");
+    let names = file_names(&failures_dir).into_iter().filter(|name| name.ends_with(".json"));
+    let parse_capsule = |name: String| {
+        let text = fs::read_to_string(failures_dir.join(&name)).expect("it can be read");
         Scenario::parse(&name, &text).unwrap_or_else(|errors| panic!("{name}: {}", errors[0]))
     };
-    names.map(read).collect()
+    names.map(parse_capsule).collect()
 }
 
 #[test]
-fn passing_campaign_writes_reports_but_no_capsules() {
-    let (exit, text, reports) = fuzz("fuzz-held", &["-v"]);
+fn passing_campaign_writes_reports_but_saves_no_failures() {
+    let (exit, text, report_dir) = fuzz_stub("fuzz-held", &["-v"]);
     assert_eq!(exit, Exit::Held);
     assert!(
         text.ends_with("\nDeterminism check passed (1 run)\nPASSED obedient: 20 runs passed, 0 failed\n"),
         "{text}"
     );
     assert_eq!(
-        file_names(&reports.join("latest")),
+        file_names(&report_dir.join("latest")),
         ["env.json", "failures", "junit.xml", "summary.json", "summary.md"]
     );
-    assert_eq!((read_capsules(&reports).len(), file_names(&reports.join("journal")).len()), (0, 0));
-    assert_eq!(file_names(&reports), ["failures", "journal", "latest"], "nothing half done is left");
+    assert_eq!(
+        (read_saved_failures(&report_dir).len(), file_names(&report_dir.join("journal")).len()),
+        (0, 0)
+    );
+    assert_eq!(file_names(&report_dir), ["failures", "journal", "latest"], "nothing half done is left");
 }
 
 #[test]
-fn violation_exits_with_1_and_its_capsule_is_retried_next_time() {
-    let (exit, printed, reports) = fuzz("fuzz-violated", &["--bug", "violates"]);
+fn violation_is_saved_and_rerun_by_the_next_campaign() {
+    let (exit, printed, report_dir) = fuzz_stub("fuzz-violated", &["--bug", "violates"]);
     assert_eq!(exit, Exit::Violated);
     let heading = "\nFAIL logs differ at the same index and term (log_matching, §5.3), 20 runs\n";
     assert!(printed.starts_with(&format!("{heading}  so it is\n  Seed 1")), "{printed}");
-    let replay = printed.lines().find_map(|line| line.trim().strip_prefix("whitewater replay "));
-    let capsule = PathBuf::from(replay.expect("there is a line to paste"));
-    assert_eq!(read_capsules(&reports).len(), 1);
-    let failure = read_capsules(&reports)[0].recorded_failure().cloned().expect("it says what was found");
+    let replay_arg = printed.lines().find_map(|line| line.trim().strip_prefix("whitewater replay "));
+    let capsule_file = PathBuf::from(replay_arg.expect("there is a line to paste"));
+    assert_eq!(read_saved_failures(&report_dir).len(), 1);
+    let failure =
+        read_saved_failures(&report_dir)[0].recorded_failure().cloned().expect("it says what was found");
     assert_eq!((failure.step, failure.digest, failure.system.as_deref()), (2, 1, Some("obedient")));
-    assert!(reports.join("latest/failures").join(capsule.file_name().unwrap()).exists());
-    let folder = reports.parent().unwrap();
-    let (exit, printed) = fuzz_in(folder, &reports, &["--bug", "violates", "-v"]);
+    assert!(report_dir.join("latest/failures").join(capsule_file.file_name().unwrap()).exists());
+    let folder = report_dir.parent().unwrap();
+    let (exit, printed) = fuzz_stub_in(folder, &report_dir, &["--bug", "violates", "-v"]);
     assert_eq!(exit, Exit::Violated);
     assert!(
         printed.starts_with("FAIL saved failure log-matching-")
@@ -108,47 +119,52 @@ fn violation_exits_with_1_and_its_capsule_is_retried_next_time() {
             && printed.ends_with("; 1 saved failure reproduced\n"),
         "{printed}"
     );
-    let (exit, printed) = fuzz_in(folder, &reports, &[]);
+    let (exit, printed) = fuzz_stub_in(folder, &report_dir, &[]);
     assert_eq!(exit, Exit::Held, "without the bug it is no failure of this campaign: {printed}");
     assert!(!printed.contains("saved failure"), "{printed}");
 }
 
-/// A campaign that finds only a longer run of a saved failure keeps the shorter capsule.
+/// If a campaign finds a known failure again, but in a run with more steps, the existing capsule
+/// (saved failing run) must be kept.
 #[test]
-fn saved_capsule_is_not_replaced_by_a_longer_run() {
+fn saved_failure_is_not_replaced_by_a_longer_run() {
     let folder = temp_dir_with("fuzz-known", &[]);
-    let reports = folder.join("reports");
-    let shortest_capsule = |seeds: &str| {
-        let small = format!("{SCENARIOS}/campaign/small.json");
-        let bug = ["--bug", "commits-older-term", "--report-dir", path_str(&reports), "-q"];
-        let output = whitewater(&[&["fuzz", &small, "--seeds", seeds], &bug[..]].concat());
+    let report_dir = folder.join("reports");
+    let min_failing_step = |seeds: &str| {
+        let scenario_path = format!("{SCENARIOS_DIR}/campaign/small.json");
+        let bug_args = ["--bug", "commits-older-term", "--report-dir", path_str(&report_dir), "-q"];
+        let output = whitewater(&[&["fuzz", &scenario_path, "--seeds", seeds], &bug_args[..]].concat());
         assert_eq!(output.status.code(), Some(1));
         let failing_step = |capsule: Scenario| capsule.recorded_failure().expect("it is a capsule").step;
-        read_capsules(&reports).into_iter().map(failing_step).min().expect("something was found")
+        read_saved_failures(&report_dir).into_iter().map(failing_step).min().expect("something was found")
     };
-    let smallest = shortest_capsule("1..60");
-    let seeds: Vec<u64> = read_capsules(&reports).iter().map(|capsule| capsule.plan(0).seed).collect();
+    let min_step = min_failing_step("1..60");
+    let saved_seeds: Vec<u64> =
+        read_saved_failures(&report_dir).iter().map(|capsule| capsule.plan(0).seed).collect();
     let rerun_steps = (1..=60)
-        .filter(|seed| !seeds.contains(seed))
+        .filter(|seed| !saved_seeds.contains(seed))
         .take(3)
-        .map(|seed| shortest_capsule(&format!("{seed}..{seed}")));
+        .map(|seed| min_failing_step(&format!("{seed}..{seed}")));
     assert!(
-        rerun_steps.into_iter().all(|step| step == smallest),
+        rerun_steps.into_iter().all(|step| step == min_step),
         "a larger run took the place of a smaller one"
     );
 }
 
 #[test]
 fn saved_failure_that_no_longer_reproduces_passes() {
-    let folder = temp_dir_with("fuzz-fixed", &[("calm.json", CALM_JSON)]);
+    let folder = temp_dir_with("fuzz-fixed", &[("calm.json", FAULT_FREE_JSON)]);
     let capsule_fields = r#""seed": 8, "seeds": "fixed", "system": { "obedient": {} },
         "found": { "property": "log_matching", "step": 9, "digest": "0x1" }, "nodes""#;
-    let failures = folder.join("reports/failures");
-    fs::create_dir_all(&failures).unwrap();
-    fs::write(failures.join("log-matching-00000000.json"), CALM_JSON.replace("\"nodes\"", capsule_fields))
-        .unwrap();
-    fs::write(failures.join("broken.json"), "{").unwrap();
-    let (exit, printed) = fuzz_in(&folder, &folder.join("reports"), &[]);
+    let failures_dir = folder.join("reports/failures");
+    fs::create_dir_all(&failures_dir).unwrap();
+    fs::write(
+        failures_dir.join("log-matching-00000000.json"),
+        FAULT_FREE_JSON.replace("\"nodes\"", capsule_fields),
+    )
+    .unwrap();
+    fs::write(failures_dir.join("broken.json"), "{").unwrap();
+    let (exit, printed) = fuzz_stub_in(&folder, &folder.join("reports"), &[]);
     assert_eq!(exit, Exit::Held, "{printed}");
     assert!(
         printed.starts_with("PASS saved failure log-matching-00000000.json: no longer reproduces")
@@ -158,17 +174,17 @@ fn saved_failure_that_no_longer_reproduces_passes() {
 }
 
 #[test]
-fn unmet_expectation_exits_with_3_and_nondeterminism_with_6() {
-    let (exit, printed, reports) = fuzz("fuzz-unmet", &["--bug", "disappoints"]);
-    assert_eq!(read_capsules(&reports)[0].recorded_failure().map(|failure| failure.step), Some(3));
+fn unmet_expectation_and_nondeterminism_have_distinct_exit_codes() {
+    let (exit, printed, report_dir) = fuzz_stub("fuzz-unmet", &["--bug", "disappoints"]);
+    assert_eq!(read_saved_failures(&report_dir)[0].recorded_failure().map(|failure| failure.step), Some(3));
     assert_eq!(exit, Exit::Unmet);
     assert!(
         printed.contains("\nFAIL expectation not met, 20 runs\n  expected much, measured little\n")
             && printed.contains("\n  Seed 1. Failed at step 3.\n"),
         "{printed}"
     );
-    assert_eq!(fuzz("fuzz-never", &["--bug", "never-sees"]).0, Exit::Unmet);
-    let (exit, printed, _) = fuzz("fuzz-wavers", &["--bug", "wavers"]);
+    assert_eq!(fuzz_stub("fuzz-never", &["--bug", "never-sees"]).0, Exit::Unmet);
+    let (exit, printed, _) = fuzz_stub("fuzz-wavers", &["--bug", "wavers"]);
     assert_eq!(exit, Exit::Nondeterministic);
     assert!(
         printed.contains(
@@ -177,7 +193,7 @@ fn unmet_expectation_exits_with_3_and_nondeterminism_with_6() {
         "{printed}"
     );
     assert_eq!(
-        fuzz("fuzz-lacking", &["--bug", "violates", "--keep-going", "2", "-v"])
+        fuzz_stub("fuzz-lacking", &["--bug", "violates", "--keep-going", "2", "-v"])
             .1
             .matches("failing seeds: 1, 2, and 18 more (see --keep-going)\n")
             .count(),
@@ -186,23 +202,24 @@ fn unmet_expectation_exits_with_3_and_nondeterminism_with_6() {
 }
 
 #[test]
-fn internal_error_exits_with_70_and_duplicate_scenario_name_with_2() {
-    let folder = temp_dir_with("fuzz-tool", &[("calm.json", CALM_JSON), ("a/calm.json", CALM_JSON)]);
-    let reports = folder.join("reports");
-    assert_eq!(fuzz_in(&folder, &reports, &["--bug", "breaks-the-tool"]).0, Exit::Internal);
-    assert_eq!(fuzz_in(&folder, &reports, &[path_str(&folder.join("a/calm.json"))]).0, Exit::Usage);
+fn internal_and_usage_errors_have_distinct_exit_codes() {
+    let folder =
+        temp_dir_with("fuzz-tool", &[("calm.json", FAULT_FREE_JSON), ("a/calm.json", FAULT_FREE_JSON)]);
+    let report_dir = folder.join("reports");
+    assert_eq!(fuzz_stub_in(&folder, &report_dir, &["--bug", "breaks-the-tool"]).0, Exit::Internal);
+    assert_eq!(fuzz_stub_in(&folder, &report_dir, &[path_str(&folder.join("a/calm.json"))]).0, Exit::Usage);
 }
 
 #[test]
-fn hung_run_exits_with_1_reports_its_seed_and_keeps_other_results() {
-    let (exit, printed, reports) = fuzz("fuzz-hangs", &["--bug", "hangs", "-j", "2"]);
+fn hung_run_fails_the_campaign_and_is_reported_with_its_seed() {
+    let (exit, printed, report_dir) = fuzz_stub("fuzz-hangs", &["--bug", "hangs", "-j", "2"]);
     assert_eq!(exit, Exit::Violated);
     assert!(printed.contains("\nFAIL system hung, seed 7 of "), "{printed}");
     let file = printed.lines().find_map(|line| line.trim().strip_prefix("whitewater run "));
     let text = fs::read_to_string(file.expect("there is a line to paste")).unwrap();
     let scenario = Scenario::parse("hung.json", &text).expect("it is a scenario");
     assert_eq!((scenario.seeds(), scenario.recorded_failure()), (Seeds::Fixed(7), None));
-    let summary = fs::read_to_string(reports.join("latest/summary.json")).unwrap();
+    let summary = fs::read_to_string(report_dir.join("latest/summary.json")).unwrap();
     let summary: Value = serde_json::from_str(&summary).unwrap();
     assert_eq!((&summary["hung"][0]["seed"], &summary["exit"]), (&"7".into(), &1.into()));
     assert!(summary["total"]["runs"].as_u64().is_some_and(|runs| (6..20).contains(&runs)));
@@ -210,27 +227,34 @@ fn hung_run_exits_with_1_reports_its_seed_and_keeps_other_results() {
 
 #[test]
 fn ndjson_reports_failed_runs_before_the_summary() {
-    let (_, printed, _) = fuzz("fuzz-lines", &["--bug", "violates", "--format", "ndjson"]);
+    let (_, printed, _) = fuzz_stub("fuzz-lines", &["--bug", "violates", "--format", "ndjson"]);
     let lines: Vec<Value> = printed.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
-    let kinds: Vec<&str> = lines.iter().map(|line| line["line"].as_str().unwrap()).collect();
-    assert_eq!(kinds[0], "begin");
-    assert_eq!(kinds[1..21], ["failed"; 20]);
-    assert_eq!(kinds[21..], ["scenario", "kind", "summary"]);
+    let line_kinds: Vec<&str> = lines.iter().map(|line| line["line"].as_str().unwrap()).collect();
+    assert_eq!(line_kinds[0], "begin");
+    assert_eq!(line_kinds[1..21], ["failed"; 20]);
+    assert_eq!(line_kinds[21..], ["scenario", "kind", "summary"]);
     assert!(lines.iter().all(|line| line["format"] == "whitewater/campaign"));
 }
 
 #[cfg(target_os = "linux")]
 #[test]
 fn unwritable_report_dir_prints_results_and_exits_with_74() {
-    let folder = temp_dir_with("fuzz-no-folder", &[("calm.json", CALM_JSON)]);
+    let folder = temp_dir_with("fuzz-no-folder", &[("calm.json", FAULT_FREE_JSON)]);
     let file = folder.join("calm.json");
-    for reports in [file.join("reports"), "/proc/reports".into()] {
-        let output =
-            whitewater(&["fuzz", path_str(&file), "--seeds", "2", "-q", "--report-dir", path_str(&reports)]);
+    for report_dir in [file.join("reports"), "/proc/reports".into()] {
+        let output = whitewater(&[
+            "fuzz",
+            path_str(&file),
+            "--seeds",
+            "2",
+            "-q",
+            "--report-dir",
+            path_str(&report_dir),
+        ]);
         assert_eq!(output.status.code(), Some(74));
         assert_eq!(stdout(&output), "PASSED built-in Raft: 2 runs passed, 0 failed\n");
         let errors = stderr(&output);
-        assert!(errors.starts_with(&format!("error: cannot write {}: ", reports.display())), "{errors}");
+        assert!(errors.starts_with(&format!("error: cannot write {}: ", report_dir.display())), "{errors}");
         assert_eq!(errors.lines().count(), 1, "{errors}");
     }
     let dev_full = fs::File::options().write(true).open("/dev/full").unwrap();
@@ -250,117 +274,133 @@ fn unwritable_report_dir_prints_results_and_exits_with_74() {
     assert!(folder.join("r/latest/summary.json").exists(), "what can be written is");
 }
 
-/// Fuzzes `campaign/small` with the planted bug, writing reports to a subfolder of `folder`.
-pub(crate) fn small_campaign(folder: &Path, reports: &str, args: &[&str]) -> Option<i32> {
-    let small = small_scenario();
-    let reports = folder.join(reports);
-    let base_args = ["fuzz", &small, "--seeds", "90", "-q", "--report-dir", path_str(&reports)];
-    let output = whitewater(&[&base_args, &BUG[..], args].concat());
-    let expected = if args.contains(&"--shard") { [Some(0), Some(1)] } else { [Some(1); 2] };
-    assert!(expected.contains(&output.status.code()), "{}", stderr(&output));
+/// Fuzzes the scenario `campaign/small` with a planted bug, and returns the exit code. The reports
+/// are written to the subfolder `report_dir` of `folder`.
+pub(crate) fn fuzz_small_scenario(folder: &Path, report_dir: &str, args: &[&str]) -> Option<i32> {
+    let scenario_path = small_scenario_path();
+    let report_dir = folder.join(report_dir);
+    let base_args = ["fuzz", &scenario_path, "--seeds", "90", "-q", "--report-dir", path_str(&report_dir)];
+    let output = whitewater(&[&base_args, &BUG_ARGS[..], args].concat());
+    let allowed_codes = if args.contains(&"--shard") { [Some(0), Some(1)] } else { [Some(1); 2] };
+    assert!(allowed_codes.contains(&output.status.code()), "{}", stderr(&output));
     output.status.code()
 }
 
-/// Resumes once after an early kill and once after completion. Neither resume may count a run twice
-/// or mistake the campaign's own capsule for a previously saved failure.
+/// Resumes a campaign once after an early kill and once after completion. Neither resume may count
+/// a run twice, or treat a failure saved by this campaign as one saved by an earlier campaign.
 #[test]
 fn resumed_campaign_writes_identical_reports() {
     let folder = temp_dir("fuzz-resume");
-    let (uninterrupted, resumed) = (folder.join("one"), folder.join("two"));
-    let campaign = |reports: &Path, args: &[&str]| {
-        let base_args =
-            ["fuzz", &small_scenario(), "--seeds", "150", "--no-shrink", "--report-dir", path_str(reports)]
-                .map(str::to_owned);
-        cli_command(&[&base_args.each_ref().map(String::as_str)[..], &BUG, args].concat())
+    let (uninterrupted_dir, resumed_dir) = (folder.join("one"), folder.join("two"));
+    let fuzz_command = |report_dir: &Path, args: &[&str]| {
+        let base_args = [
+            "fuzz",
+            &small_scenario_path(),
+            "--seeds",
+            "150",
+            "--no-shrink",
+            "--report-dir",
+            path_str(report_dir),
+        ]
+        .map(str::to_owned);
+        cli_command(&[&base_args.each_ref().map(String::as_str)[..], &BUG_ARGS, args].concat())
     };
-    assert_eq!(campaign(&uninterrupted, &["-q"]).status().unwrap().code(), Some(1));
-    let mut killed = campaign(&resumed, &["-q", "--resume"]).stdout(Stdio::null()).spawn().unwrap();
-    let failures = resumed.join("failures");
-    while !failures.exists() || !file_names(&failures).iter().any(|name| name.ends_with(".json")) {
-        assert!(killed.try_wait().unwrap().is_none(), "it ended before it could be killed");
+    assert_eq!(fuzz_command(&uninterrupted_dir, &["-q"]).status().unwrap().code(), Some(1));
+    let mut killed_child =
+        fuzz_command(&resumed_dir, &["-q", "--resume"]).stdout(Stdio::null()).spawn().unwrap();
+    let failures_dir = resumed_dir.join("failures");
+    while !failures_dir.exists() || !file_names(&failures_dir).iter().any(|name| name.ends_with(".json")) {
+        assert!(killed_child.try_wait().unwrap().is_none(), "it ended before it could be killed");
     }
-    killed.kill().and_then(|()| killed.wait()).unwrap();
+    killed_child.kill().and_then(|()| killed_child.wait()).unwrap();
     for resume_message in ["resuming after 0 runs", "resuming after 150 runs"] {
-        let output = campaign(&resumed, &["--resume"]).output().unwrap();
+        let output = fuzz_command(&resumed_dir, &["--resume"]).output().unwrap();
         assert!(
             output.status.code() == Some(1) && stderr(&output).contains(resume_message),
             "{}",
             stderr(&output)
         );
-        for file in file_names(&uninterrupted.join("failures")).iter().map(|name| format!("failures/{name}"))
+        for file in
+            file_names(&uninterrupted_dir.join("failures")).iter().map(|name| format!("failures/{name}"))
         {
             assert!(
-                fs::read(uninterrupted.join(&file)).unwrap() == fs::read(resumed.join(&file)).unwrap(),
+                fs::read(uninterrupted_dir.join(&file)).unwrap()
+                    == fs::read(resumed_dir.join(&file)).unwrap(),
                 "{file} differs"
             );
         }
-        let summary = |reports: &Path| fs::read_to_string(reports.join("latest/summary.json")).unwrap();
-        assert!(summary(&uninterrupted) == summary(&resumed), "the reports differ");
+        let read_summary =
+            |report_dir: &Path| fs::read_to_string(report_dir.join("latest/summary.json")).unwrap();
+        assert!(read_summary(&uninterrupted_dir) == read_summary(&resumed_dir), "the reports differ");
     }
     for (args, reason) in [
         (&["--shard", "1/2"][..], "the shards differ"),
         (&["--stop", "early"], "the options differ"),
         (&["--set", "network.loss=0.01"], "the scenario contents differ"),
     ] {
-        let output = campaign(&resumed, &[args, &["--resume"]].concat()).output().unwrap();
+        let output = fuzz_command(&resumed_dir, &[args, &["--resume"]].concat()).output().unwrap();
         let messages = stderr(&output);
         assert!(
             messages.contains("starting from the first seed") && messages.contains(reason),
             "{args:?}: {messages}"
         );
-        // The checkpoint belongs to the modified campaign, so restore that of the original one.
-        assert_eq!(campaign(&resumed, &["-q", "--resume"]).status().unwrap().code(), Some(1));
+        // The previous command overwrote the checkpoint, so rerun the original campaign to restore it.
+        assert_eq!(fuzz_command(&resumed_dir, &["-q", "--resume"]).status().unwrap().code(), Some(1));
     }
 }
 
 #[test]
-fn every_saved_capsule_reproduces_its_failure() {
+fn every_saved_failure_reproduces_when_replayed() {
     let folder = temp_dir("fuzz-replay");
-    small_campaign(&folder, "reports", &[]);
-    let failures = folder.join("reports/failures");
-    for name in file_names(&failures) {
-        let output = whitewater(&["replay", path_str(&failures.join(&name)), "--trace", "none"]);
+    fuzz_small_scenario(&folder, "reports", &[]);
+    let failures_dir = folder.join("reports/failures");
+    for name in file_names(&failures_dir) {
+        let output = whitewater(&["replay", path_str(&failures_dir.join(&name)), "--trace", "none"]);
         assert_eq!(output.status.code(), Some(1), "{name}: {}", stdout(&output));
     }
 }
 
 #[test]
-fn timed_campaign_reports_the_seeds_it_ran() {
-    let folder = temp_dir_with("fuzz-for", &[("calm.json", CALM_JSON)]);
-    let (file, reports) = (folder.join("calm.json"), folder.join("reports"));
-    let try_time_limit = |time| {
+fn time_limited_campaign_reports_the_seeds_it_ran() {
+    let folder = temp_dir_with("fuzz-for", &[("calm.json", FAULT_FREE_JSON)]);
+    let (file, report_dir) = (folder.join("calm.json"), folder.join("reports"));
+    let try_time_limit = |time_limit| {
         let output = whitewater(&[
             "fuzz",
             path_str(&file),
             "--for",
-            time,
+            time_limit,
             "--format",
             "json",
             "--report-dir",
-            path_str(&reports),
+            path_str(&report_dir),
         ]);
         let document: Value = serde_json::from_str(&stdout(&output)).expect("it is one document");
         (document["scenarios"][0]["total"]["runs"].as_u64() > Some(1)).then_some((output, document))
     };
     // Retry with longer time limits, in case the machine is busy.
-    let campaign = ["300ms", "3s", "30s", "5m"].into_iter().find_map(try_time_limit);
-    let (output, document) = campaign.expect("a timed campaign continues after its first run");
+    let timed_result = ["300ms", "3s", "30s", "5m"].into_iter().find_map(try_time_limit);
+    let (output, document) = timed_result.expect("a timed campaign continues after its first run");
     assert_eq!(output.status.code(), Some(0), "{}", stderr(&output));
     let scenario = &document["scenarios"][0];
     assert_eq!((&scenario["standing"], &document["asked"]["timed"]), (&"held".into(), &true.into()));
     assert_eq!(scenario["seeds"]["last"], scenario["wanted"], "seeds 1 to N, N of them");
-    for time in ["0s", "5", "-1s", "soon"] {
-        assert_eq!(whitewater(&["fuzz", path_str(&file), "--for", time]).status.code(), Some(2), "{time}");
+    for time_limit in ["0s", "5", "-1s", "soon"] {
+        assert_eq!(
+            whitewater(&["fuzz", path_str(&file), "--for", time_limit]).status.code(),
+            Some(2),
+            "{time_limit}"
+        );
     }
 }
 
 #[cfg(unix)]
 #[test]
 fn sigint_exits_with_130_and_keeps_partial_results() {
-    let folder = temp_dir_with("fuzz-interrupted", &[("calm.json", CALM_JSON)]);
-    let (file, reports) = (folder.join("calm.json"), folder.join("reports"));
+    let folder = temp_dir_with("fuzz-interrupted", &[("calm.json", FAULT_FREE_JSON)]);
+    let (file, report_dir) = (folder.join("calm.json"), folder.join("reports"));
     let args =
-        ["fuzz", path_str(&file), "--seeds", "0..0xffffffffffffffff", "--report-dir", path_str(&reports)];
+        ["fuzz", path_str(&file), "--seeds", "0..0xffffffffffffffff", "--report-dir", path_str(&report_dir)];
     let mut child =
         KillOnDrop(cli_command(&args).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap());
     let mut lines = BufReader::new(child.0.stderr.take().unwrap()).lines();
@@ -368,9 +408,9 @@ fn sigint_exits_with_130_and_keeps_partial_results() {
         lines.next().unwrap().unwrap(),
         format!("Testing built-in Raft on {}, seeds 0..18446744073709551615", file.display())
     );
-    let progress = lines.next().unwrap().unwrap();
-    assert!(progress.contains(" of 18,446,744,073,709,551,616 runs, eta "), "{progress}");
-    assert!(progress.ends_with("x real time, after 2 s"), "{progress}");
+    let progress_line = lines.next().unwrap().unwrap();
+    assert!(progress_line.contains(" of 18,446,744,073,709,551,616 runs, eta "), "{progress_line}");
+    assert!(progress_line.ends_with("x real time, after 2 s"), "{progress_line}");
     let kill_status =
         std::process::Command::new("kill").args(["-INT", &child.0.id().to_string()]).status().unwrap();
     assert!(kill_status.success());
@@ -381,16 +421,16 @@ fn sigint_exits_with_130_and_keeps_partial_results() {
         "{printed}"
     );
     let summary: Value =
-        serde_json::from_str(&fs::read_to_string(reports.join("latest/summary.json")).unwrap()).unwrap();
+        serde_json::from_str(&fs::read_to_string(report_dir.join("latest/summary.json")).unwrap()).unwrap();
     assert_eq!((&summary["exit"], &summary["scenarios"][0]["standing"]), (&130.into(), &"unfinished".into()));
 }
 
 #[cfg(target_os = "linux")]
 #[test]
-fn killed_campaign_leaves_intact_capsules_and_a_journal() {
+fn failures_saved_by_a_killed_campaign_are_rerun_by_the_next_one() {
     let folder = temp_dir("fuzz-killed");
-    let (small, reports) = (small_scenario(), folder.join("reports"));
-    let base_args = ["fuzz", small.as_str(), "--report-dir", path_str(&reports), "-j", "2"];
+    let (scenario_path, report_dir) = (small_scenario_path(), folder.join("reports"));
+    let base_args = ["fuzz", scenario_path.as_str(), "--report-dir", path_str(&report_dir), "-j", "2"];
     let args =
         [&base_args, &["--bug", "commits-older-term", "--seeds", "0..0xffffffffffffffff"][..]].concat();
     let mut child =
@@ -399,24 +439,28 @@ fn killed_campaign_leaves_intact_capsules_and_a_journal() {
     let capsule_path = lines.find_map(|line| Some(line.unwrap().split_once(", saved as ")?.1.to_owned()));
     assert!(Path::new(&capsule_path.unwrap()).is_file(), "a failure is shown while the campaign runs");
     drop(child);
-    let saved = read_capsules(&reports);
-    assert!(!saved.is_empty() && saved.iter().all(|capsule| capsule.recorded_failure().is_some()));
+    let saved_failures = read_saved_failures(&report_dir);
+    assert!(
+        !saved_failures.is_empty()
+            && saved_failures.iter().all(|capsule| capsule.recorded_failure().is_some())
+    );
     let args = [&base_args[..], &["--bug", "commits-older-term", "--seeds", "1"]].concat();
     let output = whitewater(&args);
     assert_eq!(output.status.code(), Some(1));
-    let suffix = format!("; {} reproduced\n", pluralize(saved.len() as u64, "saved failure"));
-    assert!(stdout(&output).ends_with(&suffix), "{}", stdout(&output));
+    let expected_suffix =
+        format!("; {} reproduced\n", pluralize(saved_failures.len() as u64, "saved failure"));
+    assert!(stdout(&output).ends_with(&expected_suffix), "{}", stdout(&output));
     let messages = stderr(&output);
     assert!(
         (1..=2).contains(&messages.matches("note: an earlier campaign died while running seed ").count()),
         "{messages}"
     );
-    assert!(messages.contains(&format!(": whitewater run {small} --seed ")), "{messages}");
-    let mut notes = messages.lines().filter(|line| line.contains("died"));
-    assert!(notes.all(|line| line.ends_with(" --bug commits-older-term")), "{messages}");
+    assert!(messages.contains(&format!(": whitewater run {scenario_path} --seed ")), "{messages}");
+    let mut crash_notes = messages.lines().filter(|line| line.contains("died"));
+    assert!(crash_notes.all(|line| line.ends_with(" --bug commits-older-term")), "{messages}");
     assert!(!stderr(&whitewater(&args)).contains("died"), "it is said once");
     assert!(
-        file_names(&reports.join("failures")).iter().all(|name| name.ends_with(".json")),
+        file_names(&report_dir.join("failures")).iter().all(|name| name.ends_with(".json")),
         "no parts are left"
     );
 }

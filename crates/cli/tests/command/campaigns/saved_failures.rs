@@ -1,15 +1,19 @@
-//! Saved failures: when one no longer reproduces, and when its capsule may be replaced.
+//! Tests of capsules (failing runs that `fuzz` saves and later reruns): when a capsule counts as
+//! reproduced, and when its file may be replaced.
 
-use crate::campaigns::fake_system::{FakeRunner, Project, assert_formats_agree, fake_scenario, verdict_for};
+use crate::campaigns::fake_system::{
+    FakeRunner, TempProject, assert_formats_agree, fake_scenario, verdict_for_letter,
+};
 use crate::campaigns::fuzz::file_names;
-use crate::common::{CALM_JSON, cli_command, stderr, stdout, temp_dir_with};
+use crate::common::{FAULT_FREE_JSON, cli_command, stderr, stdout, temp_dir_with};
 use std::fs;
 use whitewater_sim::run::Runner;
 
-const CAPSULE_PATH: &str = "reports/failures/saved.json";
+const SAVED_FAILURE_PATH: &str = "reports/failures/saved.json";
 
-/// A capsule with seed 99 that ends after 47 ms, shrunk from seed 4.
-pub(crate) fn capsule_json(property: &str) -> String {
+/// Returns the JSON of a capsule (saved failing run) that violates `property`. The run has seed 99,
+/// lasts 47 ms, and was shrunk from a run with seed 4.
+pub(crate) fn saved_failure_json(property: &str) -> String {
     let extra_fields = format!(
         r#""47ms", "seed": 99, "seeds": "fixed", "found": {{ "property": "{property}", "step": 9, "digest": "0x1",
         "shrunk_from": {{ "scenario": "a-p", "seed": 4, "steps": 70, "faults": 1, "nodes": 3 }} }}"#
@@ -17,7 +21,7 @@ pub(crate) fn capsule_json(property: &str) -> String {
     fake_scenario("a-p").replace("\"1s\"", &extra_fields)
 }
 
-pub(crate) fn outcome_letter(fails: bool) -> char {
+pub(crate) fn pass_or_fail_letter(fails: bool) -> char {
     if fails { 'v' } else { 'p' }
 }
 
@@ -25,14 +29,18 @@ pub(crate) fn outcome_letter(fails: bool) -> char {
 fn saved_failure_reproduces_even_if_its_time_seed_or_property_differs() {
     let fails_later = || {
         Box::new(FakeRunner(|plan| {
-            verdict_for(plan, outcome_letter(plan.seed == 99 && plan.run_for > 50_000_000))
+            verdict_for_letter(plan, pass_or_fail_letter(plan.seed == 99 && plan.run_for > 50_000_000))
         })) as Box<dyn Runner>
     };
-    let fails_on_original_seed =
-        || Box::new(FakeRunner(|plan| verdict_for(plan, outcome_letter(plan.seed == 4)))) as Box<dyn Runner>;
-    let fails_on_same_seed =
-        || Box::new(FakeRunner(|plan| verdict_for(plan, outcome_letter(plan.seed == 99)))) as Box<dyn Runner>;
-    for (runner, property, evidence) in [
+    let fails_on_original_seed = || {
+        Box::new(FakeRunner(|plan| verdict_for_letter(plan, pass_or_fail_letter(plan.seed == 4))))
+            as Box<dyn Runner>
+    };
+    let fails_on_same_seed = || {
+        Box::new(FakeRunner(|plan| verdict_for_letter(plan, pass_or_fail_letter(plan.seed == 99))))
+            as Box<dyn Runner>
+    };
+    for (runner, property, expected_text) in [
         (
             fails_later as fn() -> Box<dyn Runner>,
             "log_matching",
@@ -41,84 +49,87 @@ fn saved_failure_reproduces_even_if_its_time_seed_or_property_differs() {
         (fails_on_original_seed, "log_matching", "still reproduces with its original seed 4"),
         (fails_on_same_seed, "election_safety", "now violates log_matching"),
     ] {
-        let project = Project { runner, ..Project::new("saved-moved", &["a-p"]) };
-        project.write(CAPSULE_PATH, &capsule_json(property));
+        let project = TempProject { new_runner: runner, ..TempProject::new("saved-moved", &["a-p"]) };
+        project.write_file(SAVED_FAILURE_PATH, &saved_failure_json(property));
         assert_eq!(
             assert_formats_agree(|format| project.fuzz("reports", &format!("--seeds 5..6 {format}"))).0,
             1
         );
         let (_, text) = project.fuzz("reports", "--seeds 5..6");
-        assert!(text.contains(evidence) && text.contains("reproduced/saved.json"), "{text}");
-        assert_eq!(project.run("replay @/reports/reproduced/saved.json").0, 1, "{evidence}");
-        assert_eq!(project.read(CAPSULE_PATH), capsule_json(property));
+        assert!(text.contains(expected_text) && text.contains("reproduced/saved.json"), "{text}");
+        assert_eq!(project.run("replay @/reports/reproduced/saved.json").0, 1, "{expected_text}");
+        assert_eq!(project.read_file(SAVED_FAILURE_PATH), saved_failure_json(property));
         assert_eq!(project.run("merge @/reports --report-dir @/merged").0, 1);
         assert_eq!(project.run("replay @/merged/failures/saved.json").0, 1);
     }
 }
 
 #[test]
-fn a_capsule_that_was_added_after_the_checkpoint_is_retried() {
-    let project = Project::new("saved-since", &["a-pppv"]);
+fn resumed_campaign_reruns_a_failure_saved_after_its_checkpoint() {
+    let project = TempProject::new("saved-since", &["a-pppv"]);
     assert_eq!(project.fuzz("reports", "--seeds 2 --resume").0, 0);
-    project.write(CAPSULE_PATH, &capsule_json("log_matching").replace("a-p", "a-pppv"));
+    project.write_file(SAVED_FAILURE_PATH, &saved_failure_json("log_matching").replace("a-p", "a-pppv"));
     assert_eq!(project.fuzz("reports", "--seeds 2 --resume").0, 1);
 }
 
 #[test]
-fn a_shrunk_capsule_survives_resume_no_shrink_and_merge() {
+fn shrunk_saved_failure_is_never_replaced_by_an_unshrunk_run() {
     let folder = temp_dir_with("saved-small", &[]);
-    let call =
-        |line: &str| cli_command(&line.split(' ').collect::<Vec<_>>()).current_dir(&folder).output().unwrap();
-    let fuzz = "fuzz campaign/small --seeds 3 --bug forgets-vote";
+    let run_cli = |command_line: &str| {
+        cli_command(&command_line.split(' ').collect::<Vec<_>>()).current_dir(&folder).output().unwrap()
+    };
+    let fuzz_command = "fuzz campaign/small --seeds 3 --bug forgets-vote";
     let read_capsules = || {
-        let failures = folder.join("reports/failures");
-        file_names(&failures)
+        let failures_dir = folder.join("reports/failures");
+        file_names(&failures_dir)
             .iter()
-            .map(|name| fs::read_to_string(failures.join(name)).unwrap())
+            .map(|name| fs::read_to_string(failures_dir.join(name)).unwrap())
             .collect::<Vec<_>>()
     };
-    let summary = || fs::read_to_string(folder.join("reports/latest/summary.json")).unwrap();
-    call(&format!("{fuzz} --resume"));
-    let (shrunk, report) = (read_capsules(), summary());
-    assert!(shrunk[0].contains("shrunk_from"));
-    call(&format!("{fuzz} --resume"));
-    assert_eq!(summary(), report);
+    let read_summary = || fs::read_to_string(folder.join("reports/latest/summary.json")).unwrap();
+    run_cli(&format!("{fuzz_command} --resume"));
+    let (shrunk_capsules, first_summary) = (read_capsules(), read_summary());
+    assert!(shrunk_capsules[0].contains("shrunk_from"));
+    run_cli(&format!("{fuzz_command} --resume"));
+    assert_eq!(read_summary(), first_summary);
     let unshrunk_flags = ["--no-shrink --resume", "--no-shrink", "--no-shrink --report-dir other"];
-    for line in
-        unshrunk_flags.map(|extra| format!("{fuzz} {extra}")).into_iter().chain(["merge other".to_owned()])
+    for command_line in unshrunk_flags
+        .map(|flags| format!("{fuzz_command} {flags}"))
+        .into_iter()
+        .chain(["merge other".to_owned()])
     {
-        assert_eq!(call(&line).status.code(), Some(1), "{line}");
-        assert_eq!(read_capsules(), shrunk, "{line}");
+        assert_eq!(run_cli(&command_line).status.code(), Some(1), "{command_line}");
+        assert_eq!(read_capsules(), shrunk_capsules, "{command_line}");
     }
 }
 
 #[test]
-fn an_unmet_expectation_has_a_capsule_until_its_scenario_is_corrected() {
-    let unmet = CALM_JSON.replace(
+fn saved_expectation_failure_reproduces_until_its_scenario_changes() {
+    let failing_json = FAULT_FREE_JSON.replace(
         r#""leader_within": "2s""#,
         r#""committed_at_least": 999 }, { "sometimes": "n1.role == leader""#,
     );
-    let folder = temp_dir_with("saved-unmet", &[("calm.json", &unmet)]);
-    let call = |args: &[&str]| cli_command(args).current_dir(&folder).output().unwrap();
-    assert_eq!(call(&["fuzz", "calm.json", "--seeds", "9"]).status.code(), Some(3));
+    let folder = temp_dir_with("saved-unmet", &[("calm.json", &failing_json)]);
+    let run_cli = |args: &[&str]| cli_command(args).current_dir(&folder).output().unwrap();
+    assert_eq!(run_cli(&["fuzz", "calm.json", "--seeds", "9"]).status.code(), Some(3));
     let [name] = &file_names(&folder.join("reports/failures"))[..] else { panic!("one kind of failure") };
-    let capsule = format!("reports/failures/{name}");
-    for command in ["replay", "why", "run"] {
-        let output = call(&[command, &capsule]);
-        assert_eq!(output.status.code(), Some(3), "{command}: {}", stdout(&output));
+    let capsule_path = format!("reports/failures/{name}");
+    for subcommand in ["replay", "why", "run"] {
+        let output = run_cli(&[subcommand, &capsule_path]);
+        assert_eq!(output.status.code(), Some(3), "{subcommand}: {}", stdout(&output));
         let printed = stdout(&output);
-        assert!(printed.contains("too few client commands committed: "), "{command}: {printed}");
+        assert!(printed.contains("too few client commands committed: "), "{subcommand}: {printed}");
         assert!(
             printed.contains(", expected at least 999") && !printed.contains("n1.role"),
-            "{command}: {printed}"
+            "{subcommand}: {printed}"
         );
     }
-    assert!(stderr(&call(&["shrink", &capsule])).contains("cannot be shrunk"));
+    assert!(stderr(&run_cli(&["shrink", &capsule_path])).contains("cannot be shrunk"));
     assert!(
-        stdout(&call(&["fuzz", "calm.json", "--seeds", "20..20", "-v"])).contains(": still reproduces\n")
+        stdout(&run_cli(&["fuzz", "calm.json", "--seeds", "20..20", "-v"])).contains(": still reproduces\n")
     );
-    fs::write(folder.join("calm.json"), CALM_JSON).unwrap();
-    let output = call(&["fuzz", "calm.json", "--seeds", "2"]);
+    fs::write(folder.join("calm.json"), FAULT_FREE_JSON).unwrap();
+    let output = run_cli(&["fuzz", "calm.json", "--seeds", "2"]);
     assert!(
         output.status.success() && stdout(&output).contains("its scenario has changed"),
         "{}",
@@ -127,11 +138,13 @@ fn an_unmet_expectation_has_a_capsule_until_its_scenario_is_corrected() {
 }
 
 #[test]
-fn a_damaged_capsule_is_an_error() {
-    let conflict = format!("<<<<<<< ours\n{}", capsule_json("log_matching"));
-    for (file, text) in [(CAPSULE_PATH, conflict.as_str()), ("reports/failures/log-matching-1.json", "")] {
-        let project = Project::new("saved-damaged", &["a-p"]);
-        project.write(file, text);
+fn corrupt_saved_failure_file_exits_with_2() {
+    let merge_conflict = format!("<<<<<<< ours\n{}", saved_failure_json("log_matching"));
+    for (file, text) in
+        [(SAVED_FAILURE_PATH, merge_conflict.as_str()), ("reports/failures/log-matching-1.json", "")]
+    {
+        let project = TempProject::new("saved-damaged", &["a-p"]);
+        project.write_file(file, text);
         assert_eq!(project.fuzz("reports", "--seeds 1").0, 2, "{file}");
     }
 }

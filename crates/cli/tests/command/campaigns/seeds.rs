@@ -1,12 +1,13 @@
-//! Seed selection: fixed-seed and free-seed scenarios, and expectations evaluated over all seeds.
+//! Tests of seed selection: scenarios pinned to one seed, scenarios that run with any seed, and
+//! expectations that are evaluated across all seeds of a campaign.
 
-use crate::common::{CALM_JSON, STORMY_JSON, path_str, stderr, stdout, temp_dir_with, whitewater};
+use crate::common::{CHAOS_JSON, FAULT_FREE_JSON, path_str, stderr, stdout, temp_dir_with, whitewater};
 use serde_json::Value;
 
 #[test]
 fn fixed_seed_scenario_runs_once_alongside_a_multi_seed_one() {
-    let fixed_seed = CALM_JSON.replace("\"nodes\"", r#""seed": 8, "seeds": "fixed", "nodes""#);
-    let folder = temp_dir_with("both", &[("free.json", CALM_JSON), ("story.json", &fixed_seed)]);
+    let fixed_seed_json = FAULT_FREE_JSON.replace("\"nodes\"", r#""seed": 8, "seeds": "fixed", "nodes""#);
+    let folder = temp_dir_with("both", &[("free.json", FAULT_FREE_JSON), ("story.json", &fixed_seed_json)]);
     let args = ["run", path_str(&folder), "--seeds", "1..20"];
     let output = whitewater(&args);
     assert_eq!(output.status.code(), Some(0), "{}", stderr(&output));
@@ -14,10 +15,10 @@ fn fixed_seed_scenario_runs_once_alongside_a_multi_seed_one() {
     assert!(printed.starts_with("PASS free   seeds 1..20\nPASS story  seed 8 (fixed)\n"), "{printed}");
     let document: Value =
         serde_json::from_slice(&whitewater(&[&args[..], &["--format", "json"]].concat()).stdout).unwrap();
-    let column = |field: &str| {
+    let values_of_field = |field: &str| {
         document["scenarios"].as_array().unwrap().iter().map(|scenario| scenario[field].clone()).collect()
     };
-    let (totals, seeds): (Vec<Value>, Vec<Value>) = (column("total"), column("seeds"));
+    let (totals, seeds): (Vec<Value>, Vec<Value>) = (values_of_field("total"), values_of_field("seeds"));
     assert_eq!((&totals[0]["runs"], &totals[1]["runs"]), (&20.into(), &1.into()));
     assert_eq!(
         (&seeds[0]["own"], &seeds[1]["own"], &seeds[1]["first"]),
@@ -26,71 +27,73 @@ fn fixed_seed_scenario_runs_once_alongside_a_multi_seed_one() {
 }
 
 #[test]
-fn sometimes_expectation_is_evaluated_over_all_seeds() {
-    let sometimes = |condition: &str| {
-        CALM_JSON.replace("[{ \"leader", &format!("[{{ \"sometimes\": \"{condition}\" }}, {{ \"leader"))
+fn coverage_expectation_passes_if_any_seed_satisfies_it() {
+    let scenario_expecting = |condition: &str| {
+        FAULT_FREE_JSON.replace("[{ \"leader", &format!("[{{ \"sometimes\": \"{condition}\" }}, {{ \"leader"))
     };
-    let run = |test: &str, scenario: &str, extra: &[&str]| {
-        let folder = temp_dir_with(test, &[("a.json", scenario)]);
-        let output = whitewater(&[&["run", path_str(&folder), "-v"], extra].concat());
+    let run_scenario = |test_name: &str, scenario: &str, extra_args: &[&str]| {
+        let folder = temp_dir_with(test_name, &[("a.json", scenario)]);
+        let output = whitewater(&[&["run", path_str(&folder), "-v"], extra_args].concat());
         (output.status.code(), stdout(&output))
     };
-    let close_timeouts =
-        sometimes("term > 1").replace("\"nodes\"", r#""election_timeout": ["150ms", "170ms"], "nodes""#);
-    let (code, printed) = run("some", &close_timeouts, &["--seeds", "1..60"]);
-    assert_eq!(code, Some(0), "{printed}");
-    let met = printed.lines().find(|line| line.contains("sometimes term > 1: met in ")).unwrap_or_default();
-    let words: Vec<&str> = met.split_whitespace().collect();
-    let [.., met, "of", "60"] = words[..] else { panic!("{printed}") };
-    assert!((1..60).contains(&met.parse::<u32>().unwrap()), "some seeds and not all: {printed}");
-    let (code, printed) = run("never", &sometimes("count(leaders) > 3"), &["--seeds", "1..20"]);
-    assert_eq!(code, Some(3));
+    let split_vote_json = scenario_expecting("term > 1")
+        .replace("\"nodes\"", r#""election_timeout": ["150ms", "170ms"], "nodes""#);
+    let (exit_code, printed) = run_scenario("some", &split_vote_json, &["--seeds", "1..60"]);
+    assert_eq!(exit_code, Some(0), "{printed}");
+    let met_line =
+        printed.lines().find(|line| line.contains("sometimes term > 1: met in ")).unwrap_or_default();
+    let words: Vec<&str> = met_line.split_whitespace().collect();
+    let [.., met_count, "of", "60"] = words[..] else { panic!("{printed}") };
+    assert!((1..60).contains(&met_count.parse::<u32>().unwrap()), "some seeds and not all: {printed}");
+    let (exit_code, printed) =
+        run_scenario("never", &scenario_expecting("count(leaders) > 3"), &["--seeds", "1..20"]);
+    assert_eq!(exit_code, Some(3));
     assert!(printed.contains("not met, 20 runs\n  no run met `sometimes count(leaders) > 3`; this coverage goal may need more seeds\n"), "{printed}");
-    assert_eq!(run("one", &sometimes("count(leaders) > 3"), &["--seed", "1"]).0, Some(0));
-    let fixed_seed =
-        sometimes("count(leaders) > 3").replace("\"nodes\"", r#""seed": 8, "seeds": "fixed", "nodes""#);
-    assert_eq!(run("of-a-story", &fixed_seed, &["--seeds", "1..20"]).0, Some(3));
+    assert_eq!(run_scenario("one", &scenario_expecting("count(leaders) > 3"), &["--seed", "1"]).0, Some(0));
+    let fixed_seed_json = scenario_expecting("count(leaders) > 3")
+        .replace("\"nodes\"", r#""seed": 8, "seeds": "fixed", "nodes""#);
+    assert_eq!(run_scenario("of-a-story", &fixed_seed_json, &["--seeds", "1..20"]).0, Some(3));
 }
 
 #[test]
-fn measure_bounds_are_evaluated_over_all_seeds() {
-    let folder = temp_dir_with("bounds", &[("a.json", STORMY_JSON)]);
-    let run = |at_most: &str, extra: &[&str]| {
-        let bound = format!("expect[0].measured.at_most={at_most}");
-        let args = ["run", path_str(&folder), "-v", "--set", &bound];
-        let output = whitewater(&[&args[..], extra].concat());
+fn performance_bounds_are_evaluated_across_all_seeds() {
+    let folder = temp_dir_with("bounds", &[("a.json", CHAOS_JSON)]);
+    let run_with_bound = |upper_bound: &str, extra_args: &[&str]| {
+        let bound_override = format!("expect[0].measured.at_most={upper_bound}");
+        let args = ["run", path_str(&folder), "-v", "--set", &bound_override];
+        let output = whitewater(&[&args[..], extra_args].concat());
         (output.status.code(), stdout(&output))
     };
-    let count_measure_lines = |printed: &str| printed.lines().filter(|line| line.contains("  max ")).count();
-    let (code, printed) = run("9s", &["--seeds", "1..20"]);
-    assert_eq!((code, count_measure_lines(&printed)), (Some(0), 3), "{printed}");
+    let count_metric_lines = |printed: &str| printed.lines().filter(|line| line.contains("  max ")).count();
+    let (exit_code, printed) = run_with_bound("9s", &["--seeds", "1..20"]);
+    assert_eq!((exit_code, count_metric_lines(&printed)), (Some(0), 3), "{printed}");
     assert!(
         printed.contains("\nPASSED built-in Raft: ") && !printed.to_lowercase().contains("liveness"),
         "{printed}"
     );
-    let (code, printed) = run("1ms", &["--seeds", "1..20"]);
-    assert_eq!(code, Some(3));
+    let (exit_code, printed) = run_with_bound("1ms", &["--seeds", "1..20"]);
+    assert_eq!(exit_code, Some(3));
     assert!(printed.contains("\n  expected election time p99 at most 1.0ms, measured "), "{printed}");
     assert!(
         printed.contains("\nFAIL expectation over all seeds not met, 20 runs\n")
             && printed.contains("--seeds 1..20 --set"),
         "{printed}"
     );
-    assert_eq!(run("9s", &["--seed", "3"]).0, Some(0));
-    let (code, printed) = run("1ms", &["--seed", "3"]);
+    assert_eq!(run_with_bound("9s", &["--seed", "3"]).0, Some(0));
+    let (exit_code, printed) = run_with_bound("1ms", &["--seed", "3"]);
     assert!(
-        code == Some(0) && printed.contains("(needs 20 runs): `election time p99 at most 1.0ms`"),
+        exit_code == Some(0) && printed.contains("(needs 20 runs): `election time p99 at most 1.0ms`"),
         "{printed}"
     );
-    assert_eq!(run("1ms", &["--seed", "3", "--set", "expect[0].measured.percent=100"]).0, Some(3));
-    let (code, printed) = run("1ms", &["--seed", "3", "--set", "min_runs=1"]);
-    assert_eq!(code, Some(3), "one seed is judged by its own values: {printed}");
+    assert_eq!(run_with_bound("1ms", &["--seed", "3", "--set", "expect[0].measured.percent=100"]).0, Some(3));
+    let (exit_code, printed) = run_with_bound("1ms", &["--seed", "3", "--set", "min_runs=1"]);
+    assert_eq!(exit_code, Some(3), "one seed is judged by its own values: {printed}");
     assert!(printed.contains("\n     drawn values: nodes = "), "{printed}");
 }
 
 #[test]
-fn trace_shows_actions_with_their_notes() {
-    let scenario = CALM_JSON.replace(
+fn trace_shows_timeline_actions_with_their_scenario_comments() {
+    let scenario = FAULT_FREE_JSON.replace(
         "\"expect\"",
         r#""timeline": [
             { "at": "1s", "note": "All is calm." },
@@ -102,14 +105,14 @@ fn trace_shows_actions_with_their_notes() {
     assert_eq!(output.status.code(), Some(0), "{}", stdout(&output));
     let printed = stdout(&output);
     let is_action = |line: &&str| line.contains("  action ") || line.contains("  faults end");
-    let lines: Vec<&str> = printed.lines().filter(is_action).collect();
-    let actions: Vec<&str> = lines
+    let action_lines: Vec<&str> = printed.lines().filter(is_action).collect();
+    let actions: Vec<&str> = action_lines
         .iter()
         .map(|line| &line[line.find("  action ").or(line.find("  faults")).unwrap() + 2..])
         .collect();
     let (_, node) = actions[1].split_once('(').unwrap();
     let (node, _) = node.split_once(')').unwrap();
-    assert!(lines[1].contains("[x]") && ["n1", "n2", "n3"].contains(&node), "{printed}");
+    assert!(action_lines[1].contains("[x]") && ["n1", "n2", "n3"].contains(&node), "{printed}");
     let expected = [
         "action 1   All is calm.".to_owned(),
         format!("action 2: crash the leader ({node})   It falls."),
@@ -121,17 +124,17 @@ fn trace_shows_actions_with_their_notes() {
 
 #[test]
 fn random_seed_range_is_printed_and_reproduces_the_results() {
-    let folder = temp_dir_with("random", &[("calm.json", CALM_JSON)]);
+    let folder = temp_dir_with("random", &[("calm.json", FAULT_FREE_JSON)]);
     let file = folder.join("calm.json");
-    let reports = folder.join("reports");
-    let fuzz = |seeds: &str| {
+    let report_dir = folder.join("reports");
+    let fuzz_seeds = |seeds: &str| {
         let output =
-            whitewater(&["fuzz", path_str(&file), "--seeds", seeds, "--report-dir", path_str(&reports)]);
+            whitewater(&["fuzz", path_str(&file), "--seeds", seeds, "--report-dir", path_str(&report_dir)]);
         assert_eq!(output.status.code(), Some(0), "{}", stderr(&output));
         (stdout(&output), stderr(&output))
     };
-    let (results, messages) = fuzz("new");
+    let (results, messages) = fuzz_seeds("new");
     let seeds = messages.lines().find_map(|line| line.split_once("--seeds ")).expect("the seeds are told").1;
     assert!(results.contains(&format!("seeds {seeds}\n")) && !seeds.starts_with("1.."), "{seeds}: {results}");
-    assert_eq!(fuzz(seeds).0, results);
+    assert_eq!(fuzz_seeds(seeds).0, results);
 }

@@ -1,64 +1,80 @@
-//! Programs that hang, flood their output, leave processes behind or send invalid values.
+//! Tests of external node programs that hang, flood their output, leave child processes behind or
+//! send invalid values.
 
-use crate::common::{CALM_JSON, cli_command, stderr, stdout, temp_dir_with};
+use crate::common::{FAULT_FREE_JSON, cli_command, stderr, stdout, temp_dir_with};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Creates a project whose program runs the shell code `action` for each event of kind `event`.
-fn project(name: &str, event: &str, action: &str) -> PathBuf {
+/// Creates a project whose program runs the shell code `shell_action` for each event of kind `event_kind`.
+fn create_project(name: &str, event_kind: &str, shell_action: &str) -> PathBuf {
     let script = format!(
         r#"while read -r line; do case "$line" in
-        '{{"{event}"'*) {action} ;;
+        '{{"{event_kind}"'*) {shell_action} ;;
         '{{"hello"'*) echo '{{"name":"odd"}}' ;;
         '{{"start"'*) echo '{{"effects":["set_election_timer"]}}' ;;
         *) echo '{{}}' ;;
         esac; done"#
     );
-    let files = [("calm.json", CALM_JSON), ("odd.sh", &script), ("whitewater.toml", "program = 'sh odd.sh'")];
+    let files =
+        [("calm.json", FAULT_FREE_JSON), ("odd.sh", &script), ("whitewater.toml", "program = 'sh odd.sh'")];
     temp_dir_with(&format!("limits-{name}"), &files)
 }
 
-fn respond(response: &str) -> String {
+fn print_response_command(response: &str) -> String {
     format!("printf '%s\\n' '{response}'")
 }
 
 /// Runs a command, asserts its exit code and that its output contains `expected`, and returns all
 /// output.
 #[track_caller]
-fn assert_run(folder: &Path, command: &str, code: i32, expected: &str) -> String {
-    let output = cli_command(&[]).args(command.split(' ')).current_dir(folder).output().expect("it starts");
+fn assert_cli_output(folder: &Path, command_line: &str, expected_code: i32, expected: &str) -> String {
+    let output =
+        cli_command(&[]).args(command_line.split(' ')).current_dir(folder).output().expect("it starts");
     let text = stdout(&output) + &stderr(&output);
-    assert!(output.status.code() == Some(code) && text.contains(expected), "{command}: {expected}: {text}");
+    assert!(
+        output.status.code() == Some(expected_code) && text.contains(expected),
+        "{command_line}: {expected}: {text}"
+    );
     text
 }
 
 #[test]
-fn broken_output_fails_the_run_with_a_short_message() {
-    for (action, expected) in [
+fn malformed_program_output_fails_the_run_with_a_short_message() {
+    for (shell_action, expected) in [
         (r"printf '{}\n.'", "unexpected output from the program: `.`"),
         ("sleep 60 & exit 7", "the program exited (exit status: 7)"),
         ("cat /dev/zero", "the response exceeds the limit of 16 MiB"),
         (r#"printf '{"panic":"%0100000d"}\n' 0"#, " more bytes)"),
         (r#"printf '{"panic":"\344"}\n'"#, "at byte 11; encode it as UTF-8"),
     ] {
-        let text =
-            assert_run(&project("output", "timer", action), "run calm.json --step-timeout 30s", 1, expected);
-        assert!(text.len() < 20_000, "{action}: {} bytes", text.len());
+        let text = assert_cli_output(
+            &create_project("output", "timer", shell_action),
+            "run calm.json --step-timeout 30s",
+            1,
+            expected,
+        );
+        assert!(text.len() < 20_000, "{shell_action}: {} bytes", text.len());
     }
 }
 
 #[test]
-fn the_start_timeout_covers_an_unfinished_line() {
-    let folder = project("start", "hello", "while printf ' '; do sleep 0.02; done");
-    assert_run(&folder, "run calm.json --start-timeout 1s", 2, "with a newline, or raise --start-timeout");
+fn program_that_never_finishes_its_handshake_line_times_out() {
+    let folder = create_project("start", "hello", "while printf ' '; do sleep 0.02; done");
+    assert_cli_output(
+        &folder,
+        "run calm.json --start-timeout 1s",
+        2,
+        "with a newline, or raise --start-timeout",
+    );
 }
 
 #[test]
-fn the_step_timeout_covers_a_program_that_stops_reading() {
-    let send = r#"{"effects":[{"send":{"to":%d,"kind":"Big","message":"%0200000d"}}]}\n"#;
-    let action = format!(r#"n=$((n + 1)); printf '{send}' $((n % 3 + 1)) 0; [ $n != 3 ] || sleep 60"#);
-    assert_run(
-        &project("deaf", "start", &action),
+fn program_that_stops_reading_its_input_times_out() {
+    let send_response = r#"{"effects":[{"send":{"to":%d,"kind":"Big","message":"%0200000d"}}]}\n"#;
+    let shell_action =
+        format!(r#"n=$((n + 1)); printf '{send_response}' $((n % 3 + 1)) 0; [ $n != 3 ] || sleep 60"#);
+    assert_cli_output(
+        &create_project("deaf", "start", &shell_action),
         "run calm.json --set clients=[] --step-timeout 1s",
         1,
         "step hangs",
@@ -68,37 +84,41 @@ fn the_step_timeout_covers_a_program_that_stops_reading() {
 #[cfg(target_os = "linux")]
 #[test]
 fn child_processes_end_with_the_program() {
-    for (last_command, code) in [(respond(r#"{"name":"odd"}"#), 3), ("exit 1".to_owned(), 2)] {
-        let folder = project(
+    for (last_command, expected_code) in
+        [(print_response_command(r#"{"name":"odd"}"#), 3), ("exit 1".to_owned(), 2)]
+    {
+        let folder = create_project(
             "children",
             "hello",
             &format!("sleep 60 >/dev/null & echo $! >>children; {last_command}"),
         );
-        assert_run(&folder, "run calm.json --set clients=[]", code, "program");
-        for child in fs::read_to_string(folder.join("children")).unwrap().lines() {
+        assert_cli_output(&folder, "run calm.json --set clients=[]", expected_code, "program");
+        for child_pid in fs::read_to_string(folder.join("children")).unwrap().lines() {
             let has_ended = |_| {
                 std::thread::sleep(std::time::Duration::from_millis(10));
-                !fs::read_to_string(format!("/proc/{child}/stat")).is_ok_and(|stat| !stat.contains(") Z "))
+                !fs::read_to_string(format!("/proc/{child_pid}/stat"))
+                    .is_ok_and(|stat| !stat.contains(") Z "))
             };
-            assert!((0..1_000).any(has_ended), "process {child} survived");
+            assert!((0..1_000).any(has_ended), "process {child_pid} survived");
         }
     }
 }
 
 #[test]
-fn a_command_has_the_same_name_in_the_program_and_the_trace() {
-    for name in ["c1#1", "c0#1"] {
-        let refusal =
-            respond(&format!(r#"{{"effects":[{{"refuse":{{"command":"{name}"}}}}],"panic":"end"}}"#));
-        let folder = project("names", "request", &format!(r#"echo "$line" >&2; {refusal}"#));
-        let trace = assert_run(&folder, "run calm.json --trace full", 1, r#""command":"c1#1""#);
+fn client_command_has_the_same_id_in_the_program_and_the_trace() {
+    for command_id in ["c1#1", "c0#1"] {
+        let refuse_action = print_response_command(&format!(
+            r#"{{"effects":[{{"refuse":{{"command":"{command_id}"}}}}],"panic":"end"}}"#
+        ));
+        let folder = create_project("names", "request", &format!(r#"echo "$line" >&2; {refuse_action}"#));
+        let trace = assert_cli_output(&folder, "run calm.json --trace full", 1, r#""command":"c1#1""#);
         assert!(trace.contains(" c1#1") && trace.contains(": end"), "{trace}");
         assert!(!trace.contains("c0#") && !trace.contains("c2#"), "{trace}");
     }
 }
 
 #[test]
-fn values_out_of_range_are_protocol_errors() {
+fn out_of_range_node_ids_and_log_indexes_are_protocol_errors() {
     for (effect, expected) in [
         (r#"{"members_changed":{"voters":[65]}}"#, "invalid node 65"),
         (r#"{"write":{"term":0,"vote":4}}"#, "invalid node 4"),
@@ -109,37 +129,46 @@ fn values_out_of_range_are_protocol_errors() {
         (r#"{"write":{"from":3,"entries":[{"term":1}]}}"#, "cannot start at index 3"),
         (r#"{"write":{"from":0}}"#, "cannot start at index 0"),
     ] {
-        let folder = project("range", "timer", &respond(&format!(r#"{{"effects":[{effect}]}}"#)));
-        assert_run(&folder, "run calm.json", 1, expected);
+        let folder = create_project(
+            "range",
+            "timer",
+            &print_response_command(&format!(r#"{{"effects":[{effect}]}}"#)),
+        );
+        assert_cli_output(&folder, "run calm.json", 1, expected);
     }
 }
 
 #[test]
 fn program_output_cannot_forge_result_lines_or_ci_commands() {
-    let text = r"a\n::warning::b\n  ::warning::c ##[error]d\nPASSED e";
-    let panic = respond(&format!(r#"{{"panic":"{text}"}}"#));
-    for (event, action, command, code) in [
-        ("timer", panic.clone(), "run calm.json", 1),
-        ("timer", panic.clone(), "fuzz calm.json --seed 1 --no-shrink", 1),
-        ("timer", panic, "check", 2),
-        ("timer", format!(r#"printf '{text}' >&2; echo '{{"panic":"x"}}'"#), "run calm.json", 1),
-        ("hello", format!("printf '{text}' >&2; exit 1"), "check", 2),
-        ("hello", respond(&format!(r#"{{"name":"{text}"}}"#)), "check", 0),
+    let forged_text = r"a\n::warning::b\n  ::warning::c ##[error]d\nPASSED e";
+    let panic_action = print_response_command(&format!(r#"{{"panic":"{forged_text}"}}"#));
+    for (event_kind, shell_action, command_line, expected_code) in [
+        ("timer", panic_action.clone(), "run calm.json", 1),
+        ("timer", panic_action.clone(), "fuzz calm.json --seed 1 --no-shrink", 1),
+        ("timer", panic_action, "check", 2),
+        ("timer", format!(r#"printf '{forged_text}' >&2; echo '{{"panic":"x"}}'"#), "run calm.json", 1),
+        ("hello", format!("printf '{forged_text}' >&2; exit 1"), "check", 2),
+        ("hello", print_response_command(&format!(r#"{{"name":"{forged_text}"}}"#)), "check", 0),
     ] {
-        let output = assert_run(&project("text", event, &action), command, code, "::warning::b");
-        let is_interpreted = |line: &str| line.trim_start().starts_with("::") || line.starts_with("PASSED e");
-        assert!(!output.lines().any(is_interpreted) && !output.contains("##["), "{command}: {output}");
+        let output = assert_cli_output(
+            &create_project("text", event_kind, &shell_action),
+            command_line,
+            expected_code,
+            "::warning::b",
+        );
+        let is_forged_line = |line: &str| line.trim_start().starts_with("::") || line.starts_with("PASSED e");
+        assert!(!output.lines().any(is_forged_line) && !output.contains("##["), "{command_line}: {output}");
     }
 }
 
 #[test]
 fn hung_program_is_not_reported_as_nondeterministic() {
     // The process ID simulates output that depends on when the program was interrupted.
-    let reported =
+    let timeout_response =
         r#"{"effects":[{"set_interval_timer":'$$'}],"panic":"TimeoutError: step took over 4 s\n'$$'"}"#;
-    for action in [respond(reported), "echo $$ >&2; sleep 60".to_owned()] {
-        assert_run(
-            &project("hang", "start", &action),
+    for shell_action in [print_response_command(timeout_response), "echo $$ >&2; sleep 60".to_owned()] {
+        assert_cli_output(
+            &create_project("hang", "start", &shell_action),
             "run calm.json --twice --step-timeout 1s",
             1,
             "step hangs",
@@ -148,24 +177,28 @@ fn hung_program_is_not_reported_as_nondeterministic() {
 }
 
 #[test]
-fn timeout_flags_override_project_file_and_appear_in_replay_command() {
-    let folder = project("flags", "timer", &respond(r#"{"panic":"has '$WHITEWATER_STEP_TIMEOUT_MS' ms"}"#));
-    let set_config =
+fn timeout_flags_override_the_project_file() {
+    let folder = create_project(
+        "flags",
+        "timer",
+        &print_response_command(r#"{"panic":"has '$WHITEWATER_STEP_TIMEOUT_MS' ms"}"#),
+    );
+    let write_config_line =
         |line| fs::write(folder.join("whitewater.toml"), format!("program = 'sh odd.sh'\n{line}")).unwrap();
-    set_config("step_timeout = '7s'");
-    assert_run(&folder, "run calm.json", 1, "has 7000 ms");
+    write_config_line("step_timeout = '7s'");
+    assert_cli_output(&folder, "run calm.json", 1, "has 7000 ms");
     let flags = "--start-timeout 40s --step-timeout 8.5s";
-    assert_run(&folder, &format!("run calm.json {flags}"), 1, "has 8500 ms");
-    let replay = format!("whitewater {flags} replay ");
-    assert_run(
+    assert_cli_output(&folder, &format!("run calm.json {flags}"), 1, "has 8500 ms");
+    let replay_prefix = format!("whitewater {flags} replay ");
+    assert_cli_output(
         &folder,
         &format!("fuzz calm.json --seed 1 --no-shrink --report-dir shard {flags}"),
         1,
-        &replay,
+        &replay_prefix,
     );
-    assert_run(&folder, "merge shard", 1, &replay);
+    assert_cli_output(&folder, "merge shard", 1, &replay_prefix);
     for line in ["step_timeout = 7", "start_timeout = '0s'"] {
-        set_config(line);
-        assert_run(&folder, "run calm.json", 2, "expected a duration");
+        write_config_line(line);
+        assert_cli_output(&folder, "run calm.json", 2, "expected a duration");
     }
 }

@@ -3,27 +3,27 @@
 //! Commands in `console` blocks run in order, in one empty folder per page. Commands in `sh` blocks are slow
 //! or need other tools, so only their subcommands and option names are checked.
 
-use super::{code_blocks, empty_folder, manual_pages, read_page, whitewater};
+use super::{code_blocks, empty_folder, manual_pages, read_page, run_whitewater};
 
-struct Sample<'a> {
+struct SampleCommand<'a> {
     arguments: &'a str,
-    /// From a trailing `# exit N`, or 0.
-    exit: i32,
-    /// The expected standard output. It is not compared if the page shows none.
-    output: Vec<&'a str>,
+    /// The expected exit code, given by a trailing `# exit N` on the command line. Defaults to 0.
+    exit_code: i32,
+    /// The expected lines of standard output. If the page shows no output, the output is not checked.
+    expected_output: Vec<&'a str>,
 }
 
 /// The `$ whitewater` commands in `console` blocks.
-fn samples(text: &str) -> Vec<Sample<'_>> {
+fn parse_samples(text: &str) -> Vec<SampleCommand<'_>> {
     let commands = code_blocks(text, "console").into_iter().flat_map(|block| block.split("\n$ "));
     let samples = commands.filter_map(|command| {
         let mut lines = command.trim_start_matches("$ ").strip_prefix("whitewater ")?.trim_end().lines();
         let command_line = lines.next()?;
-        let (arguments, exit) = command_line.split_once("# exit ").unwrap_or((command_line, "0"));
-        Some(Sample {
+        let (arguments, exit_code) = command_line.split_once("# exit ").unwrap_or((command_line, "0"));
+        Some(SampleCommand {
             arguments: arguments.trim(),
-            exit: exit.trim().parse().unwrap(),
-            output: lines.collect(),
+            exit_code: exit_code.trim().parse().unwrap(),
+            expected_output: lines.collect(),
         })
     });
     samples.collect()
@@ -34,27 +34,30 @@ fn output_matches(expected: &[&str], printed: &[&str]) -> bool {
     match expected {
         [] => printed.is_empty(),
         [first, rest @ ..] if first.trim() == "..." => {
-            (0..=printed.len()).any(|skipped| output_matches(rest, &printed[skipped..]))
+            (0..=printed.len()).any(|skipped_lines| output_matches(rest, &printed[skipped_lines..]))
         }
         [first, rest @ ..] => printed.first() == Some(first) && output_matches(rest, &printed[1..]),
     }
 }
 
-/// Runs a page's samples, and describes each mismatch with the actual output.
-fn mismatches(name: &str, text: &str) -> Vec<String> {
-    let folder = empty_folder(name);
+/// Runs the sample commands on a documentation page. Returns a message for each command whose exit
+/// code or output differs from what the page shows.
+fn sample_mismatches(page_name: &str, text: &str) -> Vec<String> {
+    let folder = empty_folder(page_name);
     let mut mismatches = Vec::new();
-    for Sample { arguments, exit, output } in samples(text) {
-        let actual = whitewater(&folder, arguments);
+    for SampleCommand { arguments, exit_code, expected_output } in parse_samples(text) {
+        let actual = run_whitewater(&folder, arguments);
         let [stdout, stderr] = [&actual.stdout, &actual.stderr].map(|bytes| String::from_utf8_lossy(bytes));
         // A campaign prints a banner on stderr, and a page may show that line too.
-        let announcement = stderr.lines().next().filter(|line| output.first() == Some(line));
-        let printed: Vec<&str> = announcement.into_iter().chain(stdout.lines()).collect();
-        if actual.status.code() != Some(exit) || !(output.is_empty() || output_matches(&output, &printed)) {
+        let banner = stderr.lines().next().filter(|line| expected_output.first() == Some(line));
+        let printed: Vec<&str> = banner.into_iter().chain(stdout.lines()).collect();
+        if actual.status.code() != Some(exit_code)
+            || !(expected_output.is_empty() || output_matches(&expected_output, &printed))
+        {
             mismatches.push(format!(
-                "{name}: whitewater {arguments}\n--- expected (exit status: {exit})\n{}\n\
+                "{page_name}: whitewater {arguments}\n--- expected (exit status: {exit_code})\n{}\n\
                  --- actual ({})\n{stdout}--- stderr\n{stderr}",
-                output.join("\n"),
+                expected_output.join("\n"),
                 actual.status,
             ));
         }
@@ -63,47 +66,49 @@ fn mismatches(name: &str, text: &str) -> Vec<String> {
 }
 
 /// The commands in `sh` blocks that use a subcommand or long option that `--help` does not list.
-fn unknown_usage(name: &str, text: &str) -> Vec<String> {
-    let folder = empty_folder(&format!("{name}-help"));
-    let is_known = |arguments: &str| {
+fn unknown_cli_usages(page_name: &str, text: &str) -> Vec<String> {
+    let folder = empty_folder(&format!("{page_name}-help"));
+    let is_listed_in_help = |arguments: &str| {
         let words = shlex::split(arguments).unwrap();
-        let output = whitewater(&folder, &format!("{} --help", words[0]));
+        let output = run_whitewater(&folder, &format!("{} --help", words[0]));
         let help = String::from_utf8_lossy(&output.stdout);
         let mut options = words.iter().filter(|word| word.starts_with("--"));
         output.status.success() && options.all(|option| help.split_whitespace().any(|word| word == option))
     };
     let script = code_blocks(text, "sh").concat().replace("\\\n", " ");
     let commands = script.lines().filter_map(|line| line.strip_prefix("whitewater "));
-    let unknown = commands.filter(|arguments| !is_known(arguments));
-    unknown.map(|arguments| format!("{name}: unknown command or option: whitewater {arguments}")).collect()
+    let unknown_commands = commands.filter(|arguments| !is_listed_in_help(arguments));
+    unknown_commands
+        .map(|arguments| format!("{page_name}: unknown command or option: whitewater {arguments}"))
+        .collect()
 }
 
 #[test]
 fn every_sample_command_prints_its_documented_output() {
-    let (mut count, mut problems) = (0, Vec::new());
-    for name in manual_pages().chain(["README.md".to_owned()]) {
-        let text = read_page(&name);
-        count += samples(&text).len();
-        problems.extend(mismatches(&name, &text));
-        problems.extend(unknown_usage(&name, &text));
+    let (mut sample_count, mut problems) = (0, Vec::new());
+    for page_name in manual_pages().chain(["README.md".to_owned()]) {
+        let text = read_page(&page_name);
+        sample_count += parse_samples(&text).len();
+        problems.extend(sample_mismatches(&page_name, &text));
+        problems.extend(unknown_cli_usages(&page_name, &text));
     }
     assert!(problems.is_empty(), "{} samples are wrong:\n\n{}", problems.len(), problems.join("\n"));
-    assert!(count >= 30, "only {count} samples were found");
+    assert!(sample_count >= 30, "only {sample_count} samples were found");
 }
 
 #[test]
-fn all_mismatches_are_reported_with_the_actual_output() {
+fn every_outdated_documentation_sample_is_reported_with_its_actual_output() {
     let text = "$ whitewater prose\n```console\n$ whitewater --version\nstale\n$ cargo test\nignored\n\
                 $ whitewater run 'no such'  # exit 2\n$ whitewater -V  # exit 3\n```\n";
-    let problems = mismatches("stale", text);
+    let problems = sample_mismatches("stale", text);
     assert_eq!(problems.len(), 2, "{problems:?}");
     assert!(problems.iter().all(|text| text.contains(env!("CARGO_PKG_VERSION"))), "{problems:?}");
 }
 
 #[test]
-fn unknown_commands_and_options_are_detected() {
+fn unknown_subcommands_and_options_in_documentation_are_detected() {
     let text = "```sh\nwhitewater fuzz a --for 8h\nwhitewater fuzz a \\\n--during 8h\nwhitewater fizz\n```\n";
-    let problems = unknown_usage("usage", text);
+    let problems = unknown_cli_usages("usage", text);
     assert!(
         problems.len() == 2 && problems[0].contains("--during") && problems[1].contains("fizz"),
         "{problems:?}"
@@ -111,7 +116,7 @@ fn unknown_commands_and_options_are_detected() {
 }
 
 #[test]
-fn an_ellipsis_matches_any_number_of_lines() {
+fn ellipsis_in_documented_output_matches_any_number_of_lines() {
     let expected = ["one", "  ..."];
     assert!(output_matches(&expected, &["one"]) && output_matches(&expected, &["one", "two", "three"]));
     assert!(!output_matches(&expected, &["two", "one"]) && !output_matches(&["one"], &["one", "two"]));

@@ -16,27 +16,27 @@ use crate::server::{self, Header, Moment, Request, Server, Setup};
 use whitewater::prelude::*;
 use whitewater::sim::draws;
 
-/// Ticks per heartbeat interval. With only one, every second heartbeat would be late: the library
-/// counts whole milliseconds, so a heartbeat due in the next millisecond waits for the next tick.
+/// Ticks per heartbeat interval. The library counts whole milliseconds, so a tick can arrive just
+/// before a heartbeat is due. With one tick per interval, every second heartbeat would be late.
 const TICKS_PER_HEARTBEAT: Nanos = 5;
 
-/// The library's clock at simulated time 0. The library subtracts timestamps that were never set,
-/// and relies on the difference exceeding every timeout.
+/// The library's clock at simulated time 0. The library treats a timestamp that was never set as
+/// long expired, which only works if the clock starts above every timeout.
 const CLOCK_START_MS: u64 = 1 << 32;
 
 // Node states, as defined in the library's C header.
-const UNAVAILABLE: u64 = 0;
-const CANDIDATE: u64 = 2;
-const LEADER: u64 = 3;
+const STATE_UNAVAILABLE: u64 = 0;
+const STATE_CANDIDATE: u64 = 2;
+const STATE_LEADER: u64 = 3;
 
 // Entry types, as defined in the library's C header.
-const COMMAND: u64 = 1;
-const BARRIER: u64 = 2;
-pub(crate) const CONFIGURATION: u64 = 3;
+const COMMAND_ENTRY: u64 = 1;
+const BARRIER_ENTRY: u64 = 2;
+pub(crate) const CONFIGURATION_ENTRY: u64 = 3;
 
 /// The canonical/raft system, configured with a scenario's options.
 #[derive(Debug)]
-pub(crate) struct Canonical {
+pub(crate) struct CanonicalRaft {
     pre_vote: bool,
     /// Number of applied entries between snapshots; 0 disables snapshots.
     snapshot_every: u64,
@@ -47,13 +47,13 @@ pub(crate) struct Canonical {
 pub(crate) struct Node {
     server: Server,
     hard_state: HardState,
-    /// The last snapshot that was written.
+    /// The latest snapshot written to the simulated disk.
     snapshot: Snapshot,
     tick_interval: Nanos,
-    timeouts: TimeoutSource,
+    timeout_source: TimeoutSource,
     last_applied: Index,
     /// The lowest log index that changed since the simulator last observed this node.
-    changed_from: Option<Index>,
+    first_changed_index: Option<Index>,
 }
 
 /// The seed and range from which a node's election timeouts are drawn.
@@ -64,21 +64,24 @@ struct TimeoutSource {
     max_ms: u64,
 }
 
-impl System for Canonical {
+impl System for CanonicalRaft {
     type Replica = Node;
 
     fn configure(config: &SystemConfig) -> Result<Self, Unsupported> {
         let valid_options = ["pre_vote", "snapshot_every"];
-        let unknown = config
+        let unknown_name = config
             .options
             .keys()
             .filter(|name| !valid_options.contains(&name.as_str()))
             .chain(&config.bug)
             .next();
-        let option = |name: &str| config.options.get(name).copied().unwrap_or(0);
-        match unknown {
+        let option_value = |name: &str| config.options.get(name).copied().unwrap_or(0);
+        match unknown_name {
             Some(name) => Err(Unsupported(format!("canonical has no option or bug `{name}`"))),
-            None => Ok(Self { pre_vote: option("pre_vote") != 0, snapshot_every: option("snapshot_every") }),
+            None => Ok(Self {
+                pre_vote: option_value("pre_vote") != 0,
+                snapshot_every: option_value("snapshot_every"),
+            }),
         }
     }
 
@@ -91,21 +94,22 @@ impl System for Canonical {
             snapshot,
             ..
         } = state;
-        let timeouts = TimeoutSource { seed, min_ms: millis(min_timeout), max_ms: millis(max_timeout) };
+        let timeout_source =
+            TimeoutSource { seed, min_ms: to_millis(min_timeout), max_ms: to_millis(max_timeout) };
         let setup = Setup {
             id: to_server_id(state.node),
             voters: state.voters.into(),
             term: hard_state.term + 1,
             vote: hard_state.vote.map_or(0, to_server_id),
-            heartbeat_ms: millis(heartbeat),
-            election_timeout_ms: timeouts.min_ms,
+            heartbeat_ms: to_millis(heartbeat),
+            election_timeout_ms: timeout_source.min_ms,
             pre_vote: self.pre_vote.into(),
             snapshot_every: self.snapshot_every,
             snapshot_index: if snapshot.last_index > 0 { snapshot.last_index + 1 } else { 0 },
             snapshot_term: snapshot.last_term + 1,
         };
         let log: Vec<server::Entry> = state.log.iter().map(to_lib_entry).collect();
-        let server = Server::start(&setup, &log, timeouts.moment_at(effects.clock()));
+        let server = Server::start(&setup, &log, timeout_source.timing_at(effects.clock()));
         let tick_interval = (heartbeat / TICKS_PER_HEARTBEAT).max(1);
         // Stagger the first tick so that nodes do not tick in lockstep.
         effects.set_interval_timer(1 + seed % tick_interval);
@@ -114,9 +118,9 @@ impl System for Canonical {
             hard_state,
             snapshot,
             tick_interval,
-            timeouts,
+            timeout_source,
             last_applied: 0,
-            changed_from: None,
+            first_changed_index: None,
         };
         node.process_requests(effects);
         node
@@ -127,34 +131,34 @@ impl Replica for Node {
     type Message = Message;
 
     fn handle(&mut self, event: Event<'_, Message>, effects: &mut Effects<'_, Self>) {
-        let now = self.timeouts.moment_at(effects.clock());
+        let timing = self.timeout_source.timing_at(effects.clock());
         match event {
             Event::Timer(Timer::Interval) => {
                 effects.set_interval_timer(self.tick_interval);
-                self.server.tick(now);
+                self.server.tick(timing);
             }
-            // The adapter never sets this timer. It fires only when a scenario forces an election.
-            Event::Timer(Timer::Election) => self.server.fire_election_timeout(now),
+            // The adapter never sets the election timer, so it fires only when a scenario forces it.
+            Event::Timer(Timer::Election) => self.server.fire_election_timeout(timing),
             Event::Message { from, message } => {
-                self.server.receive(to_server_id(from), &message.header, &message.entries, now);
+                self.server.receive(to_server_id(from), &message.header, &message.entries, timing);
             }
             Event::Request { command, .. } => {
-                if !self.server.propose(command.word(), now) {
+                if !self.server.propose(command.word(), timing) {
                     effects.refuse(command, NotLeader { hint: self.server.leader().map(to_node_id) });
                 }
             }
-            Event::Durable(_) => self.server.on_append_durable(now),
+            Event::Durable(_) => self.server.on_append_durable(timing),
             Event::DiskFailed => return effects.halt(),
         }
         self.process_requests(effects);
     }
 
     fn describe(message: &Message) -> MessageInfo {
-        message.info()
+        message.to_message_info()
     }
 
     fn called(message: &Message) -> Option<&'static str> {
-        message.name()
+        message.custom_name()
     }
 }
 
@@ -176,15 +180,17 @@ impl Node {
                     let header = Header { state: self.snapshot.state.0, ..*header };
                     effects.send(to_node_id(id), &Message { header, entries: entries.to_vec() });
                 }
-                Request::Append(from, entries) => {
+                Request::Append(first_index, entries) => {
                     let entries: Vec<Entry> = entries.iter().map(to_sim_entry).collect();
-                    effects.write(None, Some((to_sim_index(from), &entries)));
+                    effects.write(None, Some((to_sim_index(first_index), &entries)));
                     effects.sync_async(0);
-                    self.changed_from = lowest_index(self.changed_from, to_sim_index(from));
+                    self.first_changed_index =
+                        lowest_index(self.first_changed_index, to_sim_index(first_index));
                 }
-                Request::Truncate(from) => {
-                    effects.write(None, Some((to_sim_index(from), &[])));
-                    self.changed_from = lowest_index(self.changed_from, to_sim_index(from));
+                Request::Truncate(first_index) => {
+                    effects.write(None, Some((to_sim_index(first_index), &[])));
+                    self.first_changed_index =
+                        lowest_index(self.first_changed_index, to_sim_index(first_index));
                 }
                 Request::Apply(index, command) => {
                     apply_no_ops(&mut self.last_applied, to_sim_index(index) - 1, effects);
@@ -198,14 +204,14 @@ impl Node {
                     effects.write_snapshot(None, self.snapshot, None);
                     effects.sync();
                 }
-                Request::Install(index, term, state) => {
+                Request::InstallSnapshot(index, term, state_id) => {
                     let (last_index, last_term) = (to_sim_index(index), to_sim_term(term));
-                    self.snapshot = Snapshot { last_index, last_term, state: StateName(state) };
+                    self.snapshot = Snapshot { last_index, last_term, state: StateName(state_id) };
                     effects.write_snapshot(None, self.snapshot, Some((last_index + 1, &[])));
                     effects.sync();
-                    self.changed_from = lowest_index(self.changed_from, last_index + 1);
+                    self.first_changed_index = lowest_index(self.first_changed_index, last_index + 1);
                 }
-                Request::Restore => {
+                Request::RestoreSnapshot => {
                     effects.restore(self.snapshot);
                     self.last_applied = self.snapshot.last_index;
                 }
@@ -215,27 +221,27 @@ impl Node {
                 }
             }
         }
-        let view = self.server.view();
+        let raft_state = self.server.raft_state();
         // The library shuts down on an error, such as a leader contradicting a committed entry.
-        assert!(view.state != UNAVAILABLE, "the library shut this node down");
-        apply_no_ops(&mut self.last_applied, to_sim_index(view.last_applied), effects);
+        assert!(raft_state.state != STATE_UNAVAILABLE, "the library shut this node down");
+        apply_no_ops(&mut self.last_applied, to_sim_index(raft_state.last_applied), effects);
     }
 }
 
 impl Observe for Node {
     fn look(&self) -> Observation {
-        let view = self.server.view();
+        let raft_state = self.server.raft_state();
         Observation {
-            role: match view.state {
-                LEADER => Role::Leader,
-                CANDIDATE => Role::Candidate,
+            role: match raft_state.state {
+                STATE_LEADER => Role::Leader,
+                STATE_CANDIDATE => Role::Candidate,
                 _ => Role::Follower,
             },
-            term: to_sim_term(view.term),
-            commit_index: to_sim_index(view.commit_index),
-            last_applied: to_sim_index(view.last_applied),
-            last_index: to_sim_index(view.last_index),
-            changed_from: self.changed_from,
+            term: to_sim_term(raft_state.term),
+            commit_index: to_sim_index(raft_state.commit_index),
+            last_applied: to_sim_index(raft_state.last_applied),
+            last_index: to_sim_index(raft_state.last_index),
+            changed_from: self.first_changed_index,
         }
     }
 
@@ -244,18 +250,18 @@ impl Observe for Node {
     }
 
     fn snapshot(&self) -> (Index, Term) {
-        let view = self.server.view();
-        (to_sim_index(view.snapshot_index), to_sim_term(view.snapshot_term))
+        let raft_state = self.server.raft_state();
+        (to_sim_index(raft_state.snapshot_index), to_sim_term(raft_state.snapshot_term))
     }
 
     fn seen(&mut self) {
-        self.changed_from = None;
+        self.first_changed_index = None;
     }
 
     fn progress(&self, peer: NodeId) -> Option<Progress> {
         let progress = self.server.progress(to_server_id(peer))?;
-        // With no known match, the library's next index points at the configuration entry. The
-        // simulator's log starts at the entry after it.
+        // If no entry is known to match, the library's next index points at the configuration
+        // entry, which the simulator's log omits. Report the simulator's first index instead.
         Some(Progress {
             match_index: to_sim_index(progress.match_index),
             next_index: to_sim_index(progress.next_index).max(1),
@@ -265,10 +271,10 @@ impl Observe for Node {
 
 impl TimeoutSource {
     /// Returns the library's clock and a random election timeout for simulated time `clock`.
-    fn moment_at(self, clock: Nanos) -> Moment {
+    fn timing_at(self, clock: Nanos) -> Moment {
         let Self { seed, min_ms, max_ms } = self;
         let election_timeout_ms = min_ms + draws::mix(seed, clock) % (max_ms - min_ms + 1);
-        Moment { clock_ms: CLOCK_START_MS + millis(clock), election_timeout_ms }
+        Moment { clock_ms: CLOCK_START_MS + to_millis(clock), election_timeout_ms }
     }
 }
 
@@ -281,11 +287,11 @@ fn apply_no_ops(last_applied: &mut Index, index: Index, effects: &mut Effects<'_
     }
 }
 
-fn lowest_index(current: Option<Index>, index: Index) -> Option<Index> {
-    current.into_iter().chain([index]).min()
+fn lowest_index(lowest: Option<Index>, index: Index) -> Option<Index> {
+    lowest.into_iter().chain([index]).min()
 }
 
-fn millis(time: Nanos) -> u64 {
+fn to_millis(time: Nanos) -> u64 {
     time / 1_000_000
 }
 
@@ -302,7 +308,8 @@ pub(crate) fn to_sim_term(term: u64) -> Term {
     term.saturating_sub(1)
 }
 
-/// Converts a library index to a simulator index. Both 0 and 1 precede the first entry.
+/// Converts a library index to a simulator index. Library indexes 0 (no entry) and 1 (the
+/// configuration entry) both become 0.
 pub(crate) fn to_sim_index(index: u64) -> Index {
     index.saturating_sub(1)
 }
@@ -312,6 +319,6 @@ fn to_sim_entry(entry: &server::Entry) -> Entry {
 }
 
 fn to_lib_entry(entry: &Entry) -> server::Entry {
-    let kind = if entry.command.is_some() { COMMAND } else { BARRIER };
+    let kind = if entry.command.is_some() { COMMAND_ENTRY } else { BARRIER_ENTRY };
     server::Entry { term: entry.term + 1, kind, command: entry.command.map_or(0, Command::word) }
 }

@@ -18,14 +18,14 @@ use std::process::ExitCode;
 use whitewater::SystemEntry;
 use whitewater::prelude::*;
 
-const CANONICAL: SystemEntry = SystemEntry {
+const CANONICAL_RAFT_SYSTEM: SystemEntry = SystemEntry {
     name: "canonical",
     about: "The canonical/raft C library, from dqlite, LXD and MicroK8s.",
     version: "0.15.0",
     supports: &["pre_vote (0 or 1) and snapshot_every (applied entries, 0 for never)"],
-    runner: || Box::new(Simulation::<adapter::Canonical>::new()),
+    runner: || Box::new(Simulation::<adapter::CanonicalRaft>::new()),
 };
 
 fn main() -> ExitCode {
-    whitewater::main_with(&[CANONICAL])
+    whitewater::main_with(&[CANONICAL_RAFT_SYSTEM])
 }

@@ -1,6 +1,6 @@
-//! The library's messages, and their summaries for the checkers.
+//! The messages of canonical/raft, and their summaries for the property checkers.
 
-use crate::adapter::{CONFIGURATION, to_sim_index, to_sim_term};
+use crate::adapter::{CONFIGURATION_ENTRY, to_sim_index, to_sim_term};
 use crate::server::{Entry, Header};
 use whitewater::prelude::*;
 
@@ -25,7 +25,7 @@ impl Message {
     }
 
     /// The display name, for message types that are not in the Raft paper.
-    pub(crate) fn name(&self) -> Option<&'static str> {
+    pub(crate) fn custom_name(&self) -> Option<&'static str> {
         self.is_pre_vote().then_some(match self.header.kind {
             REQUEST_VOTE => "PreVote",
             _ => "PreVoteReply",
@@ -33,21 +33,21 @@ impl Message {
     }
 
     /// Summarizes the message for the checkers.
-    pub(crate) fn info(&self) -> MessageInfo {
+    pub(crate) fn to_message_info(&self) -> MessageInfo {
         let Header { kind, term, log_index, leader_commit, rejected, granted, .. } = self.header;
         let info = MessageInfo { term: to_sim_term(term), ..MessageInfo::default() };
         match kind {
-            // A pre-vote carries a term that possibly no node has reached yet.
+            // A PreVote carries a prospective term, which may exceed every node's current term.
             _ if self.is_pre_vote() => MessageInfo::default(),
             APPEND_ENTRIES => MessageInfo {
                 kind: MessageKind::AppendEntries,
                 prev_log_index: to_sim_index(log_index),
                 commit_index: Some(to_sim_index(leader_commit)),
-                entries: self.entries.iter().filter(|entry| entry.kind != CONFIGURATION).count() as u32,
+                entries: self.entries.iter().filter(|entry| entry.kind != CONFIGURATION_ENTRY).count() as u32,
                 ..info
             },
-            // The leader treats this index as acknowledged. It is the follower's last log index,
-            // which may lie beyond the entries that were checked against the leader's.
+            // The leader treats `log_index` as acknowledged. The follower sends its last log index
+            // there, even if its final entries were never compared with the leader's log.
             APPEND_ENTRIES_REPLY => MessageInfo {
                 kind: MessageKind::AppendEntriesReply,
                 granted: Some(rejected == 0),

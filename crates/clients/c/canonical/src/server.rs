@@ -23,7 +23,7 @@ pub(crate) struct Entry {
     pub(crate) command: u64,
 }
 
-/// A message without its entries.
+/// The fields of a Raft message, other than its log entries.
 #[repr(C)]
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Header {
@@ -77,7 +77,8 @@ pub(crate) struct Progress {
     pub(crate) next_index: u64,
 }
 
-/// `enum request_kind` and its fields.
+/// A request in the C layout. `kind` is a value of `enum request_kind` in `server.h`, and
+/// determines the meaning of the other fields.
 #[repr(C)]
 #[derive(Clone, Copy, Debug)]
 struct RawRequest {
@@ -142,9 +143,9 @@ pub(crate) enum Request<'a> {
     /// `(last index, last term)`: snapshots the state machine. Later entries are kept.
     Snapshot(u64, u64),
     /// `(last index, last term, state ID)`: persists a received snapshot and discards the whole log.
-    Install(u64, u64, u64),
+    InstallSnapshot(u64, u64, u64),
     /// Restores the state machine from the latest snapshot.
-    Restore,
+    RestoreSnapshot,
     /// `(index, command)`: tells the client that its command has completed.
     Reply(u64, u64),
 }
@@ -160,53 +161,53 @@ pub(crate) struct Server(NonNull<RawServer>);
 
 impl Server {
     /// Starts a node from its persisted state. `log` excludes the configuration entry.
-    pub(crate) fn start(setup: &Setup, log: &[Entry], now: Moment) -> Self {
+    pub(crate) fn start(setup: &Setup, log: &[Entry], timing: Moment) -> Self {
         // SAFETY: Both pointers are valid during the call, and C does not keep them.
-        let server = unsafe { server_start(ptr::from_ref(setup), log.as_ptr(), log.len(), now) };
+        let server = unsafe { server_start(ptr::from_ref(setup), log.as_ptr(), log.len(), timing) };
         Self(NonNull::new(server).expect("C stops the program if there is no memory"))
     }
 
-    /// Advances the library's clock to `now`.
-    pub(crate) fn tick(&mut self, now: Moment) {
+    /// Ticks the library at the clock time in `timing`.
+    pub(crate) fn tick(&mut self, timing: Moment) {
         // SAFETY: See `Server`.
-        unsafe { server_tick(self.0.as_ptr(), now) }
+        unsafe { server_tick(self.0.as_ptr(), timing) }
     }
 
     /// Forces the election timeout to expire, regardless of its deadline.
-    pub(crate) fn fire_election_timeout(&mut self, now: Moment) {
+    pub(crate) fn fire_election_timeout(&mut self, timing: Moment) {
         // SAFETY: See `Server`.
-        unsafe { server_time_out(self.0.as_ptr(), now) }
+        unsafe { server_time_out(self.0.as_ptr(), timing) }
     }
 
     /// Delivers a message from the node `from`.
-    pub(crate) fn receive(&mut self, from: u64, header: &Header, entries: &[Entry], now: Moment) {
+    pub(crate) fn receive(&mut self, from: u64, header: &Header, entries: &[Entry], timing: Moment) {
         let header = ptr::from_ref(header);
         // SAFETY: See `Server`. The pointer and the length come from the same slice.
-        unsafe { server_receive(self.0.as_ptr(), from, header, entries.as_ptr(), entries.len(), now) }
+        unsafe { server_receive(self.0.as_ptr(), from, header, entries.as_ptr(), entries.len(), timing) }
     }
 
     /// Notifies the library that its oldest pending append is durable.
-    pub(crate) fn on_append_durable(&mut self, now: Moment) {
+    pub(crate) fn on_append_durable(&mut self, timing: Moment) {
         // SAFETY: See `Server`.
-        unsafe { server_stored(self.0.as_ptr(), now) }
+        unsafe { server_stored(self.0.as_ptr(), timing) }
     }
 
     /// Proposes a client command. Returns false if the library rejects it.
-    pub(crate) fn propose(&mut self, command: u64, now: Moment) -> bool {
+    pub(crate) fn propose(&mut self, command: u64, timing: Moment) -> bool {
         // SAFETY: See `Server`.
-        let error = unsafe { server_ask(self.0.as_ptr(), command, now) };
-        error == 0
+        let error_code = unsafe { server_ask(self.0.as_ptr(), command, timing) };
+        error_code == 0
     }
 
     /// The requests that the library made during the last event, in order.
     pub(crate) fn requests(&self) -> impl Iterator<Item = Request<'_>> {
         // SAFETY: See `Server`.
-        let raw = unsafe { server_requests(self.0.as_ptr()) };
+        let raw_requests = unsafe { server_requests(self.0.as_ptr()) };
         // SAFETY: The array has `n_requests` items. They do not change until the next event, which
         // takes `&mut self` and so cannot happen while the iterator lives.
-        let requests = unsafe { slice_from_c(raw.requests, raw.n_requests) };
-        // SAFETY: The same holds for the array of entries.
-        let mut entries = unsafe { slice_from_c(raw.entries, raw.n_entries) };
+        let requests = unsafe { slice_from_c(raw_requests.requests, raw_requests.n_requests) };
+        // SAFETY: The array has `n_entries` items, which do not change while `self` is borrowed.
+        let mut entries = unsafe { slice_from_c(raw_requests.entries, raw_requests.n_entries) };
         requests.iter().map(move |request| {
             let (request_entries, rest) = entries.split_at(request.n_entries as usize);
             entries = rest;
@@ -215,14 +216,15 @@ impl Server {
     }
 
     /// Returns the node's current Raft state.
-    pub(crate) fn view(&self) -> View {
-        // SAFETY: See `Server`. The function only reads; its argument is not `const` because the library's are not.
+    pub(crate) fn raft_state(&self) -> View {
+        // SAFETY: See `Server`. The C function only reads. Its pointer is not `const` because the
+        // library's getters take non-const pointers.
         unsafe { server_view(self.0.as_ptr()) }
     }
 
     /// The ID of the current leader, if this node knows it.
     pub(crate) fn leader(&self) -> Option<u64> {
-        // SAFETY: As in `view`.
+        // SAFETY: See `Server`. The C function only reads the node's state.
         let id = unsafe { server_leader(self.0.as_ptr()) };
         (id != 0).then_some(id)
     }
@@ -243,7 +245,7 @@ impl Server {
 
 impl Drop for Server {
     fn drop(&mut self) {
-        // SAFETY: Nothing uses the pointer after this.
+        // SAFETY: The pointer is valid, and is never used again after `drop`.
         unsafe { server_crash(self.0.as_ptr()) }
     }
 }
@@ -258,8 +260,8 @@ impl RawRequest {
             5 => Request::Truncate(self.value),
             6 => Request::Apply(self.value, self.command),
             7 => Request::Snapshot(self.value, self.command),
-            8 => Request::Install(self.value, self.command, self.message.state),
-            9 => Request::Restore,
+            8 => Request::InstallSnapshot(self.value, self.command, self.message.state),
+            9 => Request::RestoreSnapshot,
             10 => Request::Reply(self.value, self.command),
             kind => unreachable!("server.h has no request {kind}"),
         }
@@ -270,11 +272,11 @@ impl RawRequest {
 ///
 /// # Safety
 ///
-/// `first` points to `len` items that do not change during `'a`, or `len` is 0.
-unsafe fn slice_from_c<'a, T>(first: *const T, len: usize) -> &'a [T] {
+/// `pointer` points to `len` items that do not change during `'a`, or `len` is 0.
+unsafe fn slice_from_c<'a, T>(pointer: *const T, len: usize) -> &'a [T] {
     if len == 0 {
         return &[];
     }
-    // SAFETY: Guaranteed by the caller, as documented above.
-    unsafe { slice::from_raw_parts(first, len) }
+    // SAFETY: The caller guarantees that `pointer` points to `len` items that do not change.
+    unsafe { slice::from_raw_parts(pointer, len) }
 }

@@ -1,60 +1,71 @@
-//! The results for planted bugs as JSON.
+//! Formats the detection results for planted bugs (`whitewater zoo`) as JSON.
 
 use crate::commands::zoo::{Row, invariant_detection, property_detection};
-use crate::encoding::tagged::{TaggedLine, document as json, json_line};
-use crate::sections::shrunk::SizeJson;
+use crate::encoding::tagged::{TaggedLine, json_document as json, json_line};
+use crate::sections::shrunk::RunSizeJson;
 use serde::Serialize;
 use whitewater_campaign::blame_check::BlameCheckTotals;
 use whitewater_campaign::smallest::SmallestRun;
 use whitewater_campaign::zoo::{CampaignResult, DetectionResults, DetectionSelector};
 
-/// The value of `format` in this JSON.
-const FORMAT: &str = "whitewater/zoo";
+/// The value of the `format` field in the JSON output of `whitewater zoo`.
+const FORMAT_NAME: &str = "whitewater/zoo";
 
-/// The version of this format.
-const VERSION: u32 = 1;
+/// The value of the `version` field in the JSON output of `whitewater zoo`.
+const FORMAT_VERSION: u32 = 1;
 
-/// The results for one bug.
+/// The detection, shrinking and explanation results for one planted bug.
 #[derive(Serialize)]
-struct RowJson<'a> {
+struct BugResultJson<'a> {
     bug: Option<&'a str>,
     section: &'a str,
     properties: Vec<&'a str>,
+    /// Public reports of the same bug in real Raft implementations.
     seen: &'a [&'a str],
     campaign: &'a str,
+    /// Whether the row passed, as defined by `BugResult::is_passed`.
     well: bool,
     runs: u64,
     first: DetectionStatsJson<'a>,
+    /// Detections by a protocol invariant.
     early: DetectionStatsJson<'a>,
+    /// Detections by a safety or liveness property.
     outcome: DetectionStatsJson<'a>,
     shrunk: Option<ShrunkRunJson>,
     stories: Option<BlameCountsJson>,
+    /// The number of campaigns in which the bug was never triggered.
     untried: usize,
 }
 
-/// How many explanations of failing runs blame the right step.
+/// Counts how often the explanation of a failing run blames a step at which the planted bug caused
+/// the failure.
 #[derive(Serialize)]
 struct BlameCountsJson {
+    /// The number of explanations that were checked.
     told: u64,
+    /// The number of explanations that identified the cause.
     named: u64,
     false_accusations: u64,
 }
 
 impl From<BlameCheckTotals> for BlameCountsJson {
-    fn from(BlameCheckTotals { told, named, false_accusations }: BlameCheckTotals) -> Self {
-        Self { told, named, false_accusations }
+    fn from(
+        BlameCheckTotals { told: explained, named: cause_found, false_accusations }: BlameCheckTotals,
+    ) -> Self {
+        Self { told: explained, named: cause_found, false_accusations }
     }
 }
 
-/// Statistics for one class of detection over all campaigns. A number is `null` if too few campaigns
-/// detected the bug.
+/// Statistics, over all campaigns, of how many seeds one class of checks needed to detect a planted
+/// bug. A quantile is `null` if too few campaigns detected the bug.
 #[derive(Serialize)]
 struct DetectionStatsJson<'a> {
+    /// The name of the check that detected the bug most often.
     mostly: Option<&'a str>,
     median: Option<u64>,
     p90: Option<u64>,
     missed: usize,
-    /// The seeds that each campaign needed to detect the bug. `null` if it did not.
+    /// For each campaign, the number of seeds until the bug was detected, or `null` if it was missed.
     seeds: Vec<Option<u64>>,
 }
 
@@ -63,14 +74,19 @@ struct DetectionStatsJson<'a> {
 struct ShrunkRunJson {
     seed: String,
     property: &'static str,
-    from: SizeJson,
-    to: SizeJson,
+    from: RunSizeJson,
+    to: RunSizeJson,
 }
 
 impl From<&SmallestRun> for ShrunkRunJson {
-    fn from(shrunk: &SmallestRun) -> Self {
-        let &SmallestRun { seed, property, from, to } = shrunk;
-        Self { seed: seed.to_string(), property: property.name(), from: from.into(), to: to.into() }
+    fn from(shrunk_run: &SmallestRun) -> Self {
+        let &SmallestRun { seed, property, from: original_size, to: shrunk_size } = shrunk_run;
+        Self {
+            seed: seed.to_string(),
+            property: property.name(),
+            from: original_size.into(),
+            to: shrunk_size.into(),
+        }
     }
 }
 
@@ -80,7 +96,7 @@ impl<'a> DetectionStatsJson<'a> {
             mostly: results.most_common(selector),
             median: results.quantile(selector, 50),
             p90: results.quantile(selector, 90),
-            missed: results.missed(selector),
+            missed: results.missed_campaign_count(selector),
             seeds: results
                 .campaigns
                 .iter()
@@ -90,7 +106,7 @@ impl<'a> DetectionStatsJson<'a> {
     }
 }
 
-impl<'a> RowJson<'a> {
+impl<'a> BugResultJson<'a> {
     fn from_row(row: &'a impl Row) -> Self {
         let result = row.hunted();
         Self {
@@ -111,23 +127,24 @@ impl<'a> RowJson<'a> {
     }
 }
 
-/// The results as one document. Values that depend on the machine are under `env`.
+/// Formats the results for all planted bugs as one JSON document. Machine-dependent values, such as
+/// timings, are under the key `env`.
 #[must_use]
 pub fn document(
     results: &[impl Row],
-    command: &str,
-    (campaigns, seeds): (u64, u64),
+    command_line: &str,
+    (campaign_count, seeds_per_campaign): (u64, u64),
     threads: usize,
 ) -> String {
-    let rows: Vec<RowJson<'_>> = results.iter().map(RowJson::from_row).collect();
+    let rows: Vec<BugResultJson<'_>> = results.iter().map(BugResultJson::from_row).collect();
     let search_ms: Vec<u64> = results.iter().map(|row| row.hunted().hunt_ms).collect();
     let shrink_ms: Vec<u64> = results.iter().map(|row| row.hunted().shrink_ms).collect();
     json(&serde_json::json!({
-        "format": FORMAT,
-        "version": VERSION,
-        "command": command,
-        "campaigns": campaigns,
-        "seeds": seeds,
+        "format": FORMAT_NAME,
+        "version": FORMAT_VERSION,
+        "command": command_line,
+        "campaigns": campaign_count,
+        "seeds": seeds_per_campaign,
         "bugs": rows,
         "env": {
             "version": env!("CARGO_PKG_VERSION"),
@@ -139,11 +156,16 @@ pub fn document(
     }))
 }
 
-/// The results as lines of JSON.
+/// Formats the results as JSON Lines, one line per planted bug.
 #[must_use]
 pub fn json_lines(results: &[impl Row]) -> String {
-    let line = |row| {
-        json_line(&TaggedLine { format: FORMAT, version: VERSION, line: "bug", rest: RowJson::from_row(row) })
+    let bug_line = |row| {
+        json_line(&TaggedLine {
+            format: FORMAT_NAME,
+            version: FORMAT_VERSION,
+            line: "bug",
+            rest: BugResultJson::from_row(row),
+        })
     };
-    results.iter().map(line).collect()
+    results.iter().map(bug_line).collect()
 }

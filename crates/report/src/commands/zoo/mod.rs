@@ -12,7 +12,7 @@ use crate::text::format::format_number;
 use whitewater_campaign::blame_check::BlameCheckTotals;
 use whitewater_campaign::smallest::SmallestRun;
 use whitewater_campaign::zoo::{CampaignResult, Detection, DetectionResults, DetectionSelector};
-use whitewater_check::property::{Class, Property};
+use whitewater_check::property::{Property, PropertyClass};
 use whitewater_sim::verdict::ExpectationResult;
 
 #[doc(hidden)]
@@ -31,11 +31,12 @@ pub struct BugResult {
     pub properties: Vec<Property>,
     /// Public reports of the same bug in real systems. Empty if none is known.
     pub seen: &'static [&'static str],
-    /// The campaign that searched for it.
+    /// The name of the scenario that the campaigns ran to search for the bug.
     pub campaign: &'static str,
     /// The detection results of all campaigns.
     pub bag: DetectionResults,
-    /// The shrunk run that reproduces the bug. `None` if no single run shows it, or none was shrunk.
+    /// The shrunk run that reproduces the bug. `None` if the bug shows only in statistics over many
+    /// runs, or if shrinking was not done.
     pub smallest: Option<SmallestRun>,
     /// The duration of the search, in milliseconds of real time.
     pub hunt_ms: u64,
@@ -43,18 +44,19 @@ pub struct BugResult {
     pub shrink_ms: u64,
 }
 
-/// A table row: the detection results for one bug and, optionally, its blame check.
+/// One row of the planted-bug tables: the detection results for a bug and, optionally, how
+/// accurately the failure explanations identified that bug.
 pub trait Row {
     /// Returns the detection results.
     fn hunted(&self) -> &BugResult;
 
-    /// Returns the blame check counts: how many explanations blame the right step. `None` if no
-    /// explanation was checked.
+    /// Returns how many failure explanations blamed a step at which the planted bug caused the failure.
+    /// `None` if no explanation was checked.
     fn stories(&self) -> Option<BlameCheckTotals> {
         None
     }
 
-    /// Returns the number of campaigns that missed the bug because it was never triggered.
+    /// Returns the number of campaigns in which the planted bug was never triggered.
     fn untried(&self) -> usize {
         0
     }
@@ -66,14 +68,15 @@ impl Row for BugResult {
     }
 }
 
-/// The detection results for one bug, with its blame check and trigger count.
+/// The detection results for one planted bug, with the accuracy of the failure explanations and the
+/// number of campaigns that never triggered the bug.
 #[derive(Clone, Debug)]
 pub struct CheckedBugResult {
     /// The detection results.
     pub hunted: BugResult,
-    /// The blame check counts, if any explanation was checked.
+    /// The accuracy counts of the failure explanations, if any explanation was checked.
     pub stories: Option<BlameCheckTotals>,
-    /// The number of campaigns that missed the bug because it was never triggered.
+    /// The number of campaigns in which the planted bug was never triggered.
     pub untried: usize,
 }
 
@@ -91,18 +94,19 @@ impl Row for CheckedBugResult {
     }
 }
 
-/// Formats the share of explanations that blame a decisive step, and the number of lines that blame
-/// a correct step.
-fn blame_cells(row: &impl Row) -> [String; 2] {
-    let Some(BlameCheckTotals { told: explained, named: cause_found, false_accusations }) = row.stories()
+/// Formats two table cells: the fraction of failure explanations that blame a step at which the
+/// planted bug caused the failure, and the number of explanation lines that blame a correct step.
+fn blame_accuracy_cells(row: &impl Row) -> [String; 2] {
+    let Some(BlameCheckTotals { told: explained_runs, named: cause_found_runs, false_accusations }) =
+        row.stories()
     else {
         return ["-", "-"].map(str::to_owned);
     };
-    let share = match row.hunted().bug {
-        Some(_) => format!("{cause_found}/{explained}"),
+    let cause_found_ratio = match row.hunted().bug {
+        Some(_) => format!("{cause_found_runs}/{explained_runs}"),
         None => "-".to_owned(),
     };
-    [share, format_number(false_accusations)]
+    [cause_found_ratio, format_number(false_accusations)]
 }
 
 impl BugResult {
@@ -110,10 +114,10 @@ impl BugResult {
     /// campaign failed.
     #[must_use]
     pub fn is_passed(&self) -> bool {
-        let (missed, campaigns) = (self.missed_campaigns(), self.bag.campaigns.len());
+        let (missed_count, campaign_count) = (self.missed_campaigns(), self.bag.campaigns.len());
         match self.bug {
-            Some(_) => missed * 20 <= campaigns,
-            None => missed == campaigns,
+            Some(_) => missed_count * 20 <= campaign_count,
+            None => missed_count == campaign_count,
         }
     }
 
@@ -122,10 +126,10 @@ impl BugResult {
     }
 
     fn missed_campaigns(&self) -> usize {
-        self.bag.missed(CampaignResult::first)
+        self.bag.missed_campaign_count(CampaignResult::first)
     }
 
-    fn expects_class(&self, class: Class) -> bool {
+    fn is_detectable_by_class(&self, class: PropertyClass) -> bool {
         self.properties.iter().any(|property| property.class() == class)
     }
 
@@ -137,23 +141,25 @@ impl BugResult {
     /// Formats the median number of seeds until a safety or liveness violation. Empty if no such
     /// property detects this bug.
     fn median_seeds_to_property(&self) -> String {
-        if self.expects_class(Class::Outcome) {
+        if self.is_detectable_by_class(PropertyClass::Outcome) {
             self.seeds_quantile(property_detection, 50)
         } else {
             String::new()
         }
     }
 
-    /// Returns the protocol invariant and the safety or liveness property that most campaigns violated.
-    /// An entry is empty if no property of its class detects this bug.
+    /// Returns the names of the protocol invariant and of the safety or liveness property that the most
+    /// campaigns violated. A name is empty if no check of that class is expected to detect this bug.
     fn most_frequent_violations(&self) -> [String; 2] {
-        [(invariant_detection as DetectionSelector, Class::Early), (property_detection, Class::Outcome)].map(
-            |(selector, class)| match self.bag.most_common(selector) {
-                Some(name) => ExpectationResult::title_of(name).to_owned(),
-                None if self.expects_class(class) => "never".to_owned(),
-                None => String::new(),
-            },
-        )
+        [
+            (invariant_detection as DetectionSelector, PropertyClass::Early),
+            (property_detection, PropertyClass::Outcome),
+        ]
+        .map(|(selector, class)| match self.bag.most_common(selector) {
+            Some(name) => ExpectationResult::title_for_key(name).to_owned(),
+            None if self.is_detectable_by_class(class) => "never".to_owned(),
+            None => String::new(),
+        })
     }
 }
 
@@ -165,9 +171,13 @@ fn property_detection(campaign: &CampaignResult) -> Option<&Detection> {
     campaign.outcome.as_ref()
 }
 
-/// The steps and faults of the smallest run, before and after shrinking.
-fn shrink_cells(shrunk: &SmallestRun) -> [String; 2] {
-    let SmallestRun { from, to, .. } = shrunk;
-    let change = |from: u64, to: u64| format!("{} -> {}", format_number(from), format_number(to));
-    [change(from.steps.into(), to.steps.into()), change(from.faults as u64, to.faults as u64)]
+/// Formats the step count and the fault count of a shrunk run, each as `before -> after`.
+fn shrink_result_cells(shrunk_run: &SmallestRun) -> [String; 2] {
+    let SmallestRun { from: before, to: after, .. } = shrunk_run;
+    let format_reduction =
+        |before: u64, after: u64| format!("{} -> {}", format_number(before), format_number(after));
+    [
+        format_reduction(before.steps.into(), after.steps.into()),
+        format_reduction(before.faults as u64, after.faults as u64),
+    ]
 }

@@ -1,4 +1,4 @@
-//! A parsed EDN or JSON value, which Clojure calls a form.
+//! A parsed EDN or JSON value.
 
 use std::fmt;
 
@@ -7,43 +7,43 @@ const MAX_DISPLAY_CHARS: usize = 72;
 
 /// An EDN or JSON value, normalized so that different spellings of one value compare equal.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Form {
+pub(super) enum ParsedValue {
     /// `nil` or `null`.
     Nil,
     /// A number, keyword, symbol, character, boolean or regular expression.
     Atom(Box<str>),
     /// A string, with its escapes decoded.
-    Text(Box<str>),
-    List(Box<[Form]>),
+    String(Box<str>),
+    List(Box<[ParsedValue]>),
     /// A map, sorted by key.
-    Map(Box<[(Form, Form)]>),
+    Map(Box<[(ParsedValue, ParsedValue)]>),
     /// A set, in sorted order.
-    Set(Box<[Form]>),
-    Tagged(Box<(String, Form)>),
+    Set(Box<[ParsedValue]>),
+    Tagged(Box<(String, ParsedValue)>),
 }
 
-impl Form {
-    fn untagged(&self) -> &Self {
-        if let Self::Tagged(tagged) = self { tagged.1.untagged() } else { self }
+impl ParsedValue {
+    fn without_tags(&self) -> &Self {
+        if let Self::Tagged(tagged) = self { tagged.1.without_tags() } else { self }
     }
 
-    /// The text of a string or word, without the colon of a keyword.
-    pub(super) fn name(&self) -> Option<&str> {
-        let (Self::Atom(text) | Self::Text(text)) = self else { return None };
+    /// Returns the text of a string or atom, without the leading colon of a keyword.
+    pub(super) fn as_name(&self) -> Option<&str> {
+        let (Self::Atom(text) | Self::String(text)) = self else { return None };
         Some(text.strip_prefix(':').unwrap_or(text))
     }
 
-    /// The named entries of a map or record.
+    /// Returns the entries of a map (or tagged map) whose keys are strings or atoms.
     pub(super) fn fields(&self) -> impl Iterator<Item = (&str, &Self)> {
-        let entries = if let Self::Map(entries) = self.untagged() { &entries[..] } else { &[] };
-        entries.iter().filter_map(|(key, value)| Some((key.name()?, value)))
+        let entries = if let Self::Map(entries) = self.without_tags() { &entries[..] } else { &[] };
+        entries.iter().filter_map(|(key, value)| Some((key.as_name()?, value)))
     }
 
     pub(super) fn get(&self, field: &str) -> Option<&Self> {
         self.fields().find_map(|(name, value)| (name == field).then_some(value))
     }
 
-    /// A field, unless it is missing or nil.
+    /// Returns the value of a map field, or `None` if the field is missing or nil.
     pub(super) fn get_non_nil(&self, field: &str) -> Option<&Self> {
         self.get(field).filter(|value| !value.is_nil())
     }
@@ -53,19 +53,19 @@ impl Form {
     }
 
     /// Parses an unsigned integer, which may be quoted. Text such as `"007"` is not a number.
-    pub(super) fn number(&self) -> Option<u64> {
-        let (Self::Atom(text) | Self::Text(text)) = self else { return None };
+    pub(super) fn as_u64(&self) -> Option<u64> {
+        let (Self::Atom(text) | Self::String(text)) = self else { return None };
         text.parse().ok().filter(|_| text.len() == 1 || !text.starts_with(['0', '+']))
     }
 
-    pub(super) fn pair(&self) -> Option<(&Self, &Self)> {
-        let Self::List(elements) = self.untagged() else { return None };
+    pub(super) fn as_pair(&self) -> Option<(&Self, &Self)> {
+        let Self::List(elements) = self.without_tags() else { return None };
         let [first, second] = &elements[..] else { return None };
         Some((first, second))
     }
 
-    /// Formats the value for an error message. A long value is elided in the middle, because appends
-    /// change its end.
+    /// Formats the value for an error message. A long value is elided in the middle rather than at the
+    /// end, because values built by appends differ at the end.
     pub(super) fn abbreviated(&self) -> String {
         let chars: Vec<char> = self.to_string().chars().collect();
         if chars.len() <= MAX_DISPLAY_CHARS {
@@ -78,18 +78,20 @@ impl Form {
 }
 
 /// Distinct values always format differently.
-impl fmt::Display for Form {
+impl fmt::Display for ParsedValue {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fn join<'a>(forms: impl Iterator<Item = &'a Form>) -> String {
-            forms.map(Form::to_string).collect::<Vec<_>>().join(" ")
+        fn join_with_spaces<'a>(values: impl Iterator<Item = &'a ParsedValue>) -> String {
+            values.map(ParsedValue::to_string).collect::<Vec<_>>().join(" ")
         }
         match self {
             Self::Nil => f.write_str("nil"),
             Self::Atom(atom) => f.write_str(atom),
-            Self::Text(text) => write!(f, "{text:?}"),
-            Self::List(elements) => write!(f, "[{}]", join(elements.iter())),
-            Self::Map(entries) => write!(f, "{{{}}}", join(entries.iter().flat_map(|(k, v)| [k, v]))),
-            Self::Set(elements) => write!(f, "#{{{}}}", join(elements.iter())),
+            Self::String(text) => write!(f, "{text:?}"),
+            Self::List(elements) => write!(f, "[{}]", join_with_spaces(elements.iter())),
+            Self::Map(entries) => {
+                write!(f, "{{{}}}", join_with_spaces(entries.iter().flat_map(|(k, v)| [k, v])))
+            }
+            Self::Set(elements) => write!(f, "#{{{}}}", join_with_spaces(elements.iter())),
             Self::Tagged(tagged) => write!(f, "{} {}", tagged.0, tagged.1),
         }
     }

@@ -1,6 +1,7 @@
 //! Checks a client history from a file for linearizability.
 //!
-//! Every line of the file is checked, counted in a note, or rejected with an error.
+//! Every line of the file is either checked, skipped with a note in the result, or rejected with an
+//! error.
 //!
 //! | file | task |
 //! |---|---|
@@ -26,11 +27,11 @@ pub use options::{Literal, Options};
 pub use result::Report;
 
 use crate::text::format::printable;
-use form::Form;
-use model::Model;
-use notes::Notes;
+use form::ParsedValue;
+use model::RegisterModel;
+use notes::ImportNotes;
 use reader::{Reader, Syntax};
-use request::{Request, rank_times};
+use request::{Request, replace_times_with_ranks};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
@@ -45,16 +46,16 @@ const MAX_MESSAGE_CHARS: usize = 300;
 pub struct ImportedHistory {
     requests: Vec<Request>,
     /// For each key, in order of first use, the indexes of its requests in `requests`.
-    indexes_by_key: Vec<Vec<usize>>,
-    model: Model,
-    notes: Notes,
-    ambiguous: Option<Position>,
+    request_indexes_by_key: Vec<Vec<usize>>,
+    model: RegisterModel,
+    notes: ImportNotes,
+    ambiguous_pair_position: Option<Position>,
 }
 
 /// A position in a history file: 1-based line and column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Position {
-    /// The line.
+    /// The line number, starting at 1.
     pub line: usize,
     /// The column, in characters.
     pub column: usize,
@@ -91,12 +92,13 @@ pub enum CheckResult {
     Held,
     /// Failed: the history is not linearizable.
     Violated {
-        /// The requests that contradict each other, as positions in the history. The offending one is last.
+        /// The indexes in the history of the operations that have no valid linearization. The last one is
+        /// the operation whose result cannot be explained.
         contradiction: Vec<usize>,
     },
-    /// The search exhausted its step budget for some keys, and found no violation on the others.
+    /// The search reached its step limit for some keys, and found no violation on the other keys.
     Undecided {
-        /// The names of the keys.
+        /// The names of the keys for which the search reached the limit.
         keys: Vec<String>,
     },
 }
@@ -111,7 +113,7 @@ impl ImportedHistory {
         Self::read_with(text, &Options::default())
     }
 
-    /// The same as [`Self::read`], with options.
+    /// Like [`Self::read`], with `options` that override what would be inferred from the file.
     ///
     /// # Errors
     ///
@@ -125,36 +127,52 @@ impl ImportedHistory {
         let (mut native_history, mut jepsen_history) =
             (native::HistoryBuilder::default(), jepsen::HistoryBuilder::default());
         let mut is_native = None;
-        Reader::new(&text, syntax).for_each_form(|position, form| {
-            let has = |field| form.get(field).is_some();
-            let detect = || syntax == Syntax::Json && (has("format") || !has("type") && !has("f"));
-            if *is_native.get_or_insert_with(detect) {
-                native_history.add(position, form)
+        Reader::new(&text, syntax).for_each_value(|position, value| {
+            let has_field = |field| value.get(field).is_some();
+            let looks_native =
+                || syntax == Syntax::Json && (has_field("format") || !has_field("type") && !has_field("f"));
+            if *is_native.get_or_insert_with(looks_native) {
+                native_history.add_line(position, value)
             } else {
-                jepsen_history.add(position, form)
+                jepsen_history.add_event(position, value)
             }
         })?;
         if is_native == Some(true) { native_history.finish(options) } else { jepsen_history.finish(options) }
     }
 
-    fn new(mut requests: Vec<Request>, model: Model, mut notes: Notes) -> Result<Self, ParseError> {
-        rank_times(&mut requests);
-        let mut by_key: BTreeMap<&Form, Vec<usize>> = BTreeMap::new();
+    fn new(
+        mut requests: Vec<Request>,
+        model: RegisterModel,
+        mut notes: ImportNotes,
+    ) -> Result<Self, ParseError> {
+        replace_times_with_ranks(&mut requests);
+        let mut requests_by_key: BTreeMap<&ParsedValue, Vec<usize>> = BTreeMap::new();
         for (index, request) in requests.iter().enumerate() {
-            by_key.entry(&request.key).or_default().push(index);
+            requests_by_key.entry(&request.key).or_default().push(index);
         }
-        let mut names = BTreeMap::new();
-        let lookalike = by_key.keys().find_map(|&key| Some((names.insert(key.name()?, key)?, key)));
-        if let Some((first, second)) = lookalike {
-            notes.add(format!("{} and {} are different keys", first.abbreviated(), second.abbreviated()));
+        let mut keys_by_name = BTreeMap::new();
+        let same_named_keys =
+            requests_by_key.keys().find_map(|&key| Some((keys_by_name.insert(key.as_name()?, key)?, key)));
+        if let Some((first_key, second_key)) = same_named_keys {
+            notes.add(format!(
+                "{} and {} are different keys",
+                first_key.abbreviated(),
+                second_key.abbreviated()
+            ));
         }
-        let mut indexes_by_key: Vec<Vec<usize>> = by_key.into_values().collect();
+        let mut indexes_by_key: Vec<Vec<usize>> = requests_by_key.into_values().collect();
         indexes_by_key.sort();
-        let history = Self { requests, indexes_by_key, model, notes, ambiguous: None };
+        let history = Self {
+            requests,
+            request_indexes_by_key: indexes_by_key,
+            model,
+            notes,
+            ambiguous_pair_position: None,
+        };
         history
-            .indexes_by_key
+            .request_indexes_by_key
             .iter()
-            .try_for_each(|indexes| history.model.validate(&history.select(indexes)))?;
+            .try_for_each(|indexes| history.model.validate_appends(&history.requests_at(indexes)))?;
         Ok(history)
     }
 
@@ -164,32 +182,36 @@ impl ImportedHistory {
         self.requests.is_empty()
     }
 
-    /// Returns the position of the first write if every write has a pair that was read as a plain value
-    /// but could be `[key value]`. Set [`Options::independent`] to resolve the ambiguity.
+    /// Returns the position of the first write if every written value is a pair that was read as a plain
+    /// value but could also mean `[key value]`. Set [`Options::independent`] to resolve the ambiguity.
     #[must_use]
     pub fn ambiguous_pairs(&self) -> Option<Position> {
-        self.ambiguous
+        self.ambiguous_pair_position
     }
 
-    /// Checks the history for linearizability, with at most `budget` search steps per key.
+    /// Checks the history for linearizability, with at most `max_search_steps` search steps per key.
     #[must_use]
-    pub fn check(&self, budget: u64) -> CheckResult {
-        let mut undecided = Vec::new();
-        for indexes in &self.indexes_by_key {
-            match self.model.check(&self.select(indexes), budget) {
+    pub fn check(&self, max_search_steps: u64) -> CheckResult {
+        let mut undecided_keys = Vec::new();
+        for indexes in &self.request_indexes_by_key {
+            match self.model.check_linearizability(&self.requests_at(indexes), max_search_steps) {
                 Ok(None) => {}
-                Ok(Some(conflict)) => {
+                Ok(Some(conflicting_indexes)) => {
                     return CheckResult::Violated {
-                        contradiction: conflict.into_iter().map(|i| indexes[i]).collect(),
+                        contradiction: conflicting_indexes.into_iter().map(|i| indexes[i]).collect(),
                     };
                 }
-                Err(_) => undecided.push(self.requests[indexes[0]].key_name()),
+                Err(_) => undecided_keys.push(self.requests[indexes[0]].key_name()),
             }
         }
-        if undecided.is_empty() { CheckResult::Held } else { CheckResult::Undecided { keys: undecided } }
+        if undecided_keys.is_empty() {
+            CheckResult::Held
+        } else {
+            CheckResult::Undecided { keys: undecided_keys }
+        }
     }
 
-    fn select(&self, indexes: &[usize]) -> Vec<&Request> {
+    fn requests_at(&self, indexes: &[usize]) -> Vec<&Request> {
         indexes.iter().map(|&index| &self.requests[index]).collect()
     }
 }

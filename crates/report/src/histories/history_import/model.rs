@@ -1,69 +1,85 @@
 //! Defines the semantics of operations, and translates each key's operations for the
 //! linearizability search.
 
-use super::form::Form;
-use super::notes::Notes;
-use super::request::{Command, Request};
+use super::form::ParsedValue;
+use super::notes::ImportNotes;
+use super::request::{RegisterCommand, Request};
 use super::{Options, ParseError};
 use whitewater_check::linearize::Call;
-use whitewater_check::linearize::imported::{Action, Op, Undecided, arithmetic_violation, violation};
+use whitewater_check::linearize::imported::{
+    BudgetExhausted, RegisterAction, TimedOp, find_violation, find_violation_in_calls,
+};
 use whitewater_check::operation::Operation;
 
-/// The semantics of a history.
+/// The semantics of the registers in a history: the initial value, the value after a delete, and the
+/// meaning of append.
 #[derive(Clone, Debug)]
-pub(super) struct Model {
-    pub(super) initial: Form,
-    pub(super) deleted: Form,
-    /// Whether append is the simulator's arithmetic append, in which case every value is a number.
-    pub(super) arithmetic: bool,
+pub(super) struct RegisterModel {
+    pub(super) initial_value: ParsedValue,
+    pub(super) deleted_value: ParsedValue,
+    /// Whether append computes `stored * constant + value`, as in the simulator, rather than
+    /// concatenating. If true, every value is a number.
+    pub(super) has_arithmetic_append: bool,
 }
 
-impl Model {
-    /// Takes the initial and deleted values from `options`, or infers them from the reads. `default` is
+impl RegisterModel {
+    /// Takes the initial and deleted values from `options`, or infers them from the reads. `default_initial` is
     /// the initial value of the file format.
-    pub(super) fn infer(requests: &[Request], default: Form, options: &Options, notes: &mut Notes) -> Self {
-        let initial = options.initial.clone().map(|literal| literal.0).unwrap_or_else(|| {
-            let empty = [Form::Nil, Form::Text("".into()), Form::List([].into())];
-            let candidates = if requests.iter().any(Request::is_append) { &empty[..] } else { &empty[..1] };
-            let is_read =
-                |value: &&Form| requests.iter().any(|request| request.result.as_ref() == Some(value));
-            let initial = candidates.iter().find(is_read).unwrap_or(&default);
-            if *initial != default {
+    pub(super) fn infer(
+        requests: &[Request],
+        default_initial: ParsedValue,
+        options: &Options,
+        notes: &mut ImportNotes,
+    ) -> Self {
+        let initial_value = options.initial.clone().map(|literal| literal.0).unwrap_or_else(|| {
+            let empty_values =
+                [ParsedValue::Nil, ParsedValue::String("".into()), ParsedValue::List([].into())];
+            let candidates =
+                if requests.iter().any(Request::is_append) { &empty_values[..] } else { &empty_values[..1] };
+            let is_returned_by_read =
+                |value: &&ParsedValue| requests.iter().any(|request| request.result.as_ref() == Some(value));
+            let initial_value = candidates.iter().find(is_returned_by_read).unwrap_or(&default_initial);
+            if *initial_value != default_initial {
                 notes.add(format!(
-                    "keys start as {initial}, inferred from the reads; --initial overrides this"
+                    "keys start as {initial_value}, inferred from the reads; --initial overrides this"
                 ));
             }
-            initial.clone()
+            initial_value.clone()
         });
-        let deleted = options.deleted.clone().map(|literal| literal.0).unwrap_or_else(|| {
-            if !initial.is_nil() && requests.iter().any(|request| request.command == Command::Delete) {
+        let deleted_value = options.deleted.clone().map(|literal| literal.0).unwrap_or_else(|| {
+            if !initial_value.is_nil()
+                && requests.iter().any(|request| request.command == RegisterCommand::Delete)
+            {
                 notes.add(format!(
                     "a deleted key reads as {}; --deleted overrides this",
-                    initial.abbreviated()
+                    initial_value.abbreviated()
                 ));
             }
-            initial.clone()
+            initial_value.clone()
         });
-        Self { initial, deleted, arithmetic: false }
+        Self { initial_value, deleted_value, has_arithmetic_append: false }
     }
 
-    /// Checks that the appends to a key can be applied to every value that it may hold.
-    pub(super) fn validate(&self, requests: &[&Request]) -> Result<(), ParseError> {
-        let encoding = self.encoding(requests);
-        if self.arithmetic || encoding == Encoding::Opaque {
+    /// Checks that, if a key has appends, all values of the key have the type (string or list) that the
+    /// appends require.
+    pub(super) fn validate_appends(&self, requests: &[&Request]) -> Result<(), ParseError> {
+        let encoding = self.choose_encoding(requests);
+        if self.has_arithmetic_append || encoding == ValueEncoding::Opaque {
             return Ok(());
         }
-        let matches_encoding = |value: &Form| {
+        let matches_encoding = |value: &ParsedValue| {
             matches!(
                 (value, encoding),
-                (Form::Nil, _) | (Form::Text(_), Encoding::String) | (Form::List(_), Encoding::List)
+                (ParsedValue::Nil, _)
+                    | (ParsedValue::String(_), ValueEncoding::String)
+                    | (ParsedValue::List(_), ValueEncoding::List)
             )
         };
         for request in requests {
-            if let Some(value) = self.values(request).find(|value| !matches_encoding(value)) {
-                let kind = if encoding == Encoding::List { "list" } else { "string" };
+            if let Some(value) = self.referenced_values(request).find(|value| !matches_encoding(value)) {
+                let expected_type = if encoding == ValueEncoding::List { "list" } else { "string" };
                 let message = format!(
-                    "{} has appends, but its value {} is not a {kind}",
+                    "{} has appends, but its value {} is not a {expected_type}",
                     request.key_name(),
                     value.abbreviated()
                 );
@@ -74,102 +90,120 @@ impl Model {
         Ok(())
     }
 
-    /// Checks the operations of one key for linearizability; see [`violation`].
-    pub(super) fn check(&self, requests: &[&Request], budget: u64) -> Result<Option<Vec<usize>>, Undecided> {
-        let is_impossible =
-            |request: &&Request| matches!(request.command, Command::Put(_)) && request.result.is_some();
-        if let Some(put) = requests.iter().position(is_impossible) {
-            return Ok(Some(vec![put]));
+    /// Checks the operations of one key for linearizability; see [`find_violation`].
+    pub(super) fn check_linearizability(
+        &self,
+        requests: &[&Request],
+        max_search_steps: u64,
+    ) -> Result<Option<Vec<usize>>, BudgetExhausted> {
+        let is_put_with_result = |request: &&Request| {
+            matches!(request.command, RegisterCommand::Put(_)) && request.result.is_some()
+        };
+        if let Some(put_index) = requests.iter().position(is_put_with_result) {
+            return Ok(Some(vec![put_index]));
         }
-        if self.arithmetic {
+        if self.has_arithmetic_append {
             let calls: Vec<Call> = requests.iter().map(|request| to_call(request)).collect();
-            return arithmetic_violation(&calls, budget);
+            return find_violation_in_calls(&calls, max_search_steps);
         }
-        let encoding = self.encoding(requests);
-        let operands = |request: &&Request| {
-            let result = request.result.as_ref().and_then(|result| encoding.value(result));
+        let encoding = self.choose_encoding(requests);
+        let encode_operands = |request: &&Request| {
+            let result = request.result.as_ref().and_then(|result| encoding.encode_value(result));
             match &request.command {
-                Command::Get => [result, None, None],
-                Command::Put(new) => [result, encoding.value(new), None],
-                Command::Delete => [result, encoding.value(&self.deleted), None],
-                Command::Append(suffix) => [result, encoding.suffix(suffix), None],
-                Command::Cas(old, new) => [result, encoding.value(new), encoding.value(old)],
+                RegisterCommand::Get => [result, None, None],
+                RegisterCommand::Put(new_value) => [result, encoding.encode_value(new_value), None],
+                RegisterCommand::Delete => [result, encoding.encode_value(&self.deleted_value), None],
+                RegisterCommand::Append(suffix) => [result, encoding.encode_suffix(suffix), None],
+                RegisterCommand::Cas(old_value, new_value) => {
+                    [result, encoding.encode_value(new_value), encoding.encode_value(old_value)]
+                }
             }
         };
-        let operands: Vec<_> = requests.iter().map(operands).collect();
+        let operands: Vec<_> = requests.iter().map(encode_operands).collect();
         let ops = requests.iter().zip(&operands).map(|(request, operands)| {
-            let [result, new, old] = operands.each_ref().map(Option::as_deref);
+            let [result, new_value, old_value] = operands.each_ref().map(Option::as_deref);
             let action = match request.command {
-                Command::Cas(..) if request.result.is_none() || result == old => Action::Swap(old, new),
-                Command::Get | Command::Cas(..) => Action::Read(result),
-                Command::Put(_) | Command::Delete => Action::Write(new),
-                Command::Append(_) => Action::Append(new.unwrap_or(""), result.map(Some)),
+                RegisterCommand::Cas(..) if request.result.is_none() || result == old_value => {
+                    RegisterAction::Swap(old_value, new_value)
+                }
+                RegisterCommand::Get | RegisterCommand::Cas(..) => RegisterAction::Read(result),
+                RegisterCommand::Put(_) | RegisterCommand::Delete => RegisterAction::Write(new_value),
+                RegisterCommand::Append(_) => {
+                    RegisterAction::Append(new_value.unwrap_or(""), result.map(Some))
+                }
             };
-            Op::new(action, request.invoked, request.completed)
+            TimedOp::new(action, request.invoked_at, request.completed_at)
         });
-        violation(encoding.value(&self.initial).as_deref(), &ops.collect::<Vec<_>>(), budget)
+        find_violation(
+            encoding.encode_value(&self.initial_value).as_deref(),
+            &ops.collect::<Vec<_>>(),
+            max_search_steps,
+        )
     }
 
-    /// The values of the key that an operation refers to.
-    fn values<'a>(&'a self, request: &'a Request) -> impl Iterator<Item = &'a Form> {
+    /// Returns the register values that an operation writes, expects or returns. For an append, these
+    /// include the initial value but not the appended suffix.
+    fn referenced_values<'a>(&'a self, request: &'a Request) -> impl Iterator<Item = &'a ParsedValue> {
         let values = match &request.command {
-            Command::Get => [None, None],
-            Command::Put(new) => [Some(new), None],
-            Command::Delete => [Some(&self.deleted), None],
-            Command::Append(_) => [Some(&self.initial), None],
-            Command::Cas(old, new) => [Some(old), Some(new)],
+            RegisterCommand::Get => [None, None],
+            RegisterCommand::Put(new_value) => [Some(new_value), None],
+            RegisterCommand::Delete => [Some(&self.deleted_value), None],
+            RegisterCommand::Append(_) => [Some(&self.initial_value), None],
+            RegisterCommand::Cas(old_value, new_value) => [Some(old_value), Some(new_value)],
         };
         values.into_iter().flatten().chain(&request.result)
     }
 
-    fn encoding(&self, requests: &[&Request]) -> Encoding {
+    fn choose_encoding(&self, requests: &[&Request]) -> ValueEncoding {
         let implies_list = |request: &&Request| {
-            request.is_append() && !matches!(request.command, Command::Append(Form::Text(_)))
-                || self.values(request).any(|value| matches!(value, Form::List(_)))
+            request.is_append() && !matches!(request.command, RegisterCommand::Append(ParsedValue::String(_)))
+                || self.referenced_values(request).any(|value| matches!(value, ParsedValue::List(_)))
         };
         match requests.iter().any(|request| request.is_append()) {
-            false => Encoding::Opaque,
-            true if requests.iter().any(implies_list) => Encoding::List,
-            true => Encoding::String,
+            false => ValueEncoding::Opaque,
+            true if requests.iter().any(implies_list) => ValueEncoding::List,
+            true => ValueEncoding::String,
         }
     }
 }
 
 /// How the values of a key are encoded as strings, so that append is concatenation.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Encoding {
-    /// The key has no appends.
+enum ValueEncoding {
+    /// The key has no appends, so values are only compared for equality.
     Opaque,
     String,
     List,
 }
 
-impl Encoding {
-    fn value(self, value: &Form) -> Option<String> {
+impl ValueEncoding {
+    fn encode_value(self, value: &ParsedValue) -> Option<String> {
         match (self, value) {
-            (_, Form::Nil) => None,
-            (Self::String, Form::Text(text)) => Some(text.to_string()),
-            (Self::List, Form::List(elements)) => {
-                elements.iter().map(|element| self.suffix(element)).collect()
+            (_, ParsedValue::Nil) => None,
+            (Self::String, ParsedValue::String(text)) => Some(text.to_string()),
+            (Self::List, ParsedValue::List(elements)) => {
+                elements.iter().map(|element| self.encode_suffix(element)).collect()
             }
             _ => Some(value.to_string()),
         }
     }
 
-    fn suffix(self, value: &Form) -> Option<String> {
-        if self == Self::List { Some(format!("{value} ")) } else { self.value(value) }
+    fn encode_suffix(self, value: &ParsedValue) -> Option<String> {
+        if self == Self::List { Some(format!("{value} ")) } else { self.encode_value(value) }
     }
 }
 
 fn to_call(request: &Request) -> Call {
-    let number = |value: &Form| value.number().expect("an arithmetic history has only numbers");
-    let (key, value) = (0, request.argument().map_or(0, number));
+    let to_number = |value: &ParsedValue| value.as_u64().expect("an arithmetic history has only numbers");
+    let (key, value) = (0, request.written_value().map_or(0, to_number));
     let operation = match &request.command {
-        Command::Get => Operation::Get { key },
-        Command::Put(_) | Command::Delete => Operation::Put { key, value },
-        Command::Append(_) => Operation::Append { key, value },
-        Command::Cas(old, _) => Operation::CompareAndSet { key, expected: number(old), value },
+        RegisterCommand::Get => Operation::Get { key },
+        RegisterCommand::Put(_) | RegisterCommand::Delete => Operation::Put { key, value },
+        RegisterCommand::Append(_) => Operation::Append { key, value },
+        RegisterCommand::Cas(old_value, _) => {
+            Operation::CompareAndSet { key, expected: to_number(old_value), value }
+        }
     };
-    let result = request.result.as_ref().map_or(0, number);
-    Call { operation, invoked: request.invoked, answered: request.completed.map(|time| (time, result)) }
+    let result = request.result.as_ref().map_or(0, to_number);
+    Call { operation, invoked: request.invoked_at, answered: request.completed_at.map(|time| (time, result)) }
 }

@@ -1,17 +1,17 @@
 //! Reads the format `whitewater/history`: a header, then one JSON object for each operation.
 
-use super::form::Form;
-use super::model::Model;
-use super::notes::Notes;
-use super::request::{Command, Request};
+use super::form::ParsedValue;
+use super::model::RegisterModel;
+use super::notes::ImportNotes;
+use super::request::{RegisterCommand, Request};
 use super::{ImportedHistory, Options, ParseError, Position};
-use crate::histories::history_export::{FORMAT, VERSION};
+use crate::histories::history_export::{FORMAT_NAME, FORMAT_VERSION};
 use std::collections::{BTreeMap, BTreeSet};
 
 const HEADER_HELP: &str =
     r#"begin with the line {"format": "whitewater/history", "version": 1, "line": "header"}"#;
 
-/// The fields of an operation.
+/// The JSON fields that the `whitewater/history` format defines for an operation.
 const KNOWN_FIELDS: [&str; 15] = [
     "line",
     "client",
@@ -34,75 +34,76 @@ const KNOWN_FIELDS: [&str; 15] = [
 #[derive(Default)]
 pub(super) struct HistoryBuilder {
     requests: Vec<Request>,
-    notes: Notes,
+    notes: ImportNotes,
     /// The position of the last line read.
     last_position: Option<Position>,
-    /// Whether `--history` wrote the file.
-    is_simulated: bool,
-    has_verdict: bool,
-    /// Whether times are given as `invoked_order`.
-    ordered: Option<bool>,
+    /// Whether the simulator wrote the file (with `--history`), as opposed to an external tool.
+    is_from_simulator: bool,
+    has_verdict_line: bool,
+    /// Whether operations are timed by `invoked_order` rather than `invoked_ns`. `None` until the first
+    /// operation is read.
+    uses_event_order: Option<bool>,
     /// Unknown fields seen on operations that have a completion field.
     metadata_fields: BTreeSet<String>,
-    /// Unknown fields seen on operations without a completion field, with their first position. Each
-    /// could be a misspelled completion field.
-    suspect_fields: BTreeMap<String, Position>,
+    /// Unknown fields of operations that have no completion time, each with its first position in the
+    /// file. Such a field could be a misspelling of `answered_ns` or `answered_order`.
+    possibly_misspelled_fields: BTreeMap<String, Position>,
 }
 
 impl HistoryBuilder {
-    pub(super) fn add(&mut self, position: Position, line: &Form) -> Result<(), ParseError> {
-        let error = |message: &str, help: &str| Err(ParseError::new(position, message, help));
+    pub(super) fn add_line(&mut self, position: Position, line: &ParsedValue) -> Result<(), ParseError> {
+        let line_error = |message: &str, help: &str| Err(ParseError::new(position, message, help));
         let is_first = self.last_position.replace(position).is_none();
         if is_first {
             check_header(line, position)?;
-            self.is_simulated =
+            self.is_from_simulator =
                 ["scenario", "seed", "operations"].iter().all(|name| line.get(name).is_some());
         }
-        let label_help = r#"give each operation the field "line": "operation""#;
-        match line.get("line").and_then(Form::name) {
+        let line_type_help = r#"give each operation the field "line": "operation""#;
+        match line.get("line").and_then(ParsedValue::as_name) {
             Some("operation") => return self.add_operation(position, line),
-            None => return error("the field `line` is missing", label_help),
-            Some(kind) if line.get("operation").is_some() => {
-                return error(&format!("this operation is labelled `{kind}`"), label_help);
+            None => return line_error("the field `line` is missing", line_type_help),
+            Some(line_type) if line.get("operation").is_some() => {
+                return line_error(&format!("this operation is labelled `{line_type}`"), line_type_help);
             }
             Some("header") if is_first => {}
-            Some("header") if self.is_simulated => {
-                return error("a second history begins here", "judge each run separately");
+            Some("header") if self.is_from_simulator => {
+                return line_error("a second history begins here", "judge each run separately");
             }
             Some("header") => {
                 check_header(line, position)?;
-                self.notes.count("further headers, read as parts of one history", position);
+                self.notes.count_case("further headers, read as parts of one history", position);
             }
-            Some("verdict") => self.has_verdict = true,
-            Some(other) => {
+            Some("verdict") => self.has_verdict_line = true,
+            Some(line_type) => {
                 let help = "`line` is `header`, `operation` or `verdict`";
-                return error(&format!("unknown line type `{other}`"), help);
+                return line_error(&format!("unknown line type `{line_type}`"), help);
             }
         }
         Ok(())
     }
 
-    fn add_operation(&mut self, position: Position, line: &Form) -> Result<(), ParseError> {
-        let ordered = line.get_non_nil("invoked_order").is_some();
-        if *self.ordered.get_or_insert(ordered) != ordered {
+    fn add_operation(&mut self, position: Position, line: &ParsedValue) -> Result<(), ParseError> {
+        let uses_event_order = line.get_non_nil("invoked_order").is_some();
+        if *self.uses_event_order.get_or_insert(uses_event_order) != uses_event_order {
             let message = "some operations have `invoked_order` and others do not";
             return Err(ParseError::new(position, message, "give it for all operations, or for none"));
         }
         let has_completion = line.get("answered_order").or(line.get("answered_ns")).is_some();
         for (name, _) in line.fields().filter(|(name, _)| !KNOWN_FIELDS.contains(name)) {
-            self.notes.ignore_field(name);
+            self.notes.record_ignored_field(name);
             match has_completion {
                 true => _ = self.metadata_fields.insert(name.to_owned()),
-                false => _ = self.suspect_fields.entry(name.to_owned()).or_insert(position),
+                false => _ = self.possibly_misspelled_fields.entry(name.to_owned()).or_insert(position),
             }
         }
         let key = line
             .get_non_nil("key")
-            .ok_or_else(|| missing_field(position, "key", "a key is a number or a string"))?;
+            .ok_or_else(|| missing_field_error(position, "key", "a key is a number or a string"))?;
         let command = parse_command(line, position)?;
-        let (invoked, completed) = parse_times(line, position, ordered)?;
-        let result = if completed.is_some() { self.parse_result(line, position, &command)? } else { None };
-        let client = match ["client", "serial"].map(|name| line.get(name).and_then(Form::name)) {
+        let (invoked_at, completed_at) = parse_times(line, position, uses_event_order)?;
+        let result = if completed_at.is_some() { self.parse_result(line, position, &command)? } else { None };
+        let client = match ["client", "serial"].map(|name| line.get(name).and_then(ParsedValue::as_name)) {
             [None, _] => String::new(),
             [Some(client), _] if client.parse::<u64>().is_err() => client.to_owned(),
             [Some(client), None] => format!("c{client}"),
@@ -115,136 +116,157 @@ impl HistoryBuilder {
             client,
             key,
             command,
-            invoked,
-            completed,
+            invoked_at,
+            completed_at,
             result,
         });
         Ok(())
     }
 
-    /// The result of a completed operation.
+    /// Parses and validates the `result` field of a completed operation.
     fn parse_result(
         &self,
-        line: &Form,
+        line: &ParsedValue,
         position: Position,
-        command: &Command,
-    ) -> Result<Option<Form>, ParseError> {
+        command: &RegisterCommand,
+    ) -> Result<Option<ParsedValue>, ParseError> {
         // The result of a compare-and-set already says whether it succeeded.
-        let has_outcome = matches!(command, Command::Cas(..)) && line.get_non_nil("result").is_some();
-        let failure = line.fields().find(|&(name, value)| reports_failure(name, value));
-        if let Some((name, value)) = failure.filter(|_| !has_outcome) {
+        let is_cas_with_result =
+            matches!(command, RegisterCommand::Cas(..)) && line.get_non_nil("result").is_some();
+        let failure_field = line.fields().find(|&(name, value)| reports_failure(name, value));
+        if let Some((name, value)) = failure_field.filter(|_| !is_cas_with_result) {
             let message = format!("`{name}` is {}, but a completion time means success", value.abbreviated());
             let help = "omit an operation that failed; if its outcome is unknown, set the time to null";
             return Err(ParseError::new(position, message, help));
         }
-        let is_flag = |value: &Form| matches!(value, Form::Atom(word) if matches!(&**word, "true" | "false"));
+        let is_boolean = |value: &ParsedValue| matches!(value, ParsedValue::Atom(word) if matches!(&**word, "true" | "false"));
         let result_help = "`result` is the value that the operation found";
-        let invalid =
-            |result: &Form, help| Err(ParseError::new(position, format!("`result` is {result}"), help));
+        let invalid_result = |result: &ParsedValue, help| {
+            Err(ParseError::new(position, format!("`result` is {result}"), help))
+        };
         match (command, line.get("result")) {
-            (Command::Get | Command::Cas(..), None) => Err(missing_field(position, "result", result_help)),
-            (Command::Cas(_, new), Some(result)) if is_flag(result) && !is_flag(new) => {
-                invalid(result, result_help)
+            (RegisterCommand::Get | RegisterCommand::Cas(..), None) => {
+                Err(missing_field_error(position, "result", result_help))
             }
-            (Command::Get | Command::Cas(..), result) => Ok(result.cloned()),
-            (_, None | Some(Form::Nil)) => Ok(None),
-            (Command::Append(_), result) => Ok(result.cloned()),
-            (_, Some(result)) if result.number() == Some(0) => Ok(None),
-            (Command::Put(_), result) if self.is_simulated => Ok(result.cloned()),
-            (_, Some(result)) => invalid(result, "a put or delete returns nothing: omit `result`"),
+            (RegisterCommand::Cas(_, new_value), Some(result))
+                if is_boolean(result) && !is_boolean(new_value) =>
+            {
+                invalid_result(result, result_help)
+            }
+            (RegisterCommand::Get | RegisterCommand::Cas(..), result) => Ok(result.cloned()),
+            (_, None | Some(ParsedValue::Nil)) => Ok(None),
+            (RegisterCommand::Append(_), result) => Ok(result.cloned()),
+            (_, Some(result)) if result.as_u64() == Some(0) => Ok(None),
+            (RegisterCommand::Put(_), result) if self.is_from_simulator => Ok(result.cloned()),
+            (_, Some(result)) => invalid_result(result, "a put or delete returns nothing: omit `result`"),
         }
     }
 
     pub(super) fn finish(mut self, options: &Options) -> Result<ImportedHistory, ParseError> {
-        self.check_complete()?;
-        let Self { mut requests, mut notes, is_simulated, .. } = self;
-        let (mut options, zero) = (options.clone(), Form::Atom("0".into()));
+        self.check_file_complete()?;
+        let Self { mut requests, mut notes, is_from_simulator, .. } = self;
+        let (mut options, zero) = (options.clone(), ParsedValue::Atom("0".into()));
         let has_appends = requests.iter().any(Request::is_append);
-        let numeric = requests.iter_mut().all(|request| {
-            let lacks_result = request.is_append() && request.completed.is_some() && request.result.is_none();
-            let is_numeric = |value: &mut Form| value.number().is_some() || value.is_nil() && !has_appends;
+        let all_numeric = requests.iter_mut().all(|request| {
+            let lacks_result =
+                request.is_append() && request.completed_at.is_some() && request.result.is_none();
+            let is_numeric =
+                |value: &mut ParsedValue| value.as_u64().is_some() || value.is_nil() && !has_appends;
             !lacks_result && request.values_mut().all(is_numeric)
         });
-        let overrides = [&mut options.initial, &mut options.deleted]
+        let option_values = [&mut options.initial, &mut options.deleted]
             .into_iter()
             .flatten()
             .map(|value| &mut value.0)
             .collect::<Vec<_>>();
-        let arithmetic = numeric && has_appends && overrides.iter().all(|value| value.number() == Some(0));
-        let numeric = numeric && (!has_appends || arithmetic);
-        if numeric {
-            // Writers quote numbers that a float cannot hold.
-            for value in requests.iter_mut().flat_map(Request::values_mut).chain(overrides) {
-                if let Some(number) = value.number() {
-                    *value = Form::Atom(number.to_string().into());
+        let is_arithmetic =
+            all_numeric && has_appends && option_values.iter().all(|value| value.as_u64() == Some(0));
+        let all_numeric = all_numeric && (!has_appends || is_arithmetic);
+        if all_numeric {
+            // JSON writers quote integers that are too large for a float, so treat "7" and 7 as the same value.
+            for value in requests.iter_mut().flat_map(Request::values_mut).chain(option_values) {
+                if let Some(number) = value.as_u64() {
+                    *value = ParsedValue::Atom(number.to_string().into());
                 }
             }
         }
-        if arithmetic && !is_simulated {
+        if is_arithmetic && !is_from_simulator {
             notes.add(
                 "all values are numbers, so append is the simulator's arithmetic; --initial '' concatenates",
             );
         }
-        let model = Model::infer(&requests, if numeric { zero } else { Form::Nil }, &options, &mut notes);
-        ImportedHistory::new(requests, Model { arithmetic, ..model }, notes)
+        let model = RegisterModel::infer(
+            &requests,
+            if all_numeric { zero } else { ParsedValue::Nil },
+            &options,
+            &mut notes,
+        );
+        ImportedHistory::new(requests, RegisterModel { has_arithmetic_append: is_arithmetic, ..model }, notes)
     }
 
     /// Checks that the file is not truncated and that no completion field is misspelled.
-    fn check_complete(&mut self) -> Result<(), ParseError> {
-        let suspect_fields =
-            self.suspect_fields.iter().filter(|(name, _)| !self.metadata_fields.contains(*name));
-        if let Some((name, &position)) = suspect_fields.min_by_key(|&(_, position)| position) {
+    fn check_file_complete(&mut self) -> Result<(), ParseError> {
+        let misspelled_fields =
+            self.possibly_misspelled_fields.iter().filter(|(name, _)| !self.metadata_fields.contains(*name));
+        if let Some((name, &position)) = misspelled_fields.min_by_key(|&(_, position)| position) {
             let message = format!("unknown field `{name}` in an operation without a completion time");
             let help =
                 "the completion is `answered_ns` or `answered_order`; set it to null if there was none";
             return Err(ParseError::new(position, message, help));
         }
-        let Some(last) = self.last_position.filter(|_| self.is_simulated) else { return Ok(()) };
-        if !self.has_verdict {
+        let Some(last_position) = self.last_position.filter(|_| self.is_from_simulator) else {
+            return Ok(());
+        };
+        if !self.has_verdict_line {
             let message = "the file is truncated: a history from `--history` ends with a `verdict` line";
-            return Err(ParseError::new(last, message, "write or copy the file again"));
+            return Err(ParseError::new(last_position, message, "write or copy the file again"));
         }
-        let event_numbers =
-            self.requests.iter().flat_map(|request| [Some(request.invoked), request.completed]).flatten();
-        if let lost @ 1.. =
+        let event_numbers = self
+            .requests
+            .iter()
+            .flat_map(|request| [Some(request.invoked_at), request.completed_at])
+            .flatten();
+        if let missing_events @ 1.. =
             event_numbers.clone().max().unwrap_or(0).saturating_sub(event_numbers.count() as u64)
         {
             self.notes.add(format!(
-                "invocations and completions of the run that are missing from the file: {lost}"
+                "invocations and completions of the run that are missing from the file: {missing_events}"
             ));
         }
         Ok(())
     }
 }
 
-/// Returns true if a field outside the format says that the operation did not succeed.
-fn reports_failure(name: &str, value: &Form) -> bool {
-    let text = || value.name().unwrap_or("error").to_ascii_lowercase();
+/// Returns true if a nonstandard field, such as `error` or `status`, says that the operation failed.
+fn reports_failure(name: &str, value: &ParsedValue) -> bool {
+    let lowercase_value = || value.as_name().unwrap_or("error").to_ascii_lowercase();
     let failure_prefixes = ["false", "fail", "err", "time", "unknown", "info"];
     match name {
         _ if value.is_nil() => false,
-        "error" | "err" | "failed" | "timed_out" => !matches!(&*text(), "" | "false" | "0" | "ok" | "none"),
+        "error" | "err" | "failed" | "timed_out" => {
+            !matches!(&*lowercase_value(), "" | "false" | "0" | "ok" | "none")
+        }
         "ok" | "success" | "status" | "outcome" | "type" => {
-            failure_prefixes.iter().any(|word| text().starts_with(word))
+            failure_prefixes.iter().any(|prefix| lowercase_value().starts_with(prefix))
         }
         _ => false,
     }
 }
 
-fn missing_field(position: Position, field: &str, help: &str) -> ParseError {
+fn missing_field_error(position: Position, field: &str, help: &str) -> ParseError {
     ParseError::new(position, format!("the field `{field}` is missing"), help)
 }
 
-fn check_header(line: &Form, position: Position) -> Result<(), ParseError> {
-    match (line.get("format").and_then(Form::name), line.get_non_nil("version")) {
-        (Some(FORMAT), Some(version)) if version.number() == Some(VERSION.into()) => Ok(()),
-        (Some(FORMAT), Some(version)) => {
+fn check_header(line: &ParsedValue, position: Position) -> Result<(), ParseError> {
+    match (line.get("format").and_then(ParsedValue::as_name), line.get_non_nil("version")) {
+        (Some(FORMAT_NAME), Some(version)) if version.as_u64() == Some(FORMAT_VERSION.into()) => Ok(()),
+        (Some(FORMAT_NAME), Some(version)) => {
             let message = format!("unsupported format version {version}");
-            Err(ParseError::new(position, message, format!("this whitewater reads version {VERSION}")))
+            Err(ParseError::new(position, message, format!("this whitewater reads version {FORMAT_VERSION}")))
         }
-        (Some(FORMAT), None) => Err(missing_field(position, "version", HEADER_HELP)),
-        (Some(other), _) => {
-            Err(ParseError::new(position, format!("`{other}` is not a history"), HEADER_HELP))
+        (Some(FORMAT_NAME), None) => Err(missing_field_error(position, "version", HEADER_HELP)),
+        (Some(other_format), _) => {
+            Err(ParseError::new(position, format!("`{other_format}` is not a history"), HEADER_HELP))
         }
         (None, _) => {
             let help = format!("{HEADER_HELP}, or use Jepsen's fields `process`, `type`, `f` and `value`");
@@ -253,32 +275,35 @@ fn check_header(line: &Form, position: Position) -> Result<(), ParseError> {
     }
 }
 
-fn parse_command(line: &Form, position: Position) -> Result<Command, ParseError> {
+fn parse_command(line: &ParsedValue, position: Position) -> Result<RegisterCommand, ParseError> {
     let help = "`operation` is `get`, `put`, `append`, `compare_and_set` or `delete`";
     let name = line
         .get("operation")
-        .and_then(Form::name)
-        .ok_or_else(|| missing_field(position, "operation", help))?;
-    let value = || {
+        .and_then(ParsedValue::as_name)
+        .ok_or_else(|| missing_field_error(position, "operation", help))?;
+    let parse_value = || {
         line.get_non_nil("value")
             .cloned()
-            .ok_or_else(|| missing_field(position, "value", "give the value to write"))
+            .ok_or_else(|| missing_field_error(position, "value", "give the value to write"))
     };
-    let expected = || {
-        line.get("expected").cloned().ok_or_else(|| missing_field(position, "expected", "give the old value"))
+    let parse_expected = || {
+        line.get("expected")
+            .cloned()
+            .ok_or_else(|| missing_field_error(position, "expected", "give the old value"))
     };
-    let (command, unused): (_, &[&str]) = match name {
-        "get" if line.get("value") == line.get("result") => (Command::Get, &["expected"]),
-        "get" => (Command::Get, &["expected", "value"]),
-        "delete" => (Command::Delete, &["expected", "value"]),
-        "put" => (Command::Put(value()?), &["expected"]),
-        "append" => (Command::Append(value()?), &["expected"]),
-        "compare_and_set" => (Command::Cas(expected()?, value()?), &[]),
+    let (command, unused_fields): (_, &[&str]) = match name {
+        "get" if line.get("value") == line.get("result") => (RegisterCommand::Get, &["expected"]),
+        "get" => (RegisterCommand::Get, &["expected", "value"]),
+        "delete" => (RegisterCommand::Delete, &["expected", "value"]),
+        "put" => (RegisterCommand::Put(parse_value()?), &["expected"]),
+        "append" => (RegisterCommand::Append(parse_value()?), &["expected"]),
+        "compare_and_set" => (RegisterCommand::Cas(parse_expected()?, parse_value()?), &[]),
         _ => return Err(ParseError::new(position, format!("`{name}` is not an operation"), help)),
     };
-    // A writer that serializes one struct for all operations leaves zeros in the unused fields.
-    let is_set = |value: &Form| !matches!(value.name(), Some("" | "0"));
-    match unused.iter().find(|field| line.get_non_nil(field).is_some_and(is_set)) {
+    // A tool that serializes all operations from one struct leaves zeros or empty strings in the unused
+    // fields, so such values count as unset.
+    let is_set = |value: &ParsedValue| !matches!(value.as_name(), Some("" | "0"));
+    match unused_fields.iter().find(|field| line.get_non_nil(field).is_some_and(is_set)) {
         None => Ok(command),
         Some(field) => {
             let help = "a get returns its value in `result`; a conditional write is `compare_and_set`";
@@ -288,28 +313,37 @@ fn parse_command(line: &Form, position: Position) -> Result<Command, ParseError>
 }
 
 /// Parses the invocation time and, if there is one, the completion time of an operation.
-fn parse_times(line: &Form, position: Position, ordered: bool) -> Result<(u64, Option<u64>), ParseError> {
-    let [start, end] =
-        if ordered { ["invoked_order", "answered_order"] } else { ["invoked_ns", "answered_ns"] };
-    let time = |name| {
-        let invalid = |time| {
+fn parse_times(
+    line: &ParsedValue,
+    position: Position,
+    uses_event_order: bool,
+) -> Result<(u64, Option<u64>), ParseError> {
+    let [start_field, end_field] =
+        if uses_event_order { ["invoked_order", "answered_order"] } else { ["invoked_ns", "answered_ns"] };
+    let parse_time = |name| {
+        let invalid_time = |time| {
             ParseError::new(position, format!("`{name}` is {time}"), "use an integer from 0 to 2^64 - 1")
         };
-        line.get_non_nil(name).map(|time| time.number().ok_or_else(|| invalid(time))).transpose()
+        line.get_non_nil(name).map(|time| time.as_u64().ok_or_else(|| invalid_time(time))).transpose()
     };
     let help = "give the time of the invocation, or `invoked_order`, its position among all events";
-    let invoked = time(start)?.ok_or_else(|| missing_field(position, start, help))?;
-    match time(end)? {
+    let invoked_at =
+        parse_time(start_field)?.ok_or_else(|| missing_field_error(position, start_field, help))?;
+    match parse_time(end_field)? {
         None if ["result", "answered_ns", "answered_order"]
             .iter()
             .any(|name| line.get_non_nil(name).is_some()) =>
         {
-            Err(missing_field(position, end, &format!("a completed operation with `{start}` needs `{end}`")))
+            Err(missing_field_error(
+                position,
+                end_field,
+                &format!("a completed operation with `{start_field}` needs `{end_field}`"),
+            ))
         }
-        Some(completed) if completed < invoked || ordered && completed == invoked => {
-            let message = format!("`{end}` is {completed}, and `{start}` is {invoked}");
+        Some(completed_at) if completed_at < invoked_at || uses_event_order && completed_at == invoked_at => {
+            let message = format!("`{end_field}` is {completed_at}, and `{start_field}` is {invoked_at}");
             Err(ParseError::new(position, message, "an operation completes after it is invoked"))
         }
-        completed => Ok((invoked, completed)),
+        completed_at => Ok((invoked_at, completed_at)),
     }
 }

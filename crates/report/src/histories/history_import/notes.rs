@@ -1,4 +1,5 @@
-//! Records what was skipped or inferred while reading, so that the result can list it.
+//! Collects notes on what was skipped or inferred while importing a history, for display with the
+//! result of the linearizability check.
 
 use super::Position;
 use crate::text::format::{format_number, printable};
@@ -7,39 +8,47 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The maximum number of ignored fields that the note lists by name.
 const MAX_LISTED_FIELDS: usize = 10;
 
-/// The notes on one history.
+/// The notes on what was skipped or inferred while importing one history file.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Notes {
-    general: BTreeSet<String>,
-    /// For each description, the number of cases and the first line.
-    counts: BTreeMap<&'static str, (u64, usize)>,
+pub(super) struct ImportNotes {
+    messages: BTreeSet<String>,
+    /// For each description of a skipped or inferred case: the number of occurrences, and the line number
+    /// of the first occurrence.
+    counted_cases: BTreeMap<&'static str, (u64, usize)>,
     ignored_fields: BTreeSet<String>,
 }
 
-impl Notes {
+impl ImportNotes {
     pub(super) fn add(&mut self, note: impl Into<String>) {
-        self.general.insert(note.into());
+        self.messages.insert(note.into());
     }
 
-    pub(super) fn count(&mut self, description: &'static str, position: Position) {
-        self.counts.entry(description).or_insert((0, position.line)).0 += 1;
+    pub(super) fn count_case(&mut self, description: &'static str, position: Position) {
+        self.counted_cases.entry(description).or_insert((0, position.line)).0 += 1;
     }
 
-    pub(super) fn ignore_field(&mut self, name: &str) {
+    pub(super) fn record_ignored_field(&mut self, name: &str) {
         if self.ignored_fields.len() <= MAX_LISTED_FIELDS {
             self.ignored_fields.insert(format!("`{name:.40}`"));
         }
     }
 
     pub(super) fn lines(&self) -> Vec<String> {
-        let counts = self.counts.iter().map(|(description, &(count, line))| {
-            let first = if count == 1 { "" } else { "first on " };
-            format!("{description}: {} ({first}line {line})", format_number(count))
+        let count_lines = self.counted_cases.iter().map(|(description, &(count, first_line))| {
+            let first_prefix = if count == 1 { "" } else { "first on " };
+            format!("{description}: {} ({first_prefix}line {first_line})", format_number(count))
         });
-        let mut names: Vec<&str> =
+        let mut field_names: Vec<&str> =
             self.ignored_fields.iter().take(MAX_LISTED_FIELDS).map(String::as_str).collect();
-        names.extend((self.ignored_fields.len() > MAX_LISTED_FIELDS).then_some("and more"));
-        let fields = (!names.is_empty()).then(|| format!("unknown fields, ignored: {}", names.join(", ")));
-        self.general.iter().cloned().chain(counts).chain(fields).map(|line| printable(&line)).collect()
+        field_names.extend((self.ignored_fields.len() > MAX_LISTED_FIELDS).then_some("and more"));
+        let ignored_fields_line =
+            (!field_names.is_empty()).then(|| format!("unknown fields, ignored: {}", field_names.join(", ")));
+        self.messages
+            .iter()
+            .cloned()
+            .chain(count_lines)
+            .chain(ignored_fields_line)
+            .map(|line| printable(&line))
+            .collect()
     }
 }

@@ -1,12 +1,12 @@
-//! Reads EDN, including what Clojure prints beyond the specification, and JSON with comments.
+//! Parses EDN (including the extensions that Clojure prints) and JSON with comments.
 //!
-//! One parser handles both, so that they share the same limits, every operation has a position,
-//! duplicate fields are errors, and no number is rounded to a float.
+//! One parser handles both syntaxes, so that both have the same size limits, report a file position
+//! for every operation, reject duplicate fields, and never round a number to a float.
 
-use super::form::Form;
+use super::form::ParsedValue;
 use super::{ParseError, Position};
 
-/// The maximum nesting depth of collections, tags and discards.
+/// The maximum nesting depth of collections, EDN tags and `#_` discard prefixes.
 const MAX_DEPTH: usize = 64;
 
 /// The maximum number of values in a file, including the elements of collections.
@@ -21,7 +21,8 @@ pub(super) enum Syntax {
 }
 
 impl Syntax {
-    /// The syntax of a file; `None` if it does not start like a sequence of maps.
+    /// Detects whether a file is EDN or JSON. Returns `None` if the text does not start like a sequence
+    /// of maps.
     pub(super) fn detect(text: &str) -> Option<Self> {
         let mut reader = Reader::new(text, Self::Json);
         while reader.consume('[') || reader.consume('(') {}
@@ -35,50 +36,57 @@ impl Syntax {
 /// A parser for EDN or JSON that tracks its position in the input.
 #[derive(Clone, Debug)]
 pub(super) struct Reader<'a> {
-    pub(super) rest: &'a str,
+    pub(super) remaining_input: &'a str,
     pub(super) position: Position,
     syntax: Syntax,
-    depth: usize,
+    nesting_depth: usize,
     value_count: usize,
 }
 
 impl<'a> Reader<'a> {
     pub(super) fn new(text: &'a str, syntax: Syntax) -> Self {
-        Self { rest: text, position: Position::line_start(1), syntax, depth: 0, value_count: 0 }
+        Self {
+            remaining_input: text,
+            position: Position::line_start(1),
+            syntax,
+            nesting_depth: 0,
+            value_count: 0,
+        }
     }
 
-    /// Reads a text that is exactly one value.
-    pub(super) fn read_single(mut self) -> Result<Form, ParseError> {
-        let form = self.read_form()?;
-        self.expect_end().map(|()| form)
+    /// Parses the whole input as exactly one value.
+    pub(super) fn read_single_value(mut self) -> Result<ParsedValue, ParseError> {
+        let value = self.read_value()?;
+        self.expect_end().map(|()| value)
     }
 
-    /// Visits the top-level values, or the elements of the one vector that holds them.
-    pub(super) fn for_each_form(
+    /// Calls `visit` for each top-level value or, if the input is a single vector or list, for each of
+    /// its elements.
+    pub(super) fn for_each_value(
         mut self,
-        mut visit: impl FnMut(Position, &Form) -> Result<(), ParseError>,
+        mut visit: impl FnMut(Position, &ParsedValue) -> Result<(), ParseError>,
     ) -> Result<(), ParseError> {
-        let mut element = |reader: &mut Self| visit(reader.position, &reader.read_form()?);
+        let mut visit_element = |reader: &mut Self| visit(reader.position, &reader.read_value()?);
         self.next_value_start()?;
-        let mut untagged = self.clone();
-        if untagged.read_token().starts_with('#') && matches!(untagged.peek(), Some('[' | '(')) {
-            self = untagged;
+        let mut lookahead = self.clone();
+        if lookahead.read_token().starts_with('#') && matches!(lookahead.peek(), Some('[' | '(')) {
+            self = lookahead;
         }
         match self.peek() {
-            Some('[') => self.read_delimited(']', element)?,
-            Some('(') => self.read_delimited(')', element)?,
+            Some('[') => self.read_delimited(']', visit_element)?,
+            Some('(') => self.read_delimited(')', visit_element)?,
             _ => {
                 while self.next_value_start()?.is_some() {
-                    element(&mut self)?;
+                    visit_element(&mut self)?;
                 }
             }
         }
         self.expect_end()
     }
 
-    /// Reads the next value.
-    pub(super) fn read_form(&mut self) -> Result<Form, ParseError> {
-        if self.depth == MAX_DEPTH {
+    /// Parses the next value, enforcing the limits on nesting depth and value count.
+    pub(super) fn read_value(&mut self) -> Result<ParsedValue, ParseError> {
+        if self.nesting_depth == MAX_DEPTH {
             let message = format!("values are nested too deeply: the limit is {MAX_DEPTH} levels");
             let help = "flatten the value; each collection, tag and `#_` is one level";
             return Err(ParseError::new(self.position, message, help));
@@ -88,139 +96,156 @@ impl<'a> Reader<'a> {
             return Err(ParseError::new(self.position, message, "split it by key: keys are independent"));
         }
         self.value_count += 1;
-        self.depth += 1;
-        let form = self.read_value();
-        self.depth -= 1;
-        form
+        self.nesting_depth += 1;
+        let value = self.read_value_by_prefix();
+        self.nesting_depth -= 1;
+        value
     }
 
-    fn read_value(&mut self) -> Result<Form, ParseError> {
+    fn read_value_by_prefix(&mut self) -> Result<ParsedValue, ParseError> {
         match (self.next_value_start()?, self.syntax) {
             (None, _) => Err(ParseError::new(
                 self.position,
                 "expected a value, found the end of the input",
                 TRUNCATED_HELP,
             )),
-            (Some('['), _) => Ok(Form::List(self.read_elements(']')?.into())),
+            (Some('['), _) => Ok(ParsedValue::List(self.read_elements(']')?.into())),
             (Some('{'), _) => self.read_map(),
             (Some('"'), _) => self.read_string(),
-            (Some(c @ (')' | ']' | '}')), _) => Err(self.error(self.position, format!("unexpected `{c}`"))),
-            (Some('('), Syntax::Edn) => Ok(Form::List(self.read_elements(')')?.into())),
-            (Some('#'), Syntax::Edn) => self.read_dispatch(),
+            (Some(c @ (')' | ']' | '}')), _) => {
+                Err(self.syntax_error(self.position, format!("unexpected `{c}`")))
+            }
+            (Some('('), Syntax::Edn) => Ok(ParsedValue::List(self.read_elements(')')?.into())),
+            (Some('#'), Syntax::Edn) => self.read_hash_prefixed_value(),
             (Some('^'), Syntax::Edn) => {
                 self.skip(1);
-                self.read_form().and_then(|_metadata| self.read_form())
+                self.read_value().and_then(|_metadata| self.read_value())
             }
             (Some(_), Syntax::Edn) => Ok(edn_atom(self.read_token())),
-            (Some(first), Syntax::Json) => {
-                let (position, word) = (self.position, self.read_token());
-                let found = || if word.is_empty() { first.to_string() } else { word.to_owned() };
-                json_atom(word)
-                    .ok_or_else(|| self.error(position, format!("`{}` is not a JSON value", found())))
+            (Some(first_char), Syntax::Json) => {
+                let (position, token) = (self.position, self.read_token());
+                let found_text = || if token.is_empty() { first_char.to_string() } else { token.to_owned() };
+                json_atom(token).ok_or_else(|| {
+                    self.syntax_error(position, format!("`{}` is not a JSON value", found_text()))
+                })
             }
         }
     }
 
-    /// Reads a value that starts with `#`. A namespaced map is read as a tagged one.
-    fn read_dispatch(&mut self) -> Result<Form, ParseError> {
+    /// Parses an EDN value that starts with `#`, such as a set, a regular expression or a tagged value.
+    /// A namespaced map is parsed as a tagged map.
+    fn read_hash_prefixed_value(&mut self) -> Result<ParsedValue, ParseError> {
         match self.read_token() {
-            "#" if self.rest.starts_with('{') => {
+            "#" if self.remaining_input.starts_with('{') => {
                 let mut elements = self.read_elements('}')?;
                 elements.sort();
-                Ok(Form::Set(elements.into()))
+                Ok(ParsedValue::Set(elements.into()))
             }
-            "#" if self.rest.starts_with('"') => Ok(Form::Atom(format!("#{}", self.read_quoted()?).into())),
-            word if word.starts_with("##") || word.starts_with("#'") => Ok(Form::Atom(word.into())),
-            word if word.starts_with("#<") => {
-                let line = self.rest.split_inclusive(['>', '\n']).next().filter(|rest| rest.ends_with('>'));
-                let rest = line.filter(|_| !word.ends_with('>')).unwrap_or("");
-                self.skip(rest.len());
-                Ok(Form::Atom(format!("{word}{rest}").into()))
+            "#" if self.remaining_input.starts_with('"') => {
+                Ok(ParsedValue::Atom(format!("#{}", self.read_quoted()?).into()))
             }
-            tag => Ok(Form::Tagged(Box::new((tag.to_owned(), self.read_form()?)))),
+            token if token.starts_with("##") || token.starts_with("#'") => {
+                Ok(ParsedValue::Atom(token.into()))
+            }
+            token if token.starts_with("#<") => {
+                let through_closing_bracket = self
+                    .remaining_input
+                    .split_inclusive(['>', '\n'])
+                    .next()
+                    .filter(|rest| rest.ends_with('>'));
+                let object_tail = through_closing_bracket.filter(|_| !token.ends_with('>')).unwrap_or("");
+                self.skip(object_tail.len());
+                Ok(ParsedValue::Atom(format!("{token}{object_tail}").into()))
+            }
+            tag => Ok(ParsedValue::Tagged(Box::new((tag.to_owned(), self.read_value()?)))),
         }
     }
 
-    fn read_elements(&mut self, closing: char) -> Result<Vec<Form>, ParseError> {
+    fn read_elements(&mut self, closing_bracket: char) -> Result<Vec<ParsedValue>, ParseError> {
         let mut elements = Vec::new();
-        self.read_delimited(closing, |reader| reader.read_form().map(|form| elements.push(form)))?;
+        self.read_delimited(closing_bracket, |reader| reader.read_value().map(|value| elements.push(value)))?;
         Ok(elements)
     }
 
-    fn read_map(&mut self) -> Result<Form, ParseError> {
+    fn read_map(&mut self) -> Result<ParsedValue, ParseError> {
         let (start, mut entries) = (self.position, Vec::new());
         self.read_delimited('}', |reader| {
-            let key = reader.read_form()?;
-            if reader.syntax == Syntax::Json && !reader.consume(':') && !reader.rest.is_empty() {
+            let key = reader.read_value()?;
+            if reader.syntax == Syntax::Json && !reader.consume(':') && !reader.remaining_input.is_empty() {
                 return Err(
-                    reader.error(reader.position, format!("expected `:` after {}", key.abbreviated()))
+                    reader.syntax_error(reader.position, format!("expected `:` after {}", key.abbreviated()))
                 );
             }
             if reader.next_value_start()? == Some('}') {
-                return Err(reader.error(start, "a map has a key without a value"));
+                return Err(reader.syntax_error(start, "a map has a key without a value"));
             }
-            reader.read_form().map(|value| entries.push((key, value)))
+            reader.read_value().map(|value| entries.push((key, value)))
         })?;
         entries.sort();
         match entries.windows(2).find(|pair| pair[0].0 == pair[1].0) {
             Some(pair) => Err(ParseError::new(start, format!("duplicate field {}", pair[0].0), "remove one")),
-            None => Ok(Form::Map(entries.into())),
+            None => Ok(ParsedValue::Map(entries.into())),
         }
     }
 
-    /// Skips an opening bracket, and calls `element` until the closing one.
+    /// Consumes an opening bracket, then calls `read_element` repeatedly until the closing bracket.
     fn read_delimited(
         &mut self,
-        closing: char,
-        mut element: impl FnMut(&mut Self) -> Result<(), ParseError>,
+        closing_bracket: char,
+        mut read_element: impl FnMut(&mut Self) -> Result<(), ParseError>,
     ) -> Result<(), ParseError> {
         let start = self.position;
         self.skip(1);
-        while let Some(next) = self.next_value_start()? {
-            if next == closing {
+        while let Some(next_char) = self.next_value_start()? {
+            if next_char == closing_bracket {
                 self.skip(1);
                 return Ok(());
             }
-            element(self)?;
+            read_element(self)?;
         }
-        Err(ParseError::new(start, format!("the closing `{closing}` is missing"), TRUNCATED_HELP))
+        Err(ParseError::new(start, format!("the closing `{closing_bracket}` is missing"), TRUNCATED_HELP))
     }
 
-    fn read_string(&mut self) -> Result<Form, ParseError> {
-        let (position, quoted) = (self.position, self.read_quoted()?);
-        if !quoted.contains('\\') {
-            return Ok(Form::Text(quoted[1..quoted.len() - 1].into()));
+    fn read_string(&mut self) -> Result<ParsedValue, ParseError> {
+        let (position, quoted_text) = (self.position, self.read_quoted()?);
+        if !quoted_text.contains('\\') {
+            return Ok(ParsedValue::String(quoted_text[1..quoted_text.len() - 1].into()));
         }
         // EDN has the escapes of JSON, but also allows raw control characters.
-        let mut json = String::with_capacity(quoted.len());
-        for c in quoted.chars() {
+        let mut json = String::with_capacity(quoted_text.len());
+        for c in quoted_text.chars() {
             if c < ' ' { json += &format!("\\u{:04x}", u32::from(c)) } else { json.push(c) }
         }
         let text = serde_json::from_str(&json);
-        text.map(Form::Text).map_err(|_| self.error(position, "this string has an invalid escape"))
+        text.map(ParsedValue::String)
+            .map_err(|_| self.syntax_error(position, "this string has an invalid escape"))
     }
 
     /// Reads a string literal, including its quotes and undecoded escapes.
     fn read_quoted(&mut self) -> Result<&'a str, ParseError> {
-        let mut escaped = false;
-        for (end, byte) in self.rest.bytes().enumerate().skip(1) {
+        let mut is_escaped = false;
+        for (end, byte) in self.remaining_input.bytes().enumerate().skip(1) {
             match byte {
-                b'"' if !escaped => return Ok(self.skip(end + 1)),
+                b'"' if !is_escaped => return Ok(self.skip(end + 1)),
                 b'\n' if self.syntax == Syntax::Json => break,
-                _ => escaped = byte == b'\\' && !escaped,
+                _ => is_escaped = byte == b'\\' && !is_escaped,
             }
         }
         Err(ParseError::new(self.position, "unterminated string", TRUNCATED_HELP))
     }
 
-    /// Reads up to the next space or bracket.
+    /// Consumes and returns the text up to the next whitespace, separator, quote or bracket.
     fn read_token(&mut self) -> &'a str {
         let is_delimiter =
             |c: char| c.is_whitespace() || matches!(c, ',' | ';' | '"' | '(' | ')' | '[' | ']' | '{' | '}');
-        // A character such as `\(` may be a bracket itself.
-        let first = self.rest.strip_prefix('\\').and_then(|rest| rest.chars().next());
-        let from = first.map_or(0, |c| 1 + c.len_utf8());
-        self.skip(self.rest[from..].find(is_delimiter).map_or(self.rest.len(), |end| from + end))
+        // In an EDN character literal such as `\(`, the character after the backslash is not a delimiter.
+        let escaped_char = self.remaining_input.strip_prefix('\\').and_then(|rest| rest.chars().next());
+        let search_start = escaped_char.map_or(0, |c| 1 + c.len_utf8());
+        self.skip(
+            self.remaining_input[search_start..]
+                .find(is_delimiter)
+                .map_or(self.remaining_input.len(), |end| search_start + end),
+        )
     }
 
     fn expect_end(&mut self) -> Result<(), ParseError> {
@@ -232,46 +257,50 @@ impl<'a> Reader<'a> {
     /// Skips values discarded with `#_`, and returns the first character of the next value.
     fn next_value_start(&mut self) -> Result<Option<char>, ParseError> {
         loop {
-            let next = self.peek();
-            if next != Some('#') || !self.rest.starts_with("#_") {
-                return Ok(next);
+            let next_char = self.peek();
+            if next_char != Some('#') || !self.remaining_input.starts_with("#_") {
+                return Ok(next_char);
             }
             self.skip(2);
-            self.read_form()?;
+            self.read_value()?;
         }
     }
 
     /// Skips whitespace, commas and comments, and returns the next character.
     fn peek(&mut self) -> Option<char> {
         loop {
-            let next = self.rest.chars().next()?;
-            let length = match self.rest.as_bytes() {
-                _ if next.is_whitespace() || matches!(next, ',' | '\u{feff}') => Some(next.len_utf8()),
+            let next_char = self.remaining_input.chars().next()?;
+            let skip_length = match self.remaining_input.as_bytes() {
+                _ if next_char.is_whitespace() || matches!(next_char, ',' | '\u{feff}') => {
+                    Some(next_char.len_utf8())
+                }
                 // Between JSON objects, a semicolon is more likely a separator than a comment.
                 [b';', ..] if self.syntax == Syntax::Json && self.value_count > 0 => None,
                 [b';', ..] | [b'/', b'/', ..] | [b'#', b' ' | b'\n', ..] => {
-                    self.rest.find('\n').or(Some(self.rest.len()))
+                    self.remaining_input.find('\n').or(Some(self.remaining_input.len()))
                 }
-                [b'/', b'*', ..] if self.syntax == Syntax::Json => self.rest.find("*/").map(|end| end + 2),
+                [b'/', b'*', ..] if self.syntax == Syntax::Json => {
+                    self.remaining_input.find("*/").map(|end| end + 2)
+                }
                 _ => None,
             };
-            let Some(length) = length else { return Some(next) };
-            self.skip(length);
+            let Some(skip_length) = skip_length else { return Some(next_char) };
+            self.skip(skip_length);
         }
     }
 
-    /// Skips this character if it comes next.
+    /// Consumes the next character if it equals `expected`, and returns whether it did.
     fn consume(&mut self, expected: char) -> bool {
-        let found = self.peek() == Some(expected);
-        if found {
+        let is_match = self.peek() == Some(expected);
+        if is_match {
             self.skip(1);
         }
-        found
+        is_match
     }
 
-    fn skip(&mut self, bytes: usize) -> &'a str {
-        let (skipped, rest) = self.rest.split_at(bytes);
-        self.rest = rest;
+    fn skip(&mut self, byte_count: usize) -> &'a str {
+        let (skipped, rest) = self.remaining_input.split_at(byte_count);
+        self.remaining_input = rest;
         for c in skipped.chars() {
             if c == '\n' {
                 self.position = Position::line_start(self.position.line + 1)
@@ -282,7 +311,7 @@ impl<'a> Reader<'a> {
         skipped
     }
 
-    fn error(&self, position: Position, message: impl Into<String>) -> ParseError {
+    fn syntax_error(&self, position: Position, message: impl Into<String>) -> ParseError {
         let help = match self.syntax {
             Syntax::Edn => "this was read as EDN, such as {:process 0, :type :invoke, :f :read, :value nil}",
             Syntax::Json => "this was read as JSON, with one object for each operation",
@@ -291,38 +320,45 @@ impl<'a> Reader<'a> {
     }
 }
 
-fn is_integer(word: &str) -> bool {
-    let digits = word.strip_prefix('-').unwrap_or(word);
+fn is_integer(token: &str) -> bool {
+    let digits = token.strip_prefix('-').unwrap_or(token);
     !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit())
 }
 
 /// Parses an EDN atom. Integers are normalized, so `+7` and `7N` become 7.
-fn edn_atom(word: &str) -> Form {
-    let digits = word.strip_prefix('+').unwrap_or(word);
+fn edn_atom(token: &str) -> ParsedValue {
+    let digits = token.strip_prefix('+').unwrap_or(token);
     let digits = digits.strip_suffix('N').unwrap_or(digits);
-    if word == "nil" { Form::Nil } else { Form::Atom(if is_integer(digits) { digits } else { word }.into()) }
+    if token == "nil" {
+        ParsedValue::Nil
+    } else {
+        ParsedValue::Atom(if is_integer(digits) { digits } else { token }.into())
+    }
 }
 
-/// Parses a JSON atom. Numbers are normalized, so `7.0` and `0.7e1` become 7. This operates on the
-/// digits to avoid losing precision.
-fn json_atom(word: &str) -> Option<Form> {
-    if word == "null" {
-        return Some(Form::Nil);
+/// Parses a JSON atom. Numbers are normalized, so `7.0` and `0.7e1` become 7. Normalization shifts
+/// the decimal digits as text, to avoid the precision loss of floats.
+fn json_atom(token: &str) -> Option<ParsedValue> {
+    if token == "null" {
+        return Some(ParsedValue::Nil);
     }
-    if is_integer(word) || matches!(word, "true" | "false") {
-        return Some(Form::Atom(word.into()));
+    if is_integer(token) || matches!(token, "true" | "false") {
+        return Some(ParsedValue::Atom(token.into()));
     }
-    serde_json::from_str::<f64>(word).ok()?;
-    let (sign, unsigned) = word.split_at(usize::from(word.starts_with('-')));
+    serde_json::from_str::<f64>(token).ok()?;
+    let (sign, unsigned) = token.split_at(usize::from(token.starts_with('-')));
     let (mantissa, exponent) = unsigned.split_once(['e', 'E']).unwrap_or((unsigned, "0"));
-    let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
-    let Ok(exponent @ -30..=30) = exponent.parse::<isize>() else { return Some(Form::Atom(word.into())) };
+    let (integer_part, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
+    let Ok(exponent @ -30..=30) = exponent.parse::<isize>() else {
+        return Some(ParsedValue::Atom(token.into()));
+    };
     let zeros = "0".repeat(exponent.unsigned_abs());
-    let digits = format!("{zeros}{whole}{fraction}{zeros}");
-    let (whole, fraction) = digits.split_at((zeros.len() + whole.len()).checked_add_signed(exponent)?);
+    let digits = format!("{zeros}{integer_part}{fraction}{zeros}");
+    let (integer_part, fraction) =
+        digits.split_at((zeros.len() + integer_part.len()).checked_add_signed(exponent)?);
     let normalized =
-        format!("{sign}{:0>1}.{}", whole.trim_start_matches('0'), fraction.trim_end_matches('0'));
-    Some(Form::Atom(normalized.trim_end_matches('.').into()))
+        format!("{sign}{:0>1}.{}", integer_part.trim_start_matches('0'), fraction.trim_end_matches('0'));
+    Some(ParsedValue::Atom(normalized.trim_end_matches('.').into()))
 }
 
 #[cfg(test)]
@@ -331,8 +367,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_parse_to_canonical_form() {
-        let table = [
+    fn edn_and_json_values_are_normalized_when_parsed() {
+        let cases = [
             (Edn, "nil", "nil"),
             (Edn, " ,7N ; a comment\n", "7"),
             (Edn, "[+7 -3 +]", "[7 -3 +]"),
@@ -351,14 +387,14 @@ mod tests {
             (Json, "[7.0, 0.7e1, 1E+2, -25e-3, 0.0]", "[7 7 100 -0.025 0]"),
             (Json, "36893488147419103233", "36893488147419103233"),
         ];
-        for (syntax, text, expected) in table {
-            assert_eq!(Reader::new(text, syntax).read_single().unwrap().to_string(), expected);
+        for (syntax, text, expected) in cases {
+            assert_eq!(Reader::new(text, syntax).read_single_value().unwrap().to_string(), expected);
         }
     }
 
     #[test]
     fn parse_errors_report_line_and_column() {
-        let table = [
+        let cases = [
             (Edn, "", (1, 1), "the end of the input"),
             (Edn, "{:a\n [1 2}", (2, 6), "unexpected `}`"),
             (Edn, "\n [1 2", (2, 2), "the closing `]` is missing"),
@@ -368,8 +404,8 @@ mod tests {
             (Json, r#"{"a": 1, "a": 2}"#, (1, 1), "duplicate field"),
             (Json, r#"{"a": None}"#, (1, 7), "`None` is not a JSON value"),
         ];
-        for (syntax, text, (line, column), message) in table {
-            let error = Reader::new(text, syntax).read_single().unwrap_err();
+        for (syntax, text, (line, column), message) in cases {
+            let error = Reader::new(text, syntax).read_single_value().unwrap_err();
             assert_eq!(error.place, Position { line, column }, "{text} {error:?}");
             assert!(error.message.contains(message), "{text} {error:?}");
         }
@@ -377,8 +413,9 @@ mod tests {
 
     #[test]
     fn input_with_too_many_values_is_rejected() {
-        let read = |text| Reader { value_count: MAX_VALUES - 3, ..Reader::new(text, Edn) }.read_single();
-        assert!(read("[1 2]").is_ok());
-        assert!(read("[1 2 3]").unwrap_err().message.contains("50 million"));
+        let parse_near_limit =
+            |text| Reader { value_count: MAX_VALUES - 3, ..Reader::new(text, Edn) }.read_single_value();
+        assert!(parse_near_limit("[1 2]").is_ok());
+        assert!(parse_near_limit("[1 2 3]").unwrap_err().message.contains("50 million"));
     }
 }

@@ -1,99 +1,104 @@
 //! One operation of a history, independent of the file format.
 
 use super::Position;
-use super::form::Form;
+use super::form::ParsedValue;
 use crate::text::format::printable;
 
 /// The operation that a client requested, with its arguments.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Command {
+pub(super) enum RegisterCommand {
     Get,
-    Put(Form),
-    Append(Form),
-    Cas(Form, Form),
+    Put(ParsedValue),
+    Append(ParsedValue),
+    Cas(ParsedValue, ParsedValue),
     Delete,
 }
 
-/// An operation that took effect, or may have.
+/// A client operation from an imported history. Operations that definitely failed are not included.
 #[derive(Clone, Debug)]
 pub(super) struct Request {
     pub(super) position: Position,
-    /// The line number of the completion, if it is a separate event.
+    /// The line number of the operation's completion, if the file has a separate completion event.
     pub(super) completion_line: Option<usize>,
-    /// The name of the client; empty if it is unknown.
+    /// The name of the client. Empty if the history does not name the client.
     pub(super) client: String,
     /// The key. Nil if the history has a single register.
-    pub(super) key: Form,
-    pub(super) command: Command,
-    pub(super) invoked: u64,
-    pub(super) completed: Option<u64>,
-    /// The value that a get or compare-and-set read, or that an append produced. A put has a result only
-    /// if it returned an invalid one.
-    pub(super) result: Option<Form>,
+    pub(super) key: ParsedValue,
+    pub(super) command: RegisterCommand,
+    pub(super) invoked_at: u64,
+    pub(super) completed_at: Option<u64>,
+    /// The value that a get or compare-and-set observed, or that an append produced. A put should return
+    /// nothing, so a put with a result makes the history non-linearizable.
+    pub(super) result: Option<ParsedValue>,
 }
 
 impl Request {
     /// The value that the operation stores or appends.
-    pub(super) fn argument(&self) -> Option<&Form> {
+    pub(super) fn written_value(&self) -> Option<&ParsedValue> {
         match &self.command {
-            Command::Put(value) | Command::Append(value) | Command::Cas(_, value) => Some(value),
-            Command::Get | Command::Delete => None,
+            RegisterCommand::Put(value) | RegisterCommand::Append(value) | RegisterCommand::Cas(_, value) => {
+                Some(value)
+            }
+            RegisterCommand::Get | RegisterCommand::Delete => None,
         }
     }
 
     pub(super) fn is_append(&self) -> bool {
-        matches!(self.command, Command::Append(_))
+        matches!(self.command, RegisterCommand::Append(_))
     }
 
-    pub(super) fn values_mut(&mut self) -> impl Iterator<Item = &mut Form> {
+    pub(super) fn values_mut(&mut self) -> impl Iterator<Item = &mut ParsedValue> {
         let arguments = match &mut self.command {
-            Command::Get | Command::Delete => [None, None],
-            Command::Put(value) | Command::Append(value) => [Some(value), None],
-            Command::Cas(old, new) => [Some(old), Some(new)],
+            RegisterCommand::Get | RegisterCommand::Delete => [None, None],
+            RegisterCommand::Put(value) | RegisterCommand::Append(value) => [Some(value), None],
+            RegisterCommand::Cas(old_value, new_value) => [Some(old_value), Some(new_value)],
         };
         arguments.into_iter().flatten().chain(&mut self.result)
     }
 
     pub(super) fn key_name(&self) -> String {
         match &self.key {
-            Form::Nil => "register".to_owned(),
-            Form::Text(text) if !text.is_empty() => printable(text),
-            Form::Atom(word) if word.parse::<f64>().is_ok() => format!("k{word}"),
-            Form::Text(_) | Form::Atom(_) | Form::List(_) | Form::Map(_) | Form::Set(_) | Form::Tagged(_) => {
-                printable(&self.key.abbreviated())
-            }
+            ParsedValue::Nil => "register".to_owned(),
+            ParsedValue::String(text) if !text.is_empty() => printable(text),
+            ParsedValue::Atom(word) if word.parse::<f64>().is_ok() => format!("k{word}"),
+            ParsedValue::String(_)
+            | ParsedValue::Atom(_)
+            | ParsedValue::List(_)
+            | ParsedValue::Map(_)
+            | ParsedValue::Set(_)
+            | ParsedValue::Tagged(_) => printable(&self.key.abbreviated()),
         }
     }
 
-    /// The operation and its outcome on one line.
+    /// Describes the operation and its outcome in one line.
     pub(super) fn describe(&self) -> String {
         let key = self.key_name();
         let command = match &self.command {
-            Command::Get => format!("get {key:.200}"),
-            Command::Put(new) => format!("put {key:.200} = {}", new.abbreviated()),
-            Command::Append(suffix) => format!("append {key:.200} + {}", suffix.abbreviated()),
-            Command::Cas(old, new) => {
-                format!("cas {key:.200} {} -> {}", old.abbreviated(), new.abbreviated())
+            RegisterCommand::Get => format!("get {key:.200}"),
+            RegisterCommand::Put(new_value) => format!("put {key:.200} = {}", new_value.abbreviated()),
+            RegisterCommand::Append(suffix) => format!("append {key:.200} + {}", suffix.abbreviated()),
+            RegisterCommand::Cas(old_value, new_value) => {
+                format!("cas {key:.200} {} -> {}", old_value.abbreviated(), new_value.abbreviated())
             }
-            Command::Delete => format!("delete {key:.200}"),
+            RegisterCommand::Delete => format!("delete {key:.200}"),
         };
         let outcome = match (&self.result, &self.command) {
-            (None, _) if self.completed.is_none() => "outcome unknown".to_owned(),
+            (None, _) if self.completed_at.is_none() => "outcome unknown".to_owned(),
             (None, _) => "ok".to_owned(),
-            (Some(result), Command::Cas(..)) => format!("found {}", result.abbreviated()),
+            (Some(result), RegisterCommand::Cas(..)) => format!("found {}", result.abbreviated()),
             (Some(result), _) => format!("returned {}", result.abbreviated()),
         };
         printable(format!("{:.200} {command}, {outcome}", self.client).trim_start())
     }
 }
 
-/// Replaces times by positions among all events. At equal times invocations come first, so that operations
-/// overlap if their order is unknown.
-pub(super) fn rank_times(requests: &mut [Request]) {
+/// Replaces each invocation and completion time with its rank among all events. At equal times,
+/// invocations rank first, so that operations whose order is unknown count as concurrent.
+pub(super) fn replace_times_with_ranks(requests: &mut [Request]) {
     let mut events: Vec<(bool, &mut u64)> = Vec::with_capacity(2 * requests.len());
-    for Request { invoked, completed, .. } in requests {
-        events.push((false, invoked));
-        events.extend(completed.as_mut().map(|time| (true, time)));
+    for Request { invoked_at, completed_at, .. } in requests {
+        events.push((false, invoked_at));
+        events.extend(completed_at.as_mut().map(|time| (true, time)));
     }
     events.sort_by_key(|(is_completion, time)| (**time, *is_completion));
     (1..).zip(events).for_each(|(rank, (_, time))| *time = rank);

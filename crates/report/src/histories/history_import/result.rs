@@ -2,8 +2,8 @@
 
 use super::request::Request;
 use super::{CheckResult, ImportedHistory, Position};
-use crate::encoding::tagged::{TaggedLine, document, json_line};
-use crate::sections::headline::heading;
+use crate::encoding::tagged::{TaggedLine, json_document, json_line};
+use crate::sections::headline::property_heading;
 use crate::text::format::{format_number, pad_to_width, pluralize, printable};
 use crate::text::styled::{Style, StyledText, Wrap};
 use serde::Serialize;
@@ -11,16 +11,16 @@ use std::collections::BTreeSet;
 use unicode_width::UnicodeWidthStr;
 use whitewater_check::property::Property;
 
-/// The value of `format` in this JSON.
-const FORMAT: &str = "whitewater/judge";
+/// The value of the `format` field in the JSON output of `whitewater judge`.
+const FORMAT_NAME: &str = "whitewater/judge";
 
-/// The version of this format.
-const VERSION: u32 = 1;
+/// The value of the `version` field in the JSON output of `whitewater judge`.
+const FORMAT_VERSION: u32 = 1;
 
 /// The maximum number of conflicting operations in the text output.
-const MAX_SHOWN: usize = 12;
+const MAX_SHOWN_OPERATIONS: usize = 12;
 
-/// A history and the result of checking it.
+/// An imported client history and the result of its linearizability check.
 #[derive(Clone, Copy, Debug)]
 pub struct Report<'a> {
     /// The name of the file.
@@ -33,9 +33,9 @@ pub struct Report<'a> {
     pub budget: u64,
 }
 
-/// An operation that contradicts others.
+/// One of a set of operations that together have no valid linearization.
 #[derive(Debug, Serialize)]
-struct OperationJson {
+struct ConflictingOperationJson {
     line: usize,
     column: usize,
     text: String,
@@ -54,7 +54,7 @@ struct ResultJson<'a> {
     keys: usize,
     result: &'static str,
     property: Option<&'static str>,
-    contradiction: Vec<OperationJson>,
+    contradiction: Vec<ConflictingOperationJson>,
     undecided: &'a [String],
     notes: Vec<String>,
     budget: u64,
@@ -73,14 +73,14 @@ impl Report<'_> {
             CheckResult::Undecided { .. } => ("?   ", Style::Notice),
         };
         output.plain("  ").add(style, label).plain(format!(" {}  ", self.file));
-        output.add(Style::Dim, self.describe_size()).end_line();
+        output.add(Style::Dim, self.describe_history_size()).end_line();
         match self.judged {
             CheckResult::Held => {}
             CheckResult::Violated { .. } => _ = output.append(self.describe_violation()),
             CheckResult::Undecided { keys } => {
-                let steps = pluralize(self.budget, "step");
+                let step_limit = pluralize(self.budget, "step");
                 let text =
-                    format!("       undecided: search limit of {steps} reached for {}", keys.join(", "));
+                    format!("       undecided: search limit of {step_limit} reached for {}", keys.join(", "));
                 output.plain(text).end_line();
                 output.add(Style::Dim, "       raise the limit with --budget").end_line();
             }
@@ -91,9 +91,9 @@ impl Report<'_> {
         output
     }
 
-    /// The result as one JSON document.
+    /// Formats the result of the linearizability check as one JSON document.
     #[must_use]
-    pub fn document(&self, exit: u8) -> String {
+    pub fn document(&self, exit_code: u8) -> String {
         #[derive(Serialize)]
         struct VersionedJson<'a> {
             format: &'static str,
@@ -101,51 +101,55 @@ impl Report<'_> {
             #[serde(flatten)]
             rest: ResultJson<'a>,
         }
-        document(&VersionedJson { format: FORMAT, version: VERSION, rest: self.json_document(exit) })
+        json_document(&VersionedJson {
+            format: FORMAT_NAME,
+            version: FORMAT_VERSION,
+            rest: self.json_fields(exit_code),
+        })
     }
 
     /// Formats the result as one line of JSON.
     #[must_use]
-    pub fn line(&self, exit: u8) -> String {
+    pub fn line(&self, exit_code: u8) -> String {
         json_line(&TaggedLine {
-            format: FORMAT,
-            version: VERSION,
+            format: FORMAT_NAME,
+            version: FORMAT_VERSION,
             line: "judge",
-            rest: self.json_document(exit),
+            rest: self.json_fields(exit_code),
         })
     }
 
-    fn json_document(&self, exit: u8) -> ResultJson<'_> {
-        let (result, undecided) = match self.judged {
+    fn json_fields(&self, exit_code: u8) -> ResultJson<'_> {
+        let (result, undecided_keys) = match self.judged {
             CheckResult::Held if self.history.is_empty() => ("empty", &[][..]),
             CheckResult::Held => ("held", &[][..]),
             CheckResult::Violated { .. } => ("violated", &[][..]),
             CheckResult::Undecided { keys } => ("undecided", keys.as_slice()),
         };
-        let contradiction = self.contradiction();
-        let property = (!contradiction.is_empty()).then_some(Property::Linearizability.name());
+        let conflicting_operations = self.conflicting_operations();
+        let property = (!conflicting_operations.is_empty()).then_some(Property::Linearizability.name());
         ResultJson {
             file: self.file,
             operations: self.history.requests.len(),
             unanswered: self.unanswered_count(),
-            keys: self.history.indexes_by_key.len(),
+            keys: self.history.request_indexes_by_key.len(),
             result,
             property,
-            contradiction,
-            undecided,
+            contradiction: conflicting_operations,
+            undecided: undecided_keys,
             notes: self.notes(),
             budget: self.budget,
-            exit,
+            exit: exit_code,
         }
     }
 
     fn unanswered_count(&self) -> usize {
-        self.history.requests.iter().filter(|request| request.completed.is_none()).count()
+        self.history.requests.iter().filter(|request| request.completed_at.is_none()).count()
     }
 
-    fn describe_size(&self) -> String {
+    fn describe_history_size(&self) -> String {
         let (operations, keys) =
-            (self.history.requests.len() as u64, self.history.indexes_by_key.len() as u64);
+            (self.history.requests.len() as u64, self.history.request_indexes_by_key.len() as u64);
         let size = format!("{} on {}", pluralize(operations, "operation"), pluralize(keys, "key"));
         match self.unanswered_count() {
             0 => size,
@@ -154,16 +158,18 @@ impl Report<'_> {
     }
 
     fn describe_violation(&self) -> StyledText {
-        let conflict = self.contradiction();
-        let (omitted, operations) = conflict.split_at(conflict.len().saturating_sub(MAX_SHOWN));
-        let lines: BTreeSet<usize> = operations.iter().map(|operation| operation.line).collect();
-        let location = |operation: &OperationJson| match lines.len() == operations.len() {
-            true => format!("line {}", operation.line),
-            false => format!("line {}:{}", operation.line, operation.column),
-        };
-        let after = |operation: &OperationJson| match operation.after.as_slice() {
+        let conflicting_operations = self.conflicting_operations();
+        let (omitted_operations, operations) = conflicting_operations
+            .split_at(conflicting_operations.len().saturating_sub(MAX_SHOWN_OPERATIONS));
+        let line_numbers: BTreeSet<usize> = operations.iter().map(|operation| operation.line).collect();
+        let format_location =
+            |operation: &ConflictingOperationJson| match line_numbers.len() == operations.len() {
+                true => format!("line {}", operation.line),
+                false => format!("line {}:{}", operation.line, operation.column),
+            };
+        let format_predecessors = |operation: &ConflictingOperationJson| match operation.after.as_slice() {
             [] => String::new(),
-            _ if lines.len() < operations.len() => String::new(),
+            _ if line_numbers.len() < operations.len() => String::new(),
             [line] => format!("after line {line}"),
             lines => {
                 let lines: Vec<String> = lines.iter().map(usize::to_string).collect();
@@ -171,29 +177,30 @@ impl Report<'_> {
             }
         };
         let location_width =
-            operations.iter().map(|operation| location(operation).width()).max().unwrap_or(0);
+            operations.iter().map(|operation| format_location(operation).width()).max().unwrap_or(0);
         let text_width = operations.iter().map(|operation| operation.text.width()).max().unwrap_or(0);
         let mut output = StyledText::new();
-        output.plain("       ").add(Style::Strong, heading(Property::Linearizability)).end_line();
-        let summary = match conflict.len() {
+        output.plain("       ").add(Style::Strong, property_heading(Property::Linearizability)).end_line();
+        let summary = match conflicting_operations.len() {
             1 => "no valid order produces this result".to_owned(),
             count => format!("these {count} operations have no valid order"),
         };
         output.plain(format!("       {summary}:")).end_line();
-        if !omitted.is_empty() {
-            let text = format!("       ({} earlier omitted; --format json lists all)", omitted.len());
+        if !omitted_operations.is_empty() {
+            let text =
+                format!("       ({} earlier omitted; --format json lists all)", omitted_operations.len());
             output.add(Style::Dim, text).end_line();
         }
         for operation in operations {
-            let (location, after) = (location(operation), after(operation));
+            let (location, predecessors) = (format_location(operation), format_predecessors(operation));
             output.plain("     ").add(Style::Bad, if operation.offending { ">" } else { " " });
             output.add(Style::Dim, format!(" {location:<location_width$}  "));
-            let text = if after.is_empty() {
+            let text = if predecessors.is_empty() {
                 operation.text.clone()
             } else {
                 pad_to_width(&operation.text, text_width + 2)
             };
-            output.plain(text).add_with_wrap(Style::Dim, Wrap::Spare, after).end_line();
+            output.plain(text).add_with_wrap(Style::Dim, Wrap::Spare, predecessors).end_line();
         }
         output
     }
@@ -202,44 +209,62 @@ impl Report<'_> {
         let has_no_results = self.history.requests.iter().all(|request| request.result.is_none());
         let no_results_note =
             has_no_results.then(|| "no operation returned a value, so every order is legal".to_owned());
-        self.initial_hint().into_iter().chain(no_results_note).chain(self.history.notes.lines()).collect()
+        self.initial_value_hint()
+            .into_iter()
+            .chain(no_results_note)
+            .chain(self.history.notes.lines())
+            .collect()
     }
 
-    /// A hint if the offending operation preceded all writes, so that the initial value may be wrong.
-    fn initial_hint(&self) -> Option<String> {
-        let CheckResult::Violated { contradiction } = self.judged else { return None };
+    /// Suggests `--initial` if the offending operation observed a non-initial value before any write to
+    /// its key had completed. The assumed initial value may then be wrong.
+    fn initial_value_hint(&self) -> Option<String> {
+        let CheckResult::Violated { contradiction: conflicting_indexes } = self.judged else { return None };
         let ImportedHistory { requests, model, .. } = self.history;
-        let offender = &requests[*contradiction.last()?];
-        let value = offender.result.as_ref().filter(|&value| *value != model.initial)?;
-        let is_first = requests.iter().filter(|other| other.key == offender.key).all(|other| {
-            other.argument().is_none() || other.completed.is_none_or(|time| time > offender.invoked)
-        });
-        let (initial, value) = (model.initial.abbreviated(), value.abbreviated());
-        let hint = format!("keys start as {initial}; if yours start as {value}, set --initial");
-        (is_first && !model.arithmetic && !offender.is_append()).then(|| printable(&hint))
+        let offending_request = &requests[*conflicting_indexes.last()?];
+        let value = offending_request.result.as_ref().filter(|&value| *value != model.initial_value)?;
+        let precedes_all_writes =
+            requests.iter().filter(|other| other.key == offending_request.key).all(|other| {
+                other.written_value().is_none()
+                    || other.completed_at.is_none_or(|time| time > offending_request.invoked_at)
+            });
+        let (initial_value, value) = (model.initial_value.abbreviated(), value.abbreviated());
+        let hint = format!("keys start as {initial_value}; if yours start as {value}, set --initial");
+        (precedes_all_writes && !model.has_arithmetic_append && !offending_request.is_append())
+            .then(|| printable(&hint))
     }
 
-    /// The operations that contradict each other.
-    fn contradiction(&self) -> Vec<OperationJson> {
-        let CheckResult::Violated { contradiction } = self.judged else { return Vec::new() };
-        let requests = self.history.select(contradiction);
-        let mut completed: Vec<&Request> =
-            requests.iter().copied().filter(|other| other.completed.is_some()).collect();
-        completed.sort_by_key(|request| request.completed);
-        let operation = |(i, request): (usize, &&Request)| {
-            let before =
-                &completed[..completed.partition_point(|other| other.completed < Some(request.invoked))];
-            let mut last_invoked = 0;
-            let direct_predecessors = before.iter().rev().take_while(|other| {
-                last_invoked = other.invoked.max(last_invoked);
-                other.completed > Some(last_invoked)
-            });
-            let mut after: Vec<usize> = direct_predecessors.map(|other| other.position.line).collect();
-            after.sort_unstable();
-            let Request { position: Position { line, column }, completion_line, .. } = **request;
-            let offending = i + 1 == requests.len();
-            OperationJson { line, column, text: request.describe(), after, completion_line, offending }
+    /// Returns the operations that together have no valid linearization. Empty if there is no violation.
+    fn conflicting_operations(&self) -> Vec<ConflictingOperationJson> {
+        let CheckResult::Violated { contradiction: conflicting_indexes } = self.judged else {
+            return Vec::new();
         };
-        requests.iter().enumerate().map(operation).collect()
+        let requests = self.history.requests_at(conflicting_indexes);
+        let mut completed_requests: Vec<&Request> =
+            requests.iter().copied().filter(|other| other.completed_at.is_some()).collect();
+        completed_requests.sort_by_key(|request| request.completed_at);
+        let to_operation_json = |(i, request): (usize, &&Request)| {
+            let predecessors = &completed_requests
+                [..completed_requests.partition_point(|other| other.completed_at < Some(request.invoked_at))];
+            let mut last_invoked = 0;
+            let direct_predecessors = predecessors.iter().rev().take_while(|other| {
+                last_invoked = other.invoked_at.max(last_invoked);
+                other.completed_at > Some(last_invoked)
+            });
+            let mut predecessor_lines: Vec<usize> =
+                direct_predecessors.map(|other| other.position.line).collect();
+            predecessor_lines.sort_unstable();
+            let Request { position: Position { line, column }, completion_line, .. } = **request;
+            let is_offending = i + 1 == requests.len();
+            ConflictingOperationJson {
+                line,
+                column,
+                text: request.describe(),
+                after: predecessor_lines,
+                completion_line,
+                offending: is_offending,
+            }
+        };
+        requests.iter().enumerate().map(to_operation_json).collect()
     }
 }

@@ -1,4 +1,5 @@
-//! The conclusion that every format shows: the status, the system, the counts of runs, and what was not checked.
+//! The overall conclusion that every output format shows: the status, the system under test, the run
+//! counts, and notes on what was not checked.
 
 use crate::encoding::exemptions::WaiverJson;
 use crate::outcome::test_report::exemptions::KnownFailureResult;
@@ -15,9 +16,9 @@ use whitewater_campaign::internal::undecided_runs;
 use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::{ScenarioStatus, Summary};
 use whitewater_scenario::plan::CrashMode;
-use whitewater_sim::internal::SILENT_LEADER;
+use whitewater_sim::internal::SILENT_LEADER_REASON;
 
-/// The conclusion of a command. In JSON it is the field `result`.
+/// The overall conclusion of a test command, serialized as the JSON field `result`.
 #[derive(Debug, Serialize)]
 pub(crate) struct Conclusion {
     status: &'static str,
@@ -25,9 +26,9 @@ pub(crate) struct Conclusion {
     runs: RunCounts,
     #[serde(skip_serializing_if = "Option::is_none")]
     regressions: Option<RegressionCounts>,
-    /// The result as one line.
+    /// The overall result as one line of text.
     pub(crate) text: String,
-    /// What was not checked.
+    /// Notes on the checks and features that the runs did not cover.
     pub(crate) notes: Vec<String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     waivers: Vec<WaiverJson>,
@@ -35,20 +36,22 @@ pub(crate) struct Conclusion {
     known_failures: Vec<KnownFailureResult>,
 }
 
-/// The runs by result. Each requested run is in exactly one of the first six counts.
+/// The number of runs with each result. Every requested run is counted in exactly one of `passed`,
+/// `failed`, `known`, `undecided`, `skipped` and `interrupted`.
 #[derive(Debug, Serialize)]
 struct RunCounts {
     passed: u64,
     failed: u64,
-    /// Runs that had known failures and no others.
+    /// The number of runs whose only failures are on the list of known (tolerated) failures.
     #[serde(skip_serializing_if = "Option::is_none")]
     known: Option<u64>,
     undecided: u64,
     skipped: u64,
     interrupted: u64,
-    /// Runs whose liveness check was skipped. Their other checks passed or failed as usual.
+    /// The number of runs whose liveness check was skipped. All other checks of these runs still applied.
     excused: u64,
-    /// Runs that ended with a pending request that no liveness probe could retry.
+    /// The number of runs that ended with a pending client request that the liveness check could not
+    /// retry.
     #[serde(skip_serializing_if = "Option::is_none")]
     unprobed: Option<u64>,
 }
@@ -58,22 +61,22 @@ fn saturating_sum(counts: impl Iterator<Item = u128>) -> u64 {
     u64::try_from(counts.fold(0, u128::saturating_add)).unwrap_or(u64::MAX)
 }
 
-/// The text for a count, unless it is 0.
-fn unless_zero(count: u64, text: impl FnOnce(u64) -> String) -> Option<String> {
-    (count > 0).then(|| text(count))
+/// Formats `count` with `describe`, or returns `None` if the count is 0.
+fn describe_if_nonzero(count: u64, describe: impl FnOnce(u64) -> String) -> Option<String> {
+    (count > 0).then(|| describe(count))
 }
 
 impl TestReport {
-    /// The last lines of the text output: what was not checked, and the result.
+    /// Formats the last lines of the text output: notes on what was not checked, then the overall result.
     #[must_use]
     pub fn closing_lines(&self) -> StyledText {
         let Conclusion { text, notes, .. } = self.conclusion();
         let mut output = StyledText::new();
-        let coverage = self.coverage_lines();
-        for (label, line) in &coverage {
+        let coverage_lines = self.coverage_lines();
+        for (label, line) in &coverage_lines {
             output.add(Style::Notice, format!("{label}: ")).plain(line).end_line();
         }
-        for note in notes.into_iter().skip(coverage.len()) {
+        for note in notes.into_iter().skip(coverage_lines.len()) {
             output.add(Style::Notice, "note: ").plain(note).end_line();
         }
         let style = if self.status() == Status::Passed { Style::Good } else { Style::Bad };
@@ -82,111 +85,120 @@ impl TestReport {
     }
 
     pub(crate) fn conclusion(&self) -> Conclusion {
-        let (status, runs, tested) = (self.status(), self.run_counts(), self.tested_systems());
-        let mut names: Vec<String> = tested.iter().map(SystemUnderTest::to_string).collect();
-        names.extend((self.scope != Shard::WHOLE).then(|| format!("shard {}", self.scope)));
+        let (status, run_counts, tested_systems) = (self.status(), self.run_counts(), self.tested_systems());
+        let mut system_labels: Vec<String> = tested_systems.iter().map(SystemUnderTest::to_string).collect();
+        system_labels
+            .extend((self.assigned_shard != Shard::WHOLE).then(|| format!("shard {}", self.assigned_shard)));
         let regressions = self
             .regressions
             .as_ref()
             .filter(|regressions| regressions.only || regressions.total > 0)
             .map(Regressions::counts);
-        let mut counts = Vec::from_iter((!self.has_only_regressions()).then(|| runs.render()));
-        counts.extend(regressions.as_ref().map(RegressionCounts::render));
-        let mut text = format!("{} {}: {}", status.label(), names.join(", "), counts.join("; "));
-        self.result_details(&runs).for_each(|detail| text += &format!("; {detail}"));
-        let systems = tested.into_iter().map(|tested| tested.system).collect();
+        let mut count_texts = Vec::from_iter((!self.has_only_regressions()).then(|| run_counts.render()));
+        count_texts.extend(regressions.as_ref().map(RegressionCounts::render));
+        let mut text = format!("{} {}: {}", status.label(), system_labels.join(", "), count_texts.join("; "));
+        self.result_details(&run_counts).for_each(|detail| text += &format!("; {detail}"));
+        let systems = tested_systems.into_iter().map(|tested_system| tested_system.system).collect();
         Conclusion {
             status: status.name(),
             systems,
-            runs,
+            runs: run_counts,
             regressions,
             text,
             notes: self.notes(),
             waivers: self.waivers().iter().map(WaiverJson::from_waiver).collect(),
-            known_failures: self.known_results(),
+            known_failures: self.known_failure_results(),
         }
     }
 
-    /// Returns the systems that ran or, if none did, those that were requested.
+    /// Returns the systems under test that had at least one run or, if nothing ran, all requested systems.
     fn tested_systems(&self) -> Vec<SystemUnderTest> {
         if self.has_only_regressions() {
             return self.regressions.iter().map(Regressions::tested_system).collect();
         }
-        let nothing_ran = self.total(|summary| summary.totals.runs) == 0;
-        let ran =
+        let nothing_ran = self.sum_over_scenarios(|summary| summary.totals.runs) == 0;
+        let executed_scenarios =
             self.record.results().into_iter().filter(|(_, summary)| nothing_ran || summary.totals.runs > 0);
-        SystemUnderTest::distinct(ran.map(|(subject, _)| subject))
+        SystemUnderTest::distinct(executed_scenarios.map(|(subject, _)| subject))
     }
 
-    fn total(&self, count: impl Fn(&Summary) -> u64) -> u64 {
-        saturating_sum(self.record.summaries.iter().map(|summary| count(summary).into()))
+    fn sum_over_scenarios(&self, count_of: impl Fn(&Summary) -> u64) -> u64 {
+        saturating_sum(self.record.summaries.iter().map(|summary| count_of(summary).into()))
     }
 
     fn run_counts(&self) -> RunCounts {
-        let undecided = self.total(undecided_runs);
-        let hung = self.record.hung.len() as u64;
-        let not_passed = self.total(|summary| summary.violated.saturating_add(summary.unmet));
+        let undecided_count = self.sum_over_scenarios(undecided_runs);
+        let hung_count = self.record.hung.len() as u64;
+        let failed_or_undecided =
+            self.sum_over_scenarios(|summary| summary.violated.saturating_add(summary.unmet));
         RunCounts {
-            passed: self.total(|summary| summary.held).saturating_sub(self.causes.known_runs),
+            passed: self.sum_over_scenarios(|summary| summary.held).saturating_sub(self.causes.known_runs),
             known: Some(self.causes.known_runs).filter(|runs| *runs > 0),
-            failed: not_passed.saturating_add(hung).saturating_sub(undecided),
-            undecided,
-            skipped: saturating_sum(self.skipped.iter().copied()),
-            interrupted: saturating_sum(self.unfinished_runs()).saturating_sub(hung),
-            excused: self.total(|summary| summary.totals.impossible),
-            unprobed: Some(self.total(Summary::omitted_probes)).filter(|runs| *runs > 0),
+            failed: failed_or_undecided.saturating_add(hung_count).saturating_sub(undecided_count),
+            undecided: undecided_count,
+            skipped: saturating_sum(self.skipped_runs.iter().copied()),
+            interrupted: saturating_sum(self.unfinished_runs()).saturating_sub(hung_count),
+            excused: self.sum_over_scenarios(|summary| summary.totals.impossible),
+            unprobed: Some(self.sum_over_scenarios(Summary::omitted_probes)).filter(|runs| *runs > 0),
         }
     }
 
-    /// Returns the parts of the result line that follow the run counts.
+    /// Returns the details that the command's final result line prints after the run counts.
     fn result_details(&self, runs: &RunCounts) -> impl Iterator<Item = String> {
-        let unmet_cross_seed = |(subject, summary): &(&Subject, &Summary)| {
-            let checks = summary.evaluate(&subject.scenario);
-            (checks.never_met().count() + checks.bound_results().filter(|(_, bound)| !bound.held).count())
-                as u64
+        let count_unmet_cross_seed = |(subject, summary): &(&Subject, &Summary)| {
+            let evaluation = summary.evaluate(&subject.scenario);
+            (evaluation.never_met().count()
+                + evaluation.bound_results().filter(|(_, bound)| !bound.held).count()) as u64
         };
         let results = self.record.results();
-        let passed = results.iter().filter(|(subject, summary)| {
+        let passed_scenarios = results.iter().filter(|(subject, summary)| {
             summary.evaluate(&subject.scenario).status() == ScenarioStatus::Held
         });
-        let expected = passed.filter(|(subject, _)| expected_violation(subject).is_some()).count() as u64;
-        let saved = self.record.still_violated().count() as u64;
+        let expected_violations =
+            passed_scenarios.filter(|(subject, _)| expected_violation(subject).is_some()).count() as u64;
+        let reproduced_failures = self.record.still_violated().count() as u64;
         let details = [
-            unless_zero(runs.excused, |n| format!("liveness check skipped in {}", pluralize(n, "run"))),
+            describe_if_nonzero(runs.excused, |n| {
+                format!("liveness check skipped in {}", pluralize(n, "run"))
+            }),
             runs.unprobed.map(|n| format!("liveness probe omitted in {}", pluralize(n, "run"))),
-            unless_zero(self.total(|summary| summary.differing), |n| pluralize(n, "nondeterministic run")),
-            unless_zero(results.iter().map(unmet_cross_seed).sum(), |n| {
+            describe_if_nonzero(self.sum_over_scenarios(|summary| summary.differing), |n| {
+                pluralize(n, "nondeterministic run")
+            }),
+            describe_if_nonzero(results.iter().map(count_unmet_cross_seed).sum(), |n| {
                 format!("{} over all seeds not met", pluralize(n, "expectation"))
             }),
-            unless_zero(expected, |n| {
+            describe_if_nonzero(expected_violations, |n| {
                 format!("{} passed with an expected violation", pluralize(n, "scenario"))
             }),
-            unless_zero(saved, |n| format!("{} reproduced", pluralize(n, "saved failure"))),
-            unless_zero(self.too_frequent().count() as u64, |n| {
+            describe_if_nonzero(reproduced_failures, |n| {
+                format!("{} reproduced", pluralize(n, "saved failure"))
+            }),
+            describe_if_nonzero(self.too_frequent_known_failures().count() as u64, |n| {
                 format!("{} more frequent than recorded", pluralize(n, "known failure"))
             }),
-            self.unchecked_remark(),
-            self.incompleteness().map(|shortfall| shortfall.facts.concat()),
+            self.unchecked_features_detail(),
+            self.incomplete_testing_item().map(|shortfall| shortfall.details.concat()),
         ];
-        details.into_iter().flatten().chain(self.waiver_remarks())
+        details.into_iter().flatten().chain(self.exemption_details())
     }
 
-    /// Returns notes on what was not checked. A scenario that was skipped entirely has its own line, so
-    /// it gets no note.
+    /// Returns notes that list the checks and runs that were skipped. A scenario that was skipped
+    /// entirely has its own output line, so it gets no note.
     fn notes(&self) -> Vec<String> {
         let mut notes: Vec<String> =
             self.coverage_lines().iter().map(|(label, line)| format!("{label}: {line}")).collect();
-        notes.extend(self.omitted_probe_note(SILENT_LEADER));
+        notes.extend(self.omitted_probe_note(SILENT_LEADER_REASON));
         notes.extend(self.write_order_note());
         notes.extend(self.exemption_notes());
-        for ((subject, summary), &skipped) in self.record.results().into_iter().zip(&self.skipped) {
-            let reason = summary.refused.iter().filter(|_| summary.status() != ScenarioStatus::Refused);
-            notes.extend(reason.map(|reason| {
-                format!("skipped {} of {}: {reason}", pluralize(skipped, "run"), subject.name)
+        for ((subject, summary), &skipped_runs) in self.record.results().into_iter().zip(&self.skipped_runs) {
+            let skip_reasons = summary.refused.iter().filter(|_| summary.status() != ScenarioStatus::Refused);
+            notes.extend(skip_reasons.map(|reason| {
+                format!("skipped {} of {}: {reason}", pluralize(skipped_runs, "run"), subject.name)
             }));
             let min_runs = pluralize(subject.scenario.min_runs(), "run");
-            let inconclusive = summary.evaluate(&subject.scenario).inconclusive();
-            notes.extend(inconclusive.map(|expectation| {
+            let inconclusive_expectations = summary.evaluate(&subject.scenario).inconclusive();
+            notes.extend(inconclusive_expectations.map(|expectation| {
                 format!("not checked in {} (needs {min_runs}): {expectation}", subject.name)
             }));
         }
@@ -194,71 +206,75 @@ impl TestReport {
             (self.record.timed && !self.failed_fast)
                 .then(|| "only seeds that started within --for were run".to_owned()),
         );
-        if self.record.subjects.iter().all(|subject| self.scope.count(subject.seeds) == 0)
+        if self.record.subjects.iter().all(|subject| self.assigned_shard.count(subject.seeds) == 0)
             && self.regressions.iter().all(|regressions| regressions.results.is_empty())
-            && self.scope != Shard::WHOLE
+            && self.assigned_shard != Shard::WHOLE
         {
             notes.push("nothing was tested: this shard has no seeds".to_owned());
         }
         notes.extend(self.regressions.iter().flat_map(Regressions::notes));
-        notes.extend(self.undecided_note());
-        let saved =
+        notes.extend(self.undecided_expectations_note());
+        let skipped_failures =
             self.record.earlier.iter().filter(|failure| matches!(failure.fate, RetryResult::Refused(_)));
-        notes.extend(unless_zero(saved.count() as u64, |n| {
+        notes.extend(describe_if_nonzero(skipped_failures.count() as u64, |n| {
             format!("skipped {}", pluralize(n, "saved failure"))
         }));
         notes
     }
 
     fn omitted_probe_note(&self, reason: &str) -> Option<String> {
-        let count = self.causes.omitted_probes.get(reason)?;
-        let example = self.example_run(count)?;
+        let omissions = self.causes.omitted_probes.get(reason)?;
+        let example = self.example_run(omissions)?;
         // With a single run, the scenario's result line already gives the reason.
         let has_many_runs = self.record.summaries.iter().any(|summary| summary.wanted > 1);
-        has_many_runs
-            .then(|| format!("not probed in {}, such as {example}: {reason}", pluralize(count.runs, "run")))
+        has_many_runs.then(|| {
+            format!("not probed in {}, such as {example}: {reason}", pluralize(omissions.runs, "run"))
+        })
     }
 
-    /// Names the assumption that a correct Raft needs if it fails only where unsynced writes are reordered.
+    /// Returns a note that suggests `ordered_writes = true` if every violation is in a scenario whose
+    /// disks reorder unsynced writes. A correct Raft that assumes ordered writes fails only there.
     fn write_order_note(&self) -> Option<String> {
-        let mut failed = self.record.results();
-        failed.retain(|(_, summary)| summary.violated > 0);
+        let mut failed_scenarios = self.record.results();
+        failed_scenarios.retain(|(_, summary)| summary.violated > 0);
         let reorders_writes = |(subject, _): &(&Subject, &Summary)| {
             subject.scenario.plan(subject.seeds.first()).disk.crash_leaves == CrashMode::Any
         };
-        (!failed.is_empty() && failed.iter().all(reorders_writes)).then(|| {
+        (!failed_scenarios.is_empty() && failed_scenarios.iter().all(reorders_writes)).then(|| {
             "every violation is in a scenario whose disks reorder unsynced writes; if your storage keeps their \
              order, set `ordered_writes = true` under [assume] in whitewater.toml"
                 .to_owned()
         })
     }
 
-    /// Returns a note that lists the expectations over all seeds that these runs cannot decide.
-    fn undecided_note(&self) -> Option<String> {
-        const MAX_LISTED: usize = 3;
+    /// Returns a note that lists the cross-seed expectations (those evaluated over all seeds of a
+    /// scenario) that could not be decided, because too few runs finished or this is only one shard.
+    fn undecided_expectations_note(&self) -> Option<String> {
+        const MAX_LISTED_EXPECTATIONS: usize = 3;
         let (mut names, mut is_unfinished) = (Vec::new(), false);
         for (subject, summary) in self.record.results() {
-            let bounds = summary
-                .expectations
-                .keys()
-                .filter(|(index, _)| !summary.is_complete() && summary.bounds.contains_key(index));
-            for expectation in
-                summary.evaluate(&subject.scenario).unevaluated().chain(bounds.map(|(_, what)| what.as_str()))
+            let undecided_bounds = summary.expectations.keys().filter(|(expectation_index, _)| {
+                !summary.is_complete() && summary.bounds.contains_key(expectation_index)
+            });
+            for expectation in summary
+                .evaluate(&subject.scenario)
+                .unevaluated()
+                .chain(undecided_bounds.map(|(_, expectation_text)| expectation_text.as_str()))
             {
                 names.push(format!("`{expectation}` in {}", subject.name));
                 is_unfinished |= !summary.is_complete();
             }
         }
-        let reason = match (self.scope == Shard::WHOLE, is_unfinished) {
+        let reason = match (self.assigned_shard == Shard::WHOLE, is_unfinished) {
             (false, _) => "needs `merge`",
             (true, true) => "some runs did not finish",
             (true, false) => "needs more seeds, or --set min_runs=1",
         };
-        let listed = names[..names.len().min(MAX_LISTED)].join(", ");
-        let ellipsis = if names.len() > MAX_LISTED { ", ..." } else { "" };
-        unless_zero(names.len() as u64, |n| {
+        let listed_names = names[..names.len().min(MAX_LISTED_EXPECTATIONS)].join(", ");
+        let ellipsis = if names.len() > MAX_LISTED_EXPECTATIONS { ", ..." } else { "" };
+        describe_if_nonzero(names.len() as u64, |n| {
             format!(
-                "{} over all seeds not checked ({reason}): {listed}{ellipsis}",
+                "{} over all seeds not checked ({reason}): {listed_names}{ellipsis}",
                 pluralize(n, "expectation")
             )
         })
@@ -275,16 +291,16 @@ impl RunCounts {
             (self.skipped, "skipped"),
             (self.interrupted, "unfinished"),
         ] {
-            text.extend(unless_zero(count, |count| format!(", {} {label}", format_number(count))));
+            text.extend(describe_if_nonzero(count, |count| format!(", {} {label}", format_number(count))));
         }
         text
     }
 }
 
-/// The methods of a [`TestReport`] that only the command uses.
+/// Extra methods of [`TestReport`] that only the `whitewater` command-line tool uses.
 pub trait TestReportExt {
-    /// Formats one line per reason why runs omitted a liveness stage or probe. A silent leader is
-    /// reported in the notes instead.
+    /// Formats one line for each reason why runs skipped part of the liveness check. The reason
+    /// `SILENT_LEADER_REASON` is left out, because the report's notes already include it.
     #[must_use]
     fn omitted_probe_lines(&self) -> StyledText;
 }
@@ -292,7 +308,7 @@ pub trait TestReportExt {
 impl TestReportExt for TestReport {
     fn omitted_probe_lines(&self) -> StyledText {
         let mut output = StyledText::new();
-        let reasons = self.causes.omitted_probes.keys().filter(|reason| *reason != SILENT_LEADER);
+        let reasons = self.causes.omitted_probes.keys().filter(|reason| *reason != SILENT_LEADER_REASON);
         reasons
             .filter_map(|reason| self.omitted_probe_note(reason))
             .for_each(|line| _ = output.plain(line).end_line());

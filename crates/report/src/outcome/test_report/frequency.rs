@@ -1,64 +1,77 @@
-//! Compares how often each known failure occurred in a suite with how often it was recorded.
+//! Checks that no known failure occurs much more often than the frequency recorded for it in
+//! `whitewater.toml`.
 //!
-//! A new bug can have the same cause as a known failure. It then shows up only as more failing runs.
+//! A new bug can match an existing known-failure entry. Its only symptom is then a higher number of
+//! failing runs.
 
 use crate::outcome::failure_items::FailureItem;
-use crate::outcome::test_report::exemptions::RECORD_COMMAND;
+use crate::outcome::test_report::exemptions::RECORD_KNOWN_FAILURES_COMMAND;
 use crate::outcome::test_report::{Status, TestReport};
-use crate::sections::headline::{Severity, detail, fail_line, replay_line};
+use crate::sections::headline::{Severity, detail_line, fail_line, replay_line};
 use crate::text::format::{format_number, pluralize, printable};
 use crate::text::styled::StyledText;
-use whitewater_check::exemptions::{Frequency, KnownFailure};
+use whitewater_check::exemptions::{FailureFrequency, KnownFailure};
 
-/// The smallest step budget to which limits scale down. Every required scenario runs at least once,
-/// so below this budget the number of runs is no longer proportional to the budget.
-const MIN_BUDGET: u64 = 900_000;
+/// The smallest step budget to which a known failure's run limit is scaled down. Every required
+/// scenario runs at least once, so a smaller budget does not give proportionally fewer runs.
+const MIN_STEP_BUDGET: u64 = 900_000;
 
 /// Returns the maximum number of runs that may match a known failure in a suite with this budget.
 ///
-/// Both counts are samples, so the limit is three standard deviations of their difference above the expected count,
-/// and two runs more for the smallest counts. Budgets weight the scenarios a little differently, so it is also at
-/// least a quarter above that count.
-pub(super) fn max_matching_runs(recorded: Frequency, budget: u64) -> u64 {
-    /// Counts are in thousandths of a run.
-    const UNIT: u128 = 1_000;
-    let (new_budget, old_budget) = (budget.max(MIN_BUDGET.min(recorded.budget)), recorded.budget.max(1));
+/// The expected count is the recorded count, scaled to the new budget. The recorded and the new
+/// count are both random samples, so the limit adds a margin to the expected count: three standard
+/// deviations of the difference between the two samples, plus two runs to cover very small counts.
+/// The margin is at least 25% of the expected count, because different budgets weight the scenarios
+/// slightly differently.
+pub(super) fn max_matching_runs(recorded_frequency: FailureFrequency, step_budget: u64) -> u64 {
+    /// The fixed-point scale: run counts in this function are in thousandths of a run.
+    const MILLIRUNS_PER_RUN: u128 = 1_000;
+    let (new_budget, old_budget) =
+        (step_budget.max(MIN_STEP_BUDGET.min(recorded_frequency.budget)), recorded_frequency.budget.max(1));
     let (new_budget, old_budget) = (u128::from(new_budget), u128::from(old_budget));
-    let scaled = |count: u128| count.saturating_mul(new_budget) / old_budget;
-    let expected = scaled(u128::from(recorded.runs) * UNIT);
-    // A failure that the recorded suite missed may still occur a few times in a much larger one.
-    let sampled = scaled(u128::from(recorded.runs.max(1)) * UNIT);
-    let deviation = sampled.saturating_add(scaled(sampled)).saturating_mul(UNIT).isqrt();
-    let limit = expected.saturating_add((3 * deviation + 2 * UNIT).max(expected / 4));
-    u64::try_from(limit / UNIT).unwrap_or(u64::MAX)
+    let scale_to_budget = |count: u128| count.saturating_mul(new_budget) / old_budget;
+    let expected_count = scale_to_budget(u128::from(recorded_frequency.runs) * MILLIRUNS_PER_RUN);
+    // Compute the variance from at least one run: a failure with zero recorded runs may still occur
+    // a few times in a much larger suite.
+    let nonzero_count = scale_to_budget(u128::from(recorded_frequency.runs.max(1)) * MILLIRUNS_PER_RUN);
+    let std_deviation = nonzero_count
+        .saturating_add(scale_to_budget(nonzero_count))
+        .saturating_mul(MILLIRUNS_PER_RUN)
+        .isqrt();
+    let limit =
+        expected_count.saturating_add((3 * std_deviation + 2 * MILLIRUNS_PER_RUN).max(expected_count / 4));
+    u64::try_from(limit / MILLIRUNS_PER_RUN).unwrap_or(u64::MAX)
 }
 
 impl TestReport {
     /// Returns the maximum number of runs that may match a known failure. `None` if it has no recorded
     /// frequency, or if this is not a suite.
-    pub(super) fn run_limit(&self, known: &KnownFailure) -> Option<u64> {
+    pub(super) fn known_failure_run_limit(&self, known: &KnownFailure) -> Option<u64> {
         // No limit applies while known failures are being recorded: the new counts replace the old.
-        let suite = self.suite.as_ref().filter(|_| !self.exemptions.accepts_all())?;
+        let suite = self.suite.as_ref().filter(|_| !self.exemptions.accepts_all_causes())?;
         Some(max_matching_runs(known.recorded?, suite.budget()))
     }
 
     /// Returns the known failures that matched significantly more runs than were recorded.
-    pub(super) fn too_frequent(&self) -> impl Iterator<Item = (&KnownFailure, FailureItem)> {
+    pub(super) fn too_frequent_known_failures(&self) -> impl Iterator<Item = (&KnownFailure, FailureItem)> {
         self.known_failures().into_iter().filter_map(|known| {
-            let (count, limit) = (self.causes.known.get(&known.cause)?, self.run_limit(known)?);
-            let recorded = known.recorded.filter(|_| count.runs > limit)?;
-            let fact = format!(
+            let (occurrences, limit) =
+                (self.causes.known.get(&known.cause)?, self.known_failure_run_limit(known)?);
+            let recorded = known.recorded.filter(|_| occurrences.runs > limit)?;
+            let message = format!(
                 "`{}` matched {}, and at most {} may: its entry records {} with a budget of {}",
                 printable(&known.cause.to_string()),
-                pluralize(count.runs, "run"),
+                pluralize(occurrences.runs, "run"),
                 format_number(limit),
                 pluralize(recorded.runs, "run"),
                 pluralize(recorded.budget, "step"),
             );
             let title = "known failure is more frequent than recorded".to_owned();
-            let mut item = FailureItem::new(Status::of_failure(known.cause.property()), title, fact);
-            item.facts.push(format!("A new bug may have the same cause. If not, run `{RECORD_COMMAND}`."));
-            item.replay = count.example.as_ref().and_then(|(seed, name)| {
+            let mut item = FailureItem::new(Status::of_failure(known.cause.property()), title, message);
+            item.details.push(format!(
+                "A new bug may have the same cause. If not, run `{RECORD_KNOWN_FAILURES_COMMAND}`."
+            ));
+            item.replay_command = occurrences.example.as_ref().and_then(|(seed, name)| {
                 let subject = self.record.subjects.iter().find(|subject| subject.scenario.name() == name)?;
                 Some(subject.rerun_command(*seed, "--no-known-failures"))
             });
@@ -66,12 +79,12 @@ impl TestReport {
         })
     }
 
-    /// The text of [`TestReport::too_frequent`].
-    pub(super) fn frequency_failures(&self) -> impl Iterator<Item = (Severity, StyledText)> {
-        self.too_frequent().map(|(known, item)| {
+    /// Formats a failure section for each known failure that occurred more often than its limit allows.
+    pub(super) fn frequency_failure_sections(&self) -> impl Iterator<Item = (Severity, StyledText)> {
+        self.too_frequent_known_failures().map(|(known, item)| {
             let mut text = fail_line(&item.title, "");
-            item.facts.into_iter().for_each(|fact| _ = text.append(detail(fact)));
-            item.replay.iter().for_each(|command| _ = text.append(replay_line(command)));
+            item.details.into_iter().for_each(|line| _ = text.append(detail_line(line)));
+            item.replay_command.iter().for_each(|command| _ = text.append(replay_line(command)));
             (Severity::from_property(known.cause.property()), text)
         })
     }
@@ -82,24 +95,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn run_limit_scales_with_budget_and_recorded_count() {
-        let (default, ci) = (900_000, 9_000_000);
-        for (runs, old_budget, new_budget, expected) in [
-            (0, default, default, 6),
-            (3, default, default, 12),
-            (30, ci, default, 10),
-            (30, ci, ci, 55),
-            (1, ci, default, 3),
-            (30, ci, 1_000, 10),
-            (3, default, ci, 86),
+    fn known_failure_run_limit_scales_with_step_budget_and_recorded_runs() {
+        let (default_budget, ci_budget) = (900_000, 9_000_000);
+        for (runs, old_budget, new_budget, expected_limit) in [
+            (0, default_budget, default_budget, 6),
+            (3, default_budget, default_budget, 12),
+            (30, ci_budget, default_budget, 10),
+            (30, ci_budget, ci_budget, 55),
+            (1, ci_budget, default_budget, 3),
+            (30, ci_budget, 1_000, 10),
+            (3, default_budget, ci_budget, 86),
             (12, 30_000, 30_000, 28),
-            (12, 30_000, default, 678),
-            (4_000, ci, ci, 5_000),
+            (12, 30_000, default_budget, 678),
+            (4_000, ci_budget, ci_budget, 5_000),
             (u64::MAX, 1, u64::MAX, u64::MAX),
         ] {
             assert_eq!(
-                max_matching_runs(Frequency::new(runs, old_budget), new_budget),
-                expected,
+                max_matching_runs(FailureFrequency::new(runs, old_budget), new_budget),
+                expected_limit,
                 "{runs} runs in {old_budget}, now {new_budget}"
             );
         }

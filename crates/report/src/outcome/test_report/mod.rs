@@ -1,4 +1,4 @@
-//! Derives the result of `run`, `fuzz` and `merge` from the runs that happened.
+//! Derives the overall result of the `run`, `fuzz` and `merge` commands from their simulation runs.
 //!
 //! The exit code and every output format take the result from [`TestReport`], so they cannot disagree.
 
@@ -27,21 +27,24 @@ use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::Summary;
 use whitewater_check::exemptions::Exemptions;
 
-/// The results of a command, with everything that decides whether it passed.
+/// The results of a CLI command, with everything that decides whether the command passed.
 #[derive(Clone, Debug)]
 pub struct TestReport {
-    /// The results of the runs.
+    /// The raw results: the scenarios, their run summaries and the failure groups.
     pub record: Record,
     /// Whether the command was stopped, or has not finished yet.
     pub interrupted: bool,
     /// Whether `--fail-fast` stopped the campaign.
     pub failed_fast: bool,
-    /// The fingerprint of the campaign. Only shards and checkpoints have one.
+    /// The campaign's fingerprint, used to verify that reports belong to the same campaign. Only the
+    /// reports of shards and checkpoints have one.
     pub identity: Option<Identity>,
-    /// For each saved failure, by file name: the run that reproduces it, or the runs that passed.
+    /// The outcome of retrying each saved failure, keyed by file name: a description of the run that
+    /// reproduced the failure, or of the runs that passed.
     pub evidence: BTreeMap<String, String>,
-    /// For each explained capsule, by path: the seed that found the failure. This differs from the
-    /// group's seed if a saved capsule replaced its run. Empty in a restored report.
+    /// The seed that originally found the failure in each explained capsule (saved failing run), keyed
+    /// by path. It differs from the failure group's seed if a previously saved capsule was used instead
+    /// of the group's own run. Empty in a report that was loaded from JSON.
     #[doc(hidden)]
     pub capsule_seeds: BTreeMap<String, u64>,
     /// The suite settings, if the command was `whitewater test`.
@@ -52,41 +55,46 @@ pub struct TestReport {
     pub causes: CauseCounts,
     /// The waivers and known failures of runs that belong to no scenario, such as regression tests.
     pub exemptions: Exemptions,
-    /// Whether the text includes the entries of the project file that would accept the failures.
+    /// Whether the text output suggests `[[known_failure]]` entries for `whitewater.toml` that would
+    /// accept the failures.
     pub suggests_known_failures: bool,
     /// For each scenario, the number of seeds skipped because the system does not support them.
-    pub(crate) skipped: Vec<u128>,
-    /// The shard of the campaign that the command had to run.
-    pub(crate) scope: Shard,
+    pub(crate) skipped_runs: Vec<u128>,
+    /// The shard of the campaign that this command was asked to run, or `Shard::WHOLE`.
+    pub(crate) assigned_shard: Shard,
 }
 
 impl TestReport {
-    /// Creates the report for these results. Each subject must hold the seeds that were requested.
+    /// Creates the report for these results. The seed range of each [`Subject`] (scenario under test)
+    /// must be the range that the user requested.
     #[must_use]
     pub fn new(mut record: Record) -> Self {
-        let scope = record.shards.single_shard().unwrap_or(Shard::WHOLE);
-        let skipped = |(subject, summary): (&Subject, &mut Summary)| {
-            // A scenario that is unsupported as a whole never tried a seed, so count them all as skipped.
+        let assigned_shard = record.shards.single_shard().unwrap_or(Shard::WHOLE);
+        let count_skipped = |(subject, summary): (&Subject, &mut Summary)| {
+            // If the system does not support the scenario at all, no seed was tried. Count every seed as
+            // skipped.
             if summary.refused.is_some() && summary.skipped_of(subject.seeds) == 0 {
-                summary.skip_runs(scope.count(subject.seeds).saturating_sub(summary.totals.runs.into()));
+                summary.skip_runs(
+                    assigned_shard.count(subject.seeds).saturating_sub(summary.totals.runs.into()),
+                );
             }
             summary.skipped_of(subject.seeds)
         };
-        let skipped = record.subjects.iter().zip(&mut record.summaries).map(skipped).collect();
-        Self::with_skipped(record, skipped)
+        let skipped_runs = record.subjects.iter().zip(&mut record.summaries).map(count_skipped).collect();
+        Self::with_skipped_runs(record, skipped_runs)
     }
 
-    /// The report on scenarios that were run without a campaign folder.
+    /// Creates the report for scenarios that were run without a campaign output directory.
     #[must_use]
     pub fn of_scenarios(subjects: Vec<Subject>, summaries: Vec<Summary>) -> Self {
-        let (groups, retried, hung) = Default::default();
-        let shards = Shards::one(Shard::WHOLE);
+        let (groups, retried_failures, hung_runs) = Default::default();
+        let shards = Shards::from_shard(Shard::WHOLE);
         Self::new(Record {
             subjects,
             summaries,
             groups,
-            earlier: retried,
-            hung,
+            earlier: retried_failures,
+            hung: hung_runs,
             shards,
             named: 0,
             timed: false,
@@ -94,8 +102,8 @@ impl TestReport {
     }
 
     /// Creates a report with the given number of skipped runs for each scenario.
-    pub(crate) fn with_skipped(record: Record, skipped: Vec<u128>) -> Self {
-        let scope = record.shards.single_shard().unwrap_or(Shard::WHOLE);
+    pub(crate) fn with_skipped_runs(record: Record, skipped_runs: Vec<u128>) -> Self {
+        let assigned_shard = record.shards.single_shard().unwrap_or(Shard::WHOLE);
         let evidence = BTreeMap::new();
         Self {
             capsule_seeds: BTreeMap::new(),
@@ -109,27 +117,29 @@ impl TestReport {
             regressions: None,
             suite: None,
             evidence,
-            skipped,
-            scope,
+            skipped_runs,
+            assigned_shard,
         }
     }
 
-    /// Restricts a time-limited campaign to the seeds that it started, given per scenario. Every
-    /// scenario that the system supports still requires one run.
-    pub fn limit_to(&mut self, started: impl IntoIterator<Item = Option<SeedRange>>) {
+    /// Narrows each scenario's seed range to the seeds that a time-limited (`--for`) campaign started.
+    /// Every scenario that the system supports is still required to run at least once.
+    pub fn limit_to_started_seeds(&mut self, started_ranges: impl IntoIterator<Item = Option<SeedRange>>) {
         let Record { subjects, summaries, .. } = &mut self.record;
-        let scenarios = subjects.iter_mut().zip(summaries).zip(&mut self.skipped);
-        for (((subject, summary), skipped), started) in scenarios.zip(started) {
-            (summary.wanted, *skipped) = match started {
-                Some(seeds) => (self.scope.count(seeds).saturating_sub(*skipped), *skipped),
+        let scenarios = subjects.iter_mut().zip(summaries).zip(&mut self.skipped_runs);
+        for (((subject, summary), skipped_runs), started_seeds) in scenarios.zip(started_ranges) {
+            (summary.wanted, *skipped_runs) = match started_seeds {
+                Some(seeds) => {
+                    (self.assigned_shard.count(seeds).saturating_sub(*skipped_runs), *skipped_runs)
+                }
                 None if summary.refused.is_some() => (0, 0),
-                None => (self.scope.count(subject.seeds).min(1), 0),
+                None => (self.assigned_shard.count(subject.seeds).min(1), 0),
             };
-            subject.seeds = started.unwrap_or(SeedRange::single(subject.seeds.first()));
+            subject.seeds = started_seeds.unwrap_or(SeedRange::single(subject.seeds.first()));
         }
     }
 
-    /// The overall result.
+    /// Returns the command's overall status: the worst status of any scenario or other problem.
     #[must_use]
     pub fn status(&self) -> Status {
         self.problems().iter().map(|problem| problem.status).fold(self.status_of_scenarios(), Status::max)
@@ -148,29 +158,33 @@ impl TestReport {
             && self.regressions.as_ref().is_some_and(|regressions| regressions.only)
     }
 
-    /// For each scenario, the runs in the scope of the command that were neither finished nor skipped.
+    /// Returns, for each scenario, the number of requested runs that neither finished nor were skipped.
     pub(crate) fn unfinished_runs(&self) -> impl Iterator<Item = u128> {
-        self.record.results().into_iter().zip(&self.skipped).map(|((subject, summary), &skipped)| {
-            let expected = match self.record.timed || self.scope == Shard::WHOLE {
-                true => summary.wanted,
-                false => self.scope.count(subject.seeds).saturating_sub(skipped),
-            };
-            expected.saturating_sub(summary.totals.runs.into())
-        })
+        self.record.results().into_iter().zip(&self.skipped_runs).map(
+            |((subject, summary), &skipped_runs)| {
+                let expected_runs = match self.record.timed || self.assigned_shard == Shard::WHOLE {
+                    true => summary.wanted,
+                    false => self.assigned_shard.count(subject.seeds).saturating_sub(skipped_runs),
+                };
+                expected_runs.saturating_sub(summary.totals.runs.into())
+            },
+        )
     }
 }
 
 impl From<Record> for TestReport {
-    /// The report on a finished record. If it had a time limit, its subjects have the seeds that it reached.
+    /// Creates the report for a finished campaign. If the campaign had a time limit, the seed range of
+    /// each scenario must cover only the seeds that were started.
     fn from(record: Record) -> Self {
         if !record.timed {
             return Self::new(record);
         }
-        let skipped = vec![0; record.subjects.len()];
-        let mut report = Self::with_skipped(record, skipped);
+        let skipped_runs = vec![0; record.subjects.len()];
+        let mut report = Self::with_skipped_runs(record, skipped_runs);
         for (subject, summary) in report.record.subjects.iter().zip(&mut report.record.summaries) {
             if summary.totals.runs == 0 {
-                summary.wanted = report.scope.count(subject.seeds).min(summary.refused.is_none().into());
+                summary.wanted =
+                    report.assigned_shard.count(subject.seeds).min(summary.refused.is_none().into());
             }
         }
         report

@@ -1,13 +1,15 @@
-//! Determines from what the checkers observed which features and properties a suite has tested.
+//! Determines which Raft features and properties a suite actually tested, based on which checks
+//! received input during its runs.
 
 use crate::outcome::test_report::{Suite, TestReport};
-use crate::sections::checks::{BASIC_CHECKS, FEATURES, Feature, not_run_message};
+use crate::sections::checks::{CORE_RAFT_CHECKS, RAFT_FEATURES, RaftFeature, check_not_run_message};
 use whitewater_campaign::shard::Shard;
-use whitewater_check::internal::exercised::Check;
+use whitewater_check::internal::exercised::OptionalCheck;
 use whitewater_check::property::Property;
 
-/// The properties that are observed only with an optional feature. The feature's own line covers them.
-const FEATURE_PROPERTIES: [Property; 10] = [
+/// The properties that apply only when an optional Raft feature, such as PreVote, is enabled. They
+/// are reported as untested through their feature, not individually.
+const OPTIONAL_FEATURE_PROPERTIES: [Property; 10] = [
     Property::PreVoteChangesNothing,
     Property::PreVoteByTheRule,
     Property::StepsDownInTime,
@@ -21,74 +23,82 @@ const FEATURE_PROPERTIES: [Property; 10] = [
 ];
 
 impl TestReport {
-    /// Returns true if this is a complete, unsharded suite. Only then does "no run observed it" imply
-    /// "not tested".
+    /// Returns true if this report covers a complete, unsharded suite. Only such a report can conclude
+    /// that a property which no run exercised is untested.
     pub(super) fn is_whole_suite(&self) -> bool {
         self.suite.is_some()
-            && self.scope == Shard::WHOLE
-            && self.scenarios_run().next().is_some()
+            && self.assigned_shard == Shard::WHOLE
+            && self.executed_scenarios().next().is_some()
             && self.unfinished_runs().all(|runs| runs == 0)
     }
 
-    /// Returns true if no run provided the input for this check. Returns false for reports of earlier
-    /// releases, which do not record this.
-    pub(super) fn never_ran(&self, check: Check) -> bool {
-        self.causes.exercised.is_some_and(|exercised| !exercised.contains(check))
+    /// Returns true if no run provided the input that `check` needs. Always false for reports from
+    /// earlier releases, which do not record which checks ran.
+    pub(super) fn check_never_ran(&self, check: OptionalCheck) -> bool {
+        self.causes.exercised.is_some_and(|exercised_checks| !exercised_checks.contains(check))
     }
 
-    /// Like [`TestReport::never_ran`], except for a waived check, which has a note of its own.
-    fn lacks_input(&self, check: Check) -> bool {
-        self.never_ran(check)
-            && !self.scenarios_run().all(|(_, summary)| summary.waived.contains(&check.property()))
+    /// Returns true if `check` never ran, unless every scenario waives its property. Waived properties
+    /// are reported in a separate note.
+    fn check_lacks_input(&self, check: OptionalCheck) -> bool {
+        self.check_never_ran(check)
+            && !self.executed_scenarios().all(|(_, summary)| summary.waived.contains(&check.property()))
     }
 
-    /// The features that at least one run enabled.
-    fn enabled_features(&self) -> impl Iterator<Item = Feature> {
-        let options = Suite::options(self.scenarios_run().map(|(subject, _)| subject));
-        let has_transfers = self.scenarios_run().any(|(_, summary)| summary.orders.transfers.asked > 0);
-        FEATURES.into_iter().filter(move |feature| match feature.option {
-            // A snapshot of one chunk needs no assembly.
-            Some(option @ "snapshot_pieces") => options.get(option).is_some_and(|(_, max)| *max > 1),
-            Some(option) => options.get(option).is_some_and(|(_, max)| *max > 0),
+    /// Returns the optional Raft features that at least one run enabled.
+    fn enabled_features(&self) -> impl Iterator<Item = RaftFeature> {
+        let option_ranges = Suite::options(self.executed_scenarios().map(|(subject, _)| subject));
+        let has_transfers = self.executed_scenarios().any(|(_, summary)| summary.orders.transfers.asked > 0);
+        RAFT_FEATURES.into_iter().filter(move |feature| match feature.enabling_option {
+            // Chunked snapshot transfer is exercised only if a snapshot has more than one chunk.
+            Some(option @ "snapshot_pieces") => option_ranges.get(option).is_some_and(|(_, max)| *max > 1),
+            Some(option) => option_ranges.get(option).is_some_and(|(_, max)| *max > 0),
             None => has_transfers,
         })
     }
 
-    /// The enabled features with a check that never ran.
-    pub(super) fn unchecked_features(&self) -> impl Iterator<Item = Feature> {
-        self.enabled_features().filter(|feature| feature.checks.iter().any(|check| self.lacks_input(*check)))
+    /// Returns the enabled Raft features for which at least one required check never ran.
+    pub(super) fn unchecked_features(&self) -> impl Iterator<Item = RaftFeature> {
+        self.enabled_features()
+            .filter(|feature| feature.required_checks.iter().any(|check| self.check_lacks_input(*check)))
     }
 
-    /// The part of the result line about features that the system declares, and that were not checked.
-    pub(super) fn unchecked_remark(&self) -> Option<String> {
+    /// Returns the `NOT CHECKED: ...` text for the final result line, which lists the Raft features
+    /// that the system enables but whose checks did not all run.
+    pub(super) fn unchecked_features_detail(&self) -> Option<String> {
         let names: Vec<&str> = self.unchecked_features().map(|feature| feature.name).collect();
         (self.is_whole_suite() && !names.is_empty()).then(|| format!("NOT CHECKED: {}", names.join(", ")))
     }
 
-    /// The enabled features whose checks all ran.
+    /// Returns the names of the enabled Raft features whose required checks all ran.
     pub(super) fn checked_features(&self) -> Vec<String> {
-        let has_run =
-            |check: &Check| self.causes.exercised.is_some_and(|exercised| exercised.contains(*check));
-        let checked = self.enabled_features().filter(|feature| feature.checks.iter().all(has_run));
-        checked.map(|feature| feature.name.to_owned()).collect()
+        let has_run = |check: &OptionalCheck| {
+            self.causes.exercised.is_some_and(|exercised_checks| exercised_checks.contains(*check))
+        };
+        let features = self.enabled_features().filter(|feature| feature.required_checks.iter().all(has_run));
+        features.map(|feature| feature.name.to_owned()).collect()
     }
 
-    /// One sentence for each check that applies and never ran, and one for the other properties that no run observed.
+    /// Returns one note for each applicable check that never ran, plus one note that lists the
+    /// remaining properties that no run exercised.
     pub(super) fn unchecked_notes(&self) -> Vec<String> {
         let feature_checks = self
             .enabled_features()
-            .flat_map(|feature| feature.checks.iter().chain(feature.optional_checks).copied());
-        let checks: Vec<Check> =
-            BASIC_CHECKS.into_iter().chain(feature_checks).filter(|check| self.lacks_input(*check)).collect();
+            .flat_map(|feature| feature.required_checks.iter().chain(feature.optional_checks).copied());
+        let checks: Vec<OptionalCheck> = CORE_RAFT_CHECKS
+            .into_iter()
+            .chain(feature_checks)
+            .filter(|check| self.check_lacks_input(*check))
+            .collect();
         let is_unobserved = |property: &Property| {
-            !FEATURE_PROPERTIES.contains(property)
+            !OPTIONAL_FEATURE_PROPERTIES.contains(property)
                 && checks.iter().all(|check| check.property() != *property)
-                && self.scenarios_run().all(|(_, summary)| summary.not_observed.contains(property))
+                && self.executed_scenarios().all(|(_, summary)| summary.not_observed.contains(property))
         };
-        let unobserved: Vec<&str> =
+        let unobserved_names: Vec<&str> =
             Property::ALL.into_iter().filter(is_unobserved).map(Property::name).collect();
-        let unobserved = (!unobserved.is_empty())
-            .then(|| format!("{}; no run had anything to check", unobserved.join(", ")));
-        checks.iter().copied().map(not_run_message).chain(unobserved).collect()
+        let unobserved_note = (!unobserved_names.is_empty())
+            .then(|| format!("{}; no run had anything to check", unobserved_names.join(", ")));
+        checks.iter().copied().map(check_not_run_message).chain(unobserved_note).collect()
     }
 }

@@ -2,8 +2,10 @@
 
 use crate::outcome::failure_items::FailureItem;
 use crate::outcome::status::Status;
-use crate::sections::headline::{Severity, detail, fail_line, heading, replay_line};
-use crate::subject::{CommandOptions, SystemUnderTest, quoted, with_external, with_project_flags};
+use crate::sections::headline::{Severity, detail_line, fail_line, property_heading, replay_line};
+use crate::subject::{
+    CommandOptions, SystemUnderTest, shell_quote, with_external_program, with_project_flags,
+};
 use crate::text::format::{format_number, pluralize, printable};
 use crate::text::styled::{Style, StyledText};
 use serde::{Deserialize, Serialize};
@@ -16,17 +18,17 @@ use whitewater_scenario::plan::EXTERNAL_SYSTEM;
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum RegressionStatus {
-    /// None of its runs failed.
+    /// No run of the regression test failed.
     Passed,
-    /// One of its runs failed.
+    /// At least one run of the regression test failed.
     Failed,
-    /// Two runs of one schedule differ.
+    /// Two runs of the same schedule gave different results.
     Nondeterministic,
-    /// It is a known failure, or its property is waived.
+    /// The test's failure is listed as a known failure, or the property that it tests is waived.
     Skipped,
-    /// The file is damaged, or the system refused it.
+    /// The test's file is corrupt, or the system under test does not support the test.
     CannotRun,
-    /// None of its runs failed, but a known failure ended one early.
+    /// No run of the test failed, but a known failure terminated one of the runs early.
     Inconclusive,
 }
 
@@ -34,33 +36,35 @@ pub enum RegressionStatus {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Regression {
-    /// The path of its file within the regressions folder.
+    /// The path of the test's file, relative to the regressions directory.
     pub name: String,
-    /// The result.
+    /// Whether the test passed, failed or did not run.
     pub status: RegressionStatus,
     /// A description of which run failed, which runs passed, or why the test did not run.
     pub evidence: String,
-    /// The number of runs.
+    /// The number of simulation runs that the test performed.
     pub runs: u64,
-    /// The name of the property that the file records.
+    /// The name of the property that was violated when the test's file was saved.
     pub recorded: Option<String>,
-    /// The name of the property that is violated now. `None` if the failing run has no capsule.
+    /// The name of the property that the failing run violated. `None` if that run was not saved as a
+    /// capsule (replayable failure file).
     pub property: Option<String>,
-    /// The facts of that violation.
+    /// The lines of text that describe the violation of `property`.
     pub facts: Vec<String>,
-    /// The file that reproduces the failure now: a capsule if there is a `property`, or else a scenario.
+    /// The file that reproduces the current failure: a capsule (saved failing run) if `property` is
+    /// set, otherwise a scenario file.
     pub file: Option<String>,
 }
 
 impl Regression {
     /// Creates a result with no runs.
     #[must_use]
-    pub fn new(name: &str, status: RegressionStatus, evidence: String) -> Self {
+    pub fn new(name: &str, status: RegressionStatus, description: String) -> Self {
         let (runs, recorded, property, facts, file) = Default::default();
-        Self { name: name.to_owned(), status, evidence, runs, recorded, property, facts, file }
+        Self { name: name.to_owned(), status, evidence: description, runs, recorded, property, facts, file }
     }
 
-    /// Returns true if one of its runs failed.
+    /// Returns true if any run of this regression test failed or was nondeterministic.
     #[must_use]
     pub fn has_failed(&self) -> bool {
         matches!(self.status, RegressionStatus::Failed | RegressionStatus::Nondeterministic)
@@ -70,8 +74,9 @@ impl Regression {
         self.property.as_ref()?.parse().ok()
     }
 
-    /// The failure to report, unless it passed, was skipped or was inconclusive.
-    pub(crate) fn problem(&self, program: &str) -> Option<FailureItem> {
+    /// Returns the failure to report for this test, or `None` if the test passed, was skipped or was
+    /// inconclusive.
+    pub(crate) fn failure_item(&self, program: &str) -> Option<FailureItem> {
         let status = match self.status {
             RegressionStatus::Passed | RegressionStatus::Skipped | RegressionStatus::Inconclusive => {
                 return None;
@@ -86,11 +91,13 @@ impl Regression {
             (_, None) => "run",
         };
         let mut item = FailureItem::new(status, self.title(), self.evidence.clone());
-        item.facts
-            .extend(self.violated_property().filter(|property| *property != Property::Progress).map(heading));
-        item.facts.extend(self.facts.iter().cloned());
-        item.replay = self.file.as_ref().map(|file| format!("{program} {subcommand} {}", quoted(file)));
-        Some(FailureItem { capsule: self.file.clone(), ..item })
+        item.details.extend(
+            self.violated_property().filter(|property| *property != Property::Progress).map(property_heading),
+        );
+        item.details.extend(self.facts.iter().cloned());
+        item.replay_command =
+            self.file.as_ref().map(|file| format!("{program} {subcommand} {}", shell_quote(file)));
+        Some(FailureItem { capsule_path: self.file.clone(), ..item })
     }
 
     pub(crate) fn title(&self) -> String {
@@ -98,7 +105,7 @@ impl Regression {
     }
 }
 
-/// The regression tests of a command.
+/// The results of all regression tests that one `whitewater test` command ran.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Regressions {
@@ -107,20 +114,20 @@ pub struct Regressions {
     program_from_project: bool,
     project_flags: Vec<String>,
     bug: Option<String>,
-    /// Whether the command ran nothing else.
+    /// Whether the command ran only regression tests, and no scenarios.
     pub only: bool,
     /// The number of regression tests in the folder, including those of other shards.
     pub total: usize,
-    /// A checksum of the tests, so that shards with different folders are not merged.
+    /// A checksum of the regression test files. Shards whose checksums differ cannot be merged.
     pub checksum: u32,
     /// The results, sorted by name.
     pub results: Vec<Regression>,
-    /// The prefix of the commands that the report prints.
+    /// The executable and flags that start each reproduction command in the report.
     #[serde(skip)]
     pub(crate) command: String,
 }
 
-/// The numbers of regression tests by result.
+/// The number of regression tests with each result.
 #[derive(Debug, Serialize)]
 pub(super) struct RegressionCounts {
     passed: u64,
@@ -171,18 +178,19 @@ impl Regressions {
 
     /// Returns a copy for the JSON document, with file paths reduced to file names.
     pub(crate) fn to_stored(&self) -> Self {
-        self.clone().with_files(str::to_owned)
+        self.clone().map_file_paths(str::to_owned)
     }
 
-    /// The reverse of [`Self::to_stored`]. `resolve_path` gives the path for a file name.
+    /// Restores results that were read from JSON, reversing [`Self::to_stored`]. `resolve_path` maps a
+    /// stored file name to its full path.
     pub(crate) fn restore(self, executable: &str, resolve_path: impl Fn(&str) -> String) -> Self {
         let prefix = with_project_flags(executable, &self.project_flags);
         let explicit_program = self.program.as_ref().filter(|_| !self.program_from_project);
-        let command = explicit_program.map(|program| with_external(&prefix, program));
-        Self { command: command.unwrap_or(prefix), ..self }.with_files(resolve_path)
+        let command = explicit_program.map(|program| with_external_program(&prefix, program));
+        Self { command: command.unwrap_or(prefix), ..self }.map_file_paths(resolve_path)
     }
 
-    fn with_files(mut self, resolve_path: impl Fn(&str) -> String) -> Self {
+    fn map_file_paths(mut self, resolve_path: impl Fn(&str) -> String) -> Self {
         for file in self.results.iter_mut().filter_map(|test| test.file.as_mut()) {
             *file = resolve_path(&Path::new(file).file_name().unwrap_or_default().to_string_lossy());
         }
@@ -190,15 +198,15 @@ impl Regressions {
     }
 
     /// Returns why the two result sets cannot be shards of one command, or `None` if they can.
-    pub(crate) fn conflict(&self, other: &Self) -> Option<String> {
+    pub(crate) fn merge_conflict(&self, other: &Self) -> Option<String> {
         if self.tested_system() != other.tested_system() {
             return Some("the systems differ".to_owned());
         }
-        let tests = |set: &Self| (set.only, set.total, set.checksum);
-        (tests(self) != tests(other)).then(|| "the regression tests differ".to_owned())
+        let fingerprint = |regressions: &Self| (regressions.only, regressions.total, regressions.checksum);
+        (fingerprint(self) != fingerprint(other)).then(|| "the regression tests differ".to_owned())
     }
 
-    /// Adds the results of another shard.
+    /// Combines the regression results of two shards, sorted by test name.
     pub(crate) fn merge(merged: Option<Self>, other: Option<Self>) -> Option<Self> {
         merged.into_iter().chain(other).reduce(|mut merged, other| {
             merged.results.extend(other.results);
@@ -207,12 +215,12 @@ impl Regressions {
         })
     }
 
-    fn with_status(&self, status: RegressionStatus) -> impl Iterator<Item = &Regression> {
+    fn tests_with_status(&self, status: RegressionStatus) -> impl Iterator<Item = &Regression> {
         self.results.iter().filter(move |test| test.status == status)
     }
 
     pub(super) fn counts(&self) -> RegressionCounts {
-        let count = |status| self.with_status(status).count() as u64;
+        let count = |status| self.tests_with_status(status).count() as u64;
         RegressionCounts {
             passed: count(RegressionStatus::Passed),
             failed: count(RegressionStatus::Failed) + count(RegressionStatus::Nondeterministic),
@@ -222,43 +230,48 @@ impl Regressions {
         }
     }
 
-    pub(super) fn problems(&self) -> impl Iterator<Item = FailureItem> {
-        self.results.iter().filter_map(|test| test.problem(&self.command))
+    pub(super) fn failure_items(&self) -> impl Iterator<Item = FailureItem> {
+        self.results.iter().filter_map(|test| test.failure_item(&self.command))
     }
 
-    /// Returns a status and message if too few regression tests ran to pass. `is_whole` is false for a
+    /// Returns a status and message if too few regression tests ran to pass. `is_unsharded` is false for a
     /// shard.
-    pub(super) fn incompleteness(&self, is_whole: bool) -> Option<(Status, String)> {
+    pub(super) fn incomplete_status(&self, is_unsharded: bool) -> Option<(Status, String)> {
         if self.only && self.total == 0 {
             return Some((Status::NothingRan, "no regression tests are saved".to_owned()));
         }
-        let missing = self.total.saturating_sub(self.results.len()) as u64;
-        (is_whole && missing > 0)
-            .then(|| (Status::Incomplete, format!("{} did not run", pluralize(missing, "regression"))))
+        let missing_tests = self.total.saturating_sub(self.results.len()) as u64;
+        (is_unsharded && missing_tests > 0)
+            .then(|| (Status::Incomplete, format!("{} did not run", pluralize(missing_tests, "regression"))))
     }
 
     pub(super) fn notes(&self) -> impl Iterator<Item = String> {
-        let note = |test: &Regression| format!("{}: {}", test.title(), test.evidence);
-        let skipped =
-            self.with_status(RegressionStatus::Skipped).map(move |test| format!("skipped {}", note(test)));
-        skipped.chain(self.with_status(RegressionStatus::Inconclusive).map(note))
+        let format_note = |test: &Regression| format!("{}: {}", test.title(), test.evidence);
+        let skipped_notes = self
+            .tests_with_status(RegressionStatus::Skipped)
+            .map(move |test| format!("skipped {}", format_note(test)));
+        skipped_notes.chain(self.tests_with_status(RegressionStatus::Inconclusive).map(format_note))
     }
 
-    /// One line for each test that passed.
+    /// Formats a `PASS` line for each regression test that passed.
     pub(super) fn passed_lines(&self, verbose: bool) -> StyledText {
         let mut output = StyledText::new();
-        for test in self.with_status(RegressionStatus::Passed) {
-            let evidence = if verbose { test.evidence.clone() } else { pluralize(test.runs, "run") };
-            output.add(Style::Good, "PASS").plain(format!(" {}: {evidence}", test.title())).end_line();
+        for test in self.tests_with_status(RegressionStatus::Passed) {
+            let description = if verbose { test.evidence.clone() } else { pluralize(test.runs, "run") };
+            output.add(Style::Good, "PASS").plain(format!(" {}: {description}", test.title())).end_line();
         }
         output
     }
 
     pub(super) fn failure_sections(&self) -> impl Iterator<Item = (Severity, StyledText)> {
         self.results.iter().filter_map(|test| {
-            let FailureItem { title, facts, replay: command, .. } = test.problem(&self.command)?;
+            let FailureItem { title, details: facts, replay_command: command, .. } =
+                test.failure_item(&self.command)?;
             let mut output = fail_line(&title, "");
-            facts.iter().flat_map(|fact| fact.lines()).for_each(|line| _ = output.append(detail(line)));
+            facts
+                .iter()
+                .flat_map(|message| message.lines())
+                .for_each(|line| _ = output.append(detail_line(line)));
             command.iter().for_each(|command| _ = output.append(replay_line(command)));
             Some((test.violated_property().map_or(Severity::Expectation, Severity::from_property), output))
         })

@@ -3,7 +3,7 @@
 
 use crate::outcome::test_report::TestReport;
 use crate::sections::headline::Severity;
-use crate::sections::totals::sum;
+use crate::sections::totals::sum_totals;
 use crate::subject::Subject;
 use crate::text::format::{format_number, pluralize};
 use serde::{Deserialize, Serialize};
@@ -12,22 +12,22 @@ use std::collections::{BTreeMap, BTreeSet};
 use whitewater_campaign::group::FailureGroup;
 use whitewater_campaign::shard::Shard;
 use whitewater_campaign::summary::Summary;
-use whitewater_check::internal::exercised::Check;
+use whitewater_check::internal::exercised::OptionalCheck;
 use whitewater_check::markers::Marker;
 use whitewater_scenario::measure::{Histogram, Measure};
 use whitewater_scenario::plan::Quantifier;
 use whitewater_sim::admin_requests::AdminCounts;
 use whitewater_sim::internal::ExpectationKind;
 
-/// The scenario whose clients only read.
-const READS_SCENARIO: &str = "suite/reads";
+/// The built-in scenario whose workload is reads only, after one initial write.
+const READ_ONLY_SCENARIO: &str = "suite/reads";
 
 /// The settings of a `whitewater test` run: profile, step budget, first seed and coverage gaps.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Suite {
     profile: String,
     budget: u64,
-    /// A decimal string, like every seed in JSON.
+    /// The suite's first seed, stored as a decimal string like every seed in the JSON output.
     first_seed: String,
     not_tested: Vec<CoverageGap>,
     /// Whether `--only` left scenarios out.
@@ -42,7 +42,7 @@ struct CoverageGap {
 }
 
 impl Suite {
-    /// A suite that omits nothing. The budget is in steps.
+    /// Creates the settings of a suite with no coverage gaps. `budget` is in simulation steps.
     #[must_use]
     pub fn new(profile: &str, budget: u64, first_seed: u64) -> Self {
         let (profile, first_seed) = (profile.to_owned(), first_seed.to_string());
@@ -57,7 +57,7 @@ impl Suite {
         self.filtered
     }
 
-    /// Records a coverage gap: what is not tested, and how to get it tested.
+    /// Records a coverage gap: `feature` is not tested, and `remedy` tells the user how to test it.
     pub fn omit(&mut self, feature: impl Into<String>, remedy: impl Into<String>) {
         self.not_tested.push(CoverageGap { what: feature.into(), remedy: remedy.into() });
     }
@@ -66,27 +66,33 @@ impl Suite {
     /// first.
     #[must_use]
     pub fn example_indexes(groups: &[FailureGroup]) -> Vec<usize> {
-        let mut ranked: Vec<_> =
+        let mut ranked_groups: Vec<_> =
             groups.iter().zip(0..).filter(|pair| !pair.0.is_unmet_expectation()).collect();
-        ranked.sort_by_key(|(group, _)| {
+        ranked_groups.sort_by_key(|(group, _)| {
             (Reverse(Severity::from_property(group.property)), group.step, &group.scenario, group.seed)
         });
-        let mut properties = BTreeSet::new();
-        ranked
+        let mut seen_properties = BTreeSet::new();
+        ranked_groups
             .into_iter()
-            .filter(|(group, _)| properties.insert(group.property))
+            .filter(|(group, _)| seen_properties.insert(group.property))
             .map(|(_, index)| index)
             .collect()
     }
 
-    /// The lowest and highest value of each option that these scenarios give to their system.
+    /// Returns the minimum and maximum value that these scenarios use for each option of the system
+    /// under test, keyed by option name.
     #[must_use]
     pub fn options<'a>(subjects: impl Iterator<Item = &'a Subject>) -> BTreeMap<String, (u64, u64)> {
         let mut ranges = BTreeMap::new();
         for subject in subjects {
-            for choice in subject.scenario.system_configs() {
-                let other = subject.asked.overrides.system.as_ref().filter(|name| **name != choice.name);
-                for (name, value) in other.map(|name| choice.for_system(name)).unwrap_or(choice).options {
+            for system_config in subject.scenario.system_configs() {
+                let system_override =
+                    subject.asked.overrides.system.as_ref().filter(|name| **name != system_config.name);
+                for (name, value) in system_override
+                    .map(|name| system_config.for_system(name))
+                    .unwrap_or(system_config)
+                    .options
+                {
                     let name = name.rsplit('.').next().unwrap_or_default().to_owned();
                     let (min, max) = ranges.entry(name).or_insert((value, value));
                     (*min, *max) = (value.min(*min), value.max(*max));
@@ -97,70 +103,78 @@ impl Suite {
     }
 }
 
-/// The methods of a [`Suite`] that only the command uses.
+/// Extra methods of [`Suite`] that only the `whitewater` command-line tool uses.
 pub trait SuiteExt {
     /// Records that `--only` left out this many scenarios.
-    fn filter(&mut self, scenarios: u64);
+    fn filter(&mut self, scenario_count: u64);
 }
 
 impl SuiteExt for Suite {
-    fn filter(&mut self, scenarios: u64) {
+    fn filter(&mut self, scenario_count: u64) {
         self.filtered = true;
-        self.omit(pluralize(scenarios, "other scenario"), "run without --only");
+        self.omit(pluralize(scenario_count, "other scenario"), "run without --only");
     }
 }
 
 impl TestReport {
-    /// Makes this the report of a suite. The budget decides how many seeds run, so a `sometimes` that no seed
-    /// meets is reported as not reached instead of failing.
+    /// Marks this report as the result of `whitewater test`. In a suite, the step budget limits the
+    /// number of seeds, so a `sometimes` expectation that no seed meets is reported as "not reached"
+    /// instead of failing the command.
     pub fn set_suite(&mut self, suite: Suite) {
         self.suite = Some(suite);
         for Summary { expectations, bounds, .. } in &mut self.record.summaries {
-            for ((index, _), counts) in expectations {
-                counts.over_seeds &= bounds.contains_key(index);
+            for ((expectation_index, _), counts) in expectations {
+                counts.over_seeds &= bounds.contains_key(expectation_index);
             }
         }
     }
 
-    /// After a merge, drops the explanations that a suite on a single machine would not have.
-    pub(crate) fn keep_suite_examples(&mut self) {
-        let examples = Suite::example_indexes(&self.record.groups);
+    /// Drops the failure explanations that an unsharded suite would not have produced, so that a report
+    /// merged from shards matches the unsharded report.
+    pub(crate) fn drop_extra_explanations(&mut self) {
+        let example_indexes = Suite::example_indexes(&self.record.groups);
         for (index, group) in self.record.groups.iter_mut().enumerate() {
-            if self.suite.is_some() && !examples.contains(&index) && group.shrunk.is_none() {
+            if self.suite.is_some() && !example_indexes.contains(&index) && group.shrunk.is_none() {
                 group.story.lines.clear();
             }
         }
     }
 
-    /// Returns why an unsharded suite without failures is too vacuous to pass, or `None` if it is not.
-    pub(super) fn vacuous_reason(&self) -> Option<String> {
+    /// Returns the reason why an unsharded suite without failures still tested too little to pass (for
+    /// example, no client operation completed), or `None` if it tested enough.
+    pub(super) fn insufficient_coverage_reason(&self) -> Option<String> {
         let summaries = &self.record.summaries;
         let has_failed = summaries.iter().any(|summary| summary.violated > 0 || summary.unmet > 0);
-        self.suite.as_ref().filter(|_| self.scope == Shard::WHOLE && !has_failed)?;
-        let totals = sum(summaries);
-        if totals.runs > 0 && self.ended_by_known_failures().map(|(_, runs)| runs).sum::<u64>() >= totals.runs
+        self.suite.as_ref().filter(|_| self.assigned_shard == Shard::WHOLE && !has_failed)?;
+        let totals = sum_totals(summaries);
+        if totals.runs > 0
+            && self.runs_ended_by_known_failures().map(|(_, runs)| runs).sum::<u64>() >= totals.runs
         {
             return Some("a known failure ended every run".to_owned());
         }
         if totals.commits == 0 {
             return Some("no client operation completed".to_owned());
         }
-        let recovered = |(subject, summary): (&Subject, &Summary)| {
+        let passed_liveness = |(subject, summary): (&Subject, &Summary)| {
             subject.scenario.plan(subject.seeds.first()).settles
                 && summary.totals.runs > summary.totals.impossible + summary.totals.stalled
         };
-        // A run ended by a known failure counts as neither stalled nor skipped, yet it did not recover.
-        if !self.scenarios_run().any(recovered) || self.never_ran(Check::Recovery) {
+        // The run totals alone are not enough: a run that a known failure terminated counts as neither
+        // stalled nor skipped, although it never reached the liveness check.
+        if !self.executed_scenarios().any(passed_liveness) || self.check_never_ran(OptionalCheck::Recovery) {
             return Some("no run passed the liveness check".to_owned());
         }
-        let (subject, summary) = self.scenarios_run().find(|(subject, _)| subject.file == READS_SCENARIO)?;
-        // The scenario's single write rounds down to a throughput of 0.
+        let (subject, summary) =
+            self.executed_scenarios().find(|(subject, _)| subject.file == READ_ONLY_SCENARIO)?;
+        // This scenario performs one write, which alone rounds down to a throughput of 0. A higher
+        // throughput therefore means that reads completed.
         let max_throughput = summary.measures.get(&Measure::Throughput).and_then(Histogram::max).unwrap_or(0);
         let command = subject.reproduce_command(subject.seeds.first());
         (max_throughput == 0).then(|| format!("reads do not complete, even without faults: {command}"))
     }
 
-    /// The closing lines of a suite, each with its label.
+    /// Returns the coverage summary at the end of a suite's output, as pairs of label (`tested`,
+    /// `not reached` or `not tested`) and text.
     pub(super) fn coverage_lines(&self) -> Vec<(&'static str, String)> {
         let Some(suite) = &self.suite else { return Vec::new() };
         let mut lines = vec![("tested", self.describe_totals(suite))];
@@ -169,18 +183,18 @@ impl TestReport {
                 (!items.is_empty()).then(|| (label, format!("{prefix}{}{suffix}", items.join(", ")))),
             );
         };
-        let range = |(name, (min, max))| match min == max {
+        let format_range = |(name, (min, max))| match min == max {
             true => format!("{name}={min}"),
             false => format!("{name}={min}..{max}"),
         };
         add_line("tested", "", self.checked_features(), "");
-        let mut options = Suite::options(self.scenarios_run().map(|(subject, _)| subject));
+        let mut option_ranges = Suite::options(self.executed_scenarios().map(|(subject, _)| subject));
         self.unchecked_features()
-            .filter_map(|feature| feature.option)
-            .for_each(|name| _ = options.remove(name));
-        add_line("tested", "options drawn from ", options.into_iter().map(range).collect(), "");
+            .filter_map(|feature| feature.enabling_option)
+            .for_each(|name| _ = option_ranges.remove(name));
+        add_line("tested", "options drawn from ", option_ranges.into_iter().map(format_range).collect(), "");
         if self.is_whole_suite() {
-            add_line("not reached", "", self.not_reached(), "");
+            add_line("not reached", "", self.unreached_coverage_targets(), "");
             lines.extend(self.unchecked_notes().into_iter().map(|line| ("not tested", line)));
         }
         lines.extend(
@@ -189,28 +203,28 @@ impl TestReport {
         lines
     }
 
-    pub(super) fn scenarios_run(&self) -> impl Iterator<Item = (&Subject, &Summary)> {
+    pub(super) fn executed_scenarios(&self) -> impl Iterator<Item = (&Subject, &Summary)> {
         self.record.results().into_iter().filter(|(_, summary)| summary.totals.runs > 0)
     }
 
     fn describe_totals(&self, suite: &Suite) -> String {
-        let totals = sum(&self.record.summaries);
-        let project_count = self
-            .scenarios_run()
+        let totals = sum_totals(&self.record.summaries);
+        let project_scenarios = self
+            .executed_scenarios()
             .filter(|(subject, _)| !subject.scenario.name().starts_with("suite-"))
             .count();
-        let project_count = if project_count == 0 {
+        let project_suffix = if project_scenarios == 0 {
             String::new()
         } else {
-            format!(" ({} from the project)", format_number(project_count as u64))
+            format!(" ({} from the project)", format_number(project_scenarios as u64))
         };
-        let seed = match suite.first_seed.as_str() {
+        let seed_suffix = match suite.first_seed.as_str() {
             "1" => String::new(),
             seed => format!(", --first-seed {seed}"),
         };
         format!(
-            "{}{project_count}, {}, {}, {} (profile {}{seed})",
-            pluralize(self.scenarios_run().count() as u64, "scenario"),
+            "{}{project_suffix}, {}, {}, {} (profile {}{seed_suffix})",
+            pluralize(self.executed_scenarios().count() as u64, "scenario"),
             pluralize(totals.steps, "step"),
             pluralize(totals.faults, "fault"),
             pluralize(totals.commits, "client command"),
@@ -218,25 +232,31 @@ impl TestReport {
         )
     }
 
-    /// The coverage markers, administrative requests and `sometimes` goals that no run reached.
-    fn not_reached(&self) -> Vec<String> {
-        let markers = sum(&self.record.summaries).markers;
-        let unreached = Marker::ALL.into_iter().filter(|marker| markers.count(*marker) == 0);
-        let mut goals: Vec<String> = unreached.map(|marker| marker.name().to_owned()).collect();
-        let mut requests = AdminCounts::default();
-        self.scenarios_run().for_each(|(_, summary)| requests.merge(&summary.orders));
+    /// Lists what no run reached: coverage markers, a completed leadership transfer or membership
+    /// change, and `sometimes` expectations.
+    fn unreached_coverage_targets(&self) -> Vec<String> {
+        let marker_counts = sum_totals(&self.record.summaries).markers;
+        let unreached_markers = Marker::ALL.into_iter().filter(|marker| marker_counts.count(*marker) == 0);
+        let mut targets: Vec<String> = unreached_markers.map(|marker| marker.name().to_owned()).collect();
+        let mut admin_counts = AdminCounts::default();
+        self.executed_scenarios().for_each(|(_, summary)| admin_counts.merge(&summary.orders));
         for (label, counts) in
-            [("leadership transfer", requests.transfers), ("membership change", requests.changes)]
+            [("leadership transfer", admin_counts.transfers), ("membership change", admin_counts.changes)]
         {
-            goals.extend((counts.asked > 0 && counts.done == 0).then(|| format!("a completed {label}")));
+            targets.extend((counts.asked > 0 && counts.done == 0).then(|| format!("a completed {label}")));
         }
-        for (subject, summary) in self.scenarios_run() {
-            let unmet = summary.expectations.iter().filter(|(_, counts)| counts.met == 0);
-            let unmet = unmet.map(|((_, goal), _)| goal).filter(|goal| {
-                matches!(ExpectationKind::of(goal), ExpectationKind::Condition(Quantifier::Sometimes, _))
-            });
-            goals.extend(unmet.map(|goal| format!("`{goal}` in {}", subject.name)));
+        for (subject, summary) in self.executed_scenarios() {
+            let unmet_expectations = summary.expectations.iter().filter(|(_, counts)| counts.met == 0);
+            let unmet_expectations =
+                unmet_expectations.map(|((_, expectation), _)| expectation).filter(|expectation| {
+                    matches!(
+                        ExpectationKind::from_key(expectation),
+                        ExpectationKind::Condition(Quantifier::Sometimes, _)
+                    )
+                });
+            targets
+                .extend(unmet_expectations.map(|expectation| format!("`{expectation}` in {}", subject.name)));
         }
-        goals
+        targets
     }
 }

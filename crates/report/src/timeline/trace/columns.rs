@@ -1,16 +1,19 @@
-//! The short trace: a line for each change, a column for each node, and a description.
+//! Formats the short trace as a table. Each row has a time, a step, a state column for each node, and
+//! a description of the event.
 //!
-//! Everything that happens to a node in one step is on one line. Heartbeats that change nothing are only counted.
+//! Everything that happens to a node in one step is on one row. Heartbeats that change nothing are
+//! only counted.
 //!
-//! A column shows the role and the term of a node, such as `F3`, `C4` or `L4`. `x` means that the node is down, `=` in
-//! front that it is paused, and `.` that its state is not known yet. The node that the line is about is in brackets.
-//! With more than nine nodes there are only two columns: this node, and the leader.
+//! A state column shows the node's role and term, such as `F3`, `C4` or `L4`. `x` means that the node
+//! is down, a leading `=` that the node is paused, and `.` that the node's state is not known yet.
+//! Brackets mark the node that the row is about. A cluster of more than nine nodes gets only two state
+//! columns: the affected node and the leader.
 
 use crate::text::styled::{Style, StyledText};
 use crate::timeline::actions;
-use crate::timeline::describe::{describe_event, entry_count};
+use crate::timeline::describe::{describe_event, format_entry_count};
 use crate::timeline::trace::{
-    ShortTraceFilter, describe_at, is_cluster_wide, is_heartbeat, log_text, seconds,
+    ShortTraceFilter, describe_record_at, format_log_message, format_seconds, is_cluster_wide, is_heartbeat,
 };
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -21,36 +24,39 @@ use whitewater_scenario::text::nodes_in_mask;
 use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::trace::{NodeLog, Record, RecordKind};
 
+#[doc(hidden)]
+pub use crate::compat::columns::*;
+
 /// The maximum cluster size for which each node gets its own column.
 const MAX_NODE_COLUMNS: usize = 9;
 
-/// The short trace as a table, with a row per change and a column per node.
+/// The short trace as a table, with a row for each notable event and a column for each node's state.
 #[derive(Clone, Debug, Default)]
-pub struct Table {
-    nodes: usize,
+pub struct ShortTraceTable {
+    node_count: usize,
     rows: Vec<Row>,
 }
 
 #[derive(Clone, Debug)]
 enum Row {
-    /// A change: its time and step, the nodes that it happened to (as bits), the state of all nodes after it, and a
-    /// description.
-    Change { time: u64, step: u32, affected: u64, cells: Vec<NodeState>, text: String },
+    /// One event: its time and step, the bitmask of the affected nodes, the state of every node after
+    /// the event, and a description.
+    StateChange { time: u64, step: u32, affected_mask: u64, node_states: Vec<NodeState>, text: String },
     /// A line that counts omitted heartbeats.
-    Elided(String),
+    OmittedHeartbeats(String),
 }
 
-/// The state of a node.
+/// The state of a node as shown in its table column.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct NodeState {
-    known: bool,
-    up: bool,
-    paused: bool,
+    is_known: bool,
+    is_up: bool,
+    is_paused: bool,
     role: Role,
     term: u32,
 }
 
-impl Table {
+impl ShortTraceTable {
     /// Builds the short trace of the records in `range`, for a cluster of `nodes` nodes. The records
     /// before the range determine the initial node states. `timeline` provides the descriptions and notes
     /// of the run's actions.
@@ -59,20 +65,21 @@ impl Table {
         records: &[Record],
         range: Range<usize>,
         timeline: &[TimelineEntry],
-        nodes: usize,
+        node_count: usize,
     ) -> Self {
-        Self::with_log(records, range, timeline, nodes, &NodeLog::default())
+        Self::with_log(records, range, timeline, node_count, &NodeLog::default())
     }
 
-    /// Like [`Table::from_records`], with log lines. The record before a log line is shown even if it is routine.
+    /// Like [`ShortTraceTable::from_records`], but also shows the nodes' log messages. A routine record, which is
+    /// normally hidden, is shown if a log message follows it.
     pub(crate) fn with_log(
         records: &[Record],
         range: Range<usize>,
         timeline: &[TimelineEntry],
-        nodes: usize,
+        node_count: usize,
         log: &NodeLog,
     ) -> Self {
-        let mut builder = TableBuilder::new(records, timeline, nodes, log);
+        let mut builder = ShortTraceBuilder::new(records, timeline, node_count, log);
         (0..range.start).for_each(|index| builder.skip_record(index));
         range.for_each(|index| builder.add_record(index));
         builder.finish()
@@ -90,10 +97,10 @@ impl Table {
         self.rows.is_empty()
     }
 
-    /// Keeps only the last lines.
+    /// Keeps only the last `line_count` rows of the table.
     #[must_use]
-    pub fn keep_last(mut self, lines: usize) -> Self {
-        self.rows.drain(..self.rows.len().saturating_sub(lines));
+    pub fn keep_last(mut self, line_count: usize) -> Self {
+        self.rows.drain(..self.rows.len().saturating_sub(line_count));
         self
     }
 
@@ -101,10 +108,10 @@ impl Table {
     #[must_use]
     pub fn lines(&self) -> Vec<String> {
         let width = self.column_width();
-        self.rows.iter().map(|row| self.row(row, width).to_string()).collect()
+        self.rows.iter().map(|row| self.format_row(row, width).to_string()).collect()
     }
 
-    /// The header and the lines, each with this indentation.
+    /// Formats the header and all rows, each prefixed with `indent`.
     #[must_use]
     pub fn render(&self, indent: &str) -> StyledText {
         let mut output = StyledText::new();
@@ -115,40 +122,41 @@ impl Table {
         let header = format!("{:>12}  {:>6} {}  event", "time", "step", self.node_headings(width));
         output.plain(indent).add(Style::Dim, header).end_line();
         for row in &self.rows {
-            output.plain(indent).append(self.row(row, width)).end_line();
+            output.plain(indent).append(self.format_row(row, width)).end_line();
         }
         output
     }
 
     fn node_headings(&self, width: usize) -> String {
-        match self.nodes > MAX_NODE_COLUMNS {
+        match self.node_count > MAX_NODE_COLUMNS {
             true => format!(" {:<width$} {:<width$}", " node", "leader"),
             false => {
-                let name = |slot| format!(" {:<1$}", NodeId(slot as u8).to_string(), width - 1);
-                (0..self.nodes).map(name).collect()
+                let heading =
+                    |node_index| format!(" {:<1$}", NodeId(node_index as u8).to_string(), width - 1);
+                (0..self.node_count).map(heading).collect()
             }
         }
     }
 
-    /// The width of a column, with room for brackets. It depends on all lines.
+    /// Returns the width of each state column: the widest node state in any row, plus room for brackets.
     fn column_width(&self) -> usize {
-        let cells = self.rows.iter().filter_map(|row| match row {
-            Row::Change { cells, .. } => Some(cells),
-            Row::Elided(_) => None,
+        let node_states = self.rows.iter().filter_map(|row| match row {
+            Row::StateChange { node_states, .. } => Some(node_states),
+            Row::OmittedHeartbeats(_) => None,
         });
-        let widest = cells.flatten().map(|cell| cell.text().len()).max().unwrap_or(0);
-        if self.nodes > MAX_NODE_COLUMNS { widest + 6 } else { widest.max(2) + 2 }
+        let max_cell_width = node_states.flatten().map(|state| state.text().len()).max().unwrap_or(0);
+        if self.node_count > MAX_NODE_COLUMNS { max_cell_width + 6 } else { max_cell_width.max(2) + 2 }
     }
 
-    fn row(&self, row: &Row, width: usize) -> StyledText {
+    fn format_row(&self, row: &Row, width: usize) -> StyledText {
         let mut output = StyledText::new();
         match row {
-            Row::Elided(text) => output.add(Style::Dim, format!("{:>20}{text}", "… ")),
-            Row::Change { time, step, affected, cells, text } => {
-                output.plain(format!("{:>12}  {step:>6} ", seconds(*time)));
-                match self.nodes > MAX_NODE_COLUMNS {
-                    true => output.append(summary_columns(*affected, cells, width)),
-                    false => output.append(node_columns(*affected, cells, width)),
+            Row::OmittedHeartbeats(text) => output.add(Style::Dim, format!("{:>20}{text}", "… ")),
+            Row::StateChange { time, step, affected_mask, node_states, text } => {
+                output.plain(format!("{:>12}  {step:>6} ", format_seconds(*time)));
+                match self.node_count > MAX_NODE_COLUMNS {
+                    true => output.append(large_cluster_columns(*affected_mask, node_states, width)),
+                    false => output.append(node_columns(*affected_mask, node_states, width)),
                 };
                 output.plain(format!("  {text}"))
             }
@@ -157,33 +165,36 @@ impl Table {
     }
 }
 
-fn node_columns(affected: u64, cells: &[NodeState], width: usize) -> StyledText {
+fn node_columns(affected_mask: u64, node_states: &[NodeState], width: usize) -> StyledText {
     let mut output = StyledText::new();
-    for (slot, cell) in cells.iter().enumerate() {
-        let (style, text) = (cell.style(), cell.text());
-        let pad = " ".repeat((width - 2).saturating_sub(text.len()));
-        match affected & NodeId(slot as u8).bit() == 0 {
-            true => output.add(style, format!(" {text} {pad}")),
-            false => output.add(Style::Strong, "[").add(style, text).add(Style::Strong, "]").plain(pad),
+    for (node_index, state) in node_states.iter().enumerate() {
+        let (style, text) = (state.style(), state.text());
+        let padding = " ".repeat((width - 2).saturating_sub(text.len()));
+        match affected_mask & NodeId(node_index as u8).bit() == 0 {
+            true => output.add(style, format!(" {text} {padding}")),
+            false => output.add(Style::Strong, "[").add(style, text).add(Style::Strong, "]").plain(padding),
         };
     }
     output
 }
 
-/// The first node that the line is about, and the live leader with the highest term.
-fn summary_columns(affected: u64, cells: &[NodeState], width: usize) -> StyledText {
-    let label = |node: NodeId| format!("{node} {}", cells[node.slot()].text());
-    let first = nodes_in_mask(affected).next().filter(|node| node.slot() < cells.len());
-    let is_leader = |slot: &usize| cells[*slot].up && cells[*slot].role == Role::Leader;
-    let leader = (0..cells.len()).filter(is_leader).max_by_key(|slot| cells[*slot].term);
+/// Formats the two state columns of a large cluster: the first affected node, and the running leader
+/// with the highest term.
+fn large_cluster_columns(affected_mask: u64, node_states: &[NodeState], width: usize) -> StyledText {
+    let label = |node: NodeId| format!("{node} {}", node_states[node.slot()].text());
+    let first_affected = nodes_in_mask(affected_mask).next().filter(|node| node.slot() < node_states.len());
+    let is_leader =
+        |node_index: &usize| node_states[*node_index].is_up && node_states[*node_index].role == Role::Leader;
+    let leader =
+        (0..node_states.len()).filter(is_leader).max_by_key(|node_index| node_states[*node_index].term);
     let mut output = StyledText::new();
     output.add(
         Style::Strong,
-        format!(" {:<width$}", first.map_or(String::new(), |node| format!("[{}]", label(node)))),
+        format!(" {:<width$}", first_affected.map_or(String::new(), |node| format!("[{}]", label(node)))),
     );
     output.add(
         Style::Good,
-        format!(" {:<width$}", leader.map_or(String::new(), |slot| label(NodeId(slot as u8)))),
+        format!(" {:<width$}", leader.map_or(String::new(), |node_index| label(NodeId(node_index as u8)))),
     );
     output
 }
@@ -195,7 +206,7 @@ impl NodeState {
             Role::Candidate => "C",
             Role::Leader => "L",
         };
-        match (self.known, self.up, self.paused) {
+        match (self.is_known, self.is_up, self.is_paused) {
             (false, ..) => ".".to_owned(),
             (_, false, _) => "x".to_owned(),
             (_, _, true) => format!("={role}{}", self.term),
@@ -204,8 +215,8 @@ impl NodeState {
     }
 
     fn style(self) -> Style {
-        match (self.known && self.up, self.role) {
-            (false, _) if self.known => Style::Bad,
+        match (self.is_known && self.is_up, self.role) {
+            (false, _) if self.is_known => Style::Bad,
             (false, _) => Style::Dim,
             (_, Role::Leader) => Style::Good,
             (_, Role::Candidate) => Style::Notice,
@@ -213,62 +224,71 @@ impl NodeState {
         }
     }
 
-    /// The state of a node after one of its records.
+    /// Returns this node's state after applying `record`, a trace record of the same node.
     fn after_record(self, record: &Record) -> Self {
         let Self { role, .. } = self;
-        let updated = Self { term: record.term, ..self };
+        let with_new_term = Self { term: record.term, ..self };
         if let RecordKind::Became(role) = record.what {
-            return Self { known: true, up: true, role, ..updated };
+            return Self { is_known: true, is_up: true, role, ..with_new_term };
         }
         match (
             record.what == RecordKind::Started,
             record.what == RecordKind::Crashed || record.what == RecordKind::DidNotStart,
         ) {
-            (true, _) => Self { known: true, up: true, paused: false, role: Role::Follower, ..updated },
-            (_, true) => Self { known: true, up: false, paused: false, role: Role::Follower, ..self },
+            (true, _) => {
+                Self { is_known: true, is_up: true, is_paused: false, role: Role::Follower, ..with_new_term }
+            }
+            (_, true) => {
+                Self { is_known: true, is_up: false, is_paused: false, role: Role::Follower, ..self }
+            }
             (_, _) => {
-                let paused =
-                    self.paused && record.what != RecordKind::Resumed || record.what == RecordKind::Paused;
-                Self { paused, role, ..self }
+                let is_paused =
+                    self.is_paused && record.what != RecordKind::Resumed || record.what == RecordKind::Paused;
+                Self { is_paused, role, ..self }
             }
         }
     }
 }
 
-/// Builds the rows of a [`Table`] from trace records.
-struct TableBuilder<'a> {
+/// Builds the rows of a [`ShortTraceTable`] from trace records.
+struct ShortTraceBuilder<'a> {
     records: &'a [Record],
     timeline: &'a [TimelineEntry],
     log: &'a NodeLog,
     filter: ShortTraceFilter,
-    cells: Vec<NodeState>,
+    node_states: Vec<NodeState>,
     rows: Vec<Row>,
     /// The trace indexes of the records that will form the next row.
-    group: Vec<usize>,
+    pending_records: Vec<usize>,
     /// The state of each node after the records in `group`.
-    group_states: Vec<NodeState>,
+    pending_states: Vec<NodeState>,
     /// The number of omitted heartbeats since the last row, by sender.
-    heartbeats: BTreeMap<NodeId, usize>,
+    omitted_heartbeats: BTreeMap<NodeId, usize>,
 }
 
-impl<'a> TableBuilder<'a> {
-    fn new(records: &'a [Record], timeline: &'a [TimelineEntry], nodes: usize, log: &'a NodeLog) -> Self {
+impl<'a> ShortTraceBuilder<'a> {
+    fn new(
+        records: &'a [Record],
+        timeline: &'a [TimelineEntry],
+        node_count: usize,
+        log: &'a NodeLog,
+    ) -> Self {
         let filter = ShortTraceFilter::new(records);
-        let cells = vec![NodeState::default(); nodes];
+        let node_states = vec![NodeState::default(); node_count];
         Self {
             records,
             timeline,
             log,
             filter,
-            cells,
+            node_states,
             rows: Vec::new(),
-            group: Vec::new(),
-            group_states: Vec::new(),
-            heartbeats: BTreeMap::new(),
+            pending_records: Vec::new(),
+            pending_states: Vec::new(),
+            omitted_heartbeats: BTreeMap::new(),
         }
     }
 
-    /// Applies a record to the node states without showing it.
+    /// Updates the node states with the record at `index`, without adding a row for the record.
     fn skip_record(&mut self, index: usize) {
         self.filter.is_shown(&self.records[index]);
         self.update_state(index);
@@ -276,18 +296,20 @@ impl<'a> TableBuilder<'a> {
 
     fn update_state(&mut self, index: usize) {
         let record = &self.records[index];
-        if let Some(cell) = self.cells.get_mut(record.node.slot()).filter(|_| !is_cluster_wide(record.what)) {
-            *cell = cell.after_record(record);
+        if let Some(state) =
+            self.node_states.get_mut(record.node.slot()).filter(|_| !is_cluster_wide(record.what))
+        {
+            *state = state.after_record(record);
         }
     }
 
     fn add_record(&mut self, index: usize) {
         let record = &self.records[index];
         let is_routine = !self.filter.is_shown(record) || self.is_implied_by_action(index);
-        if is_routine && self.log.after(index).next().is_none() {
+        if is_routine && self.log.lines_after_record(index).next().is_none() {
             if record.what == RecordKind::Received(Kind::AppendEntries) && is_heartbeat(record) {
-                self.flush_group();
-                *self.heartbeats.entry(record.peer).or_default() += 1;
+                self.flush_pending_row();
+                *self.omitted_heartbeats.entry(record.peer).or_default() += 1;
             }
             return self.update_state(index);
         }
@@ -297,18 +319,19 @@ impl<'a> TableBuilder<'a> {
                 && !is_cluster_wide(other.what)
                 && !is_cluster_wide(record.what)
         };
-        if !self.group.first().is_some_and(is_same_step) {
-            self.flush_group();
+        if !self.pending_records.first().is_some_and(is_same_step) {
+            self.flush_pending_row();
         }
-        self.group.push(index);
+        self.pending_records.push(index);
         self.update_state(index);
-        self.group_states.clone_from(&self.cells);
+        self.pending_states.clone_from(&self.node_states);
     }
 
-    /// Returns true if the row of the following action already describes this record.
+    /// Returns true if the record at `index` is an effect of the next timeline action, and the action's
+    /// row already says everything about the record.
     fn is_implied_by_action(&self, index: usize) -> bool {
         let record = &self.records[index];
-        let is_plain = record.event() == TraceEvent::Crashed { survived: 0, lost: 0 }
+        let has_no_details = record.event() == TraceEvent::Crashed { survived: 0, lost: 0 }
             || matches!(
                 record.what,
                 RecordKind::ElectionTimeout
@@ -320,74 +343,81 @@ impl<'a> TableBuilder<'a> {
                     | RecordKind::Clogged(_)
                     | RecordKind::ClockRate
             );
-        is_plain && actions::is_covered_by_action(self.records, index, self.timeline)
+        has_no_details && actions::is_covered_by_action(self.records, index, self.timeline)
     }
 
-    fn flush_group(&mut self) {
-        let group = std::mem::take(&mut self.group);
-        let Some(&first) = group.first() else { return };
+    fn flush_pending_row(&mut self) {
+        let record_indexes = std::mem::take(&mut self.pending_records);
+        let Some(&first_index) = record_indexes.first() else { return };
         self.flush_heartbeats();
-        let record = &self.records[first];
-        let (affected, text) = if record.what == RecordKind::Act {
-            let affected = actions::target_nodes(self.records, first, self.timeline);
-            (affected, describe_at(self.records, first, self.timeline))
+        let record = &self.records[first_index];
+        let (affected_mask, text) = if record.what == RecordKind::Act {
+            let affected_mask = actions::target_node_mask(self.records, first_index, self.timeline);
+            (affected_mask, describe_record_at(self.records, first_index, self.timeline))
         } else if is_cluster_wide(record.what) {
-            (0, describe_at(self.records, first, self.timeline))
+            (0, describe_record_at(self.records, first_index, self.timeline))
         } else {
             (
                 record.node.bit(),
-                format!("{:<3} {}", record.node.to_string(), describe_step(self.records, &group)),
+                format!("{:<3} {}", record.node.to_string(), describe_step(self.records, &record_indexes)),
             )
         };
-        let (time, step, cells) = (record.time, record.step, self.group_states.clone());
-        self.rows.push(Row::Change { time, step, affected, cells, text });
-        for line in group.iter().flat_map(|index| self.log.after(*index)) {
-            let text = format!("{:<3} {}", line.at.node.to_string(), log_text(line));
-            self.rows.push(Row::Change { time, step, affected, cells: self.group_states.clone(), text });
+        let (time, step, node_states) = (record.time, record.step, self.pending_states.clone());
+        self.rows.push(Row::StateChange { time, step, affected_mask, node_states, text });
+        for line in record_indexes.iter().flat_map(|index| self.log.lines_after_record(*index)) {
+            let text = format!("{:<3} {}", line.at.node.to_string(), format_log_message(line));
+            self.rows.push(Row::StateChange {
+                time,
+                step,
+                affected_mask,
+                node_states: self.pending_states.clone(),
+                text,
+            });
         }
     }
 
-    /// Adds a row that counts the omitted heartbeats, if there were at least two rounds of them.
+    /// Adds a row that counts the omitted heartbeats, if they amount to at least two heartbeats for each
+    /// follower.
     fn flush_heartbeats(&mut self) {
-        let heartbeats = std::mem::take(&mut self.heartbeats);
-        if heartbeats.values().sum::<usize>() < 2 * self.cells.len().max(2) - 2 {
+        let heartbeats = std::mem::take(&mut self.omitted_heartbeats);
+        if heartbeats.values().sum::<usize>() < 2 * self.node_states.len().max(2) - 2 {
             return;
         }
-        let describe = |(node, count): (NodeId, usize)| match count {
+        let describe_count = |(node, count): (NodeId, usize)| match count {
             1 => format!("1 heartbeat from {node}"),
             _ => format!("{count} heartbeats from {node}"),
         };
-        let parts: Vec<String> = heartbeats.into_iter().map(describe).collect();
-        self.rows.push(Row::Elided(parts.join(", ")));
+        let parts: Vec<String> = heartbeats.into_iter().map(describe_count).collect();
+        self.rows.push(Row::OmittedHeartbeats(parts.join(", ")));
     }
 
-    fn finish(mut self) -> Table {
-        self.flush_group();
+    fn finish(mut self) -> ShortTraceTable {
+        self.flush_pending_row();
         self.flush_heartbeats();
-        Table { nodes: self.cells.len(), rows: self.rows }
+        ShortTraceTable { node_count: self.node_states.len(), rows: self.rows }
     }
 }
 
 /// Describes what happened to a node in one step.
-fn describe_step(records: &[Record], group: &[usize]) -> String {
+fn describe_step(records: &[Record], record_indexes: &[usize]) -> String {
     let mut parts: Vec<String> = Vec::new();
-    let mut rest = group;
-    while let Some((&first, _)) = rest.split_first() {
-        let kind = records[first].what;
+    let mut remaining = record_indexes;
+    while let Some((&first_index, _)) = remaining.split_first() {
+        let kind = records[first_index].what;
         let is_mergeable = matches!(kind, RecordKind::Applied | RecordKind::Replied);
         let count =
-            rest.iter().take_while(|index| is_mergeable && records[**index].what == kind).count().max(1);
-        let last = &records[rest[count - 1]];
-        parts.push(match (count, records[first].event(), last.event()) {
+            remaining.iter().take_while(|index| is_mergeable && records[**index].what == kind).count().max(1);
+        let last_record = &records[remaining[count - 1]];
+        parts.push(match (count, records[first_index].event(), last_record.event()) {
             (2.., TraceEvent::Applied { index: from, .. }, TraceEvent::Applied { index: to, .. }) => {
-                format!("applies {} (index {from} to {to})", entry_count(count as u32))
+                format!("applies {} (index {from} to {to})", format_entry_count(count as u32))
             }
             (2.., _, TraceEvent::Replied { request, .. }) => {
                 format!("replies to {count} requests (last: {request})")
             }
-            _ => describe_event(&records[first]),
+            _ => describe_event(&records[first_index]),
         });
-        rest = &rest[count..];
+        remaining = &remaining[count..];
     }
     parts.join("; ")
 }
@@ -397,39 +427,46 @@ mod tests {
     use super::*;
     use whitewater_scenario::plan::{Action, Target, Trigger};
 
-    fn record(time: u64, step: u32, node: u8, kind: RecordKind, term: u32, a: u32, b: u32) -> Record {
-        let (node, peer, time) = (NodeId(node), NodeId(1), time * 1_000_000);
+    fn trace_record(
+        time_ms: u64,
+        step: u32,
+        node: u8,
+        kind: RecordKind,
+        term: u32,
+        a: u32,
+        b: u32,
+    ) -> Record {
+        let (node, peer, time) = (NodeId(node), NodeId(1), time_ms * 1_000_000);
         Record { time, step, cause: 0, term, a, b, node, peer, what: kind }
     }
 
     /// Returns a three-node trace in which n2 becomes leader, sends heartbeats and crashes.
     fn sample_trace() -> Vec<Record> {
         let mut records = vec![
-            record(0, 1, 0, RecordKind::Started, 2, 4, 0),
-            record(0, 2, 1, RecordKind::Started, 2, 4, 0),
-            record(0, 3, 2, RecordKind::Started, 2, 4, 0),
-            record(7, 4, 1, RecordKind::ElectionTimeout, 0, 0, 0),
-            record(7, 4, 1, RecordKind::Became(Role::Candidate), 3, 4, 0),
-            record(8, 5, 0, RecordKind::Received(Kind::RequestVote), 3, 0, 0),
-            record(9, 5, 0, RecordKind::Became(Role::Follower), 3, 4, 0),
-            record(11, 6, 1, RecordKind::Became(Role::Leader), 3, 5, 0),
-            record(11, 6, 1, RecordKind::Applied, 4, 1, 1),
-            record(11, 6, 1, RecordKind::Applied, 5, 1, 2),
+            trace_record(0, 1, 0, RecordKind::Started, 2, 4, 0),
+            trace_record(0, 2, 1, RecordKind::Started, 2, 4, 0),
+            trace_record(0, 3, 2, RecordKind::Started, 2, 4, 0),
+            trace_record(7, 4, 1, RecordKind::ElectionTimeout, 0, 0, 0),
+            trace_record(7, 4, 1, RecordKind::Became(Role::Candidate), 3, 4, 0),
+            trace_record(8, 5, 0, RecordKind::Received(Kind::RequestVote), 3, 0, 0),
+            trace_record(9, 5, 0, RecordKind::Became(Role::Follower), 3, 4, 0),
+            trace_record(11, 6, 1, RecordKind::Became(Role::Leader), 3, 5, 0),
+            trace_record(11, 6, 1, RecordKind::Applied, 4, 1, 1),
+            trace_record(11, 6, 1, RecordKind::Applied, 5, 1, 2),
         ];
-        records
-            .extend((0..9).map(|n| {
-                record(20 + n, 7 + n as u32, 2, RecordKind::Received(Kind::AppendEntries), 3, 5, 0)
-            }));
+        records.extend((0..9).map(|n| {
+            trace_record(20 + n, 7 + n as u32, 2, RecordKind::Received(Kind::AppendEntries), 3, 5, 0)
+        }));
         records.extend([
-            record(40, 16, 2, RecordKind::Paused, 0, 0, 0),
-            record(50, 17, 1, RecordKind::Received(Kind::RequestVote), 3, 0, 0),
-            record(50, 17, 1, RecordKind::Crashed, 0, 0, 0),
-            record(50, 17, 0, RecordKind::Act, 0, 1, 0),
+            trace_record(40, 16, 2, RecordKind::Paused, 0, 0, 0),
+            trace_record(50, 17, 1, RecordKind::Received(Kind::RequestVote), 3, 0, 0),
+            trace_record(50, 17, 1, RecordKind::Crashed, 0, 0, 0),
+            trace_record(50, 17, 0, RecordKind::Act, 0, 1, 0),
         ]);
         records
     }
 
-    fn timeline() -> Vec<TimelineEntry> {
+    fn sample_timeline() -> Vec<TimelineEntry> {
         let action = Action::Crash(Target::Leader);
         vec![TimelineEntry {
             due: Trigger::At(0),
@@ -441,9 +478,9 @@ mod tests {
     }
 
     #[test]
-    fn table_has_a_row_per_change_and_a_column_per_node() {
+    fn trace_table_has_a_row_per_node_step_and_a_column_per_node() {
         let records = sample_trace();
-        let table = Table::from_records(&records, 0..records.len(), &timeline(), 3);
+        let table = ShortTraceTable::from_records(&records, 0..records.len(), &sample_timeline(), 3);
         let expected = "\
         time    step  n1  n2  n3   event
    0.000000s       1 [F2] .   .    n1  starts in term 2 with 4 entries
@@ -459,10 +496,10 @@ mod tests {
    0.050000s      17  F3 [L3] =F2   n2  <- n2  RequestVote term 3
    0.050000s      17  F3 [x]  =F2   action 1: crash the leader (n2)   It falls.
 ";
-        let shown = table.render("").to_string();
-        let aligned: Vec<&str> = shown.lines().collect();
-        assert_eq!(aligned.len(), expected.lines().count(), "{shown}");
-        for (line, expected) in aligned.iter().zip(expected.lines()) {
+        let rendered = table.render("").to_string();
+        let rendered_lines: Vec<&str> = rendered.lines().collect();
+        assert_eq!(rendered_lines.len(), expected.lines().count(), "{rendered}");
+        for (line, expected) in rendered_lines.iter().zip(expected.lines()) {
             let words = |text: &str| text.split_whitespace().map(str::to_owned).collect::<Vec<_>>();
             assert_eq!(words(line), words(expected));
         }
@@ -472,7 +509,7 @@ mod tests {
     #[test]
     fn event_column_is_aligned_in_all_rows() {
         let records = sample_trace();
-        let table = Table::from_records(&records, 0..records.len(), &timeline(), 3);
+        let table = ShortTraceTable::from_records(&records, 0..records.len(), &sample_timeline(), 3);
         let event_offset = |line: &String| line.find("  n").or_else(|| line.find("  act"));
         let offsets: Vec<Option<usize>> =
             table.lines().iter().filter(|line| !line.contains('…')).map(event_offset).collect();
@@ -481,9 +518,9 @@ mod tests {
     }
 
     #[test]
-    fn partial_range_starts_with_earlier_node_states() {
+    fn table_of_trace_suffix_keeps_node_states_from_earlier_records() {
         let records = sample_trace();
-        let lines = Table::from_records(&records, 19..records.len(), &timeline(), 3).lines();
+        let lines = ShortTraceTable::from_records(&records, 19..records.len(), &sample_timeline(), 3).lines();
         assert_eq!(lines.len(), 3, "{lines:?}");
         assert!(
             lines[0].contains("F3") && lines[0].contains("L3") && lines[0].contains("[=F2]"),
@@ -492,15 +529,16 @@ mod tests {
     }
 
     #[test]
-    fn large_cluster_shows_only_affected_node_and_leader() {
+    fn large_cluster_trace_table_shows_only_affected_node_and_leader() {
         let records = sample_trace();
-        for nodes in [10, 63] {
-            let table = Table::from_records(&records, 0..records.len(), &timeline(), nodes);
+        for node_count in [10, 63] {
+            let table =
+                ShortTraceTable::from_records(&records, 0..records.len(), &sample_timeline(), node_count);
             let lines = table.lines();
             assert!(lines[6].contains("[n2 L3]") && lines[7].contains("n2 L3"), "{lines:?}");
             assert!(lines.iter().all(|line| line.len() < 140));
             assert_eq!(table.render("").to_string().find("event"), lines[0].find("n1  starts"));
         }
-        assert!(Table::from_records(&[], 0..0, &[], 1).render("").is_empty());
+        assert!(ShortTraceTable::from_records(&[], 0..0, &[], 1).render("").is_empty());
     }
 }

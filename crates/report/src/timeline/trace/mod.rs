@@ -1,8 +1,8 @@
-//! A trace as text: time, step, node and a description on each line.
+//! Formats a trace as text, with the time, step, node and a description on each line.
 //!
-//! The short form omits routine and redundant records: heartbeats, replies that repeat the previous
-//! one, rejected requests, sends (the delivery is shown), leader timers, disk operations, and
-//! messages lost to a partition or a crash.
+//! The short form omits routine and redundant records: heartbeats, AppendEntries replies identical to
+//! the previous reply, rejected client requests, message sends (only deliveries are shown), leader
+//! timers, disk operations, and messages lost to a partition or a crash.
 
 pub mod columns;
 
@@ -10,7 +10,7 @@ use crate::subject::Subject;
 use crate::text::styled::{Style, StyledText};
 use crate::timeline::actions;
 use crate::timeline::describe::{describe_event, describe_with_partitions, message_text};
-use crate::timeline::trace::columns::Table;
+use crate::timeline::trace::columns::ShortTraceTable;
 use std::collections::{BTreeMap, BTreeSet};
 use whitewater_check::observe::Kind;
 use whitewater_check::types::NodeId;
@@ -23,16 +23,17 @@ use whitewater_sim::verdict::Verdict;
 #[doc(hidden)]
 pub use crate::compat::trace::*;
 
-/// The column headings for the lines of [`line_at`].
-pub(crate) const HEADINGS: &str = "        time    step  node event";
+/// The column headings for the lines of [`trace_line_at`].
+pub(crate) const TRACE_COLUMN_HEADINGS: &str = "        time    step  node event";
 
-/// Provides the log lines of a run. It is called only for runs whose trace is shown.
+/// A callback that returns the log messages that the nodes printed during a run. It is called only
+/// for runs whose trace is shown.
 pub type LogSource<'a> = &'a dyn Fn(&Subject, &Verdict) -> NodeLog;
 
 /// Whether a trace is shown in short or full form.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TraceStyle {
-    /// The records that help to understand the run.
+    /// Omits routine records, such as heartbeats and disk operations.
     Short,
     /// Every record.
     Full,
@@ -48,31 +49,33 @@ pub fn lines(records: &[Record], timeline: &[TimelineEntry], style: TraceStyle) 
     }
 }
 
-/// A line for every record and every log line.
+/// Formats one line for every trace record and every log message of the nodes.
 fn full_lines(records: &[Record], timeline: &[TimelineEntry], log: &NodeLog) -> Vec<String> {
     let mut lines = Vec::new();
-    for (index, text) in describe_all(records, timeline).enumerate() {
-        lines.push(format_line(&records[index], &text));
+    for (index, text) in describe_all_records(records, timeline).enumerate() {
+        lines.push(format_trace_line(&records[index], &text));
         lines.extend(log_lines_after(records, index, log));
     }
     lines
 }
 
-/// The log lines that follow a record, in the columns of [`line_at`].
+/// Formats the log messages that follow the record at `index`, with the same columns as [`trace_line_at`].
 pub(crate) fn log_lines_after(
     records: &[Record],
     index: usize,
     log: &NodeLog,
 ) -> impl Iterator<Item = String> {
-    log.after(index).map(move |line| format_line(&records[index], &log_text(line)))
+    log.lines_after_record(index)
+        .map(move |line| format_trace_line(&records[index], &format_log_message(line)))
 }
 
-/// A log line, marked so that it cannot be mistaken for an event.
-pub(crate) fn log_text(line: &LogLine) -> String {
+/// Formats a node's log message with a `log:` prefix, which distinguishes it from a trace event.
+pub(crate) fn format_log_message(line: &LogLine) -> String {
     format!("log: {}", line.text)
 }
 
-/// The trace as styled text with this indentation, and the number of its lines.
+/// Formats the trace with each line prefixed by `indent`. Returns the number of lines, excluding the
+/// header, and the text.
 pub(crate) fn styled_trace(
     records: &[Record],
     timeline: &[TimelineEntry],
@@ -87,67 +90,75 @@ pub(crate) fn styled_trace(
     let mut output = StyledText::new();
     let lines = full_lines(records, timeline, log);
     if !lines.is_empty() {
-        output.plain(indent).add(Style::Dim, HEADINGS).end_line();
+        output.plain(indent).add(Style::Dim, TRACE_COLUMN_HEADINGS).end_line();
     }
     lines.iter().for_each(|line| _ = output.plain(format!("{indent}{line}")).end_line());
     (lines.len(), output)
 }
 
-/// The short form of a whole trace.
-fn short_table(records: &[Record], timeline: &[TimelineEntry], log: &NodeLog) -> Table {
+/// Builds the short-form table for a whole trace. The cluster size is inferred from the records.
+fn short_table(records: &[Record], timeline: &[TimelineEntry], log: &NodeLog) -> ShortTraceTable {
     let node_records = records.iter().filter(|record| !is_cluster_wide(record.what));
-    let nodes = node_records.map(|record| record.node.slot() + 1).max().unwrap_or(0);
-    Table::with_log(records, 0..records.len(), timeline, nodes, log)
+    let node_count = node_records.map(|record| record.node.slot() + 1).max().unwrap_or(0);
+    ShortTraceTable::with_log(records, 0..records.len(), timeline, node_count, log)
 }
 
-/// The positions of the records that the short form shows.
+/// Returns the indexes of the records that the short trace shows.
 pub(crate) fn short_trace_indexes(records: &[Record]) -> impl Iterator<Item = usize> {
     let mut filter = ShortTraceFilter::new(records);
     (0..records.len()).filter(move |&index| filter.is_shown(&records[index]))
 }
 
-/// A record of the trace as a line.
-pub(crate) fn line_at(records: &[Record], index: usize, timeline: &[TimelineEntry]) -> String {
-    format_line(&records[index], &describe_at(records, index, timeline))
+/// Formats the trace record at `index` as one line: time, step, node and description.
+pub(crate) fn trace_line_at(records: &[Record], index: usize, timeline: &[TimelineEntry]) -> String {
+    format_trace_line(&records[index], &describe_record_at(records, index, timeline))
 }
 
-/// Describes the record at this position of the trace, without its time and node.
-pub(crate) fn describe_at(records: &[Record], index: usize, timeline: &[TimelineEntry]) -> String {
-    if let TraceEvent::Act { number } = records[index].event() {
-        return actions::describe_action(number, timeline, actions::target_nodes(records, index, timeline));
+/// Describes the trace record at `index`, without the record's time and node.
+pub(crate) fn describe_record_at(records: &[Record], index: usize, timeline: &[TimelineEntry]) -> String {
+    if let TraceEvent::Act { number: action_number } = records[index].event() {
+        return actions::describe_action(
+            action_number,
+            timeline,
+            actions::target_node_mask(records, index, timeline),
+        );
     }
-    describe_with_partitions(&records[index], || LinkState::after(&records[..=index]))
+    describe_with_partitions(&records[index], || LinkState::after_records(&records[..=index]))
 }
 
-/// [`describe_at`] for every position, in one pass.
-pub(crate) fn describe_all(records: &[Record], timeline: &[TimelineEntry]) -> impl Iterator<Item = String> {
+/// Describes every record as [`describe_record_at`] would, in a single pass over the trace.
+pub(crate) fn describe_all_records(
+    records: &[Record],
+    timeline: &[TimelineEntry],
+) -> impl Iterator<Item = String> {
     let mut links = LinkState::default();
     records.iter().enumerate().map(move |(index, record)| {
         links.apply(index, record);
         match record.what == RecordKind::Act {
-            true => describe_at(records, index, timeline),
+            true => describe_record_at(records, index, timeline),
             false => describe_with_partitions(record, || links.clone()),
         }
     })
 }
 
-/// Formats a record as a trace line. An action is shown only by its number.
+/// Formats a record as a trace line. A timeline action is shown only by its number, because no
+/// timeline is available to describe it.
 #[must_use]
 pub fn line(record: &Record) -> String {
-    format_line(record, &describe_event(record))
+    format_trace_line(record, &describe_event(record))
 }
 
-pub(crate) fn format_line(record: &Record, text: &str) -> String {
+pub(crate) fn format_trace_line(record: &Record, text: &str) -> String {
     let Record { time, step, .. } = record;
-    let seconds = seconds(*time);
+    let timestamp = format_seconds(*time);
     let is_global = is_cluster_wide(record.what);
     let node = if is_global { "--".to_owned() } else { record.node.to_string() };
-    format!("{seconds:>12}  {step:>6}  {node:<3}  {text}")
+    format!("{timestamp:>12}  {step:>6}  {node:<3}  {text}")
 }
 
-/// A virtual time, in the format of trace lines.
-pub(crate) fn seconds(time: u64) -> String {
-    format!("{}.{:06}s", time / 1_000_000_000, time / 1_000 % 1_000_000)
+/// Formats a simulated time, given in nanoseconds, as seconds with six decimals.
+pub(crate) fn format_seconds(time_ns: u64) -> String {
+    format!("{}.{:06}s", time_ns / 1_000_000_000, time_ns / 1_000 % 1_000_000)
 }
 
 /// Returns true if the event happens to the whole cluster and not to one node.
@@ -162,21 +173,21 @@ pub(crate) fn is_cluster_wide(kind: RecordKind) -> bool {
     )
 }
 
-/// Decides which records the short form shows.
+/// Decides which trace records the short trace shows, and which it omits as routine.
 #[derive(Debug)]
 pub(crate) struct ShortTraceFilter {
-    /// For each pair of nodes, the content of the last reply.
-    replies: BTreeMap<(NodeId, NodeId), Option<TracedMessage>>,
-    /// The steps in which a request was refused.
-    refused: BTreeSet<u32>,
+    /// The last AppendEntries reply that was received, keyed by receiver and sender.
+    last_append_replies: BTreeMap<(NodeId, NodeId), Option<TracedMessage>>,
+    /// The steps in which a node rejected a client request.
+    rejected_request_steps: BTreeSet<u32>,
 }
 
 impl ShortTraceFilter {
-    /// Prepares for the records of this trace.
+    /// Creates a filter for the given trace.
     pub(crate) fn new(records: &[Record]) -> Self {
-        let refused =
+        let rejected_steps =
             records.iter().filter(|record| record.what == RecordKind::Refused).map(|record| record.step);
-        Self { replies: BTreeMap::new(), refused: refused.collect() }
+        Self { last_append_replies: BTreeMap::new(), rejected_request_steps: rejected_steps.collect() }
     }
 
     /// Returns true if the short form shows this record. Must be called for every record, in order.
@@ -184,13 +195,13 @@ impl ShortTraceFilter {
         match record.what {
             RecordKind::Received(Kind::AppendEntriesReply) => {
                 let reply = record.event().message();
-                self.replies.insert((record.node, record.peer), reply) != Some(reply)
+                self.last_append_replies.insert((record.node, record.peer), reply) != Some(reply)
             }
             RecordKind::Received(_) => !is_heartbeat(record),
             RecordKind::Lost(Kind::AppendEntriesReply) => false,
             RecordKind::Lost(_) => !is_heartbeat(record),
-            RecordKind::Requested => !self.refused.contains(&record.step),
-            RecordKind::Sent(_) => AdminEvent::of(record).is_some(),
+            RecordKind::Requested => !self.rejected_request_steps.contains(&record.step),
+            RecordKind::Sent(_) => AdminEvent::from_record(record).is_some(),
             RecordKind::Interval
             | RecordKind::Durable
             | RecordKind::Cut(_)
@@ -241,7 +252,8 @@ pub(crate) fn is_heartbeat(record: &Record) -> bool {
     record.event().payload().is_some_and(Payload::is_heartbeat)
 }
 
-/// The message that a record is about, without sender and receiver. Empty for other records.
+/// Describes the message in a send or receive record, without the sender and receiver. Empty if the
+/// record holds no message.
 pub(crate) fn describe_message(record: &Record) -> String {
     record.event().message().map_or(String::new(), message_text)
 }
@@ -250,9 +262,9 @@ pub(crate) fn describe_message(record: &Record) -> String {
 mod tests {
     use super::*;
     use whitewater_check::observe::Role;
-    use whitewater_sim::trace::Shape;
+    use whitewater_sim::trace::PartitionShape;
 
-    fn record(kind: RecordKind, a: u32, b: u32) -> Record {
+    fn trace_record(kind: RecordKind, a: u32, b: u32) -> Record {
         let time = 2_318_104_999;
         Record { time, step: 87, cause: 0, term: 3, a, b, node: NodeId(4), peer: NodeId(0), what: kind }
     }
@@ -260,12 +272,12 @@ mod tests {
     #[test]
     fn full_trace_lines_align_with_headings() {
         let records = [
-            record(RecordKind::Became(Role::Leader), 5, 0),
-            record(RecordKind::Received(Kind::AppendEntries), 5, 2),
-            record(RecordKind::Received(Kind::RequestVoteReply), 0, 1),
-            record(RecordKind::Applied, 1, 17),
-            record(RecordKind::Partitioned(Shape::Isolated), 0b10_0001, 0),
-            record(RecordKind::Crashed, 1, 2),
+            trace_record(RecordKind::Became(Role::Leader), 5, 0),
+            trace_record(RecordKind::Received(Kind::AppendEntries), 5, 2),
+            trace_record(RecordKind::Received(Kind::RequestVoteReply), 0, 1),
+            trace_record(RecordKind::Applied, 1, 17),
+            trace_record(RecordKind::Partitioned(PartitionShape::Isolated), 0b10_0001, 0),
+            trace_record(RecordKind::Crashed, 1, 2),
         ];
         let lines: Vec<String> = records.iter().map(line).collect();
         let expected = [
@@ -277,67 +289,69 @@ mod tests {
             "   2.318104s      87  n5   crashes: 2 of 3 unsynced writes lost",
         ];
         assert_eq!(lines, expected);
-        let (_, full) = styled_trace(&records, &[], &NodeLog::default(), TraceStyle::Full, "");
-        assert_eq!(full.to_string(), format!("{HEADINGS}\n{}\n", expected.join("\n")));
-        assert_eq!(HEADINGS.find("event"), expected[0].find("becomes"));
+        let (_, full_trace) = styled_trace(&records, &[], &NodeLog::default(), TraceStyle::Full, "");
+        assert_eq!(full_trace.to_string(), format!("{TRACE_COLUMN_HEADINGS}\n{}\n", expected.join("\n")));
+        assert_eq!(TRACE_COLUMN_HEADINGS.find("event"), expected[0].find("becomes"));
     }
 
     #[test]
-    fn write_without_entries_is_shown_as_term_or_truncation() {
-        let text = |term, from| describe_event(&Record { term, ..record(RecordKind::Wrote, from, 0) });
-        assert_eq!(text(3, 0), "writes term 3");
-        assert_eq!(text(0, 5), "truncates its log on disk after index 4");
-        assert_eq!(text(3, 1), "writes term 3 and truncates its log on disk after index 0");
+    fn disk_write_without_log_entries_is_shown_as_term_update_or_truncation() {
+        let describe = |term, first_index| {
+            describe_event(&Record { term, ..trace_record(RecordKind::Wrote, first_index, 0) })
+        };
+        assert_eq!(describe(3, 0), "writes term 3");
+        assert_eq!(describe(0, 5), "truncates its log on disk after index 4");
+        assert_eq!(describe(3, 1), "writes term 3 and truncates its log on disk after index 0");
     }
 
     #[test]
     fn event_text_uses_singular_for_count_of_one() {
-        let text = |kind, a| describe_event(&record(kind, a, 0));
-        assert_eq!(text(RecordKind::Synced, 1), "fsync completes (1 write)");
-        assert_eq!(text(RecordKind::Synced, 2), "fsync completes (2 writes)");
-        assert_eq!(text(RecordKind::Released, 1), "1 held message is released");
+        let describe = |kind, a| describe_event(&trace_record(kind, a, 0));
+        assert_eq!(describe(RecordKind::Synced, 1), "fsync completes (1 write)");
+        assert_eq!(describe(RecordKind::Synced, 2), "fsync completes (2 writes)");
+        assert_eq!(describe(RecordKind::Released, 1), "1 held message is released");
     }
 
     #[test]
-    fn short_trace_omits_routine_records() {
-        let hidden = [
-            record(RecordKind::Received(Kind::AppendEntries), 5, 0),
-            record(RecordKind::Lost(Kind::AppendEntries), 5, 0),
-            record(RecordKind::Sent(Kind::RequestVote), 0, 0),
-            record(RecordKind::Interval, 0, 0),
-            record(RecordKind::Wrote, 1, 1),
-            record(RecordKind::Syncing, 0, 0),
-            record(RecordKind::Cut(Kind::RequestVote), 0, 0),
-            record(RecordKind::Severed(Kind::RequestVote), 0, 0),
+    fn short_trace_omits_heartbeats_and_other_routine_records() {
+        let routine_records = [
+            trace_record(RecordKind::Received(Kind::AppendEntries), 5, 0),
+            trace_record(RecordKind::Lost(Kind::AppendEntries), 5, 0),
+            trace_record(RecordKind::Sent(Kind::RequestVote), 0, 0),
+            trace_record(RecordKind::Interval, 0, 0),
+            trace_record(RecordKind::Wrote, 1, 1),
+            trace_record(RecordKind::Syncing, 0, 0),
+            trace_record(RecordKind::Cut(Kind::RequestVote), 0, 0),
+            trace_record(RecordKind::Severed(Kind::RequestVote), 0, 0),
         ];
-        assert_eq!(short_trace_indexes(&hidden).count(), 0);
-        assert_eq!(lines(&hidden, &[], TraceStyle::Full).len(), hidden.len());
-        let visible = [
-            record(RecordKind::Received(Kind::AppendEntries), 5, 1),
-            record(RecordKind::Lost(Kind::AppendEntries), 5, 1),
-            record(RecordKind::Received(Kind::RequestVote), 0, 0),
-            record(RecordKind::Truncated, 1, 2),
+        assert_eq!(short_trace_indexes(&routine_records).count(), 0);
+        assert_eq!(lines(&routine_records, &[], TraceStyle::Full).len(), routine_records.len());
+        let notable_records = [
+            trace_record(RecordKind::Received(Kind::AppendEntries), 5, 1),
+            trace_record(RecordKind::Lost(Kind::AppendEntries), 5, 1),
+            trace_record(RecordKind::Received(Kind::RequestVote), 0, 0),
+            trace_record(RecordKind::Truncated, 1, 2),
         ];
-        assert_eq!(short_trace_indexes(&visible).count(), visible.len());
+        assert_eq!(short_trace_indexes(&notable_records).count(), notable_records.len());
     }
 
     #[test]
     fn short_trace_omits_rejected_requests() {
-        let at_step = |step, kind| Record { step, ..record(kind, 1, 1) };
+        let record_at_step = |step, kind| Record { step, ..trace_record(kind, 1, 1) };
         let trace = [
-            at_step(1, RecordKind::Requested),
-            at_step(1, RecordKind::Refused),
-            at_step(2, RecordKind::Requested),
+            record_at_step(1, RecordKind::Requested),
+            record_at_step(1, RecordKind::Refused),
+            record_at_step(2, RecordKind::Requested),
         ];
         assert_eq!(short_trace_indexes(&trace).collect::<Vec<_>>(), [2]);
     }
 
     #[test]
     fn short_trace_omits_repeated_append_replies() {
-        let reply = |a, b| record(RecordKind::Received(Kind::AppendEntriesReply), a, b);
+        let reply = |a, b| trace_record(RecordKind::Received(Kind::AppendEntriesReply), a, b);
         let trace = [reply(5, 1), reply(5, 1), reply(6, 1), reply(6, 0), reply(6, 0), reply(6, 1)];
         assert_eq!(short_trace_indexes(&trace).count(), 4);
-        let at_other_node = Record { node: NodeId(1), ..reply(5, 1) };
-        assert_eq!(short_trace_indexes(&[reply(5, 1), at_other_node]).count(), 2);
+        let reply_at_other_node = Record { node: NodeId(1), ..reply(5, 1) };
+        assert_eq!(short_trace_indexes(&[reply(5, 1), reply_at_other_node]).count(), 2);
     }
 }

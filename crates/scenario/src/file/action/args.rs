@@ -1,14 +1,15 @@
-//! Action arguments in a scenario file, and their conversion to and from a plan.
+//! The arguments of the actions (faults, repairs and requests) in a scenario file, and their
+//! conversion to and from the types of a run's plan.
 
-use crate::duration::Time;
-use crate::file::message::{Kind, TimedFilter};
+use crate::duration::DurationSpec;
+use crate::file::message::{FilterWithLatency, RaftMessageKind};
 use crate::file::random_value::{MaybeRandom, Sampler};
-use crate::file::rate::Rate;
-use crate::file::target::{Groups, TargetSpec};
-use crate::file::to_json::{number, object, target, time};
+use crate::file::rate::ClockRate;
+use crate::file::target::{PartitionGroups, TargetSpec};
+use crate::file::to_json::{duration_to_json, json_object, number_to_json, target_to_json};
 use crate::model::plan;
 use crate::syntax::json::Json;
-use crate::syntax::path::Path;
+use crate::syntax::path::JsonPath;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use whitewater_check::types::Nanos;
@@ -38,51 +39,51 @@ pub(crate) struct CrashArgs {
 #[derive(Clone, Copy, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, expecting = "an object with `node`")]
 #[schemars(rename = "Traffic")]
-pub(crate) struct LinkArgs {
+pub(crate) struct LinkFaultArgs {
     /// The target nodes.
     pub(crate) node: TargetSpec,
     /// Affect only this direction. Default: both.
-    pub(crate) one_way: Option<OneWay>,
+    pub(crate) one_way: Option<TrafficDirection>,
 }
 
 /// The arguments of `flap`.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, expecting = "an object with `node` and `every`")]
 #[schemars(rename = "Flap")]
-pub(crate) struct FlapArgs {
+pub(crate) struct FlapLinksArgs {
     /// The target nodes.
     pub(crate) node: TargetSpec,
     /// The length of each isolated period and of each connected period.
-    pub(crate) every: MaybeRandom<Time>,
+    pub(crate) every: MaybeRandom<DurationSpec>,
 }
 
 /// The arguments of `drift`.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, expecting = "an object with `node` and `rate`")]
 #[schemars(rename = "Drift")]
-pub(crate) struct DriftArgs {
+pub(crate) struct ClockDriftArgs {
     /// The target nodes.
     pub(crate) node: TargetSpec,
     /// The clock rate relative to virtual time, from 0.1 to 10.
-    pub(crate) rate: MaybeRandom<Rate>,
+    pub(crate) rate: MaybeRandom<ClockRate>,
 }
 
 /// The arguments of `jump`.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, expecting = "an object with `node` and `by`")]
 #[schemars(rename = "Jump")]
-pub(crate) struct JumpArgs {
+pub(crate) struct ClockJumpArgs {
     /// The target nodes.
     pub(crate) node: TargetSpec,
     /// How far the clocks jump forward.
-    pub(crate) by: MaybeRandom<Time>,
+    pub(crate) by: MaybeRandom<DurationSpec>,
 }
 
 /// The arguments of `request`.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, expecting = "an object with `node`")]
 #[schemars(rename = "Request")]
-pub(crate) struct RequestArgs {
+pub(crate) struct ClientRequestArgs {
     /// The nodes that receive the request.
     pub(crate) node: TargetSpec,
     /// The number of writes to send at once. Cannot be combined with `client`. Default: 1.
@@ -115,7 +116,7 @@ pub(crate) enum ClientOperation {
 #[derive(Clone, Copy, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, expecting = "an object such as `{}` or `{\"to\": \"n2\"}`")]
 #[schemars(rename = "Transfer")]
-pub(crate) struct TransferArgs {
+pub(crate) struct LeaderTransferArgs {
     /// The node that receives the request. Default: the leader.
     pub(crate) node: Option<TargetSpec>,
     /// The transfer target. If several nodes match, one is chosen at random. Default: a random live follower.
@@ -125,7 +126,8 @@ pub(crate) struct TransferArgs {
 /// A direction of traffic, relative to the target node.
 #[derive(Clone, Copy, Debug, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case", expecting = "\"in\" or \"out\"")]
-pub(crate) enum OneWay {
+#[schemars(rename = "OneWay")]
+pub(crate) enum TrafficDirection {
     /// Messages to the node.
     In,
     /// Messages from the node.
@@ -138,52 +140,54 @@ pub(crate) enum OneWay {
 #[schemars(rename = "Partition")]
 pub(crate) struct PartitionArgs {
     /// The groups. Unlisted nodes form one additional group.
-    pub(crate) groups: Groups,
+    pub(crate) groups: PartitionGroups,
 }
 
 impl PartitionArgs {
     pub(crate) fn resolve(&self) -> plan::Action {
         match &self.groups {
-            Groups::Halves => plan::Action::Traffic(plan::TrafficAction::Halve),
-            Groups::Named(groups) => plan::Action::Partition(groups.iter().map(|group| group.0).collect()),
+            PartitionGroups::RandomHalves => plan::Action::Traffic(plan::TrafficAction::Halve),
+            PartitionGroups::Explicit(groups) => {
+                plan::Action::Partition(groups.iter().map(|group| group.0).collect())
+            }
         }
     }
 }
 
 impl CrashArgs {
-    pub(crate) fn resolve(&self, sampler: &mut Sampler, path: &Path<'_>) -> plan::Action {
-        let Some(effects) = &self.after_effects else {
+    pub(crate) fn resolve(&self, sampler: &mut Sampler, path: &JsonPath<'_>) -> plan::Action {
+        let Some(effect_count) = &self.after_effects else {
             return plan::Action::Crash(self.node.0);
         };
-        let effects = sampler.sample(&path.field("after_effects"), effects);
-        plan::Action::CrashAfterEffects(self.node.0, effects as u32)
+        let effect_count = sampler.sample(&path.field("after_effects"), effect_count);
+        plan::Action::CrashAfterEffects(self.node.0, effect_count as u32)
     }
 }
 
-impl RequestArgs {
-    pub(crate) fn resolve(&self, sampler: &mut Sampler, path: &Path<'_>) -> plan::Action {
+impl ClientRequestArgs {
+    pub(crate) fn resolve(&self, sampler: &mut Sampler, path: &JsonPath<'_>) -> plan::Action {
         if let (Some(client), Some(operation)) = (self.client, self.what) {
-            return plan::Action::Ask(self.node.0, client as u32, operation.to_request());
+            return plan::Action::Ask(self.node.0, client as u32, operation.to_scripted_request());
         }
         let count = self.count.as_ref().map_or(1, |count| sampler.sample(&path.field("count"), count));
         plan::Action::Request(self.node.0, count as u32)
     }
 }
 
-impl TransferArgs {
-    /// The node that receives the transfer request.
+impl LeaderTransferArgs {
+    /// The node that receives the leadership transfer request. Defaults to the leader.
     pub(crate) fn recipient(self) -> plan::Target {
-        self.node.map_or(plan::Target::Leader, |spec| spec.0)
+        self.node.map_or(plan::Target::Leader, |target_spec| target_spec.0)
     }
 
     /// The node that should become leader.
     pub(crate) fn transfer_target(self) -> plan::Target {
-        self.to.map_or(plan::Target::Follower, |spec| spec.0)
+        self.to.map_or(plan::Target::Follower, |target_spec| target_spec.0)
     }
 }
 
 impl ClientOperation {
-    /// The key of the request, if it has one.
+    /// The key that the operation reads or writes. Returns `None` for a retry.
     pub(crate) fn key(self) -> Option<u64> {
         match self {
             Self::Get(key) | Self::Put(key) | Self::Append(key) | Self::CompareAndSet(key) => Some(key),
@@ -191,7 +195,7 @@ impl ClientOperation {
         }
     }
 
-    fn to_request(self) -> plan::ScriptedRequest {
+    fn to_scripted_request(self) -> plan::ScriptedRequest {
         match self {
             Self::Get(key) => plan::ScriptedRequest::Get(key as u32),
             Self::Put(key) => plan::ScriptedRequest::Put(key as u32),
@@ -202,37 +206,37 @@ impl ClientOperation {
     }
 }
 
-impl TimedFilter {
+impl FilterWithLatency {
     pub(crate) fn resolve(
         &self,
         sampler: &mut Sampler,
-        path: &Path<'_>,
-        interference: fn(Nanos) -> plan::Interference,
+        path: &JsonPath<'_>,
+        make_interference: fn(Nanos) -> plan::Interference,
     ) -> plan::Action {
         let latency = sampler.sample(&path.field("takes"), &self.takes).0;
-        self.filter().to_action(sampler, path, interference(latency))
+        self.message_filter().to_intercept_action(sampler, path, make_interference(latency))
     }
 }
 
 /// Converts the optional `one_way` argument to a plan's direction.
-pub(crate) fn resolve_direction(one_way: Option<OneWay>) -> plan::Direction {
+pub(crate) fn resolve_direction(one_way: Option<TrafficDirection>) -> plan::Direction {
     match one_way {
         None => plan::Direction::Both,
-        Some(OneWay::In) => plan::Direction::In,
-        Some(OneWay::Out) => plan::Direction::Out,
+        Some(TrafficDirection::In) => plan::Direction::In,
+        Some(TrafficDirection::Out) => plan::Direction::Out,
     }
 }
 
-/// Serializes a scripted client's request.
+/// Serializes the operation that a scripted client sends, such as `{"put": 0}`.
 pub(crate) fn request_to_json(request: plan::ScriptedRequest) -> Json {
-    let (name, key) = match request {
+    let (operation_name, key) = match request {
         plan::ScriptedRequest::Get(key) => ("get", key),
         plan::ScriptedRequest::Put(key) => ("put", key),
         plan::ScriptedRequest::Append(key) => ("append", key),
         plan::ScriptedRequest::CompareAndSet(key) => ("compare_and_set", key),
         plan::ScriptedRequest::Again => return Json::string("again"),
     };
-    object([(name, number(u64::from(key)))])
+    json_object([(operation_name, number_to_json(u64::from(key)))])
 }
 
 /// Serializes a `drop`, `hold`, `delay` or `duplicate` action.
@@ -240,51 +244,55 @@ pub(crate) fn interference_to_json(
     selector: plan::MessageSelector,
     interference: plan::Interference,
 ) -> Json {
-    let (name, latency) = match interference {
+    let (action_name, latency) = match interference {
         plan::Interference::Drop => ("drop", None),
         plan::Interference::Hold => ("hold", None),
         plan::Interference::Delay(latency) => ("delay", Some(latency)),
         plan::Interference::Duplicate(latency) => ("duplicate", Some(latency)),
     };
     let mut args = selector_to_json(selector);
-    latency.iter().for_each(|latency| args.push("takes", time(*latency)));
-    object([(name, args)])
+    latency.iter().for_each(|latency| args.push_field("takes", duration_to_json(*latency)));
+    json_object([(action_name, args)])
 }
 
-/// Serializes an action that targets nodes, followed by any extra arguments.
+/// Serializes an action that targets nodes as `{"<action name>": {"node": ..., <extra arguments>}}`.
 pub(crate) fn node_action_to_json<const N: usize>(
-    name: &str,
+    action_name: &str,
     nodes: plan::Target,
-    extra: [(&str, Json); N],
+    extra_args: [(&str, Json); N],
 ) -> Json {
-    let mut args = object([("node", target(nodes))]);
-    extra.into_iter().for_each(|(name, value)| args.push(name, value));
-    object([(name, args)])
+    let mut args = json_object([("node", target_to_json(nodes))]);
+    extra_args.into_iter().for_each(|(arg_name, value)| args.push_field(arg_name, value));
+    json_object([(action_name, args)])
 }
 
 /// Serializes an action that takes a target and an optional `one_way` direction.
-pub(crate) fn link_action_to_json(name: &str, nodes: plan::Target, direction: plan::Direction) -> Json {
+pub(crate) fn link_fault_to_json(action_name: &str, nodes: plan::Target, direction: plan::Direction) -> Json {
     match direction {
-        plan::Direction::Both => node_action_to_json(name, nodes, []),
-        plan::Direction::In => node_action_to_json(name, nodes, [("one_way", Json::string("in"))]),
-        plan::Direction::Out => node_action_to_json(name, nodes, [("one_way", Json::string("out"))]),
+        plan::Direction::Both => node_action_to_json(action_name, nodes, []),
+        plan::Direction::In => node_action_to_json(action_name, nodes, [("one_way", Json::string("in"))]),
+        plan::Direction::Out => node_action_to_json(action_name, nodes, [("one_way", Json::string("out"))]),
     }
 }
 
-/// Serializes a message selector, omitting the fields that match everything.
+/// Serializes a message selector, omitting each field that does not restrict which messages match.
 pub(crate) fn selector_to_json(selector: plan::MessageSelector) -> Json {
-    let mut json = object([]);
-    selector.kind.map(Kind::name).iter().for_each(|kind| json.push("kind", Json::string(kind)));
-    for (name, nodes) in [("from", selector.from), ("to", selector.to)] {
+    let mut json = json_object([]);
+    selector
+        .kind
+        .map(RaftMessageKind::name)
+        .iter()
+        .for_each(|kind| json.push_field("kind", Json::string(kind)));
+    for (field_name, nodes) in [("from", selector.from), ("to", selector.to)] {
         if nodes != plan::Target::All {
-            json.push(name, target(nodes));
+            json.push_field(field_name, target_to_json(nodes));
         }
     }
-    selector.term.iter().for_each(|term| json.push("term", number(*term)));
+    selector.term.iter().for_each(|term| json.push_field("term", number_to_json(*term)));
     match selector.nth {
         plan::Nth::Every => {}
-        plan::Nth::Only(nth) => json.push("nth", number(nth.into())),
-        plan::Nth::From(nth) => json.push("from_nth", number(nth.into())),
+        plan::Nth::Only(nth) => json.push_field("nth", number_to_json(nth.into())),
+        plan::Nth::From(nth) => json.push_field("from_nth", number_to_json(nth.into())),
     }
     json
 }

@@ -1,36 +1,39 @@
 //! Actions in a scenario file, such as `"heal"`, `{"crash": {"node": "leader"}}` or
 //! `{"partition": {"groups": [...]}}`.
 //!
-//! The table below declares every action. It is followed by the queries that validation uses, and
-//! by the conversions to and from a plan.
+//! One macro invocation declares every action. The rest of the module has the queries that
+//! validation uses, and the conversions between these actions and the actions of a run's plan.
 
 mod args;
+mod late_message;
 mod members;
-mod straggle;
 
-pub(crate) use args::{ClientOperation, CrashArgs, NodeArgs, RequestArgs, TransferArgs};
-pub(crate) use members::ChangeRequest;
+pub(crate) use args::{ClientOperation, ClientRequestArgs, CrashArgs, LeaderTransferArgs, NodeArgs};
+pub(crate) use members::MembershipRequest;
 
-use crate::file::action::args::{DriftArgs, FlapArgs, JumpArgs, LinkArgs, PartitionArgs};
+use crate::file::action::args::{ClockDriftArgs, ClockJumpArgs, FlapLinksArgs, LinkFaultArgs, PartitionArgs};
 use crate::file::action::args::{
-    interference_to_json, link_action_to_json, node_action_to_json, request_to_json, resolve_direction,
+    interference_to_json, link_fault_to_json, node_action_to_json, request_to_json, resolve_direction,
     selector_to_json,
 };
-use crate::file::action::members::{AddArgs, MembersArgs, RemoveArgs, ReplaceArgs};
-use crate::file::action::straggle::StraggleArgs;
-use crate::file::message::{MessageFilter, TimedFilter};
+use crate::file::action::late_message::LateMessageArgs;
+use crate::file::action::members::{AddNodesArgs, RemoveNodesArgs, ReplaceNodesArgs, SetMembersArgs};
+use crate::file::message::{FilterWithLatency, MessageFilter};
 use crate::file::random_value::Sampler;
-use crate::file::rate::Rate;
-use crate::file::target::HALVES;
-use crate::file::to_json::{list, nodes, number, object, target, time};
+use crate::file::rate::ClockRate;
+use crate::file::target::HALVES_KEYWORD;
+use crate::file::to_json::{
+    duration_to_json, json_list, json_object, nodes_to_json, number_to_json, target_to_json,
+};
 use crate::model::plan;
 use crate::syntax::json::Json;
-use crate::syntax::path::Path;
+use crate::syntax::path::JsonPath;
 use schemars::JsonSchema;
 use serde::Deserialize;
 
-/// Declares each action with its description, name in a file, arguments and example timeline entry.
-macro_rules! actions {
+/// Declares the action enum. Each row gives an action's description, its name in scenario files,
+/// its argument type and an example timeline entry.
+macro_rules! declare_actions {
     ($($(#[$doc:meta])* $name:literal => $variant:ident $(($fields:ty))?, $example:literal;)*) => {
         /// A fault, a repair, a client request or an admin request.
         #[derive(Clone, Debug, Deserialize, JsonSchema)]
@@ -41,7 +44,7 @@ macro_rules! actions {
         }
 
         impl Action {
-            /// The name of the action in a file.
+            /// The action's name in scenario files, such as `"crash"`.
             pub(crate) fn name(&self) -> &'static str {
                 match self {
                     $(Self::$variant { .. } => $name,)*
@@ -54,7 +57,7 @@ macro_rules! actions {
     };
 }
 
-actions! {
+declare_actions! {
     /// Crash nodes. Volatile state is lost, and unsynced writes may be. With `after_effects`, the crash
     /// happens partway through a step. With `for`, the nodes restart after that duration.
     "crash" => Crash(CrashArgs),
@@ -69,7 +72,7 @@ actions! {
     "resume" => Resume(NodeArgs),
         r#"{ "at": "2s", "do": { "resume": { "node": "all" } } }"#;
     /// Disconnect each target from all other nodes. With `one_way`, block only one direction.
-    "isolate" => Isolate(LinkArgs),
+    "isolate" => Isolate(LinkFaultArgs),
         r#"{ "when": "leader elected", "do": { "isolate": { "node": "leader", "one_way": "in" } } }"#;
     /// Partition the network into groups that cannot reach each other.
     "partition" => Partition(PartitionArgs),
@@ -85,13 +88,13 @@ actions! {
     "cut_quorum" => CutQuorum(NodeArgs),
         r#"{ "at": "1s", "do": { "cut_quorum": { "node": "leader" } }, "for": "1s" }"#;
     /// Hold messages to and from these nodes, and deliver them when the action ends.
-    "clog" => Clog(LinkArgs),
+    "clog" => Clog(LinkFaultArgs),
         r#"{ "at": "1s", "do": { "clog": { "node": "leader" } }, "for": "500ms" }"#;
     /// Clog random nodes one by one, then unclog them in a different order. Requires `for`.
     "swizzle" => Swizzle(NodeArgs),
         r#"{ "at": "1s", "do": { "swizzle": { "node": "all" } }, "for": "2s" }"#;
     /// Repeatedly isolate and reconnect nodes. Requires `for`.
-    "flap" => Flap(FlapArgs),
+    "flap" => Flap(FlapLinksArgs),
         r#"{ "at": "1s", "do": { "flap": { "node": "n3", "every": "100ms" } }, "for": "2s" }"#;
     /// Heal all network partitions.
     "heal" => Heal,
@@ -117,11 +120,11 @@ actions! {
     "wipe" => Wipe(NodeArgs),
         r#"{ "at": "1s", "do": { "wipe": { "node": "n3" } } }"#;
     /// Make clocks run fast or slow.
-    "drift" => Drift(DriftArgs),
+    "drift" => Drift(ClockDriftArgs),
         r#"{ "at": "1s", "do": { "drift": { "node": "n2", "rate": 1.5 } }, "for": "2s" }"#;
     /// Move clocks forward, as after a suspend. Pending timers are unaffected. Jumps are outside the fault
     /// model of leases: a stale lease read still fails the run, but no node is blamed.
-    "jump" => Jump(JumpArgs),
+    "jump" => Jump(ClockJumpArgs),
         r#"{ "at": "1s", "do": { "jump": { "node": "n2", "by": "10m" } } }"#;
     /// Trigger an election timeout on these nodes.
     "timeout" => Timeout(NodeArgs),
@@ -130,14 +133,14 @@ actions! {
     "drop" => Drop(MessageFilter),
         r#"{ "at": "1s", "do": { "drop": { "kind": "request_vote", "from": "n2", "nth": 1 } } }"#;
     /// Set the latency of matching messages sent from now on to `takes`.
-    "delay" => Delay(TimedFilter),
+    "delay" => Delay(FilterWithLatency),
         r#"{ "at": "0s", "do": { "delay": { "kind": "request_vote", "from": "n2", "nth": 1, "takes": "30ms" } } }"#;
     /// Delay the next message of one type on each link, and drop its retries: all later messages of that type
     /// on the link. By default, the type is drawn from those that the system sends.
-    "straggle" => Straggle(StraggleArgs),
+    "straggle" => Straggle(LateMessageArgs),
         r#"{ "at": "1s", "do": { "straggle": { "isolate": "receiver" } }, "for": "800ms" }"#;
     /// Duplicate matching messages sent from now on. The copy arrives after `takes`.
-    "duplicate" => Duplicate(TimedFilter),
+    "duplicate" => Duplicate(FilterWithLatency),
         r#"{ "at": "0s", "do": { "duplicate": { "kind": "append_entries", "to": "n3", "nth": 2, "takes": "9ms" } } }"#;
     /// Hold matching messages sent from now on, until the action ends or a `release`.
     "hold" => Hold(MessageFilter),
@@ -157,22 +160,22 @@ actions! {
     "heartbeat" => Heartbeat(NodeArgs),
         r#"{ "at": "1s", "do": { "heartbeat": { "node": "leader" } } }"#;
     /// Send client requests to these nodes.
-    "request" => Request(RequestArgs),
+    "request" => Request(ClientRequestArgs),
         r#"{ "when": "leader elected", "do": { "request": { "node": "leader", "count": 3 } } }"#;
     /// Request a leadership transfer. Not all systems support this.
-    "transfer" => Transfer(TransferArgs),
+    "transfer" => Transfer(LeaderTransferArgs),
         r#"{ "at": "1s", "do": { "transfer": { "to": "n2" } } }"#;
     /// Request a snapshot now, regardless of the snapshot threshold. Not all systems support this.
     "snapshot" => Snapshot(NodeArgs),
         r#"{ "at": "1s", "do": { "snapshot": { "node": "follower" } } }"#;
     /// Add voters or learners, or promote learners. Requires the system option `members`.
-    "add" => Add(AddArgs),
+    "add" => Add(AddNodesArgs),
         r#"{ "at": "1s", "do": { "add": { "node": "outsider" } } }"#;
     /// Remove nodes from the configuration. Requires the system option `members`.
-    "remove" => Remove(RemoveArgs),
+    "remove" => Remove(RemoveNodesArgs),
         r#"{ "at": "1s", "do": { "remove": { "node": "leader" } } }"#;
     /// Replace nodes in one membership change. Requires the system option `members`.
-    "replace" => Replace(ReplaceArgs),
+    "replace" => Replace(ReplaceNodesArgs),
         r#"{ "at": "1s", "do": { "replace": { "node": "n3", "with": "outsider" } } }"#;
     /// Replace a node's disk as an operator does: remove the node, wipe it once every member has applied
     /// the removal, and add it again. Requires the system option `members`.
@@ -183,43 +186,45 @@ actions! {
     "swap_disk" => SwapDisk(NodeArgs),
         r#"{ "at": "1s", "do": { "swap_disk": { "node": "n3" } } }"#;
     /// Change the configuration to exactly these voters and learners. Requires the system option `members`.
-    "members" => Members(MembersArgs),
+    "members" => Members(SetMembersArgs),
         r#"{ "at": "1s", "do": { "members": { "voters": ["n1", "n2"], "learners": "n3" } } }"#;
 }
 
 impl Action {
-    /// Resolves the action with an arbitrary seed, for queries that do not depend on random values.
-    fn sample(&self) -> plan::Action {
-        self.resolve(&mut Sampler::new(0), &Path::Root)
+    /// Converts to a plan's action using seed 0. Use only for queries whose answer does not depend on
+    /// the sampled random values.
+    fn resolve_with_any_seed(&self) -> plan::Action {
+        self.resolve(&mut Sampler::new(0), &JsonPath::Root)
     }
 
-    /// Returns true if the action has a lasting effect that `for` can undo.
-    pub(crate) fn can_end(&self) -> bool {
-        self.sample().can_end()
+    /// Returns true if the action has a lasting effect, which the `for` field can undo after a delay.
+    pub(crate) fn can_be_undone(&self) -> bool {
+        self.resolve_with_any_seed().can_end()
     }
 
-    /// Returns true if the action is only meaningful for a limited time, and so requires `for`.
+    /// Returns true if the action only makes sense for a limited time, so that the scenario file must
+    /// give a duration in the `for` field.
     pub(crate) fn requires_duration(&self) -> bool {
         matches!(self, Self::Swizzle(_) | Self::Flap(_) | Self::Quiet)
     }
 
-    /// The nodes that the action applies to, if it has a target.
+    /// The nodes that the action applies to. Returns `None` if the action takes no target nodes.
     pub(crate) fn target(&self) -> Option<plan::Target> {
-        self.sample().target()
+        self.resolve_with_any_seed().target()
     }
 
-    /// The name of the JSON field that contains the target.
-    pub(crate) fn target_field(&self) -> &'static str {
+    /// The name of the JSON field that holds the action's target nodes.
+    pub(crate) fn target_field_name(&self) -> &'static str {
         let is_membership_change =
             matches!(self, Self::Add(_) | Self::Remove(_) | Self::Replace(_) | Self::Members(_));
         if is_membership_change { "ask" } else { "node" }
     }
 
-    /// Converts the action for one run, sampling its random values.
-    pub(crate) fn resolve(&self, sampler: &mut Sampler, path: &Path<'_>) -> plan::Action {
+    /// Converts the action to its form in one run's plan, sampling any random arguments.
+    pub(crate) fn resolve(&self, sampler: &mut Sampler, path: &JsonPath<'_>) -> plan::Action {
         let path = path.field(self.name());
         match self {
-            Self::Crash(crash) => crash.resolve(sampler, &path),
+            Self::Crash(crash_args) => crash_args.resolve(sampler, &path),
             Self::Restart(args) => plan::Action::Restart(args.node.0),
             Self::Pause(args) => plan::Action::Pause(args.node.0),
             Self::Resume(args) => plan::Action::Resume(args.node.0),
@@ -229,8 +234,8 @@ impl Action {
             Self::Ring => plan::Action::Ring,
             Self::Clog(args) => plan::Action::Clog(args.node.0, resolve_direction(args.one_way)),
             Self::Swizzle(args) => plan::Action::Swizzle(args.node.0),
-            Self::Flap(flap) => {
-                plan::Action::Flap(flap.node.0, sampler.sample(&path.field("every"), &flap.every).0)
+            Self::Flap(flap_args) => {
+                plan::Action::Flap(flap_args.node.0, sampler.sample(&path.field("every"), &flap_args.every).0)
             }
             Self::Heal => plan::Action::Heal,
             Self::StallDisk(args) => plan::Action::StallDisk(args.node.0),
@@ -238,19 +243,19 @@ impl Action {
             Self::FillDisk(args) => plan::Action::FillDisk(args.node.0),
             Self::Damage(args) => plan::Action::Damage(args.node.0),
             Self::Wipe(args) => plan::Action::Wipe(args.node.0),
-            Self::Drift(drift) => {
-                let rate = sampler.sample(&path.field("rate"), &drift.rate);
-                plan::Action::Drift(drift.node.0, rate.to_ppm() as u32)
+            Self::Drift(drift_args) => {
+                let rate = sampler.sample(&path.field("rate"), &drift_args.rate);
+                plan::Action::Drift(drift_args.node.0, rate.to_ppm() as u32)
             }
-            Self::Jump(jump) => {
-                plan::Action::Jump(jump.node.0, sampler.sample(&path.field("by"), &jump.by).0)
+            Self::Jump(jump_args) => {
+                plan::Action::Jump(jump_args.node.0, sampler.sample(&path.field("by"), &jump_args.by).0)
             }
             Self::Timeout(args) => plan::Action::Timeout(args.node.0),
-            Self::Drop(filter) => filter.to_action(sampler, &path, plan::Interference::Drop),
-            Self::Hold(filter) => filter.to_action(sampler, &path, plan::Interference::Hold),
+            Self::Drop(filter) => filter.to_intercept_action(sampler, &path, plan::Interference::Drop),
+            Self::Hold(filter) => filter.to_intercept_action(sampler, &path, plan::Interference::Hold),
             Self::Delay(filter) => filter.resolve(sampler, &path, plan::Interference::Delay),
             Self::Duplicate(filter) => filter.resolve(sampler, &path, plan::Interference::Duplicate),
-            Self::Straggle(straggle) => straggle.resolve(sampler, &path),
+            Self::Straggle(late_message_args) => late_message_args.resolve(sampler, &path),
             Self::CutQuorum(args) => plan::Action::Traffic(plan::TrafficAction::CutQuorum(args.node.0)),
             Self::Quiet => plan::Action::Traffic(plan::TrafficAction::Quiet),
             Self::Release => plan::Action::Release,
@@ -269,10 +274,10 @@ impl Action {
             Self::Snapshot(args) => plan::Action::Administer(args.node.0, plan::AdminRequest::Snapshot),
             Self::SwapDisk(args) => plan::Action::Administer(args.node.0, plan::AdminRequest::SwapDisk),
             Self::ReplaceDisk(args) => plan::Action::Administer(args.node.0, plan::AdminRequest::ReplaceDisk),
-            Self::Add(add) => add.change_request().into_action(),
-            Self::Remove(remove) => remove.change_request().into_action(),
-            Self::Replace(replace) => replace.change_request().into_action(),
-            Self::Members(members) => members.change_request().into_action(),
+            Self::Add(add_args) => add_args.membership_request().into_action(),
+            Self::Remove(remove_args) => remove_args.membership_request().into_action(),
+            Self::Replace(replace_args) => replace_args.membership_request().into_action(),
+            Self::Members(members_args) => members_args.membership_request().into_action(),
         }
     }
 }
@@ -281,23 +286,25 @@ impl Action {
 pub(crate) fn action_to_json(action: &plan::Action) -> Json {
     match action {
         plan::Action::Crash(node) => node_action_to_json("crash", *node, []),
-        plan::Action::CrashAfterEffects(node, effects) => {
-            node_action_to_json("crash", *node, [("after_effects", number(u64::from(*effects)))])
+        plan::Action::CrashAfterEffects(node, effect_count) => {
+            node_action_to_json("crash", *node, [("after_effects", number_to_json(u64::from(*effect_count)))])
         }
         plan::Action::Restart(node) => node_action_to_json("restart", *node, []),
         plan::Action::Pause(node) => node_action_to_json("pause", *node, []),
         plan::Action::Resume(node) => node_action_to_json("resume", *node, []),
-        plan::Action::Isolate(node, direction) => link_action_to_json("isolate", *node, *direction),
+        plan::Action::Isolate(node, direction) => link_fault_to_json("isolate", *node, *direction),
         plan::Action::Partition(groups) => {
-            let groups = list(groups.iter().copied().map(nodes));
-            object([("partition", object([("groups", groups)]))])
+            let groups = json_list(groups.iter().copied().map(nodes_to_json));
+            json_object([("partition", json_object([("groups", groups)]))])
         }
         plan::Action::Bridge(node) => node_action_to_json("bridge", *node, []),
         plan::Action::Ring => Json::string("ring"),
         plan::Action::Heal => Json::string("heal"),
-        plan::Action::Clog(node, direction) => link_action_to_json("clog", *node, *direction),
+        plan::Action::Clog(node, direction) => link_fault_to_json("clog", *node, *direction),
         plan::Action::Swizzle(node) => node_action_to_json("swizzle", *node, []),
-        plan::Action::Flap(node, period) => node_action_to_json("flap", *node, [("every", time(*period))]),
+        plan::Action::Flap(node, period) => {
+            node_action_to_json("flap", *node, [("every", duration_to_json(*period))])
+        }
         plan::Action::StallDisk(node) => node_action_to_json("stall_disk", *node, []),
         plan::Action::FailDisk(node) => node_action_to_json("fail_disk", *node, []),
         plan::Action::FillDisk(node) => node_action_to_json("fill_disk", *node, []),
@@ -306,22 +313,24 @@ pub(crate) fn action_to_json(action: &plan::Action) -> Json {
         plan::Action::Drift(node, rate) => node_action_to_json(
             "drift",
             *node,
-            [("rate", Json::Leaf(Rate::ppm(u64::from(*rate)).to_string()))],
+            [("rate", Json::Scalar(ClockRate::from_ppm(u64::from(*rate)).to_string()))],
         ),
-        plan::Action::Jump(node, offset) => node_action_to_json("jump", *node, [("by", time(*offset))]),
+        plan::Action::Jump(node, offset) => {
+            node_action_to_json("jump", *node, [("by", duration_to_json(*offset))])
+        }
         plan::Action::Timeout(node) => node_action_to_json("timeout", *node, []),
-        plan::Action::Intercept(filter, effect) => {
-            interference_to_json(plan::MessageSelector::from(*filter), *effect)
+        plan::Action::Intercept(filter, interference) => {
+            interference_to_json(plan::MessageSelector::from(*filter), *interference)
         }
         plan::Action::Release => Json::string("release"),
         plan::Action::Request(node, 1) => node_action_to_json("request", *node, []),
         plan::Action::Request(node, count) => {
-            node_action_to_json("request", *node, [("count", number(u64::from(*count)))])
+            node_action_to_json("request", *node, [("count", number_to_json(u64::from(*count)))])
         }
         plan::Action::Ask(node, client, request) => node_action_to_json(
             "request",
             *node,
-            [("client", number(u64::from(*client))), ("what", request_to_json(*request))],
+            [("client", number_to_json(u64::from(*client))), ("what", request_to_json(*request))],
         ),
         plan::Action::Nothing => Json::string("nothing"),
         plan::Action::Administer(_, plan::AdminRequest::Annotated(_)) => action_to_json(action.unannotated()),
@@ -331,27 +340,35 @@ pub(crate) fn action_to_json(action: &plan::Action) -> Json {
         plan::Action::Administer(node, plan::AdminRequest::SwapDisk) => {
             node_action_to_json("swap_disk", *node, [])
         }
-        plan::Action::Administer(node, plan::AdminRequest::Transfer(to)) => {
-            node_action_to_json("transfer", *node, [("to", target(*to))])
+        plan::Action::Administer(node, plan::AdminRequest::Transfer(transfer_target)) => {
+            node_action_to_json("transfer", *node, [("to", target_to_json(*transfer_target))])
         }
         plan::Action::Administer(node, plan::AdminRequest::Snapshot) => {
             node_action_to_json("snapshot", *node, [])
         }
-        plan::Action::Administer(node, plan::AdminRequest::Members(change)) => {
-            members::change_to_json(*node, change)
+        plan::Action::Administer(node, plan::AdminRequest::Members(membership_change)) => {
+            members::membership_change_to_json(*node, membership_change)
         }
-        plan::Action::Traffic(traffic) => traffic_to_json(traffic),
+        plan::Action::Traffic(traffic_action) => traffic_action_to_json(traffic_action),
     }
 }
 
-fn traffic_to_json(action: &plan::TrafficAction) -> Json {
+fn traffic_action_to_json(action: &plan::TrafficAction) -> Json {
     match action {
-        plan::TrafficAction::Halve => object([("partition", object([("groups", Json::string(HALVES))]))]),
-        plan::TrafficAction::Intercept(messages, effect) => interference_to_json(*messages, *effect),
-        plan::TrafficAction::Deliver(selector) => object([("deliver", selector_to_json(*selector))]),
-        plan::TrafficAction::DeliverCopy(selector) => object([("deliver_copy", selector_to_json(*selector))]),
+        plan::TrafficAction::Halve => {
+            json_object([("partition", json_object([("groups", Json::string(HALVES_KEYWORD))]))])
+        }
+        plan::TrafficAction::Intercept(selector, interference) => {
+            interference_to_json(*selector, *interference)
+        }
+        plan::TrafficAction::Deliver(selector) => json_object([("deliver", selector_to_json(*selector))]),
+        plan::TrafficAction::DeliverCopy(selector) => {
+            json_object([("deliver_copy", selector_to_json(*selector))])
+        }
         plan::TrafficAction::Heartbeat(node) => node_action_to_json("heartbeat", *node, []),
-        plan::TrafficAction::Straggle(args) => straggle::straggle_to_json(args),
+        plan::TrafficAction::Straggle(late_message_fault) => {
+            late_message::late_message_fault_to_json(late_message_fault)
+        }
         plan::TrafficAction::CutQuorum(node) => node_action_to_json("cut_quorum", *node, []),
         plan::TrafficAction::Quiet => Json::string("quiet"),
     }

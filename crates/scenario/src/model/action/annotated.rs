@@ -1,38 +1,42 @@
-//! The parts of a scenario for which a plan has no field: IDs of timeline entries, and conditions that a
-//! `Predicate` cannot represent. They are attached to actions, so they stay with them when a plan is edited.
+//! Annotations: scenario data for which a plan has no field, namely the IDs of timeline entries and
+//! the conditions that a `Predicate` cannot represent. An annotation wraps an action, so it moves
+//! with that action when a plan is edited.
 
 use crate::model::action::{Action, AdminRequest, Target};
 use crate::predicate::Condition;
 
-/// An action with annotations. Use [`Action::unannotated`] for the action and the plan's methods for the
-/// rest.
+/// An action together with its annotations: an ID, a trigger condition or an expectation. Use
+/// [`Action::unannotated`] to get the wrapped action, and the methods of `Plan` and `TimelineEntry`
+/// to read the annotations.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Annotated {
+pub struct AnnotatedAction {
     pub(crate) action: Action,
-    /// The name by which conditions refer to the action.
+    /// The ID by which conditions refer to the action, as in `completed(ID)`.
     pub(crate) id: Option<String>,
-    /// Replaces the predicate that the timeline entry or the `chaos` entry waits for.
-    pub(crate) when: Option<Condition>,
-    /// An expectation. The timeline entry that carries it is not an action, and has no number.
-    pub(crate) expect: Option<(Quantifier, Condition)>,
+    /// The condition that triggers the action. If present, it overrides the predicate in the trigger of
+    /// the enclosing timeline entry or `chaos` entry.
+    pub(crate) trigger_condition: Option<Condition>,
+    /// An expectation stored in the timeline. A timeline entry that holds one runs no action, and traces
+    /// skip that entry when they number the actions.
+    pub(crate) expectation: Option<(Quantifier, Condition)>,
 }
 
-/// When a condition is expected to hold.
+/// At which points of a run an expected condition must hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Quantifier {
-    /// At the end of the run.
+    /// The condition must hold at the end of the run.
     Finally,
-    /// After some step; over many seeds, in at least one run.
+    /// The condition must hold after at least one step. With many seeds, one such run is enough.
     Sometimes,
-    /// After no step.
+    /// The condition must be false after every step.
     Never,
-    /// At the end of `run_for`, before the recovery check.
+    /// The condition must hold at the end of `run_for`, before the recovery check.
     BeforeRecovery,
 }
 
 impl Quantifier {
-    /// The keyword in a scenario file.
+    /// The quantifier's keyword in a scenario file, such as `"finally"`.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -44,10 +48,10 @@ impl Quantifier {
     }
 }
 
-impl Annotated {
-    /// Converts to a plan's action, which is wrapped only if it has an annotation.
+impl AnnotatedAction {
+    /// Converts to a plan's action. If there are no annotations, returns the inner action unwrapped.
     pub(crate) fn into_action(self) -> Action {
-        if self.id.is_none() && self.when.is_none() && self.expect.is_none() {
+        if self.id.is_none() && self.trigger_condition.is_none() && self.expectation.is_none() {
             return self.action;
         }
         Action::Administer(Target::All, AdminRequest::Annotated(Box::new(self)))
@@ -55,23 +59,24 @@ impl Annotated {
 }
 
 impl Action {
-    /// The action without its annotations. Match on this to find out what an action of a plan does.
+    /// Returns the action without its annotations (ID, trigger condition or expectation). Call this
+    /// before matching on an action taken from a plan.
     #[must_use]
     pub fn unannotated(&self) -> &Self {
-        self.annotated().map_or(self, |annotated| &annotated.action)
+        self.as_annotated().map_or(self, |annotated_action| &annotated_action.action)
     }
 
-    pub(crate) fn annotated(&self) -> Option<&Annotated> {
-        if let Self::Administer(_, AdminRequest::Annotated(annotated)) = self {
-            Some(annotated)
+    pub(crate) fn as_annotated(&self) -> Option<&AnnotatedAction> {
+        if let Self::Administer(_, AdminRequest::Annotated(annotated_action)) = self {
+            Some(annotated_action)
         } else {
             None
         }
     }
 
-    pub(crate) fn annotated_mut(&mut self) -> Option<&mut Annotated> {
-        if let Self::Administer(_, AdminRequest::Annotated(annotated)) = self {
-            Some(annotated)
+    pub(crate) fn as_annotated_mut(&mut self) -> Option<&mut AnnotatedAction> {
+        if let Self::Administer(_, AdminRequest::Annotated(annotated_action)) = self {
+            Some(annotated_action)
         } else {
             None
         }

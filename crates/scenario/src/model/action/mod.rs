@@ -1,16 +1,16 @@
 //! Actions: the faults, repairs and requests that can be applied to the cluster.
 //!
-//! [`Action::info`] and [`Action::describe`] have one match arm per action. The other queries are
-//! derived from them.
+//! [`Action::classify`] and [`Action::describe`] each have one match arm per action. Most other methods
+//! of [`Action`] are derived from the first of these.
 
 mod annotated;
-mod change;
-mod straggle;
+mod late_message;
+mod membership_change;
 mod traffic;
 
-pub use annotated::{Annotated, Quantifier};
-pub use change::MembershipChange;
-pub use straggle::{Endpoint, Straggle};
+pub use annotated::{AnnotatedAction, Quantifier};
+pub use late_message::{Endpoint, LateMessagePlan};
+pub use membership_change::MembershipChange;
 pub use traffic::{MessageSelector, Nth, TrafficAction};
 
 use crate::model::action::traffic::describe_interference;
@@ -24,8 +24,8 @@ use whitewater_check::types::{Nanos, NodeId, Term};
 pub enum Action {
     /// Nodes lose power, along with their memory and unsynced writes.
     Crash(Target),
-    /// The process crashes in its next step after this many effects, or at the end of the step if it
-    /// has fewer.
+    /// The target process crashes during its next step, after this many effects (such as disk writes and
+    /// message sends). If the step has fewer effects, the process crashes at the end of the step.
     CrashAfterEffects(Target, u32),
     /// Crashed nodes restart from their persisted state.
     Restart(Target),
@@ -39,15 +39,18 @@ pub enum Action {
     Partition(Vec<u64>),
     /// Two halves of the cluster are connected only through one node.
     Bridge(Target),
-    /// Each node reaches a majority, and no two nodes reach the same one.
+    /// Partitions the network so that each node reaches a majority, and no two nodes reach the same
+    /// majority.
     Ring,
     /// Heals all network partitions.
     Heal,
-    /// Messages of these nodes in this direction are held in flight until the action ends.
+    /// Messages to or from the target nodes, as the direction specifies, are held in flight until the
+    /// fault is undone.
     Clog(Target, Direction),
-    /// Clogs random nodes among these one by one, then unclogs them in a different order.
+    /// Clogs (holds the messages of) randomly chosen target nodes one by one, then unclogs those nodes in
+    /// a different order.
     Swizzle(Target),
-    /// Alternately isolates and reconnects these nodes, for this duration each.
+    /// Alternately isolates and reconnects the target nodes. Each phase lasts for the given duration.
     Flap(Target, Nanos),
     /// Disks stall: fsync does not return.
     StallDisk(Target),
@@ -55,11 +58,12 @@ pub enum Action {
     FailDisk(Target),
     /// Disks are full: writes return errors, but earlier writes can still be synced.
     FillDisk(Target),
-    /// Corrupts durable records. The node detects this at its next restart and stays down.
+    /// Corrupts durable records on disk. The node detects the corruption at its next restart and stays
+    /// down.
     Damage(Target),
     /// Erases the disks and crashes the nodes. This is outside Raft's fault model.
     Wipe(Target),
-    /// Clocks run at this rate, in parts per million of virtual time.
+    /// The target nodes' clocks run at the given rate, in parts per million (1,000,000 is normal speed).
     Drift(Target, u32),
     /// Clocks jump forward by this duration.
     Jump(Target, Nanos),
@@ -67,14 +71,14 @@ pub enum Action {
     Timeout(Target),
     /// Matching messages that are sent from now on are dropped, held, delayed or duplicated.
     Intercept(MessageFilter, Interference),
-    /// Releases all held messages and ends every `hold` action.
+    /// Releases all held messages, and stops every `hold` action from holding new ones.
     Release,
     /// A client sends this many writes to each of these nodes, all at once.
     Request(Target, u32),
-    /// A client request: the scripted client with this ID sends it to these nodes. A scripted client
-    /// never sends requests on its own.
+    /// The scripted client with the given ID sends one request to the target nodes. A scripted client
+    /// sends requests only when such an action tells it to.
     Ask(Target, u32, ScriptedRequest),
-    /// A no-op, for timeline entries that only carry a note.
+    /// A no-op, for a timeline entry that only adds a comment to the trace.
     Nothing,
     /// Sends an admin request to these nodes.
     Administer(Target, AdminRequest),
@@ -86,18 +90,22 @@ pub enum Action {
 #[non_exhaustive]
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum AdminRequest {
-    /// Transfer leadership to this node (thesis §3.10). If several match, one is chosen at random.
+    /// Transfer leadership to the target node (thesis §3.10). If the target matches several nodes, one
+    /// is chosen at random.
     Transfer(Target),
-    /// A membership change (§6). It is retried on the leader until done, or sent once to another node.
+    /// A membership change (§6). A request addressed to the leader is retried until the change is done.
+    /// A request addressed to any other node is sent only once.
     Members(MembershipChange),
     /// Take a snapshot now (§7).
     Snapshot,
     /// Replace the disk of the node: remove it from the cluster, wipe it, and add it again.
     ReplaceDisk,
-    /// Restart a removed node with a new disk, if that is safe now: the middle step of `ReplaceDisk`.
+    /// Restart a node that was removed from the cluster with an empty disk, but only if doing so is
+    /// currently safe. This is the middle step of `ReplaceDisk`.
     SwapDisk,
-    /// Wraps another action, which has its own target, with an ID or a general condition.
-    Annotated(Box<Annotated>),
+    /// Not a real request: wraps another action to attach an ID, a trigger condition or an expectation.
+    /// The wrapped action has its own target.
+    Annotated(Box<AnnotatedAction>),
 }
 
 /// The request that a scripted client sends in an [`Action::Ask`].
@@ -131,13 +139,13 @@ impl ScriptedRequest {
 /// What happens to an intercepted message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Interference {
-    /// It is dropped.
+    /// The message is dropped.
     Drop,
-    /// It is held until it is released.
+    /// The message is held back until it is released.
     Hold,
-    /// It gets this latency instead of a random one.
+    /// The message is delivered with the given latency instead of a randomly sampled one.
     Delay(Nanos),
-    /// It is duplicated, and the copy gets this latency.
+    /// The message is duplicated, and the copy is delivered with the given latency.
     Duplicate(Nanos),
 }
 
@@ -152,34 +160,38 @@ pub struct MessageFilter {
     pub to: u64,
     /// Only messages of this term.
     pub term: Option<Term>,
-    /// Only the nth match since the action ran, counted from 1. `None` selects every match.
+    /// Select only the nth matching message sent after the action ran, counted from 1. `None` selects
+    /// every matching message.
     pub nth: Option<u32>,
 }
 
 impl MessageFilter {
-    /// Returns true if a message matches, ignoring `nth`, which counts these matches.
+    /// Returns true if a message has the filter's sender, receiver, kind and term. The caller counts the
+    /// matching messages to apply `nth`.
     #[inline]
     #[must_use]
-    pub fn matches(&self, from: NodeId, to: NodeId, info: &MessageInfo) -> bool {
+    pub fn matches(&self, from: NodeId, to: NodeId, message_info: &MessageInfo) -> bool {
         self.from & from.bit() != 0
             && self.to & to.bit() != 0
-            && self.kind.is_none_or(|kind| kind == info.kind)
-            && self.term.is_none_or(|term| term == info.term)
+            && self.kind.is_none_or(|kind| kind == message_info.kind)
+            && self.term.is_none_or(|term| term == message_info.term)
     }
 }
 
-/// Which messages are lost when a node is isolated, or held when it is clogged.
+/// The direction of the messages that are dropped when a node is isolated, or held back when the node
+/// is clogged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Direction {
     /// Messages in both directions.
     Both,
-    /// Messages to the node. It receives nothing, but can still send.
+    /// Messages to the node. The node receives nothing, but can still send.
     In,
     /// Messages from the node.
     Out,
 }
 
-/// The nodes that an action applies to. Roles are resolved when the action is due.
+/// The nodes that an action applies to. A role, such as the leader, is resolved to specific nodes
+/// when the action is triggered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Target {
     /// The leader of the highest term among the live nodes.
@@ -211,28 +223,29 @@ pub enum Target {
 impl Target {
     /// Targets a single node.
     #[must_use]
-    pub fn node(node: NodeId) -> Self {
-        Self::Nodes(node.bit())
+    pub fn node(node_id: NodeId) -> Self {
+        Self::Nodes(node_id.bit())
     }
 }
 
 /// Declares the kinds of faults, each with its name in reports.
-macro_rules! families {
+macro_rules! declare_fault_kinds {
     ($($(#[$about:meta])* $family:ident = $name:literal,)*) => {
-        /// A kind of fault. Swarm testing disables whole kinds, and campaigns count faults by kind.
+        /// A kind of fault. Swarm testing disables a random subset of the kinds in each run, and campaigns
+        /// count the injected faults by kind.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         pub enum Family {
             $($(#[$about])* $family,)*
         }
 
         impl Family {
-            /// All kinds.
+            /// All fault kinds.
             pub const ALL: [Self; Self::COUNT] = [$(Self::$family,)*];
 
-            /// The number of kinds, for sizing arrays indexed by kind.
+            /// The number of fault kinds, for sizing arrays indexed by fault kind.
             pub const COUNT: usize = [$($name,)*].len();
 
-            /// The name of the kind in reports.
+            /// The name of the fault kind in reports, such as `"crash"`.
             #[must_use]
             pub fn name(self) -> &'static str {
                 match self {
@@ -243,10 +256,10 @@ macro_rules! families {
     };
 }
 
-families! {
-    /// Nodes lose power between two steps.
+declare_fault_kinds! {
+    /// Nodes lose power between two simulation steps.
     Crash = "crash",
-    /// Processes crash in the middle of a step.
+    /// Processes crash partway through handling an event.
     CrashMidStep = "crash_mid_step",
     /// Processes are paused.
     Pause = "pause",
@@ -258,11 +271,11 @@ families! {
     Partition = "partition",
     /// Two halves of the cluster are connected only through one node.
     Bridge = "bridge",
-    /// Each node reaches a different majority.
+    /// The network is partitioned so that each node reaches a different majority.
     Ring = "ring",
     /// Messages are held in flight.
     Clog = "clog",
-    /// Nodes are clogged one by one and unclogged in a different order.
+    /// The messages of several nodes are held back, node by node, and released in a different order.
     Swizzle = "swizzle",
     /// Nodes are repeatedly isolated and reconnected.
     Flap = "flap",
@@ -286,35 +299,36 @@ families! {
     Intercept = "intercept",
 }
 
-/// The classification and target of an action.
-struct ActionInfo<'a> {
+/// An action's fault kind, whether the action can be undone, and its target nodes.
+struct ActionClass<'a> {
     /// The kind of fault, or `None` if the action is not a fault.
     fault_kind: Option<Family>,
     /// Whether the action has a lasting effect that can be undone.
-    can_end: bool,
+    can_be_undone: bool,
     target: Option<&'a mut Target>,
 }
 
-/// A fault that stays active until it is undone.
-fn lasting_fault(fault_kind: Family, target: Option<&mut Target>) -> ActionInfo<'_> {
-    ActionInfo { fault_kind: Some(fault_kind), can_end: true, target }
+/// Classifies an action as a fault that stays active until it is undone.
+fn lasting_fault(fault_kind: Family, target: Option<&mut Target>) -> ActionClass<'_> {
+    ActionClass { fault_kind: Some(fault_kind), can_be_undone: true, target }
 }
 
-/// An instantaneous fault, which cannot be undone.
-fn instant_fault(fault_kind: Family, target: Option<&mut Target>) -> ActionInfo<'_> {
-    ActionInfo { fault_kind: Some(fault_kind), can_end: false, target }
+/// Classifies an action as an instantaneous fault, which cannot be undone.
+fn instant_fault(fault_kind: Family, target: Option<&mut Target>) -> ActionClass<'_> {
+    ActionClass { fault_kind: Some(fault_kind), can_be_undone: false, target }
 }
 
-/// An instantaneous action that is not a fault.
-fn non_fault(target: Option<&mut Target>) -> ActionInfo<'_> {
-    ActionInfo { fault_kind: None, can_end: false, target }
+/// Classifies an action as instantaneous and not a fault, such as a repair or a request.
+fn non_fault(target: Option<&mut Target>) -> ActionClass<'_> {
+    ActionClass { fault_kind: None, can_be_undone: false, target }
 }
 
 impl Action {
-    /// Classifies the action. The target is mutable so that [`Action::with_target`] can reuse this match.
-    fn info(&mut self) -> ActionInfo<'_> {
+    /// Classifies the action. The result borrows the action's target mutably, so that
+    /// [`Action::with_target`] can replace the target without a second match over all actions.
+    fn classify(&mut self) -> ActionClass<'_> {
         match self {
-            Self::Administer(_, AdminRequest::Annotated(annotated)) => annotated.action.info(),
+            Self::Administer(_, AdminRequest::Annotated(annotated)) => annotated.action.classify(),
             Self::Crash(target) => lasting_fault(Family::Crash, Some(target)),
             Self::CrashAfterEffects(target, _) => lasting_fault(Family::CrashMidStep, Some(target)),
             Self::Pause(target) => lasting_fault(Family::Pause, Some(target)),
@@ -343,7 +357,7 @@ impl Action {
                 lasting_fault(Family::Intercept, None)
             }
             Self::Traffic(TrafficAction::CutQuorum(target)) => lasting_fault(Family::Partition, Some(target)),
-            Self::Traffic(TrafficAction::Quiet) => ActionInfo { can_end: true, ..non_fault(None) },
+            Self::Traffic(TrafficAction::Quiet) => ActionClass { can_be_undone: true, ..non_fault(None) },
             Self::Restart(target)
             | Self::Resume(target)
             | Self::Request(target, _)
@@ -360,7 +374,7 @@ impl Action {
     /// The kind of fault, or `None` if the action is not a fault.
     #[must_use]
     pub fn fault_kind(&self) -> Option<Family> {
-        self.clone().info().fault_kind
+        self.clone().classify().fault_kind
     }
 
     /// Returns true if the action is a fault, as opposed to a repair or a request.
@@ -372,36 +386,42 @@ impl Action {
     /// Returns true if the action has a lasting effect that can be undone.
     #[must_use]
     pub fn can_end(&self) -> bool {
-        self.clone().info().can_end
+        self.clone().classify().can_be_undone
     }
 
-    /// The nodes that the action applies to, if it has a target.
+    /// The nodes that the action applies to. Returns `None` if the action takes no target nodes.
     #[must_use]
     pub fn target(&self) -> Option<Target> {
-        self.clone().info().target.copied()
+        self.clone().classify().target.copied()
     }
 
-    /// The action's message selector, if it has one.
+    /// The selector of the messages that the action intercepts or delivers. Returns `None` for actions
+    /// that have no selector.
     #[must_use]
-    pub fn messages(&self) -> Option<MessageSelector> {
+    pub fn message_selector(&self) -> Option<MessageSelector> {
         if let Self::Intercept(filter, _) = self.unannotated() {
             return Some(MessageSelector::from(*filter));
         }
-        if let Self::Traffic(traffic) = self.unannotated() { traffic.messages().copied() } else { None }
+        if let Self::Traffic(traffic_action) = self.unannotated() {
+            traffic_action.message_selector().copied()
+        } else {
+            None
+        }
     }
 
     /// Returns a copy with the target replaced. An action without a target is returned unchanged.
     #[must_use]
     pub fn with_target(&self, target: Target) -> Self {
         let mut action = self.clone();
-        action.info().target.into_iter().for_each(|slot| *slot = target);
+        action.classify().target.into_iter().for_each(|old_target| *old_target = target);
         action
     }
 
-    /// Describes the action. `resolved` is the bitmask of the nodes that it applied to, or 0 if unknown.
+    /// Describes the action for reports. `resolved_nodes` is the bitmask of the nodes that the action's target
+    /// selected, or 0 if those nodes are unknown.
     #[must_use]
-    pub fn describe(&self, resolved: u64) -> String {
-        let name = |target: &Target| describe_target(*target, resolved);
+    pub fn describe(&self, resolved_nodes: u64) -> String {
+        let name = |target: &Target| describe_target(*target, resolved_nodes);
         match self {
             Self::Crash(target) => format!("crash {}", name(target)),
             Self::CrashAfterEffects(target, effects) => {
@@ -441,19 +461,19 @@ impl Action {
                 format!("move the clock of {} forward by {}", name(target), format_duration(*offset))
             }
             Self::Timeout(target) => format!("trigger an election timeout on {}", name(target)),
-            Self::Intercept(filter, effect) => {
-                describe_interference(&MessageSelector::from(*filter), *effect)
+            Self::Intercept(filter, interference) => {
+                describe_interference(&MessageSelector::from(*filter), *interference)
             }
             Self::Release => "release held messages".to_owned(),
             Self::Request(target, 1) => format!("send a write to {}", name(target)),
             Self::Request(target, count) => format!("send {count} writes to {}", name(target)),
             Self::Ask(target, client, request) => describe_request(*client, *request, &name(target)),
             Self::Nothing => String::new(),
-            Self::Administer(target, AdminRequest::Transfer(to)) => {
-                format!("ask {} to transfer leadership to {}", name(target), describe_target(*to, 0))
+            Self::Administer(target, AdminRequest::Transfer(successor)) => {
+                format!("ask {} to transfer leadership to {}", name(target), describe_target(*successor, 0))
             }
-            Self::Administer(target, AdminRequest::Members(change)) => {
-                format!("ask {} to {}", name(target), change.describe())
+            Self::Administer(target, AdminRequest::Members(membership_change)) => {
+                format!("ask {} to {}", name(target), membership_change.describe())
             }
             Self::Administer(target, AdminRequest::Snapshot) => {
                 format!("ask {} to take a snapshot", name(target))
@@ -464,8 +484,10 @@ impl Action {
             Self::Administer(target, AdminRequest::ReplaceDisk) => {
                 format!("replace the disk of {}", name(target))
             }
-            Self::Administer(_, AdminRequest::Annotated(annotated)) => annotated.action.describe(resolved),
-            Self::Traffic(traffic) => traffic.describe(resolved),
+            Self::Administer(_, AdminRequest::Annotated(annotated)) => {
+                annotated.action.describe(resolved_nodes)
+            }
+            Self::Traffic(traffic_action) => traffic_action.describe(resolved_nodes),
         }
     }
 }
@@ -489,8 +511,9 @@ fn describe_request(client: u32, request: ScriptedRequest, recipient: &str) -> S
     }
 }
 
-/// Describes a target: its role, and the nodes that had this role, if they are known.
-pub(crate) fn describe_target(target: Target, resolved: u64) -> String {
+/// Describes a target by its role, as in `the leader (n2)`. `resolved_nodes` is the bitmask of the nodes
+/// that had the role, or 0 if those nodes are unknown.
+pub(crate) fn describe_target(target: Target, resolved_nodes: u64) -> String {
     let role = match target {
         Target::Nodes(nodes) => return node_names(nodes),
         Target::Leader => "the leader",
@@ -505,8 +528,8 @@ pub(crate) fn describe_target(target: Target, resolved: u64) -> String {
         Target::Outsider => "a non-member",
         Target::Learner => "a learner",
     };
-    match resolved {
+    match resolved_nodes {
         0 => role.to_owned(),
-        _ => format!("{role} ({})", node_names(resolved)),
+        _ => format!("{role} ({})", node_names(resolved_nodes)),
     }
 }

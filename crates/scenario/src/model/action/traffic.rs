@@ -1,6 +1,6 @@
 //! Network actions whose targets are resolved by role or at random when the action runs.
 
-use crate::model::action::{Interference, MessageFilter, Straggle, Target, describe_target};
+use crate::model::action::{Interference, LateMessagePlan, MessageFilter, Target, describe_target};
 use crate::text::{format_duration, node_names};
 use whitewater_check::observe::Kind;
 use whitewater_check::types::Term;
@@ -14,18 +14,19 @@ pub enum TrafficAction {
     /// Drops, holds, delays or duplicates matching messages sent from now on. Roles are resolved once,
     /// when the action runs.
     Intercept(MessageSelector, Interference),
-    /// Immediately delivers matching messages that are held or in flight, counted in send order.
-    /// Waits until one matches.
+    /// Immediately delivers matching messages that are held or in flight. The selector's `nth` counts
+    /// messages in send order. If no message matches yet, the action waits for one.
     Deliver(MessageSelector),
     /// Like `Deliver`, but delivers copies and leaves the originals untouched.
     DeliverCopy(MessageSelector),
     /// Fires the interval timers of these nodes, so that a leader sends heartbeats.
     Heartbeat(Target),
-    /// Delays one type of message and drops its retries.
-    Straggle(Straggle),
-    /// Partitions these nodes from a majority of the voters. They still reach all other nodes.
+    /// Delays the next message of one type, and drops the retries of that message.
+    Straggle(LateMessagePlan),
+    /// Partitions the target nodes from a majority of the voters. The target nodes can still reach all
+    /// remaining nodes.
     CutQuorum(Target),
-    /// `chaos` injects no new faults. Its client and admin requests continue.
+    /// Suspends the injection of random faults. Random client and admin requests continue.
     Quiet,
 }
 
@@ -41,24 +42,24 @@ pub struct MessageSelector {
     pub to: Target,
     /// Only messages of this term.
     pub term: Option<Term>,
-    /// Which of the matches to select.
+    /// Which of the matching messages to select, by position.
     pub nth: Nth,
 }
 
 /// Selects among matching messages by their position, counted from 1.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum Nth {
-    /// All of them.
+    /// Selects every matching message.
     #[default]
     Every,
-    /// Only this one.
+    /// Selects only the matching message at the given position.
     Only(u32),
-    /// This one and all after it.
+    /// Selects the matching message at the given position and all later ones.
     From(u32),
 }
 
 impl Default for MessageSelector {
-    /// Every message.
+    /// Selects every message.
     fn default() -> Self {
         Self { kind: None, from: Target::All, to: Target::All, term: None, nth: Nth::Every }
     }
@@ -67,7 +68,8 @@ impl Default for MessageSelector {
 impl From<MessageFilter> for MessageSelector {
     fn from(filter: MessageFilter) -> Self {
         let MessageFilter { kind, from, to, term, nth } = filter;
-        let to_target = |nodes| if nodes == u64::MAX { Target::All } else { Target::Nodes(nodes) };
+        let to_target =
+            |node_mask| if node_mask == u64::MAX { Target::All } else { Target::Nodes(node_mask) };
         Self { kind, from: to_target(from), to: to_target(to), term, nth: nth.map_or(Nth::Every, Nth::Only) }
     }
 }
@@ -76,9 +78,9 @@ impl MessageSelector {
     /// Converts to a [`MessageFilter`], unless the selector uses a role or [`Nth::From`].
     #[must_use]
     pub fn to_filter(&self) -> Option<MessageFilter> {
-        let nodes = |target| {
-            let Target::Nodes(nodes) = target else { return (target == Target::All).then_some(u64::MAX) };
-            Some(nodes)
+        let to_node_mask = |target| {
+            let Target::Nodes(node_mask) = target else { return (target == Target::All).then_some(u64::MAX) };
+            Some(node_mask)
         };
         let nth = match self.nth {
             Nth::Every => None,
@@ -86,22 +88,23 @@ impl MessageSelector {
             Nth::From(_) => return None,
         };
         let Self { kind, term, .. } = *self;
-        Some(MessageFilter { kind, from: nodes(self.from)?, to: nodes(self.to)?, term, nth })
+        Some(MessageFilter { kind, from: to_node_mask(self.from)?, to: to_node_mask(self.to)?, term, nth })
     }
 
-    /// Maps the senders and receivers through a function. Returns `None` if it drops either target.
+    /// Replaces the sender and receiver targets with the results of `remap`. Returns `None` if `remap`
+    /// returns `None` for either target.
     #[must_use]
     pub fn map_targets(&self, remap: impl Fn(Target) -> Option<Target>) -> Option<Self> {
         Some(Self { from: remap(self.from)?, to: remap(self.to)?, ..*self })
     }
 
-    /// Describes the messages: `every AppendEntries from n1`.
+    /// Describes the selected messages, as in `every AppendEntries from n1`.
     pub(crate) fn describe(&self) -> String {
         let Self { kind, from, to, term, nth } = *self;
-        let kind = kind.map_or("message", |kind| kind.name());
+        let kind_name = kind.map_or("message", |kind| kind.name());
         let mut text = match nth {
-            Nth::Every | Nth::From(_) => format!("every {kind}"),
-            Nth::Only(nth) => format!("{kind} #{nth}"),
+            Nth::Every | Nth::From(_) => format!("every {kind_name}"),
+            Nth::Only(nth) => format!("{kind_name} #{nth}"),
         };
         for (preposition, target) in [("from", from), ("to", to)] {
             if target != Target::All {
@@ -118,9 +121,10 @@ impl MessageSelector {
 }
 
 impl TrafficAction {
-    /// The action's message selector, if it has one.
+    /// The selector of the messages that the action intercepts or delivers. Returns `None` for actions
+    /// that have no selector.
     #[must_use]
-    pub fn messages(&self) -> Option<&MessageSelector> {
+    pub fn message_selector(&self) -> Option<&MessageSelector> {
         match self {
             Self::Halve | Self::Heartbeat(_) | Self::Straggle(_) | Self::CutQuorum(_) | Self::Quiet => None,
             Self::Intercept(selector, _) | Self::Deliver(selector) | Self::DeliverCopy(selector) => {
@@ -129,51 +133,62 @@ impl TrafficAction {
         }
     }
 
-    /// Maps each target through a function. Returns `None` if it drops any target.
+    /// Replaces each of the action's targets with the result of `remap`. Returns `None` if `remap`
+    /// returns `None` for any target.
     #[must_use]
     pub fn map_targets(&self, remap: impl Fn(Target) -> Option<Target>) -> Option<Self> {
         Some(match self {
             Self::Halve | Self::Quiet => self.clone(),
-            Self::Straggle(straggle) => {
-                Self::Straggle(Straggle { from: remap(straggle.from)?, to: remap(straggle.to)?, ..*straggle })
-            }
+            Self::Straggle(late_message_fault) => Self::Straggle(LateMessagePlan {
+                from: remap(late_message_fault.from)?,
+                to: remap(late_message_fault.to)?,
+                ..*late_message_fault
+            }),
             Self::CutQuorum(target) => Self::CutQuorum(remap(*target)?),
-            Self::Intercept(selector, effect) => Self::Intercept(selector.map_targets(remap)?, *effect),
+            Self::Intercept(selector, interference) => {
+                Self::Intercept(selector.map_targets(remap)?, *interference)
+            }
             Self::Deliver(selector) => Self::Deliver(selector.map_targets(remap)?),
             Self::DeliverCopy(selector) => Self::DeliverCopy(selector.map_targets(remap)?),
             Self::Heartbeat(target) => Self::Heartbeat(remap(*target)?),
         })
     }
 
-    /// Describes the action. `resolved` is the bitmask of the chosen nodes, or 0 if unknown.
-    pub(crate) fn describe(&self, resolved: u64) -> String {
+    /// Describes the action for reports. `resolved_nodes` is the bitmask of the nodes that the action selected,
+    /// or 0 if those nodes are unknown.
+    pub(crate) fn describe(&self, resolved_nodes: u64) -> String {
         match self {
-            Self::Halve if resolved == 0 => "partition into two halves".to_owned(),
-            Self::Halve => format!("partition into two halves, {} and the rest", node_names(resolved)),
-            Self::Straggle(straggle) => straggle.describe(),
+            Self::Halve if resolved_nodes == 0 => "partition into two halves".to_owned(),
+            Self::Halve => format!("partition into two halves, {} and the rest", node_names(resolved_nodes)),
+            Self::Straggle(late_message_fault) => late_message_fault.describe(),
             Self::CutQuorum(target) => {
-                format!("partition {} from a majority of the voters", describe_target(*target, resolved))
+                format!(
+                    "partition {} from a majority of the voters",
+                    describe_target(*target, resolved_nodes)
+                )
             }
             Self::Quiet => "suspend random faults".to_owned(),
-            Self::Intercept(selector, effect) => describe_interference(selector, *effect),
+            Self::Intercept(selector, interference) => describe_interference(selector, *interference),
             Self::Deliver(selector) => format!("deliver {} now", selector.describe()),
             Self::DeliverCopy(selector) => format!("deliver a copy of {} now", selector.describe()),
             Self::Heartbeat(target) => {
-                format!("fire the heartbeat timer of {}", describe_target(*target, resolved))
+                format!("fire the heartbeat timer of {}", describe_target(*target, resolved_nodes))
             }
         }
     }
 }
 
-/// Describes what is done to messages.
-pub(crate) fn describe_interference(selector: &MessageSelector, effect: Interference) -> String {
-    let selector = selector.describe();
-    match effect {
-        Interference::Drop => format!("drop {selector}"),
-        Interference::Hold => format!("hold {selector}"),
-        Interference::Delay(latency) => format!("delay {selector} (latency {})", format_duration(latency)),
+/// Describes dropping, holding, delaying or duplicating the selected messages.
+pub(crate) fn describe_interference(selector: &MessageSelector, interference: Interference) -> String {
+    let selector_text = selector.describe();
+    match interference {
+        Interference::Drop => format!("drop {selector_text}"),
+        Interference::Hold => format!("hold {selector_text}"),
+        Interference::Delay(latency) => {
+            format!("delay {selector_text} (latency {})", format_duration(latency))
+        }
         Interference::Duplicate(latency) => {
-            format!("duplicate {selector} (the copy arrives after {})", format_duration(latency))
+            format!("duplicate {selector_text} (the copy arrives after {})", format_duration(latency))
         }
     }
 }
@@ -183,7 +198,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn selector_converts_to_filter_unless_it_uses_roles_or_from_nth() {
+    fn message_selector_with_role_or_open_ended_position_has_no_equivalent_filter() {
         let filter = MessageFilter { kind: None, from: 0b1, to: u64::MAX, term: Some(2), nth: Some(3) };
         let selector = MessageSelector::from(filter);
         assert_eq!(selector.to_filter(), Some(filter));
@@ -192,21 +207,25 @@ mod tests {
     }
 
     #[test]
-    fn selector_description_lists_only_its_constraints() {
-        let append = MessageSelector { kind: Some(Kind::AppendEntries), ..MessageSelector::default() };
-        let from_nth = |nth| MessageSelector { nth: Nth::From(nth), ..append };
-        for (selector, text) in [
+    fn message_selector_description_omits_unconstrained_fields() {
+        let append_selector =
+            MessageSelector { kind: Some(Kind::AppendEntries), ..MessageSelector::default() };
+        let selector_from_nth = |nth| MessageSelector { nth: Nth::From(nth), ..append_selector };
+        for (selector, expected_text) in [
             (MessageSelector::default(), "every message"),
             (
-                MessageSelector { from: Target::Leader, to: Target::Nodes(0b110), ..append },
+                MessageSelector { from: Target::Leader, to: Target::Nodes(0b110), ..append_selector },
                 "every AppendEntries from the leader to n2 n3",
             ),
-            (MessageSelector { term: Some(3), nth: Nth::Only(2), ..append }, "AppendEntries #2 of term 3"),
-            (from_nth(1), "every AppendEntries"),
-            (from_nth(2), "every AppendEntries except the first"),
-            (from_nth(3), "every AppendEntries except the first 2"),
+            (
+                MessageSelector { term: Some(3), nth: Nth::Only(2), ..append_selector },
+                "AppendEntries #2 of term 3",
+            ),
+            (selector_from_nth(1), "every AppendEntries"),
+            (selector_from_nth(2), "every AppendEntries except the first"),
+            (selector_from_nth(3), "every AppendEntries except the first 2"),
         ] {
-            assert_eq!(selector.describe(), text);
+            assert_eq!(selector.describe(), expected_text);
         }
     }
 }

@@ -1,4 +1,5 @@
-//! A node's disk: which records are durable, which still wait for a sync, and which faults can happen.
+//! A node's disk: which records are durable, which are waiting for an fsync, and which faults can
+//! occur.
 //!
 //! A record (hard state, snapshot, replaced log suffix, or several of these) is atomic. Records
 //! become durable in write order. A sync makes all earlier records durable after a random latency,
@@ -6,72 +7,77 @@
 //! this list except a wipe:
 //!
 //! - **Power loss** keeps a random prefix of the unsynced records and loses the rest. No other node
-//!   knows of the lost records, because a correct node sends nothing that depends on a record
-//!   before its sync has finished.
-//! - **A torn write**: the first lost record may be partly on disk. Its checksum fails, so the next
-//!   start truncates it and it counts as lost. The node still gets to see it ([`TornWrite`]), because an
-//!   incorrect implementation could read and trust it.
-//! - **A stall** delays syncs until it ends. The process blocks, or continues without them.
+//!   knows of the lost records, because a correct node sends nothing that depends on a record until
+//!   the record is synced.
+//! - **A torn write** leaves part of the first lost record on disk. The record's checksum fails, so
+//!   the next start truncates the record, which counts as lost. The node is still shown the record
+//!   ([`TornWrite`]), because an incorrect implementation could read and trust it.
+//! - **A stall** delays all syncs until the stall ends. A process blocks on a synchronous sync, and
+//!   keeps running during an asynchronous one.
 //! - **A failing disk** returns errors for writes and syncs, and unsynced records may or may not
 //!   survive. **A full disk** returns errors for writes. Either way the node can no longer
 //!   guarantee durability and stops. The other nodes form a majority, or nothing is acknowledged.
 //! - **Corruption** of synced records is detected by checksum at the next start, and the node then
 //!   refuses to start: forgetting a vote or an acknowledged entry is worse than being down. The
 //!   node stays down permanently, so the nemesis never corrupts a majority.
-//! - **A wipe** leaves an empty disk that looks new. Raft does not tolerate that: the node may vote
-//!   twice in a term, and an entry may remain on less than a majority. Only a scenario that sets
-//!   `beyond_raft` can wipe a disk.
+//! - **A wipe** leaves an empty disk that looks new. Raft does not tolerate a wipe: the node may
+//!   vote twice in a term, and an entry may remain on less than a majority. Only a scenario that
+//!   sets `beyond_raft` can wipe a disk.
 
 pub(crate) mod metadata;
-mod written;
+mod unsynced_log;
 
-use crate::contract_types::{HardState, Snapshot, TornRecord, contract_violation};
+use crate::contract_types::{HardState, Snapshot, TornRecord, raise_contract_violation};
 use crate::node::disk::metadata::{Metadata, MetadataUpdate};
 use crate::queue::fifo::Fifo;
 use std::hash::{Hash, Hasher};
 use whitewater_check::types::{Entry, Index, Nanos, Term};
 use whitewater_scenario::distribution::Distribution;
-use whitewater_scenario::draws::{Key, between};
+use whitewater_scenario::draws::{Key, uniform_between};
 
-/// One written record. Its entries and its snapshot are stored separately.
+/// One atomic disk write. The write's entries, snapshot and metadata are stored in separate queues
+/// of `Disk`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct DiskRecord {
     /// The hard state, if it is part of the record.
     pub hard_state: Option<HardState>,
-    /// Whether the record contains the next of the written snapshots.
+    /// Whether the record includes a snapshot, which is queued in `Disk::unsynced_snapshots`.
     pub has_snapshot: bool,
-    /// Whether the record contains the next of the written metadata updates.
+    /// Whether the record includes a metadata update, which is queued in `Disk::unsynced_metadata`.
     pub has_metadata: bool,
-    /// The index from which the record replaces the log, and how many of the written entries it takes.
+    /// The first log index that the record overwrites, and the number of entries written. The entries
+    /// are queued in `Disk::unsynced_entries`.
     pub suffix: Option<(Index, usize)>,
 }
 
-/// A sync in progress: how many records it covers, its token, and the step that requested it.
+/// An fsync in progress: the number of records that it makes durable, the caller's token if it is
+/// asynchronous, and the step that requested it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct PendingSync {
-    records: usize,
-    token: Option<u64>,
-    step: u32,
+    record_count: usize,
+    sync_token: Option<u64>,
+    requested_in_step: u32,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct CompletedSync {
-    /// The token of an asynchronous sync; `None` when the process waits for it.
-    pub token: Option<u64>,
+    /// The caller's token for an asynchronous fsync; `None` for a blocking fsync.
+    pub sync_token: Option<u64>,
     /// How many records became durable.
-    pub records: usize,
+    pub record_count: usize,
     /// The step that asked for the sync.
-    pub step: u32,
+    pub requested_in_step: u32,
 }
 
-/// The readable part of a record torn by a crash. A correct node must discard it.
+/// The readable part of a disk record that was only partly written before a crash. A correct node
+/// must discard the record.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct TornWrite {
     /// The hard state, if it was part of the record.
     pub hard_state: Option<HardState>,
-    /// The index from which the record was to replace the log, and the entries that can be read: some complete ones,
-    /// and of the next one only the term. `None` if the record has a snapshot, because then only the hard state can be
-    /// read.
+    /// The first log index that the record was to overwrite, and the readable entries. All readable
+    /// entries are complete except the last, of which only the term survives. `None` if the record has
+    /// a snapshot, because then only the hard state is readable.
     pub suffix: Option<(Index, Vec<Entry>)>,
     /// How many entries the record had.
     pub entry_count: usize,
@@ -79,8 +85,8 @@ pub(crate) struct TornWrite {
 
 impl TornWrite {
     /// The view of the torn record that is passed to the node.
-    pub(crate) fn record(&self) -> TornRecord<'_> {
-        let suffix = self.suffix.as_ref().map(|(from, entries)| (*from, entries.as_slice()));
+    pub(crate) fn as_torn_record(&self) -> TornRecord<'_> {
+        let suffix = self.suffix.as_ref().map(|(first_index, entries)| (*first_index, entries.as_slice()));
         TornRecord { hard_state: self.hard_state, suffix }
     }
 }
@@ -90,7 +96,7 @@ impl TornWrite {
 pub(crate) enum DiskCondition {
     #[default]
     Healthy,
-    /// It is full: writes fail.
+    /// The disk is full, so writes fail.
     Full,
     /// Writes and syncs fail.
     Failing,
@@ -103,7 +109,8 @@ pub(crate) struct Disk {
     snapshot: Snapshot,
     /// The durable entries after the snapshot.
     log: Vec<Entry>,
-    /// Records written but not yet durable, oldest first. Their entries are in `unsynced_entries`.
+    /// Records written but not yet durable, oldest first. The records' entries are in
+    /// `unsynced_entries`.
     unsynced_records: Fifo<DiskRecord>,
     unsynced_entries: Fifo<Entry>,
     unsynced_snapshots: Fifo<Snapshot>,
@@ -112,25 +119,26 @@ pub(crate) struct Disk {
     metadata: Box<Metadata>,
     unsynced_metadata: Fifo<MetadataUpdate>,
     staged_metadata: Option<Box<MetadataUpdate>>,
-    syncs: Fifo<PendingSync>,
-    /// How many of `unsynced_records` are covered by a sync that has not finished.
-    records_in_sync: usize,
-    /// The last index of the snapshot, and the last index of the log, once everything written is durable.
+    pending_syncs: Fifo<PendingSync>,
+    /// The number of `unsynced_records` that the fsyncs in progress will make durable.
+    records_in_pending_syncs: usize,
+    /// The snapshot's last index and the log's last index, as they will be once all written records are
+    /// durable.
     written_snapshot_index: Index,
     written_last_index: Index,
     busy_until: Nanos,
-    draw_count: u64,
+    random_draw_count: u64,
     pub condition: DiskCondition,
     /// Whether the disk is stalled, so that no sync finishes.
-    pub stalled: bool,
+    pub is_stalled: bool,
     /// How many syncs would have finished during the stall.
-    pub stalled_syncs: u32,
+    pub stalled_sync_count: u32,
     /// Whether synced records are damaged.
-    pub damaged: bool,
+    pub is_corrupted: bool,
     /// Whether the disk was ever damaged or wiped.
     pub ever_lost_data: bool,
-    /// The record torn by the last crash, until the next start consumes it.
-    torn: Option<TornWrite>,
+    /// The record that the last crash left partly written. Cleared when the node next starts.
+    torn_write: Option<TornWrite>,
 }
 
 /// Hashes the disk's contents, durable or not.
@@ -152,12 +160,12 @@ impl Disk {
     /// Resets the disk for another run, keeping its allocations.
     pub(crate) fn reset(&mut self) {
         self.clear();
-        self.draw_count = 0;
+        self.random_draw_count = 0;
         self.condition = DiskCondition::Healthy;
-        (self.stalled, self.damaged, self.ever_lost_data) = (false, false, false);
+        (self.is_stalled, self.is_corrupted, self.ever_lost_data) = (false, false, false);
     }
 
-    /// Empties the disk, which then looks like a new one.
+    /// Erases all data, so that the disk looks new.
     pub(crate) fn wipe(&mut self) {
         self.clear();
         self.ever_lost_data = true;
@@ -168,23 +176,26 @@ impl Disk {
         self.log.clear();
         *self.metadata = Metadata::default();
         self.discard_unsynced();
-        self.torn = None;
+        self.torn_write = None;
     }
 
-    /// Starts incarnation `incarnation` of the process, which gets its own range of random draws.
+    /// Called when the process starts. Gives each incarnation (each start of the process) its own range
+    /// of random draws.
     pub(crate) fn begin_incarnation(&mut self, incarnation: u32) {
-        self.draw_count = u64::from(incarnation) << 32;
+        self.random_draw_count = u64::from(incarnation) << 32;
     }
 
-    /// Takes the record torn by the last crash, so that only the next start sees it.
-    pub(crate) fn take_torn(&mut self) -> Option<TornWrite> {
-        self.torn.take()
+    /// Removes and returns the record that the last crash left partly written, so that only the first
+    /// start after the crash sees the record.
+    pub(crate) fn take_torn_write(&mut self) -> Option<TornWrite> {
+        self.torn_write.take()
     }
 
-    /// Fills a new disk with a term and a log. Returns the entries of the log.
-    pub(crate) fn preload(&mut self, term: Term, log: &[Term]) -> &[Entry] {
+    /// Initializes an empty disk with a current term and one no-op entry for each term in `entry_terms`.
+    /// Returns the entries.
+    pub(crate) fn preload(&mut self, term: Term, entry_terms: &[Term]) -> &[Entry] {
         self.hard_state = HardState { term, vote: None };
-        self.log.extend(log.iter().map(|&term| Entry { term, command: None }));
+        self.log.extend(entry_terms.iter().map(|&term| Entry { term, command: None }));
         self.written_last_index = self.last_index();
         &self.log
     }
@@ -194,11 +205,13 @@ impl Disk {
         self.hard_state
     }
 
-    /// The hard state of the last record written, which must have one. `None` if it is unchanged.
+    /// Returns the most recently written hard state if it differs from the previous hard state. The
+    /// last record written must contain a hard state.
     pub(crate) fn changed_hard_state(&self) -> Option<HardState> {
-        let written = self.unsynced_records.iter().filter_map(|record| record.hard_state);
-        let (before, last) = written.fold((self.hard_state, self.hard_state), |(_, last), next| (last, next));
-        (before != last).then_some(last)
+        let written_hard_states = self.unsynced_records.iter().filter_map(|record| record.hard_state);
+        let (previous, last) =
+            written_hard_states.fold((self.hard_state, self.hard_state), |(_, last), next| (last, next));
+        (previous != last).then_some(last)
     }
 
     /// The durable snapshot; the default if there is none.
@@ -212,13 +225,13 @@ impl Disk {
     }
 
     /// Lends the durable log after the snapshot to a starting process. Nothing may become durable until
-    /// `put_log_back` is called.
+    /// `return_log` is called.
     pub(crate) fn take_log(&mut self) -> Vec<Entry> {
         std::mem::take(&mut self.log)
     }
 
-    /// Takes back the log that `take_log` lent.
-    pub(crate) fn put_log_back(&mut self, log: Vec<Entry>) {
+    /// Restores the log that `take_log` removed.
+    pub(crate) fn return_log(&mut self, log: Vec<Entry>) {
         self.log = log;
     }
 
@@ -228,7 +241,7 @@ impl Disk {
     }
 
     /// How many records a crash could lose.
-    pub(crate) fn unsynced(&self) -> usize {
+    pub(crate) fn unsynced_record_count(&self) -> usize {
         self.unsynced_records.len()
     }
 
@@ -237,12 +250,12 @@ impl Disk {
         &self.metadata
     }
 
-    /// Adds metadata changes to the next record.
-    pub(crate) fn stage(&mut self, update: MetadataUpdate) {
+    /// Stages metadata changes, to be written as part of the next disk record.
+    pub(crate) fn stage_metadata(&mut self, update: MetadataUpdate) {
         self.staged_metadata.get_or_insert_default().merge(update);
     }
 
-    /// Discards the staged metadata changes, because their record could not be written.
+    /// Discards the staged metadata changes. Called when a disk write or fsync fails.
     pub(crate) fn discard_staged_metadata(&mut self) {
         self.staged_metadata = None;
     }
@@ -264,9 +277,9 @@ impl Disk {
     ///
     /// If the suffix would leave a gap in the log, which is a bug in the system under test.
     pub(crate) fn write(&mut self, hard_state: Option<HardState>, suffix: Option<(Index, &[Entry])>) {
-        let suffix = suffix.map(|(from, entries)| {
+        let suffix = suffix.map(|(first_index, entries)| {
             self.unsynced_entries.extend(entries);
-            self.track_suffix(from, entries.len())
+            self.track_log_write(first_index, entries.len())
         });
         let has_metadata = self.staged_metadata.is_some() && self.write_staged_metadata();
         self.unsynced_records.push(DiskRecord { hard_state, has_snapshot: false, has_metadata, suffix });
@@ -283,63 +296,65 @@ impl Disk {
         snapshot: Snapshot,
         suffix: Option<(Index, &[Entry])>,
     ) {
-        let last = snapshot.last_index;
+        let snapshot_index = snapshot.last_index;
         // A snapshot outside the written log replaces the whole log (§7).
-        if !(self.written_snapshot_index..=self.written_last_index).contains(&last) {
-            self.written_last_index = last;
+        if !(self.written_snapshot_index..=self.written_last_index).contains(&snapshot_index) {
+            self.written_last_index = snapshot_index;
         }
-        self.written_snapshot_index = last;
+        self.written_snapshot_index = snapshot_index;
         self.unsynced_snapshots.push(snapshot);
-        let suffix = suffix.map(|(from, entries)| {
+        let suffix = suffix.map(|(first_index, entries)| {
             entries.iter().for_each(|entry| self.unsynced_entries.push(*entry));
-            self.track_suffix(from, entries.len())
+            self.track_log_write(first_index, entries.len())
         });
         let has_metadata = self.staged_metadata.is_some() && self.write_staged_metadata();
         self.unsynced_records.push(DiskRecord { hard_state, has_snapshot: true, has_metadata, suffix });
     }
 
-    /// Validates a write of `count` entries at index `from`, and updates the written last index.
+    /// Validates a write of `entry_count` entries at index `first_index`, and updates the written last index.
     #[inline(always)]
-    fn track_suffix(&mut self, from: Index, count: usize) -> (Index, usize) {
-        let (first, next) = (self.written_snapshot_index + 1, self.written_last_index + 1);
-        // Checked against the written log, not the durable one: a write may extend unsynced entries.
-        if !(first..=next).contains(&from) {
-            reject_write(from, first, next);
+    fn track_log_write(&mut self, first_index: Index, entry_count: usize) -> (Index, usize) {
+        let (min_index, max_index) = (self.written_snapshot_index + 1, self.written_last_index + 1);
+        // Validate against the log including unsynced entries, because a write may extend entries that are
+        // not durable yet.
+        if !(min_index..=max_index).contains(&first_index) {
+            reject_log_write(first_index, min_index, max_index);
         }
-        self.written_last_index = from - 1 + count as Index;
-        (from, count)
+        self.written_last_index = first_index - 1 + entry_count as Index;
+        (first_index, entry_count)
     }
 
-    /// Starts a sync of everything written so far. Returns the time at which it finishes.
+    /// Starts an fsync of everything written so far. Returns the time at which the fsync finishes.
     pub(crate) fn sync(
         &mut self,
         now: Nanos,
-        token: Option<u64>,
-        step: u32,
+        sync_token: Option<u64>,
+        requested_in_step: u32,
         latency: &Distribution,
-        key: Key,
+        rng_key: Key,
     ) -> Nanos {
-        // Records covered by an earlier pending sync are left to that sync, which finishes first.
-        let records = self.unsynced_records.len() - self.records_in_sync;
-        self.records_in_sync += records;
-        self.syncs.push(PendingSync { records, token, step });
-        self.draw_count += 1;
-        let latency = latency.sample((key.draw(self.draw_count) >> 32) as u32);
-        // The syncs of one disk run sequentially, so this one starts when the previous one ends.
+        // Do not count records that an earlier pending fsync covers, because that fsync finishes first.
+        let record_count = self.unsynced_records.len() - self.records_in_pending_syncs;
+        self.records_in_pending_syncs += record_count;
+        self.pending_syncs.push(PendingSync { record_count, sync_token, requested_in_step });
+        self.random_draw_count += 1;
+        let latency = latency.sample((rng_key.draw(self.random_draw_count) >> 32) as u32);
+        // A disk runs fsyncs sequentially, so the new fsync starts when the previous fsync ends.
         self.busy_until = self.busy_until.max(now).saturating_add(latency);
         self.busy_until
     }
 
-    /// How long the syncs that were started will still take.
-    pub(crate) fn busy_for(&self, now: Nanos) -> Nanos {
+    /// The time until all pending fsyncs have finished.
+    pub(crate) fn remaining_sync_time(&self, now: Nanos) -> Nanos {
         self.busy_until.saturating_sub(now)
     }
 
-    /// Finishes the oldest sync. The caller must call `persist_next_record` once for each of its records.
+    /// Finishes the oldest pending fsync. The caller must then call `persist_next_record` once for each
+    /// record that the fsync covers.
     pub(crate) fn finish_sync(&mut self) -> Option<CompletedSync> {
-        let PendingSync { records, token, step } = self.syncs.pop()?;
-        self.records_in_sync -= records;
-        Some(CompletedSync { token, records, step })
+        let PendingSync { record_count, sync_token, requested_in_step } = self.pending_syncs.pop()?;
+        self.records_in_pending_syncs -= record_count;
+        Some(CompletedSync { sync_token, record_count, requested_in_step })
     }
 
     /// Makes the oldest written record durable and returns it.
@@ -348,26 +363,29 @@ impl Disk {
         if let Some(hard_state) = record.hard_state {
             self.hard_state = hard_state;
         }
-        // The snapshot goes first, because the suffix's position in `log` is relative to it.
+        // Persist the snapshot before the entries, because positions in `log` are relative to the
+        // snapshot's last index.
         if record.has_snapshot {
             self.persist_next_snapshot();
         }
         if record.has_metadata {
             self.metadata.apply(self.unsynced_metadata.pop().unwrap_or_default());
         }
-        if let Some((from, count)) = record.suffix {
-            self.log.truncate((from - self.snapshot.last_index) as usize - 1);
-            for _ in 0..count {
+        if let Some((first_index, entry_count)) = record.suffix {
+            self.log.truncate((first_index - self.snapshot.last_index) as usize - 1);
+            for _ in 0..entry_count {
                 self.log.extend(self.unsynced_entries.pop());
             }
         }
         record
     }
 
-    /// The part of the log that was replaced by `record`, which has just become durable: its first index and its
-    /// entries.
-    pub(crate) fn replaced_by(&self, record: &DiskRecord) -> Option<(Index, &[Entry])> {
-        record.suffix.map(|(from, _)| (from, &self.log[(from - self.snapshot.last_index) as usize - 1..]))
+    /// Returns the first index and the entries of the log suffix that `record` wrote. `record` must be
+    /// the record that most recently became durable.
+    pub(crate) fn log_suffix_written_by(&self, record: &DiskRecord) -> Option<(Index, &[Entry])> {
+        record.suffix.map(|(first_index, _)| {
+            (first_index, &self.log[(first_index - self.snapshot.last_index) as usize - 1..])
+        })
     }
 
     /// Makes the oldest unsynced snapshot durable and compacts the log up to its last index.
@@ -375,8 +393,8 @@ impl Disk {
     fn persist_next_snapshot(&mut self) {
         let snapshot = self.unsynced_snapshots.pop().unwrap_or_default();
         match snapshot.last_index.checked_sub(self.snapshot.last_index) {
-            Some(compacted) if compacted <= self.log.len() as Index => {
-                self.log.drain(..compacted as usize);
+            Some(compacted_count) if compacted_count <= self.log.len() as Index => {
+                self.log.drain(..compacted_count as usize);
             }
             // A snapshot outside the durable log replaces the whole log (§7).
             _ => self.log.clear(),
@@ -384,43 +402,51 @@ impl Disk {
         self.snapshot = snapshot;
     }
 
-    /// Draws how many of the unsynced records survive a power loss. The caller makes them durable with
-    /// `persist_next_record`, then drops the rest with `discard_unsynced`.
-    pub(crate) fn draw_surviving_prefix(&mut self, key: Key) -> usize {
-        self.draw_count += 1;
-        between(key.draw(self.draw_count), 0, self.unsynced_records.len() as u64) as usize
+    /// Randomly chooses how many of the oldest unsynced records survive a power loss. The caller
+    /// persists those records with `persist_next_record`, then drops the others with
+    /// `discard_unsynced`.
+    pub(crate) fn draw_surviving_record_count(&mut self, rng_key: Key) -> usize {
+        self.random_draw_count += 1;
+        uniform_between(rng_key.draw(self.random_draw_count), 0, self.unsynced_records.len() as u64) as usize
     }
 
-    /// Loses each unsynced record at random, as in a power loss, and also any record that would then
-    /// leave a gap in the log. Returns the number of survivors, which the caller passes to `persist_next_record`.
+    /// Simulates a power loss in which any subset of the unsynced records may survive. A record that
+    /// would leave a gap in the log is lost too. Returns the number of surviving records; the caller
+    /// must call `persist_next_record` that many times.
     #[cold]
-    pub(crate) fn lose_random_records(&mut self, key: Key) -> usize {
-        self.draw_count += 1;
-        let crash_key = key.subkey(self.draw_count);
-        let (mut snapshot_index, mut last) = (self.snapshot.last_index, self.last_index());
+    pub(crate) fn lose_random_records(&mut self, rng_key: Key) -> usize {
+        self.random_draw_count += 1;
+        let crash_rng_key = rng_key.subkey(self.random_draw_count);
+        let (mut snapshot_index, mut log_last_index) = (self.snapshot.last_index, self.last_index());
         // Rotate each queue once: pop every item, and push the survivors back.
         for i in 0..self.unsynced_records.len() {
             let record = self.unsynced_records.pop().unwrap_or_default();
-            let count = record.suffix.map_or(0, |(_, count)| count);
-            let entries: Vec<Entry> = (0..count).filter_map(|_| self.unsynced_entries.pop()).collect();
+            let entry_count = record.suffix.map_or(0, |(_, entry_count)| entry_count);
+            let entries: Vec<Entry> = (0..entry_count).filter_map(|_| self.unsynced_entries.pop()).collect();
             let snapshot = record.has_snapshot.then(|| self.unsynced_snapshots.pop()).flatten();
             let update = record.has_metadata.then(|| self.unsynced_metadata.pop()).flatten();
-            let (mut new_snapshot_index, mut new_last_index) = (snapshot_index, last);
+            let (mut new_snapshot_index, mut new_last_index) = (snapshot_index, log_last_index);
             if let Some(Snapshot { last_index, .. }) = snapshot {
-                new_last_index =
-                    if (snapshot_index..=last).contains(&last_index) { last } else { last_index };
+                new_last_index = if (snapshot_index..=log_last_index).contains(&last_index) {
+                    log_last_index
+                } else {
+                    last_index
+                };
                 new_snapshot_index = last_index;
             }
-            let is_contiguous = record
-                .suffix
-                .is_none_or(|(from, _)| (new_snapshot_index + 1..=new_last_index + 1).contains(&from));
-            // A record that builds on a lost one is lost too, because the log cannot have gaps.
-            if crash_key.draw(i as u64) & 1 == 1 || !is_contiguous {
+            let is_contiguous = record.suffix.is_none_or(|(first_index, _)| {
+                (new_snapshot_index + 1..=new_last_index + 1).contains(&first_index)
+            });
+            // A record whose entries follow those of a lost record is lost too, because the log cannot have
+            // gaps.
+            if crash_rng_key.draw(i as u64) & 1 == 1 || !is_contiguous {
                 continue;
             }
-            (snapshot_index, last) = (
+            (snapshot_index, log_last_index) = (
                 new_snapshot_index,
-                record.suffix.map_or(new_last_index, |(from, count)| from - 1 + count as Index),
+                record.suffix.map_or(new_last_index, |(first_index, entry_count)| {
+                    first_index - 1 + entry_count as Index
+                }),
             );
             self.unsynced_records.push(record);
             self.unsynced_entries.extend(&entries);
@@ -430,27 +456,33 @@ impl Disk {
         self.unsynced_records.len()
     }
 
-    /// Randomly tears the first lost record. Call this after the survivors have been made durable.
-    pub(crate) fn draw_torn_write(&mut self, key: Key) -> Option<&TornWrite> {
-        self.draw_count += 1;
-        let crash_key = key.subkey(self.draw_count);
+    /// Randomly decides whether the first lost record was partly written (torn). Call this after the
+    /// surviving records have been made durable.
+    pub(crate) fn draw_torn_write(&mut self, rng_key: Key) -> Option<&TornWrite> {
+        self.random_draw_count += 1;
+        let crash_rng_key = rng_key.subkey(self.random_draw_count);
         let record = *self.unsynced_records.first()?;
-        // Half of all crashes tear the record. In the others, none of it has reached the disk.
-        self.torn = (crash_key.draw(0) & 1 == 1).then(|| {
-            let count = record.suffix.map_or(0, |(_, count)| count);
+        // Half of all crashes leave the record partly written. In the other half, no part of the record
+        // reached the disk.
+        self.torn_write = (crash_rng_key.draw(0) & 1 == 1).then(|| {
+            let entry_count = record.suffix.map_or(0, |(_, entry_count)| entry_count);
             // At least one entry is incomplete, or the record would not be torn.
-            let intact_count = between(crash_key.draw(1), 0, (count as u64).saturating_sub(1)) as usize;
-            let readable =
-                self.unsynced_entries.iter().copied().take(count).enumerate().take(intact_count + 1);
-            let tear_entry = |(i, entry): (usize, Entry)| match i < intact_count {
+            let intact_count =
+                uniform_between(crash_rng_key.draw(1), 0, (entry_count as u64).saturating_sub(1)) as usize;
+            let readable_entries =
+                self.unsynced_entries.iter().copied().take(entry_count).enumerate().take(intact_count + 1);
+            let truncate_if_partial = |(i, entry): (usize, Entry)| match i < intact_count {
                 true => entry,
                 false => Entry { command: None, ..entry },
             };
-            let readable = || readable.map(tear_entry).collect();
-            let suffix = record.suffix.filter(|_| !record.has_snapshot).map(|(from, _)| (from, readable()));
-            TornWrite { hard_state: record.hard_state, suffix, entry_count: count }
+            let collect_readable = || readable_entries.map(truncate_if_partial).collect();
+            let suffix = record
+                .suffix
+                .filter(|_| !record.has_snapshot)
+                .map(|(first_index, _)| (first_index, collect_readable()));
+            TornWrite { hard_state: record.hard_state, suffix, entry_count }
         });
-        self.torn.as_ref()
+        self.torn_write.as_ref()
     }
 
     /// Discards all unsynced records and all syncs in progress.
@@ -460,25 +492,26 @@ impl Disk {
         self.unsynced_snapshots.clear();
         self.unsynced_metadata.clear();
         self.staged_metadata = None;
-        self.syncs.clear();
-        self.records_in_sync = 0;
-        (self.busy_until, self.stalled_syncs) = (0, 0);
-        // The next process must continue from the durable log, not from the lost writes.
+        self.pending_syncs.clear();
+        self.records_in_pending_syncs = 0;
+        (self.busy_until, self.stalled_sync_count) = (0, 0);
+        // After a restart, writes must continue from the durable log, not from the discarded writes.
         (self.written_snapshot_index, self.written_last_index) =
             (self.snapshot.last_index, self.last_index());
     }
 }
 
-/// Fails the step: a log write starts at `from`, outside `first..=next`.
+/// Fails the step because a log write starts at index `first_index`, which is outside the valid range
+/// `first..=next`.
 #[cold]
-fn reject_write(from: Index, first: Index, next: Index) -> ! {
-    let problem = match from {
+fn reject_log_write(first_index: Index, min_index: Index, max_index: Index) -> ! {
+    let problem = match first_index {
         0 => "is invalid",
-        _ if from < first => "overlaps the snapshot",
+        _ if first_index < min_index => "overlaps the snapshot",
         _ => "leaves a gap",
     };
-    contract_violation(format_args!(
-        "a log write at index {from} {problem}; it must start at an index from {first} to {next}"
+    raise_contract_violation(format_args!(
+        "a log write at index {first_index} {problem}; it must start at an index from {min_index} to {max_index}"
     ))
 }
 

@@ -1,4 +1,4 @@
-//! Decodes the packed fields of a record.
+//! Decodes the packed numeric fields of a trace record into a `TraceEvent`.
 
 use crate::record::admin_requests::AdminEvent;
 use crate::record::decoded::event::{RequestId, TraceEvent};
@@ -11,24 +11,24 @@ impl Record {
     /// Decodes the record into an event with named fields.
     #[must_use]
     pub fn event(&self) -> TraceEvent {
-        if let Some(admin_event) = AdminEvent::of(self) {
+        if let Some(admin_event) = AdminEvent::from_record(self) {
             return decode_admin_event(admin_event, self);
         }
         let Self { term, a, b, peer, .. } = *self;
         let request = RequestId { client: a, serial: b };
-        let message = |kind| TracedMessage { kind, peer, term, payload: decode_payload(kind, self) };
+        let traced_message = |kind| TracedMessage { kind, peer, term, payload: decode_payload(kind, self) };
         match self.what {
             RecordKind::Started => TraceEvent::Started { term, last_index: a, snapshot_index: b },
             RecordKind::ElectionTimeout => TraceEvent::ElectionTimeout,
             RecordKind::Interval => TraceEvent::Interval { timer: a.checked_sub(1) },
-            RecordKind::Received(kind) => TraceEvent::Received { message: message(kind) },
-            RecordKind::Sent(kind) => TraceEvent::Sent { message: message(kind) },
-            RecordKind::Lost(kind) => TraceEvent::Lost { message: message(kind) },
-            RecordKind::Cut(kind) => TraceEvent::Cut { message: message(kind) },
-            RecordKind::Severed(kind) => TraceEvent::Severed { message: message(kind) },
-            RecordKind::Dropped(kind) => TraceEvent::Dropped { message: message(kind) },
-            RecordKind::Held(kind) => TraceEvent::Held { message: message(kind) },
-            RecordKind::Missed(kind) => TraceEvent::Missed { message: message(kind) },
+            RecordKind::Received(kind) => TraceEvent::Received { message: traced_message(kind) },
+            RecordKind::Sent(kind) => TraceEvent::Sent { message: traced_message(kind) },
+            RecordKind::Lost(kind) => TraceEvent::Lost { message: traced_message(kind) },
+            RecordKind::Cut(kind) => TraceEvent::Cut { message: traced_message(kind) },
+            RecordKind::Severed(kind) => TraceEvent::Severed { message: traced_message(kind) },
+            RecordKind::Dropped(kind) => TraceEvent::Dropped { message: traced_message(kind) },
+            RecordKind::Held(kind) => TraceEvent::Held { message: traced_message(kind) },
+            RecordKind::Missed(kind) => TraceEvent::Missed { message: traced_message(kind) },
             RecordKind::Wrote => TraceEvent::Wrote { term, from: (a > 0 || b > 0).then_some(a), entries: b },
             RecordKind::WroteSnapshot => {
                 TraceEvent::WroteSnapshot { last_term: term, last_index: a, applied: b }

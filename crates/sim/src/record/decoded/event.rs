@@ -10,16 +10,17 @@ use whitewater_check::observe::Role;
 use whitewater_check::types::{Command, Index, NodeId};
 use whitewater_scenario::plan::Direction;
 
-/// A decoded trace record. Its time, step, cause and node remain fields of the record.
+/// A decoded trace record. The time, step, cause and node are not repeated here: read them from the
+/// `Record`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 #[expect(missing_docs, reason = "each variant describes its fields")]
 pub enum TraceEvent {
-    /// The process started with a log up to `last_index`, of which a snapshot covers up to `snapshot_index`.
+    /// The process started. Its log ends at `last_index`, and its snapshot ends at `snapshot_index`.
     Started { term: u32, last_index: u32, snapshot_index: u32 },
     /// The election timer fired.
     ElectionTimeout,
-    /// The interval timer fired, or the numbered `timer` of the system.
+    /// The interval timer fired if `timer` is `None`; otherwise the custom timer with that ID fired.
     Interval { timer: Option<u32> },
     /// A message arrived.
     Received { message: TracedMessage },
@@ -29,40 +30,43 @@ pub enum TraceEvent {
     Lost { message: TracedMessage },
     /// An outgoing message was lost because its link was cut.
     Cut { message: TracedMessage },
-    /// An incoming message was lost because its link was cut while it was in flight.
+    /// An incoming message was lost because its link was cut while the message was in flight.
     Severed { message: TracedMessage },
     /// A scenario action dropped an outgoing message.
     Dropped { message: TracedMessage },
-    /// A scenario action held an outgoing message.
+    /// A scenario action held back an outgoing message.
     Held { message: TracedMessage },
     /// An incoming message was lost because the process was down.
     Missed { message: TracedMessage },
-    /// A write, not yet durable, of a `term` (0 if unchanged) and of `entries` that replace the log `from`
-    /// an index on. With an index and no entries, it truncates the log.
+    /// The node wrote to disk; the write is not durable yet. `term` is the written term, or 0 if
+    /// unchanged. If `from` is set, the write replaces the log from that index on with `entries`
+    /// entries, so a write of 0 entries truncates the log.
     Wrote { term: u32, from: Option<u32>, entries: u32 },
-    /// A write, not yet durable, of a snapshot up to `last_index` with the state after index `applied`.
+    /// The node wrote a snapshot to disk; the write is not durable yet. The snapshot replaces the log
+    /// up to `last_index`, and holds the state machine as of index `applied`.
     WroteSnapshot { last_term: u32, last_index: u32, applied: u32 },
-    /// A snapshot up to `last_index` restored the state after index `applied`.
+    /// The node restored its state machine from a snapshot. The snapshot ends at `last_index`, and
+    /// holds the state machine as of index `applied`.
     Restored { last_index: u32, applied: u32 },
     /// A blocking sync started.
     Syncing,
-    /// This number of written `records` became durable.
+    /// An fsync made `records` disk records durable.
     Synced { records: u32 },
     /// An asynchronous sync finished.
     Durable,
     /// The entry at `index` was applied.
     Applied { index: u32, request: Option<RequestId> },
-    /// A request arrived.
+    /// A client request arrived at the node.
     Requested { request: RequestId },
     /// The node answered a request that was committed or read at `index`.
     Replied { request: RequestId, index: u32 },
-    /// The node refused a request.
+    /// The node rejected a client request.
     Refused { request: RequestId },
     /// A client sent a request for the first time.
     Asked { request: RequestId },
     /// A client retried a request.
     AskedAgain { request: RequestId },
-    /// A request was lost.
+    /// The network lost a client request.
     RequestLost { request: RequestId },
     /// The answer to a request was lost.
     AnswerLost { request: RequestId },
@@ -70,13 +74,14 @@ pub enum TraceEvent {
     Answered { request: RequestId },
     /// The `role` or the `term` changed. The log ends at `last_index`.
     Became { role: Role, term: u32, last_index: u32 },
-    /// The commit index rose `from` one index to `commit_index`, while the node was in `term`.
+    /// The commit index advanced from index `from` to `commit_index`, while the node was in `term`.
     Committed { term: u32, from: u32, commit_index: u32 },
     /// The log in memory, which ended at `from`, was truncated after `last_index`.
     Truncated { last_index: u32, from: u32 },
-    /// The process crashed. The fields count its unsynced writes.
+    /// The process crashed. Of the unsynced disk writes, `survived` were kept and `lost` were lost.
     Crashed { survived: u32, lost: u32 },
-    /// A crash tore a write: of its `entries`, some are `readable`, the last one only in part.
+    /// A crash left a write of `entries` entries incomplete. The first `readable` entries are on disk,
+    /// the last of them only in part.
     Torn { readable: u32, entries: u32 },
     /// The process was paused.
     Paused,
@@ -88,20 +93,21 @@ pub enum TraceEvent {
     Halted,
     /// The process did not start, because its disk is damaged.
     DidNotStart,
-    /// The disk changed to this `state`.
+    /// The condition of the node's disk changed to `state`.
     Disk { state: DiskState },
-    /// Messages of the node are held in this `direction`.
+    /// The node's links are stalled: messages in the given `direction` are held back.
     Clogged { direction: Direction },
-    /// The node's messages are no longer held.
+    /// The node's links are no longer stalled.
     Unclogged,
-    /// The clock runs at this rate, after a jump of `ahead_ms` if that is not 0.
+    /// The node's clock rate was set to `parts_per_million` of virtual time. If `ahead_ms` is not 0,
+    /// the clock also jumped forward by that many milliseconds.
     ClockRate { parts_per_million: u32, ahead_ms: u32 },
-    /// Links were cut, in addition to those that already are.
+    /// A partition began. Partitions that were already active stay active.
     Partitioned { partition: Partition },
-    /// A partition ended, and `remaining` others stay active. `ended` is its position among the active
-    /// ones, oldest first, or `None` if an action ended them all.
+    /// A partition ended, and `remaining` partitions stay active. `ended` is the ended partition's
+    /// position among the active partitions, oldest first, or `None` if an action ended all partitions.
     Healed { ended: Option<u32>, remaining: u32 },
-    /// This number of held `messages` was released.
+    /// Held-back messages were released; `messages` is their number.
     Released { messages: u32 },
     /// The timeline action with this `number`, counted from 1, was executed.
     Act { number: u32 },
@@ -164,13 +170,13 @@ impl TraceEvent {
 
     /// Returns true if the event is about the request with this command.
     #[must_use]
-    pub fn is_about(self, command: Command) -> bool {
+    pub fn concerns_command(self, command: Command) -> bool {
         self.request()
             .is_some_and(|id| id.client == command.client() + 1 && u64::from(id.serial) == command.serial())
     }
 
-    /// The `index` or `last_index` of the event, or the last index that its message carries or acknowledges.
-    /// 0, the index before the first entry, for other events.
+    /// Returns the event's `index` or `last_index`, or the last log index that the event's message
+    /// carries or acknowledges. Returns 0 for all other events.
     #[must_use]
     pub fn log_index(self) -> Index {
         match self {
@@ -184,7 +190,7 @@ impl TraceEvent {
         }
     }
 
-    /// For an event that ends partitions, how many remain active.
+    /// If the event ends partitions, returns the number of partitions that remain active.
     #[must_use]
     pub fn remaining_partitions(self) -> Option<u32> {
         match self {
@@ -200,7 +206,7 @@ impl TraceEvent {
 pub struct RequestId {
     /// The client, counted from 1.
     pub client: u32,
-    /// The number of the request among those of its client.
+    /// The request's serial number within the client's session.
     pub serial: u32,
 }
 

@@ -3,17 +3,17 @@
 use whitewater_check::observe::Kind;
 use whitewater_check::types::{Index, NodeId};
 
-/// A message, as seen by the node of its record.
+/// A message in the trace, from the point of view of the node that the trace record belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct TracedMessage {
-    /// Its kind.
+    /// The kind of the message.
     pub kind: Kind,
-    /// The node at the other end.
+    /// The receiver of an outgoing message, or the sender of an incoming message.
     pub peer: NodeId,
-    /// Its term, or 0 if it has none.
+    /// The message's term, or 0 if the message has no term.
     pub term: u32,
-    /// The fields that depend on its kind.
+    /// The fields that are specific to the message's kind.
     pub payload: Payload,
 }
 
@@ -24,11 +24,14 @@ pub struct TracedMessage {
 pub enum Payload {
     /// A request for a vote.
     RequestVote,
-    /// The reply to it. `granted` is `None` if the system does not report it.
+    /// A reply to RequestVote. `granted` is `None` if the system under test does not report whether the
+    /// vote was granted.
     RequestVoteReply { granted: Option<bool> },
-    /// This number of `entries` after `prev_log_index`. A heartbeat has none.
+    /// An AppendEntries request with `entries` entries after `prev_log_index`. A heartbeat has 0
+    /// entries.
     AppendEntries { prev_log_index: u32, entries: u32 },
-    /// The reply to it. `success` is `None` if the system does not report it.
+    /// A reply to AppendEntries. `success` is `None` if the system under test does not report success
+    /// or failure.
     AppendEntriesReply { success: Option<bool>, match_index: u32 },
     /// A snapshot up to `last_index`. `piece` counts chunks from 1, and is 0 for a whole snapshot.
     InstallSnapshot { last_index: u32, piece: u32 },

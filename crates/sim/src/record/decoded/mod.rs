@@ -1,8 +1,9 @@
 //! The typed view of a trace.
 //!
-//! A [`Record`](crate::record::trace::Record) packs its details into a few numbers, so that recording is cheap.
-//! [`Record::event`](crate::record::trace::Record::event) decodes them into a [`TraceEvent`] with named fields.
-//! [`LinkState`] follows those events to tell which links are cut when partitions overlap.
+//! A [`Record`](crate::record::trace::Record) packs its details into a few numbers, so that
+//! recording is cheap. [`Record::event`](crate::record::trace::Record::event) decodes the numbers
+//! into a [`TraceEvent`] with named fields. [`LinkState`] follows the decoded events to tell which
+//! links are cut when partitions overlap.
 
 mod decode;
 mod event;

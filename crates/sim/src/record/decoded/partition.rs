@@ -1,118 +1,131 @@
-//! A partition, and how it is packed into records.
+//! Network partitions, and their encoding in trace records.
 //!
-//! `a` and `b` hold the named nodes, `peer` the last node of the cluster, and `term` the group of each named
-//! node as one digit of a mixed-radix number: a node joins one of the groups so far or opens the next.
-//! Any grouping of 12 nodes fits. One that does not fit takes a record per group, which cuts the same links.
+//! In a record, `a` and `b` hold the bitmask of the listed nodes, and `peer` is the last node of
+//! the cluster. `term` holds each listed node's group as one digit of a mixed-radix number: a node
+//! either joins one of the groups seen so far or starts a new group. Any grouping of 12 nodes fits.
+//! A grouping that does not fit is written as one record per group, which cuts the same links.
 
-use crate::net::network::{bridged, grouped, isolated, ring};
-use crate::record::trace::{Detail, Record, Shape};
+use crate::net::network::{
+    bridge_reachability, isolation_reachability, partition_reachability, ring_reachability,
+};
+use crate::record::trace::{PartitionShape, Record, RecordDetail};
 use whitewater_check::types::NodeId;
 use whitewater_scenario::plan::Direction;
 use whitewater_scenario::text::nodes_in_mask;
 
-/// The bit of `term` that marks a further group of the partition in the previous record.
-const CONTINUES: u32 = 1 << 31;
+/// The bit of a record's `term` field that marks the record as another group of the previous
+/// record's partition.
+const CONTINUATION_FLAG: u32 = 1 << 31;
 
-/// A fault that cuts links. Sets of nodes are bit sets.
+/// A network partition: a fault that cuts links. Sets of nodes are bitmasks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Partition {
-    /// Its shape.
-    pub shape: Shape,
+    /// The topology of the partition.
+    pub shape: PartitionShape,
     /// The nodes that define the shape, such as the isolated nodes or the bridge.
     pub nodes: u64,
-    pub(super) continues: bool,
-    grouping: u32,
+    pub(super) continues_previous_record: bool,
+    packed_groups: u32,
     last_node: NodeId,
 }
 
 impl Partition {
-    /// The details of the records for a partition that names these disjoint groups.
-    pub(crate) fn encode(groups: &[u64], cluster_size: u8) -> Vec<Detail> {
-        let peer = NodeId(cluster_size - 1);
-        let detail = |nodes: u64, term: u32| Detail {
-            cause: 0,
-            peer,
-            term: term.into(),
+    /// Encodes a partition into the given disjoint groups of nodes. Returns one `RecordDetail` for each trace
+    /// record needed.
+    pub(crate) fn encode(groups: &[u64], cluster_size: u8) -> Vec<RecordDetail> {
+        let last_node = NodeId(cluster_size - 1);
+        let make_detail = |nodes: u64, term_field: u32| RecordDetail {
+            cause_step: 0,
+            peer: last_node,
+            term: term_field.into(),
             a: nodes & 0xffff_ffff,
             b: nodes >> 32,
         };
-        let listed_nodes = groups.iter().fold(0, |all, group| all | group);
-        if let Some(grouping) = pack(groups, listed_nodes) {
-            return vec![detail(listed_nodes, grouping)];
+        let listed_nodes = groups.iter().fold(0, |node_mask, group| node_mask | group);
+        if let Some(packed_groups) = pack_groups(groups, listed_nodes) {
+            return vec![make_detail(listed_nodes, packed_groups)];
         }
         // The grouping does not fit into one record, so write one record per group.
-        let flags = std::iter::once(0).chain(std::iter::repeat(CONTINUES));
-        groups.iter().zip(flags).map(|(group, flag)| detail(*group, flag)).collect()
+        let continuation_flags = std::iter::once(0).chain(std::iter::repeat(CONTINUATION_FLAG));
+        groups
+            .iter()
+            .zip(continuation_flags)
+            .map(|(group, continuation_flag)| make_detail(*group, continuation_flag))
+            .collect()
     }
 
-    pub(super) fn decode(shape: Shape, record: &Record) -> Self {
+    pub(super) fn decode(shape: PartitionShape, record: &Record) -> Self {
         Self {
             shape,
             nodes: u64::from(record.b) << 32 | u64::from(record.a),
-            continues: record.term & CONTINUES != 0,
-            grouping: record.term & !CONTINUES,
+            continues_previous_record: record.term & CONTINUATION_FLAG != 0,
+            packed_groups: record.term & !CONTINUATION_FLAG,
             last_node: record.peer,
         }
     }
 
-    /// The groups of [`Shape::Groups`], ordered by their first node, and then the group of the nodes that
-    /// are not named. Empty for other shapes.
+    /// Returns the groups of a [`PartitionShape::Groups`] partition as bitmasks, ordered by their first node.
+    /// Any unlisted nodes form a last group. Returns an empty list for other shapes.
     #[must_use]
     pub fn groups(&self) -> Vec<u64> {
         let mut groups = Vec::new();
-        if self.shape != Shape::Groups {
+        if self.shape != PartitionShape::Groups {
             return groups;
         }
-        let mut digits = self.grouping as usize;
+        let mut remaining_digits = self.packed_groups as usize;
         for node in nodes_in_mask(self.nodes) {
             let radix = groups.len() + 1;
-            match groups.get_mut(digits % radix) {
+            match groups.get_mut(remaining_digits % radix) {
                 Some(group) => *group |= node.bit(),
                 None => groups.push(node.bit()),
             }
-            digits /= radix;
+            remaining_digits /= radix;
         }
-        groups.extend(Some(self.all_nodes() & !self.nodes).filter(|rest| *rest != 0));
+        groups
+            .extend(Some(self.all_nodes_mask() & !self.nodes).filter(|unlisted_nodes| *unlisted_nodes != 0));
         groups
     }
 
-    /// The links that it cuts, as sender and receiver.
+    /// The links that this partition cuts, as (sender, receiver) pairs.
     pub fn cut_links(self) -> impl Iterator<Item = (NodeId, NodeId)> {
-        let (groups, cluster, size) = (self.groups(), self.all_nodes(), self.last_node.slot() + 1);
-        nodes_in_mask(cluster).flat_map(move |from| {
-            let reachable = match self.shape {
-                Shape::Isolated => isolated(self.nodes, Direction::Both)(from),
-                Shape::Deaf => isolated(self.nodes, Direction::In)(from),
-                Shape::Mute => isolated(self.nodes, Direction::Out)(from),
-                Shape::Groups => grouped(&groups)(from),
-                Shape::Bridge => {
-                    bridged(nodes_in_mask(self.nodes & cluster).next().unwrap_or(from), size)(from)
-                }
-                Shape::Ring => ring(size)(from),
+        let (groups, cluster_mask, cluster_size) =
+            (self.groups(), self.all_nodes_mask(), self.last_node.slot() + 1);
+        nodes_in_mask(cluster_mask).flat_map(move |from| {
+            let reachable_nodes = match self.shape {
+                PartitionShape::Isolated => isolation_reachability(self.nodes, Direction::Both)(from),
+                PartitionShape::Deaf => isolation_reachability(self.nodes, Direction::In)(from),
+                PartitionShape::Mute => isolation_reachability(self.nodes, Direction::Out)(from),
+                PartitionShape::Groups => partition_reachability(&groups)(from),
+                PartitionShape::Bridge => bridge_reachability(
+                    nodes_in_mask(self.nodes & cluster_mask).next().unwrap_or(from),
+                    cluster_size,
+                )(from),
+                PartitionShape::Ring => ring_reachability(cluster_size)(from),
             };
-            nodes_in_mask(cluster & !reachable & !from.bit()).map(move |to| (from, to))
+            nodes_in_mask(cluster_mask & !reachable_nodes & !from.bit()).map(move |to| (from, to))
         })
     }
 
-    fn all_nodes(&self) -> u64 {
+    fn all_nodes_mask(&self) -> u64 {
         self.last_node.bit() | (self.last_node.bit() - 1)
     }
 }
 
-/// The group of each named node as a number below [`CONTINUES`], if it fits.
-fn pack(groups: &[u64], listed_nodes: u64) -> Option<u32> {
+/// Encodes the group of each listed node as one mixed-radix number. Returns `None` unless the
+/// number is below [`CONTINUATION_FLAG`].
+fn pack_groups(groups: &[u64], listed_nodes: u64) -> Option<u32> {
     let mut seen_groups: Vec<u64> = Vec::new();
-    let (mut packed, mut weight) = (0_u32, 1_u32);
+    let (mut packed_groups, mut digit_weight) = (0_u32, 1_u32);
     for node in nodes_in_mask(listed_nodes) {
         let contains_node = |group: &u64| group & node.bit() != 0;
-        let count = seen_groups.len();
-        let digit = seen_groups.iter().position(contains_node).unwrap_or(count);
-        if digit == count {
+        let group_count = seen_groups.len();
+        let digit = seen_groups.iter().position(contains_node).unwrap_or(group_count);
+        if digit == group_count {
             seen_groups.extend(groups.iter().copied().find(contains_node));
         }
-        // Saturation turns an overflow into a value that the final check rejects.
-        packed = packed.saturating_add(weight.saturating_mul(digit as u32));
-        weight = weight.saturating_mul(count as u32 + 1);
+        // On overflow, saturating arithmetic yields a value that the range check after the loop rejects.
+        packed_groups = packed_groups.saturating_add(digit_weight.saturating_mul(digit as u32));
+        digit_weight = digit_weight.saturating_mul(group_count as u32 + 1);
     }
-    (packed < CONTINUES).then_some(packed)
+    (packed_groups < CONTINUATION_FLAG).then_some(packed_groups)
 }

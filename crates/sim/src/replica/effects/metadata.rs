@@ -1,4 +1,5 @@
-//! Durable state beside the log: opaque bytes, named values and retained entries.
+//! Persistent node state outside the Raft log: an opaque metadata blob, named key-value pairs, and
+//! compacted entries that a node retains for slow followers.
 
 use super::{EffectTiming, Effects};
 use crate::node::disk::metadata::{Metadata, MetadataUpdate};
@@ -11,39 +12,44 @@ impl<'w, R: Replica> Effects<'w, R> {
     /// Stores opaque metadata, for libraries that persist more than the term, vote and log. Replaces any
     /// previous metadata. Read it after a restart with [`Effects::kept`].
     ///
-    /// The bytes are written atomically with the node's next record, or as a separate record if it syncs
-    /// first. Like any write, they need a sync to become durable.
+    /// The bytes are written atomically with the node's next disk record, or as a separate record if
+    /// the node syncs first. Like any write, the bytes need a sync to become durable.
     pub fn keep(&mut self, bytes: &[u8]) {
-        self.stage(MetadataUpdate { blob: Some(bytes.to_vec()), ..MetadataUpdate::default() });
+        self.stage_metadata_update(MetadataUpdate {
+            blob: Some(bytes.to_vec()),
+            ..MetadataUpdate::default()
+        });
     }
 
     /// Returns the durable metadata stored with [`Effects::keep`], or an empty slice.
     #[must_use]
     pub fn kept(&self) -> &[u8] {
-        &self.metadata().blob
+        &self.durable_metadata().blob
     }
 
-    /// Stores a named value, or deletes it if `value` is `None`. Like [`Effects::keep`], this joins the next
-    /// record. To let a crash separate two values, call [`Effects::write`] between them.
+    /// Stores a named value, or deletes it if `value` is `None`. As with [`Effects::keep`], the update
+    /// is written atomically with the node's next disk record. To allow a crash between two updates,
+    /// call [`Effects::write`] between them.
     ///
-    /// The checkers do not read values. If one determines the term or vote, give its record the hard state
-    /// that a restart would recover.
+    /// The checkers do not read named values. If a value determines the node's term or vote, write the
+    /// hard state that a restart would recover in the same record.
     pub fn set_value(&mut self, name: &str, value: Option<&[u8]>) {
         let values = [(name.to_owned(), value.map(<[u8]>::to_vec))].into();
-        self.stage(MetadataUpdate { values, ..MetadataUpdate::default() });
+        self.stage_metadata_update(MetadataUpdate { named_values: values, ..MetadataUpdate::default() });
     }
 
     /// Returns the durable values stored with [`Effects::set_value`], ordered by name.
     pub fn stored_values(&self) -> impl Iterator<Item = (&str, &[u8])> {
-        self.metadata().values.iter().map(|(name, value)| (name.as_str(), value.as_slice()))
+        self.durable_metadata().named_values.iter().map(|(name, value)| (name.as_str(), value.as_slice()))
     }
 
-    /// Replaces the entries stored outside the log, such as those kept below a snapshot for slow followers.
-    /// Like [`Effects::keep`], this joins the next record.
+    /// Replaces the entries stored outside the log, such as compacted entries kept for slow followers.
+    /// As with [`Effects::keep`], the update is written atomically with the node's next disk record.
     ///
-    /// Retained entries never count as durable copies. They are checked when a node adds them to its log.
+    /// Retained entries never count as durable copies. The checkers verify them when a node adds them
+    /// to its log.
     pub fn retain(&mut self, entries: impl IntoIterator<Item = (Index, Entry)>) {
-        self.stage(MetadataUpdate {
+        self.stage_metadata_update(MetadataUpdate {
             retained_entries: Some(entries.into_iter().collect()),
             ..MetadataUpdate::default()
         });
@@ -52,17 +58,17 @@ impl<'w, R: Replica> Effects<'w, R> {
     /// Returns the durable entries stored with [`Effects::retain`].
     #[must_use]
     pub fn retained_entries(&self) -> &[(Index, Entry)] {
-        &self.metadata().retained_entries
+        &self.durable_metadata().retained_entries
     }
 
-    fn metadata(&self) -> &Metadata {
+    fn durable_metadata(&self) -> &Metadata {
         self.environment.processes[self.node.slot()].disk.metadata()
     }
 
-    fn stage(&mut self, update: MetadataUpdate) {
+    fn stage_metadata_update(&mut self, update: MetadataUpdate) {
         match self.effect_timing() {
-            EffectTiming::Now => self.environment.stage(self.node, update),
-            EffectTiming::Later => self.defer(DeferredEffect::Stage(Box::new(update))),
+            EffectTiming::Now => self.environment.stage_metadata(self.node, update),
+            EffectTiming::Later => self.defer(DeferredEffect::StageMetadata(Box::new(update))),
             EffectTiming::Never => {}
         }
     }

@@ -1,7 +1,8 @@
-//! Fault injection: what each action does to the cluster, and its follow-up.
+//! Fault injection: what each scenario action does to the cluster, and how the action ends.
 //!
-//! A fault is data: a scenario lists it or the nemesis draws it, and only the simulator applies it.
-//! `apply_action` defines each action. One that has a duration or several parts yields a [`FollowUp`].
+//! Faults are plain data. A scenario lists them or the nemesis (the random fault injector) picks
+//! them, and only the simulator applies them, in `apply_action`. An action that has a duration or
+//! several stages returns a [`FollowUp`], which is scheduled to end or continue the action.
 
 pub(crate) mod nemesis;
 pub(crate) mod node;
@@ -10,168 +11,182 @@ pub(crate) mod timeline;
 pub(crate) mod traffic;
 
 use crate::net::intercept::{HeldMessage, Interceptor};
-use crate::net::network::{bridged, grouped, isolated, ring};
+use crate::net::network::{
+    bridge_reachability, isolation_reachability, partition_reachability, ring_reachability,
+};
 use crate::node::disk::DiskCondition;
 use crate::queue::event::ScheduledEvent;
 use crate::record::decoded::Partition;
-use crate::record::trace::{Detail, RecordKind, Shape};
+use crate::record::trace::{PartitionShape, RecordDetail, RecordKind};
 use crate::replica::System;
 use crate::world::World;
 use whitewater_check::types::{At, Nanos, NodeId};
-use whitewater_scenario::draws::{Key, between};
+use whitewater_scenario::draws::{Key, uniform_between};
 use whitewater_scenario::plan::{Action, Direction, Target};
-use whitewater_scenario::predicate::Aspects;
+use whitewater_scenario::predicate::StateDependencies;
 
-/// The deferred part of an action: its end, or its next stage.
+/// A scheduled operation that ends a fault or runs the next stage of an action. Sets of nodes are
+/// bitmasks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum FollowUp {
-    /// Restart those of these nodes that are down.
+    /// Restart each node in the bitmask that is down.
     Restart(u64),
-    /// Resume these paused processes.
+    /// Resume the paused nodes in the bitmask.
     Resume(u64),
-    /// Remove the cut with this ID.
-    RemoveCut(u32),
-    /// This interception ends, and the messages that it holds are released.
+    /// Restore the network links that the cut with this ID blocks.
+    RemoveLinkCut(u32),
+    /// End the message interception rule with this ID, and release the messages that the rule holds.
     EndInterception(u32),
-    /// This clog of these nodes ends, and the messages that it holds are released.
+    /// End a clog (a fault that holds back a node's messages), given its nodes and ID, and release the
+    /// held messages.
     Unclog(u64, u32),
-    /// The stall of these disks ends.
-    Unstall(u64),
-    /// Repair these disks, and restart their nodes if they have stopped.
-    Repair(u64),
-    /// Restore these clocks to their base rates.
+    /// End the disk stall on the nodes in the bitmask, so that their pending syncs complete.
+    UnstallDisks(u64),
+    /// Repair the disks of the nodes in the bitmask, and restart each of those nodes that has stopped.
+    RepairDisks(u64),
+    /// Restore the original clock rate of the nodes in the bitmask.
     ResetClock(u64),
-    /// This node is clogged for this long.
+    /// Start to hold back the node's messages for the given duration.
     Clog(NodeId, Nanos),
-    /// Isolate these nodes for this period, with equally long pauses, until this time.
+    /// Continue a flapping partition. The fields are the nodes to isolate, the length of each isolated
+    /// and each connected period, and the time at which flapping ends.
     Flap(u64, Nanos, Nanos),
-    /// Retry this membership change, unless it is done.
-    RetryChange(u32),
-    /// Deliver the message in this slot, bypassing clogs.
-    Deliver(u32),
+    /// Retry the membership change with this ID, unless the change has committed.
+    RetryMembershipChange(u32),
+    /// Deliver the message stored in this slot of the message pool, even if its link is clogged.
+    DeliverMessage(u32),
     Nothing,
 }
 
 impl FollowUp {
-    /// Packs the follow-up into two words for the digest.
-    fn digest_words(self) -> (u64, u64) {
+    /// Encodes the follow-up as a tag and an argument, to be hashed into the run's digest.
+    fn to_digest_words(self) -> (u64, u64) {
         match self {
             Self::Restart(nodes) => (1, nodes),
             Self::Resume(nodes) => (2, nodes),
-            Self::RemoveCut(id) => (3, u64::from(id)),
+            Self::RemoveLinkCut(id) => (3, u64::from(id)),
             Self::Nothing => (4, 0),
             Self::EndInterception(id) => (5, u64::from(id)),
             Self::Unclog(nodes, _) => (6, nodes),
-            Self::Unstall(nodes) => (7, nodes),
-            Self::Repair(nodes) => (8, nodes),
+            Self::UnstallDisks(nodes) => (7, nodes),
+            Self::RepairDisks(nodes) => (8, nodes),
             Self::ResetClock(nodes) => (9, nodes),
             Self::Clog(node, duration) => (10, duration << 6 | u64::from(node.0)),
             Self::Flap(nodes, ..) => (11, nodes),
-            Self::RetryChange(index) => (12, u64::from(index)),
-            Self::Deliver(slot) => (13, u64::from(slot)),
+            Self::RetryMembershipChange(change_id) => (12, u64::from(change_id)),
+            Self::DeliverMessage(message_slot) => (13, u64::from(message_slot)),
         }
     }
 }
 
-/// The faults that persist into recovery: nodes as bitmasks, cuts and interceptions by ID.
+/// The faults that stay active during the recovery phase. Nodes are given as bitmasks, and link
+/// cuts and message interception rules by ID.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PermanentFaults {
-    pub down: u64,
-    pub paused: u64,
+    pub crashed_nodes: u64,
+    pub paused_nodes: u64,
     pub stalled_disks: u64,
     pub broken_disks: u64,
-    pub drifting: u64,
-    pub cuts: Vec<u32>,
-    pub interceptions: Vec<u32>,
+    pub drifting_clocks: u64,
+    pub cut_ids: Vec<u32>,
+    pub interception_ids: Vec<u32>,
 }
 
 impl PermanentFaults {
-    /// Collects the faults that these follow-ups would end.
+    /// Builds the set of permanent faults from the follow-ups that would otherwise have ended them.
     pub(crate) fn from_follow_ups(follow_ups: &[FollowUp]) -> Self {
-        let mut permanent = Self::default();
+        let mut faults = Self::default();
         for follow_up in follow_ups {
             match *follow_up {
-                FollowUp::Restart(nodes) => permanent.down |= nodes,
-                FollowUp::Resume(nodes) => permanent.paused |= nodes,
-                FollowUp::Unstall(nodes) => permanent.stalled_disks |= nodes,
-                FollowUp::Repair(nodes) => permanent.broken_disks |= nodes,
-                FollowUp::ResetClock(nodes) => permanent.drifting |= nodes,
-                FollowUp::RemoveCut(id) => permanent.cuts.push(id),
-                FollowUp::EndInterception(id) | FollowUp::Unclog(_, id) => permanent.interceptions.push(id),
+                FollowUp::Restart(nodes) => faults.crashed_nodes |= nodes,
+                FollowUp::Resume(nodes) => faults.paused_nodes |= nodes,
+                FollowUp::UnstallDisks(nodes) => faults.stalled_disks |= nodes,
+                FollowUp::RepairDisks(nodes) => faults.broken_disks |= nodes,
+                FollowUp::ResetClock(nodes) => faults.drifting_clocks |= nodes,
+                FollowUp::RemoveLinkCut(id) => faults.cut_ids.push(id),
+                FollowUp::EndInterception(id) | FollowUp::Unclog(_, id) => faults.interception_ids.push(id),
                 FollowUp::Clog(..)
                 | FollowUp::Flap(..)
-                | FollowUp::RetryChange(_)
-                | FollowUp::Deliver(_)
+                | FollowUp::RetryMembershipChange(_)
+                | FollowUp::DeliverMessage(_)
                 | FollowUp::Nothing => {}
             }
         }
-        permanent
+        faults
     }
 }
 
 impl<S: System> World<S> {
-    /// Executes `action` and schedules its end after `duration`. Returns the follow-up, or `None`, with no
-    /// effect, if no node matches the target.
-    pub(crate) fn perform(&mut self, action: &Action, duration: Option<Nanos>, key: Key) -> Option<FollowUp> {
+    /// Executes `action` and schedules its end after `duration`. Returns the action's follow-up. If no
+    /// node matches the action's target, does nothing and returns `None`.
+    pub(crate) fn perform_action(
+        &mut self,
+        action: &Action,
+        duration: Option<Nanos>,
+        key: Key,
+    ) -> Option<FollowUp> {
         let nodes = self.resolve_target(action, key)?;
-        let resolved = self.resolved_action(action, nodes);
+        let resolved_action = self.action_to_log(action, nodes);
         let follow_up = self.apply_action(action, nodes, duration, key)?;
-        resolved.into_iter().for_each(|resolved| self.log_action(resolved, duration));
-        self.environment.counters.actions += 1;
-        if let Some(family) = action.fault_kind() {
-            self.environment.counters.faults += 1;
-            self.environment.counters.faults_by_kind[family as usize] += 1;
+        resolved_action.into_iter().for_each(|action| self.log_action(action, duration));
+        self.environment.counters.action_count += 1;
+        if let Some(fault_kind) = action.fault_kind() {
+            self.environment.counters.fault_count += 1;
+            self.environment.counters.faults_by_kind[fault_kind as usize] += 1;
         }
-        let (kind, detail) = follow_up.digest_words();
-        self.environment.digest.absorb(self.environment.now << 4 | kind, detail);
+        let (follow_up_tag, follow_up_argument) = follow_up.to_digest_words();
+        self.environment.digest.add_words(self.environment.now << 4 | follow_up_tag, follow_up_argument);
         // Without a duration, the fault lasts until another action or the recovery phase ends it.
         if let Some(duration) = duration.filter(|_| follow_up != FollowUp::Nothing) {
             self.schedule_follow_up(duration, follow_up);
         }
-        // An action can make a condition true without any node taking a step.
+        // An action can make a watched condition true without any node taking a step, so check again.
         self.after_event();
         Some(follow_up)
     }
 
     /// Schedules a follow-up after `delay`.
     pub(crate) fn schedule_follow_up(&mut self, delay: Nanos, follow_up: FollowUp) {
-        let index = self.nemesis.follow_ups.len() as u32;
+        let follow_up_index = self.nemesis.follow_ups.len() as u32;
         self.nemesis.follow_ups.push(follow_up);
-        self.environment.schedule(delay, ScheduledEvent::FollowUp(index));
+        self.environment.schedule(delay, ScheduledEvent::ActionFollowUp(follow_up_index));
     }
 
     /// Executes a follow-up that is due.
-    pub(crate) fn run_follow_up(&mut self, index: u32) {
-        match self.nemesis.follow_ups[index as usize] {
+    pub(crate) fn run_follow_up(&mut self, follow_up_index: u32) {
+        match self.nemesis.follow_ups[follow_up_index as usize] {
             FollowUp::Restart(nodes) => self.restart(nodes),
             FollowUp::Resume(nodes) => self.resume(nodes),
-            FollowUp::RemoveCut(id) => self.remove_cut(id),
-            FollowUp::EndInterception(id) => self.release_held(|interceptor| interceptor.end(id)),
+            FollowUp::RemoveLinkCut(id) => self.remove_cut(id),
+            FollowUp::EndInterception(id) => {
+                self.release_held_messages(|interceptor| interceptor.end_interception(id))
+            }
             FollowUp::Unclog(nodes, id) => {
                 self.for_each_node(nodes, |world, node| {
-                    world.environment.record(node, RecordKind::Unclogged, Detail::default());
+                    world.environment.record(node, RecordKind::Unclogged, RecordDetail::default());
                 });
-                self.release_held(|interceptor| interceptor.end(id));
+                self.release_held_messages(|interceptor| interceptor.end_interception(id));
             }
-            FollowUp::Unstall(nodes) => self.for_each_node(nodes, Self::unstall_disk),
-            FollowUp::Repair(nodes) => self.repair(nodes),
+            FollowUp::UnstallDisks(nodes) => self.for_each_node(nodes, Self::unstall_disk),
+            FollowUp::RepairDisks(nodes) => self.repair_disks(nodes),
             FollowUp::ResetClock(nodes) => {
                 self.for_each_node(nodes, |world, node| world.set_clock_rate(node, None))
             }
-            FollowUp::Clog(node, duration) => self.clog_for(node, duration),
-            FollowUp::Flap(nodes, period, until) => self.flap(nodes, period, until),
-            FollowUp::RetryChange(index) => self.retry_change(index),
-            FollowUp::Deliver(slot) => self.deliver_now(slot),
+            FollowUp::Clog(node, duration) => self.clog_node_for(node, duration),
+            FollowUp::Flap(nodes, period, end_time) => self.isolate_periodically(nodes, period, end_time),
+            FollowUp::RetryMembershipChange(change_id) => self.retry_membership_change(change_id),
+            FollowUp::DeliverMessage(message_slot) => self.deliver_now(message_slot),
             FollowUp::Nothing => {}
         }
-        // A follow-up can change anything, so all conditions are evaluated again.
-        self.environment.changed_aspects = Aspects::ALL;
+        // A follow-up can change any cluster state, so re-evaluate all watched conditions.
+        self.environment.changed_predicate_inputs = StateDependencies::ALL;
         self.after_event();
     }
 
-    /// Bitmask of the nodes that an action affects; 0 if it has no target, `None` if no node matches.
+    /// Returns a bitmask of the nodes that `action` affects: 0 if the action takes no target, and
+    /// `None` if no node matches its target.
     fn resolve_target(&self, action: &Action, key: Key) -> Option<u64> {
-        // Crashing or pausing a node that is down would count as a fault without being one.
+        // Crashing or pausing a node that is already down has no effect, and must not count as a fault.
         let needs_live_node =
             matches!(action, Action::Crash(_) | Action::CrashAfterEffects(..) | Action::Pause(_));
         match action.target() {
@@ -181,11 +196,11 @@ impl<S: System> World<S> {
         }
     }
 
-    /// The action with its target resolved, for the action log. `None` if there is no log, or if the
-    /// log records the action's consequences instead.
-    fn resolved_action(&self, action: &Action, nodes: u64) -> Option<Action> {
+    /// Returns a copy of `action` that targets `nodes` explicitly, for the action log. Returns `None`
+    /// if the log is disabled, or if the action's consequences are logged instead of the action.
+    fn action_to_log(&self, action: &Action, nodes: u64) -> Option<Action> {
         self.environment.action_log.as_ref()?;
-        let recorded_elsewhere = matches!(
+        let is_logged_separately = matches!(
             action,
             Action::Swizzle(_)
                 | Action::Flap(..)
@@ -196,7 +211,7 @@ impl<S: System> World<S> {
                 | Action::Administer(..)
                 | Action::Traffic(_)
         );
-        (!recorded_elsewhere).then(|| action.with_target(Target::Nodes(nodes)))
+        (!is_logged_separately).then(|| action.with_target(Target::Nodes(nodes)))
     }
 
     /// Applies an action to `nodes`. Returns `None` if it is not possible now, for example because
@@ -210,59 +225,63 @@ impl<S: System> World<S> {
     ) -> Option<FollowUp> {
         let mut follow_up = FollowUp::Nothing;
         match action {
-            Action::Crash(_) => follow_up = self.inject_each(nodes, FollowUp::Restart(nodes), Self::crash),
-            Action::CrashAfterEffects(_, effects) => {
-                follow_up = self.inject_each(nodes, FollowUp::Restart(nodes), |world, node| {
-                    // Only arms the crash. It happens in the middle of a later step.
-                    world.environment.processes[node.slot()].crash_after = Some(*effects);
+            Action::Crash(_) => {
+                follow_up = self.inject_on_each_node(nodes, FollowUp::Restart(nodes), Self::crash)
+            }
+            Action::CrashAfterEffects(_, effect_count) => {
+                follow_up = self.inject_on_each_node(nodes, FollowUp::Restart(nodes), |world, node| {
+                    // Only plan the crash here. The node crashes during a later step, after that many effects.
+                    world.environment.processes[node.slot()].effects_until_crash = Some(*effect_count);
                 });
             }
             Action::Restart(_) => self.restart(nodes),
-            Action::Pause(_) => follow_up = self.inject_each(nodes, FollowUp::Resume(nodes), Self::pause),
+            Action::Pause(_) => {
+                follow_up = self.inject_on_each_node(nodes, FollowUp::Resume(nodes), Self::pause)
+            }
             Action::Resume(_) => self.resume(nodes),
             Action::Isolate(_, direction) => follow_up = self.isolate(nodes, *direction)?,
-            Action::Partition(groups) => follow_up = self.cut(Shape::Groups, groups, grouped(groups))?,
+            Action::Partition(groups) => follow_up = self.partition_into(groups)?,
             Action::Bridge(_) => {
-                let bridge = NodeId(nodes.trailing_zeros() as u8);
-                let reaches = bridged(bridge, usize::from(self.plan.nodes));
-                follow_up = self.cut(Shape::Bridge, &[bridge.bit()], reaches)?;
+                follow_up = self.partition_around_bridge(NodeId(nodes.trailing_zeros() as u8))?
             }
-            Action::Ring => follow_up = self.cut(Shape::Ring, &[], ring(usize::from(self.plan.nodes)))?,
+            Action::Ring => follow_up = self.partition_as_ring()?,
             Action::Heal => {
                 self.environment.network.heal(&[]);
-                self.environment.record_cluster(RecordKind::Healed, 0, 0);
+                self.environment.trace_cluster_event(RecordKind::Healed, 0, 0);
             }
-            Action::Clog(_, direction) => follow_up = self.clog(nodes, *direction),
-            Action::Swizzle(_) => self.swizzle(nodes, duration.unwrap_or(0), key),
+            Action::Clog(_, direction) => follow_up = self.clog_links(nodes, *direction),
+            Action::Swizzle(_) => self.clog_random_subset(nodes, duration.unwrap_or(0), key),
             Action::Flap(_, period) => {
-                let until = self.environment.now.saturating_add(duration.unwrap_or(0));
+                let end_time = self.environment.now.saturating_add(duration.unwrap_or(0));
                 // A period of 0 would flap forever without time advancing.
-                self.flap(nodes, (*period).max(1), until);
+                self.isolate_periodically(nodes, (*period).max(1), end_time);
             }
             Action::StallDisk(_) => {
-                follow_up = self.inject_each(nodes, FollowUp::Unstall(nodes), Self::stall_disk)
+                follow_up = self.inject_on_each_node(nodes, FollowUp::UnstallDisks(nodes), Self::stall_disk)
             }
             Action::FailDisk(_) => follow_up = self.break_disks(nodes, DiskCondition::Failing),
             Action::FillDisk(_) => follow_up = self.break_disks(nodes, DiskCondition::Full),
             Action::Damage(_) => self.for_each_node(nodes, Self::corrupt_disk),
-            Action::Wipe(_) => follow_up = self.inject_each(nodes, FollowUp::Restart(nodes), Self::wipe),
+            Action::Wipe(_) => {
+                follow_up = self.inject_on_each_node(nodes, FollowUp::Restart(nodes), Self::wipe_disk)
+            }
             Action::Drift(_, rate) => {
-                // Remembered so that the recovery phase can restore these clocks.
-                self.nemesis.drifting |= nodes;
-                follow_up = self.inject_each(nodes, FollowUp::ResetClock(nodes), |world, node| {
+                // Remember the nodes, so that the recovery phase can restore their clock rates.
+                self.nemesis.drifting_clocks |= nodes;
+                follow_up = self.inject_on_each_node(nodes, FollowUp::ResetClock(nodes), |world, node| {
                     world.set_clock_rate(node, Some(*rate));
                 });
             }
-            Action::Jump(_, delta) => {
-                self.for_each_node(nodes, |world, node| world.set_clock_ahead(node, *delta))
+            Action::Jump(_, offset) => {
+                self.for_each_node(nodes, |world, node| world.jump_clock_forward(node, *offset))
             }
             Action::Timeout(_) => self.for_each_node(nodes, Self::force_election_timeout),
             Action::Intercept(selector, interference) => {
-                let id = self.nemesis.next_id();
-                self.environment.interceptor.begin(id, *selector, *interference);
+                let id = self.nemesis.next_fault_id();
+                self.environment.interceptor.begin_interception(id, *selector, *interference);
                 follow_up = FollowUp::EndInterception(id);
             }
-            Action::Release => self.release_held(Interceptor::release),
+            Action::Release => self.release_held_messages(Interceptor::release_all_held),
             Action::Request(_, count) => {
                 (0..*count).for_each(|_| self.for_each_node(nodes, Self::send_scripted_write))
             }
@@ -272,154 +291,182 @@ impl<S: System> World<S> {
             Action::Administer(recipient, request) => {
                 follow_up = self.perform_admin_request(nodes, *recipient, request, key)?
             }
-            Action::Traffic(traffic) => {
-                follow_up = self.apply_traffic_action(traffic, nodes, duration, key)?
-            }
+            Action::Traffic(fault) => follow_up = self.apply_traffic_action(fault, nodes, duration, key)?,
             Action::Nothing => {}
         }
         Some(follow_up)
     }
 
-    /// Releases held messages.
-    pub(crate) fn release_held(&mut self, release: impl FnOnce(&mut Interceptor) -> Vec<HeldMessage>) {
-        let released = release(&mut self.environment.interceptor);
-        if released.is_empty() {
+    fn partition_into(&mut self, groups: &[u64]) -> Option<FollowUp> {
+        self.cut_links(PartitionShape::Groups, groups, partition_reachability(groups))
+    }
+
+    fn partition_around_bridge(&mut self, bridge: NodeId) -> Option<FollowUp> {
+        let reachable_from = bridge_reachability(bridge, usize::from(self.plan.nodes));
+        self.cut_links(PartitionShape::Bridge, &[bridge.bit()], reachable_from)
+    }
+
+    fn partition_as_ring(&mut self) -> Option<FollowUp> {
+        self.cut_links(PartitionShape::Ring, &[], ring_reachability(usize::from(self.plan.nodes)))
+    }
+
+    /// Schedules delivery of the held messages that `take_messages` takes from the interceptor.
+    pub(crate) fn release_held_messages(
+        &mut self,
+        take_messages: impl FnOnce(&mut Interceptor) -> Vec<HeldMessage>,
+    ) {
+        let released_messages = take_messages(&mut self.environment.interceptor);
+        if released_messages.is_empty() {
             return;
         }
-        self.environment.record_cluster(RecordKind::Released, released.len() as u64, 0);
-        self.environment.schedule_released(released);
+        self.environment.trace_cluster_event(RecordKind::Released, released_messages.len() as u64, 0);
+        self.environment.schedule_released(released_messages);
     }
 
     fn isolate(&mut self, nodes: u64, direction: Direction) -> Option<FollowUp> {
-        let shape = match direction {
-            Direction::Both => Shape::Isolated,
-            Direction::In => Shape::Deaf,
-            Direction::Out => Shape::Mute,
+        let partition_shape = match direction {
+            Direction::Both => PartitionShape::Isolated,
+            Direction::In => PartitionShape::Deaf,
+            Direction::Out => PartitionShape::Mute,
         };
-        self.cut(shape, &[nodes], isolated(nodes, direction))
+        self.cut_links(partition_shape, &[nodes], isolation_reachability(nodes, direction))
     }
 
-    /// Cuts the links that `reaches` excludes. `groups` describes the cut in the trace. Returns `None`
-    /// if there is no link to cut.
-    pub(crate) fn cut(
+    /// Partitions the network. `reachable_from` returns a bitmask of the nodes that a given node can still
+    /// reach, and all other links are cut. `groups` describes the partition in the trace. Returns
+    /// `None` if there is no link to cut.
+    pub(crate) fn cut_links(
         &mut self,
-        shape: Shape,
+        partition_shape: PartitionShape,
         groups: &[u64],
-        reaches: impl Fn(NodeId) -> u64,
+        reachable_from: impl Fn(NodeId) -> u64,
     ) -> Option<FollowUp> {
-        let id = self.nemesis.next_id();
-        if !self.environment.network.cut(id, reaches) {
+        let id = self.nemesis.next_fault_id();
+        if !self.environment.network.add_cut(id, reachable_from) {
             return None;
         }
         if self.environment.trace.is_enabled() {
-            let at = At { time: self.environment.now, step: self.environment.steps, node: NodeId(0) };
+            let at = At { time: self.environment.now, step: self.environment.step_count, node: NodeId(0) };
             for detail in Partition::encode(groups, self.plan.nodes) {
-                self.environment.trace.record(at, RecordKind::Partitioned(shape), detail);
+                self.environment.trace.record(at, RecordKind::Partitioned(partition_shape), detail);
             }
         }
-        Some(FollowUp::RemoveCut(id))
+        Some(FollowUp::RemoveLinkCut(id))
     }
 
     fn remove_cut(&mut self, id: u32) {
         let network = &mut self.environment.network;
-        // The trace identifies a cut by its position, which must be read before the cut is removed.
-        let position = network.cut_ids().take_while(|cut| *cut != id).count();
+        // The trace identifies a cut by its position among the active cuts, so look up the position
+        // before removing the cut.
+        let cut_position = network.cut_ids().take_while(|cut_id| *cut_id != id).count();
         if network.remove_cut(id) {
-            let remaining = network.cut_ids().len();
-            self.environment.record_cluster(RecordKind::Healed, remaining as u64, position as u64 + 1);
+            let remaining_cuts = network.cut_ids().len();
+            self.environment.trace_cluster_event(
+                RecordKind::Healed,
+                remaining_cuts as u64,
+                cut_position as u64 + 1,
+            );
         }
     }
 
-    /// Removes all cuts except the permanent ones when recovery begins. Returns how many remain.
-    pub(crate) fn remove_cuts_except(&mut self, permanent: &[u32]) -> usize {
-        // The trace record for the start of recovery cannot say which cuts end, so trace each one.
-        if self.environment.trace.is_enabled() && !permanent.is_empty() {
-            let ending: Vec<u32> =
-                self.environment.network.cut_ids().filter(|id| !permanent.contains(id)).collect();
-            ending.into_iter().for_each(|id| self.remove_cut(id));
+    /// Removes all link cuts except the permanent ones, when the recovery phase begins. Returns the
+    /// number of cuts that remain.
+    pub(crate) fn remove_cuts_except(&mut self, permanent_cut_ids: &[u32]) -> usize {
+        // The trace record for the start of recovery does not list the removed cuts. If some cuts remain,
+        // remove the others one by one, so that each gets its own record.
+        if self.environment.trace.is_enabled() && !permanent_cut_ids.is_empty() {
+            let cuts_to_remove: Vec<u32> =
+                self.environment.network.cut_ids().filter(|id| !permanent_cut_ids.contains(id)).collect();
+            cuts_to_remove.into_iter().for_each(|id| self.remove_cut(id));
         }
-        self.environment.network.heal(permanent);
+        self.environment.network.heal(permanent_cut_ids);
         self.environment.network.cut_ids().len()
     }
 
     /// Holds the messages that `nodes` send, receive or both, including those already in flight.
-    fn clog(&mut self, nodes: u64, direction: Direction) -> FollowUp {
-        let id = self.nemesis.next_id();
+    fn clog_links(&mut self, nodes: u64, direction: Direction) -> FollowUp {
+        let id = self.nemesis.next_fault_id();
         if direction != Direction::In {
-            self.environment.interceptor.clog(id, nodes, u64::MAX);
+            self.environment.interceptor.begin_clog(id, nodes, u64::MAX);
         }
         if direction != Direction::Out {
-            self.environment.interceptor.clog(id, u64::MAX, nodes);
+            self.environment.interceptor.begin_clog(id, u64::MAX, nodes);
         }
-        self.inject_each(nodes, FollowUp::Unclog(nodes, id), |world, node| {
-            world.environment.record(node, RecordKind::Clogged(direction), Detail::default());
+        self.inject_on_each_node(nodes, FollowUp::Unclog(nodes, id), |world, node| {
+            world.environment.record(node, RecordKind::Clogged(direction), RecordDetail::default());
         })
     }
 
-    fn clog_for(&mut self, node: NodeId, duration: Nanos) {
-        // A swizzle schedules its clogs in advance, and none may start once faults have ended.
+    fn clog_node_for(&mut self, node: NodeId, duration: Nanos) {
+        // Random clogs are scheduled in advance. Skip any that is due after the recovery phase has begun.
         if self.recovery.is_none() {
-            let follow_up = self.clog(node.bit(), Direction::Both);
+            let follow_up = self.clog_links(node.bit(), Direction::Both);
             self.log_action(Action::Clog(Target::node(node), Direction::Both), Some(duration));
             self.schedule_follow_up(duration, follow_up);
         }
     }
 
-    /// Clogs about half of `nodes`, and at least one. Each clog starts at a random time in the first
-    /// half of `duration` and ends in the second half, so start order and end order are independent.
-    fn swizzle(&mut self, nodes: u64, duration: Nanos, key: Key) {
-        let half = duration / 2;
-        let members: Vec<NodeId> = self.nodes().filter(|node| nodes & node.bit() != 0).collect();
-        let last = members.len() - 1;
+    /// Clogs (holds back the messages of) about half of `nodes`, and at least one. Each clog starts at
+    /// a random time in the first half of `duration` and ends at a random time in the second half, so
+    /// the clogs start and end in independent orders.
+    fn clog_random_subset(&mut self, nodes: u64, duration: Nanos, key: Key) {
+        let half_duration = duration / 2;
+        let target_nodes: Vec<NodeId> = self.nodes().filter(|node| nodes & node.bit() != 0).collect();
+        let last_position = target_nodes.len() - 1;
         let mut any_clogged = false;
-        for (i, node) in members.into_iter().enumerate() {
+        for (i, node) in target_nodes.into_iter().enumerate() {
             let key = key.subkey(u64::from(node.0));
             // The last node is always clogged if no other was, so that the fault has an effect.
-            if key.draw(0) & 1 == 1 || i == last && !any_clogged {
+            if key.draw(0) & 1 == 1 || i == last_position && !any_clogged {
                 any_clogged = true;
-                let start = between(key.draw(1), 0, half);
-                let end = between(key.draw(2), half, duration);
+                let start = uniform_between(key.draw(1), 0, half_duration);
+                let end = uniform_between(key.draw(2), half_duration, duration);
                 self.schedule_follow_up(start, FollowUp::Clog(node, end - start));
             }
         }
     }
 
-    /// Isolates `nodes` for one period, and schedules the next isolation after an equal pause.
-    fn flap(&mut self, nodes: u64, period: Nanos, until: Nanos) {
+    /// Isolates `nodes` for one `period`, and schedules the next isolation one period after this one
+    /// ends.
+    fn isolate_periodically(&mut self, nodes: u64, period: Nanos, end_time: Nanos) {
         let now = self.environment.now;
-        if now >= until || self.recovery.is_some() {
+        if now >= end_time || self.recovery.is_some() {
             return;
         }
-        let cut = self.cut(Shape::Isolated, &[nodes], isolated(nodes, Direction::Both));
-        if let Some(removal) = cut {
+        let cut_follow_up = self.cut_links(
+            PartitionShape::Isolated,
+            &[nodes],
+            isolation_reachability(nodes, Direction::Both),
+        );
+        if let Some(remove_cut) = cut_follow_up {
             self.log_action(
                 Action::Isolate(Target::Nodes(nodes), Direction::Both),
-                Some(period.min(until - now)),
+                Some(period.min(end_time - now)),
             );
-            self.schedule_follow_up(period.min(until - now), removal);
-            self.schedule_follow_up(period.saturating_mul(2), FollowUp::Flap(nodes, period, until));
+            self.schedule_follow_up(period.min(end_time - now), remove_cut);
+            self.schedule_follow_up(period.saturating_mul(2), FollowUp::Flap(nodes, period, end_time));
         }
     }
 
     fn break_disks(&mut self, nodes: u64, condition: DiskCondition) -> FollowUp {
-        self.inject_each(nodes, FollowUp::Repair(nodes), |world, node| {
+        self.inject_on_each_node(nodes, FollowUp::RepairDisks(nodes), |world, node| {
             world.set_disk_condition(node, condition)
         })
     }
 
-    /// Repairs disks, and starts the nodes that have stopped because of them.
-    fn repair(&mut self, nodes: u64) {
+    /// Repairs the disks of `nodes`, and restarts each of those nodes that is down.
+    fn repair_disks(&mut self, nodes: u64) {
         self.for_each_node(nodes, |world, node| world.set_disk_condition(node, DiskCondition::Healthy));
         self.restart(nodes);
     }
 
-    fn inject_each(
+    fn inject_on_each_node(
         &mut self,
         nodes: u64,
         follow_up: FollowUp,
-        inject: impl FnMut(&mut Self, NodeId),
+        inject_fault: impl FnMut(&mut Self, NodeId),
     ) -> FollowUp {
-        self.for_each_node(nodes, inject);
+        self.for_each_node(nodes, inject_fault);
         follow_up
     }
 

@@ -1,8 +1,8 @@
-//! The nemesis: random fault injection according to a scenario's weights.
+//! The nemesis, which injects random faults according to the weights in a scenario.
 //!
-//! A `chaos` entry fires periodically, or whenever a predicate becomes true, because many bugs show
-//! only in the few milliseconds of an election. The time, fault, target and duration of each
-//! injection come from independent random draws.
+//! Each rule in the scenario's `chaos` list fires periodically, or whenever a condition becomes
+//! true, because many bugs show only in the few milliseconds of an election. The time, kind, target
+//! and duration of each fault come from independent random numbers.
 
 use crate::queue::event::ScheduledEvent;
 use crate::replica::System;
@@ -10,88 +10,100 @@ use crate::world::World;
 use crate::world::faults::FollowUp;
 use whitewater_check::types::Nanos;
 use whitewater_check::types::{Index, NodeId, Term};
-use whitewater_scenario::draws::{Key, Keys, Purpose, between};
+use whitewater_scenario::draws::{Key, KeyGenerator, KeyPurpose, uniform_between};
 use whitewater_scenario::plan::{Action, Chaos, ChaosTrigger, Plan, TrafficAction};
-use whitewater_scenario::predicate::{Aspects, Condition};
+use whitewater_scenario::predicate::{Condition, StateDependencies};
 
-/// Indexes of the random draws for one injection, combined with its ordinal.
-const DELAY_DRAW: u64 = 0;
-const ACTION_DRAW: u64 = 1;
-const DURATION_DRAW: u64 = 2;
-const TARGET_DRAW: u64 = 3;
+/// Identifiers of the independent random numbers that one fault injection needs. Each identifier is
+/// combined with the injection's sequence number.
+const DELAY_RNG_STREAM: u64 = 0;
+const ACTION_RNG_STREAM: u64 = 1;
+const DURATION_RNG_STREAM: u64 = 2;
+const TARGET_RNG_STREAM: u64 = 3;
 
-/// The state of the nemesis in a run.
+/// The state of the random fault injector during a run.
 #[derive(Debug)]
 pub(crate) struct Nemesis {
-    streams: Vec<ChaosStream>,
-    /// The parts of the cluster state that the trigger predicates read.
-    trigger_inputs: Aspects,
-    /// The follow-ups of executed actions, indexed by the number in their scheduled event.
+    chaos_rules: Vec<ChaosRuleState>,
+    /// The parts of the cluster state that the trigger conditions of the chaos rules depend on.
+    trigger_dependencies: StateDependencies,
+    /// The operations that end or continue earlier actions. A scheduled follow-up event holds an index
+    /// into this list.
     pub follow_ups: Vec<FollowUp>,
-    /// The nodes whose clocks were ever set to another rate, as bits.
-    pub drifting: u64,
-    /// The wipes so far.
-    pub wipes: Vec<Wipe>,
-    /// The last ID assigned to a cut or interception.
-    last_id: u32,
+    /// A bitmask of the nodes whose clock rate a fault has changed at any point in the run.
+    pub drifting_clocks: u64,
+    /// The disk wipes of cluster members so far.
+    pub wipes: Vec<DiskWipe>,
+    /// The last ID assigned to a link cut or a message interception rule.
+    last_fault_id: u32,
     /// No faults are injected before this time.
-    quiet_until: Nanos,
+    faults_suspended_until: Nanos,
     stopped: bool,
 }
 
 #[derive(Debug)]
-struct ChaosStream {
+struct ChaosRuleState {
     key: Key,
-    fired: u64,
-    /// How many injections have been scheduled.
-    scheduled: u64,
-    /// The condition that the entry waits for.
+    fired_count: u64,
+    /// The number of fault injections that have been scheduled for the rule.
+    scheduled_count: u64,
+    /// The condition that fires the rule. `None` for a periodic rule.
     trigger: Option<Condition>,
     /// Whether the trigger was true at the last check.
-    was_true: bool,
+    trigger_was_true: bool,
     /// The weight of each candidate action.
     weights: Vec<u32>,
 }
 
 impl Nemesis {
-    pub(crate) fn new(plan: &Plan, keys: &Keys) -> Self {
-        let streams = plan.chaos.iter().enumerate().map(|(index, chaos)| {
-            let key = keys.key(Purpose::Nemesis, index as u64);
-            let weights = chaos.pick.iter().map(|pick| pick.weight).collect();
-            ChaosStream { key, fired: 0, scheduled: 0, trigger: chaos.trigger(), was_true: false, weights }
+    pub(crate) fn new(plan: &Plan, keys: &KeyGenerator) -> Self {
+        let rule_states = plan.chaos.iter().enumerate().map(|(rule_index, rule)| {
+            let key = keys.key(KeyPurpose::Nemesis, rule_index as u64);
+            let weights = rule.pick.iter().map(|choice| choice.weight).collect();
+            ChaosRuleState {
+                key,
+                fired_count: 0,
+                scheduled_count: 0,
+                trigger: rule.trigger(),
+                trigger_was_true: false,
+                weights,
+            }
         });
-        let reads = plan.chaos.iter().filter_map(Chaos::trigger).map(|trigger| trigger.dependencies());
+        let dependencies = plan.chaos.iter().filter_map(Chaos::trigger).map(|trigger| trigger.dependencies());
         Self {
-            trigger_inputs: reads.fold(Aspects::NOTHING, |all, reads| all | reads),
-            streams: streams.collect(),
+            trigger_dependencies: dependencies
+                .fold(StateDependencies::NOTHING, |combined, aspects| combined | aspects),
+            chaos_rules: rule_states.collect(),
             follow_ups: Vec::new(),
-            drifting: 0,
+            drifting_clocks: 0,
             wipes: Vec::new(),
-            last_id: 0,
-            quiet_until: 0,
+            last_fault_id: 0,
+            faults_suspended_until: 0,
             stopped: false,
         }
     }
 
-    /// Draws the delay until the next injection of a `chaos` entry.
-    fn draw_delay(&mut self, plan: &Plan, index: usize) -> Nanos {
-        let stream = &mut self.streams[index];
-        stream.scheduled += 1;
-        let bits = (stream.key.draw_pair(stream.scheduled, DELAY_DRAW) >> 32) as u32;
-        let (ChaosTrigger::Every(time) | ChaosTrigger::When(_, time)) = &plan.chaos[index].pace;
-        // At least 1 ns, or a periodic entry would fire forever without time advancing.
-        time.sample(bits).max(1)
+    /// Picks a random delay until the next fault injection of a `chaos` rule.
+    fn draw_delay(&mut self, plan: &Plan, rule_index: usize) -> Nanos {
+        let rule_state = &mut self.chaos_rules[rule_index];
+        rule_state.scheduled_count += 1;
+        let random_bits =
+            (rule_state.key.draw_pair(rule_state.scheduled_count, DELAY_RNG_STREAM) >> 32) as u32;
+        let (ChaosTrigger::Every(delay_distribution) | ChaosTrigger::When(_, delay_distribution)) =
+            &plan.chaos[rule_index].pace;
+        // Wait at least 1 ns, or a periodic rule would fire forever without virtual time advancing.
+        delay_distribution.sample(random_bits).max(1)
     }
 
-    /// Allocates an ID for a cut or interception.
-    pub(crate) fn next_id(&mut self) -> u32 {
-        self.last_id += 1;
-        self.last_id
+    /// Allocates an ID for a link cut or a message interception rule.
+    pub(crate) fn next_fault_id(&mut self) -> u32 {
+        self.last_fault_id += 1;
+        self.last_fault_id
     }
 
-    /// Suspends faults until at least this time.
+    /// Suspends random fault injection until at least the virtual time `until`.
     pub(crate) fn suspend(&mut self, until: Nanos) {
-        self.quiet_until = self.quiet_until.max(until);
+        self.faults_suspended_until = self.faults_suspended_until.max(until);
     }
 
     /// Stops injecting faults.
@@ -101,96 +113,103 @@ impl Nemesis {
 }
 
 impl<S: System> World<S> {
-    /// Schedules the first injection of each periodic `chaos` entry, and starts recording message kinds
-    /// if an action needs them.
+    /// Schedules the first injection of each periodic `chaos` rule. Also starts recording which message
+    /// kinds the system sends, if a late-message (`straggle`) fault may need to pick one.
     pub(crate) fn schedule_chaos(&mut self) {
-        let picks = self.plan.chaos.iter().flat_map(|chaos| &chaos.pick).map(|pick| &pick.act);
-        let mut actions = self.plan.timeline.iter().map(|entry| &entry.act).chain(picks);
-        self.environment.interceptor.stragglers.enabled =
+        let chaos_actions = self.plan.chaos.iter().flat_map(|rule| &rule.pick).map(|choice| &choice.act);
+        let mut actions =
+            self.plan.timeline.iter().map(|timeline_entry| &timeline_entry.act).chain(chaos_actions);
+        self.environment.interceptor.late_message_faults.enabled =
             actions.any(|action| matches!(action, Action::Traffic(TrafficAction::Straggle(_))));
-        for index in 0..self.plan.chaos.len() {
-            // Entries with a condition are scheduled when it becomes true.
-            if matches!(self.plan.chaos[index].pace, ChaosTrigger::Every(_)) {
-                self.schedule_injection(index);
+        for rule_index in 0..self.plan.chaos.len() {
+            // A rule with a trigger condition is scheduled later, when the condition becomes true.
+            if matches!(self.plan.chaos[rule_index].pace, ChaosTrigger::Every(_)) {
+                self.schedule_injection(rule_index);
             }
         }
     }
 
-    /// Schedules an injection for each entry whose trigger just became true. `changed` is what changed.
-    pub(crate) fn check_chaos_triggers(&mut self, changed: Aspects) {
-        if !self.nemesis.trigger_inputs.intersects(changed) || self.nemesis.stopped {
+    /// Schedules a fault injection for each `chaos` rule whose trigger condition just became true.
+    /// `changed_aspects` holds the parts of the cluster state that changed since the last call.
+    pub(crate) fn check_chaos_triggers(&mut self, changed_aspects: StateDependencies) {
+        if !self.nemesis.trigger_dependencies.intersects(changed_aspects) || self.nemesis.stopped {
             return;
         }
-        for index in 0..self.plan.chaos.len() {
-            let Some(predicate) = &self.nemesis.streams[index].trigger else { continue };
-            let holds = predicate.holds(&self.view());
-            let was_true = std::mem::replace(&mut self.nemesis.streams[index].was_true, holds);
+        for rule_index in 0..self.plan.chaos.len() {
+            let Some(predicate) = &self.nemesis.chaos_rules[rule_index].trigger else { continue };
+            let is_true = predicate.holds(&self.cluster_view());
+            let was_true =
+                std::mem::replace(&mut self.nemesis.chaos_rules[rule_index].trigger_was_true, is_true);
             // Edge-triggered: a condition that stays true fires only once.
-            if holds && !was_true {
-                self.schedule_injection(index);
+            if is_true && !was_true {
+                self.schedule_injection(rule_index);
             }
         }
     }
 
-    fn schedule_injection(&mut self, index: usize) {
-        let delay = self.nemesis.draw_delay(&self.plan, index);
-        self.environment.schedule(delay, ScheduledEvent::Chaos(index as u32));
+    fn schedule_injection(&mut self, rule_index: usize) {
+        let delay = self.nemesis.draw_delay(&self.plan, rule_index);
+        self.environment.schedule(delay, ScheduledEvent::InjectRandomFault(rule_index as u32));
     }
 
-    /// Fires a `chaos` entry: draws one of its actions and executes it.
-    pub(crate) fn inject_chaos(&mut self, index: u32) {
+    /// Fires a `chaos` rule: picks one of the rule's actions at random and executes that action.
+    pub(crate) fn inject_chaos(&mut self, rule_index: u32) {
         if self.nemesis.stopped {
             return;
         }
-        let stream = &mut self.nemesis.streams[index as usize];
-        // Counted even if the injection is skipped, so that skipping does not shift later draws.
-        stream.fired += 1;
-        let (key, count) = (stream.key, stream.fired);
-        let Chaos { pick, pace } = &self.plan.chaos[index as usize];
-        let is_periodic = matches!(pace, ChaosTrigger::Every(_));
-        if let Some(choice) = weighted_index(&stream.weights, key.draw_pair(count, ACTION_DRAW)) {
-            let pick = pick[choice].clone();
-            let duration = pick
-                .lasts
-                .map(|duration| duration.sample((key.draw_pair(count, DURATION_DRAW) >> 32) as u32));
-            let target_key = key.subkey(count << 2 | TARGET_DRAW);
-            // A quiet period suspends only faults. Other actions continue.
-            let is_suspended = self.environment.now < self.nemesis.quiet_until && pick.act.is_fault();
-            if !is_suspended && self.is_survivable(&pick.act, target_key) {
-                self.perform(&pick.act, duration, target_key);
+        let rule_state = &mut self.nemesis.chaos_rules[rule_index as usize];
+        // Count the injection even if it is skipped, so that later injections get the same random numbers.
+        rule_state.fired_count += 1;
+        let (key, injection_number) = (rule_state.key, rule_state.fired_count);
+        let Chaos { pick: choices, pace: trigger } = &self.plan.chaos[rule_index as usize];
+        let is_periodic = matches!(trigger, ChaosTrigger::Every(_));
+        if let Some(choice_index) =
+            weighted_index(&rule_state.weights, key.draw_pair(injection_number, ACTION_RNG_STREAM))
+        {
+            let choice = choices[choice_index].clone();
+            let duration = choice.lasts.map(|duration| {
+                duration.sample((key.draw_pair(injection_number, DURATION_RNG_STREAM) >> 32) as u32)
+            });
+            let target_key = key.subkey(injection_number << 2 | TARGET_RNG_STREAM);
+            // A scenario's `quiet` period suspends only faults. Other random actions still run.
+            let is_suspended =
+                self.environment.now < self.nemesis.faults_suspended_until && choice.act.is_fault();
+            if !is_suspended && self.leaves_majority_of_disks_intact(&choice.act, target_key) {
+                self.perform_action(&choice.act, duration, target_key);
             }
         }
         if is_periodic {
-            self.schedule_injection(index as usize);
+            self.schedule_injection(rule_index as usize);
         }
     }
 }
 
 impl<S: System> World<S> {
     /// Returns true if the action leaves a majority of disks that were never corrupted or wiped.
-    fn is_survivable(&self, action: &Action, key: Key) -> bool {
+    fn leaves_majority_of_disks_intact(&self, action: &Action, key: Key) -> bool {
         let (Action::Damage(target) | Action::Wipe(target)) = action else { return true };
-        let lost_data = self.node_set(|node| self.environment.processes[node.slot()].disk.ever_lost_data);
-        let affected = lost_data | self.select_nodes(*target, key).unwrap_or(0);
-        // No Raft can recover once a majority has lost its data, so such a run would test nothing.
-        affected.count_ones() <= self.current_members().voters.count_ones().saturating_sub(1) / 2
+        let nodes_with_data_loss =
+            self.nodes_where(|node| self.environment.processes[node.slot()].disk.ever_lost_data);
+        let affected_nodes = nodes_with_data_loss | self.select_nodes(*target, key).unwrap_or(0);
+        // Raft cannot recover once a majority has lost its data, so such a run would test nothing.
+        affected_nodes.count_ones() <= self.current_members().voters.count_ones().saturating_sub(1) / 2
     }
 }
 
 /// Picks an index with probability proportional to its weight; `None` if all weights are 0.
-fn weighted_index(weights: &[u32], draw: u64) -> Option<usize> {
-    let total: u64 = weights.iter().map(|&weight| u64::from(weight)).sum();
-    let mut remaining = between(draw, 0, total.checked_sub(1)?);
+fn weighted_index(weights: &[u32], random_value: u64) -> Option<usize> {
+    let total_weight: u64 = weights.iter().map(|&weight| u64::from(weight)).sum();
+    let mut remaining_weight = uniform_between(random_value, 0, total_weight.checked_sub(1)?);
     weights.iter().position(|&weight| {
-        let is_selected = remaining < u64::from(weight);
-        remaining = remaining.saturating_sub(u64::from(weight));
+        let is_selected = remaining_weight < u64::from(weight);
+        remaining_weight = remaining_weight.saturating_sub(u64::from(weight));
         is_selected
     })
 }
 
-/// What a wipe destroyed.
+/// A disk wipe: the node, and the term and last log index that its disk held before the wipe.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Wipe {
+pub(crate) struct DiskWipe {
     pub node: NodeId,
     pub term: Term,
     pub last_index: Index,
@@ -201,8 +220,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn weighted_index_follows_the_weights() {
-        let key = Key::new(3, Purpose::Nemesis, 0);
+    fn weighted_random_choice_is_proportional_to_weights() {
+        let key = Key::new(3, KeyPurpose::Nemesis, 0);
         let mut counts = [0; 3];
         for i in 0..4_000 {
             counts[weighted_index(&[1, 0, 3], key.draw(i)).unwrap()] += 1;

@@ -1,84 +1,85 @@
-//! Faults of single nodes: what happens to a process, its disk and its clock.
+//! Faults that affect a single node: crashes, pauses, disk faults and clock faults.
 //!
 //! Other modules decide which fault happens, when, and for how long.
 
-use crate::contract_types::{Leases, TimerId};
+use crate::contract_types::{LeaseStatus, TimerId};
 use crate::environment::Environment;
 use crate::node::disk::DiskCondition;
-use crate::node::process::{DeferredEffect, Input, TimerState};
+use crate::node::process::{DeferredEffect, InboxEvent, TimerState};
 use crate::queue::event::ScheduledEvent;
-use crate::record::trace::{Detail, DiskState, RecordKind};
+use crate::record::trace::{DiskState, RecordDetail, RecordKind};
 use crate::replica::{ElectionTimer, System};
 use crate::world::World;
-use crate::world::faults::nemesis::Wipe;
+use crate::world::faults::nemesis::DiskWipe;
 use whitewater_check::markers::Marker;
 use whitewater_check::observe::{Observation, Role};
 use whitewater_check::types::{Nanos, NodeId};
 use whitewater_scenario::plan::{CrashMode, ScriptedRequest};
-use whitewater_scenario::predicate::Aspects;
+use whitewater_scenario::predicate::StateDependencies;
 
 impl<S: System> World<S> {
-    /// Reconnects two nodes and notifies both, or schedules another attempt.
+    /// Re-establishes the connection between two nodes and notifies both. If the nodes cannot connect
+    /// yet, schedules another attempt.
     pub(crate) fn reconnect(&mut self, a: NodeId, b: NodeId) {
-        if self.environment.connect(a, b) {
-            self.receive(a, Input::Connected(b));
-            self.receive(b, Input::Connected(a));
+        if self.environment.try_reconnect(a, b) {
+            self.receive(a, InboxEvent::Connected(b));
+            self.receive(b, InboxEvent::Connected(a));
         } else {
-            self.environment.schedule(self.environment.timing.heartbeat, ScheduledEvent::Connect(a, b));
+            self.environment.schedule(self.environment.timing.heartbeat, ScheduledEvent::Reconnect(a, b));
         }
     }
 
-    /// Crashes a process. It loses its memory, and its disk may lose unsynced records.
+    /// Crashes a node. The node loses its memory, and its disk may lose unsynced records.
     pub(crate) fn crash(&mut self, node: NodeId) {
         let environment = &mut self.environment;
         let process = &mut environment.processes[node.slot()];
-        if !process.up {
+        if !process.is_up {
             return;
         }
-        let unsynced = process.disk.unsynced();
-        let survivors = match environment.crash_survival {
-            CrashMode::Some => process.disk.draw_surviving_prefix(process.disk_key),
+        let unsynced_count = process.disk.unsynced_record_count();
+        let surviving_count = match environment.crash_mode {
+            CrashMode::Some => process.disk.draw_surviving_record_count(process.disk_rng_key),
             CrashMode::Nothing => 0,
-            CrashMode::All => unsynced,
-            CrashMode::Any => process.disk.lose_random_records(process.disk_key),
+            CrashMode::All => unsynced_count,
+            CrashMode::Any => process.disk.lose_random_records(process.disk_rng_key),
         };
-        // Survivors go first: the torn record is the first one after them.
-        environment.make_durable(node, survivors);
-        if environment.crash_survival == CrashMode::Some {
+        // Persist the surviving records first, because only the record that follows them can be torn.
+        environment.make_durable(node, surviving_count);
+        if environment.crash_mode == CrashMode::Some {
             environment.maybe_tear_write(node);
         }
         environment.processes[node.slot()].disk.discard_unsynced();
         // Read the role now, because discarding the volatile state resets the observation.
-        let (at, observation) = (environment.at(node), environment.observations[node.slot()]);
+        let (at, observation) = (environment.current_step_of(node), environment.observations[node.slot()]);
         if observation.role == Role::Leader {
             environment.gauges.on_leader_crash(observation.term, environment.now);
         }
         if environment.checks_enabled {
-            environment.checks.crashed(at);
+            environment.checks.on_crash(at);
         }
-        if survivors < unsynced {
-            environment.mark(Marker::WriteLost);
+        if surviving_count < unsynced_count {
+            environment.count_coverage_marker(Marker::WriteLost);
         }
-        environment.digest.absorb(environment.now << 8 | u64::from(node.0), survivors as u64);
-        let lost = (unsynced - survivors) as u64;
+        environment.digest.add_words(environment.now << 8 | u64::from(node.0), surviving_count as u64);
+        let lost_count = (unsynced_count - surviving_count) as u64;
         environment.record(
             node,
             RecordKind::Crashed,
-            Detail { a: survivors as u64, b: lost, ..Detail::default() },
+            RecordDetail { a: surviving_count as u64, b: lost_count, ..RecordDetail::default() },
         );
         environment.disconnect_all(node);
         self.discard_volatile_state(node);
     }
 
-    /// Drops the remaining effects of a process.
+    /// Discards the effects that a node has queued behind a blocking sync.
     fn discard_deferred_effects(&mut self, node: NodeId) {
         let environment = &mut self.environment;
         let process = &mut environment.processes[node.slot()];
-        process.blocked = false;
+        process.is_blocked_on_sync = false;
         for effect in process.deferred_effects.drain() {
-            // A deferred send already owns a message slot, which would otherwise leak.
-            if let DeferredEffect::Send(slot) = effect {
-                environment.messages.release(slot);
+            // A deferred send has already reserved a slot in the message pool. Free the slot to avoid a leak.
+            if let DeferredEffect::Send(message_slot) = effect {
+                environment.messages.release(message_slot);
             }
         }
     }
@@ -88,27 +89,29 @@ impl<S: System> World<S> {
         let environment = &mut self.environment;
         let process = &mut environment.processes[node.slot()];
         for input in process.inbox.drain() {
-            // A queued message still owns its slot, which would otherwise leak.
-            if let Input::Message(slot) = input {
-                environment.messages.release(slot);
+            // A message in the inbox still occupies a slot in the message pool. Free the slot to avoid a leak.
+            if let InboxEvent::Message(message_slot) = input {
+                environment.messages.release(message_slot);
             }
         }
         process.clear_volatile_state();
-        environment.states.reset_node(node);
-        environment.changed_aspects = Aspects::ALL;
+        environment.state_machines.reset_node(node);
+        environment.changed_predicate_inputs = StateDependencies::ALL;
         let log_entries = environment.observations[node.slot()].last_index;
-        environment.stored_entries = environment.stored_entries.saturating_sub(log_entries);
+        environment.stored_entry_count = environment.stored_entry_count.saturating_sub(log_entries);
         environment.observations[node.slot()] = Observation::default();
         self.replicas[node.slot()] = None;
     }
 
-    /// Starts those of the nodes that are down. Also cancels the crashes that are planned for any of them.
+    /// Starts each node in the bitmask `nodes` that is down, and cancels any crash that is planned for
+    /// a node in `nodes`.
     pub(crate) fn restart(&mut self, nodes: u64) {
         self.for_each_node(nodes, |world, node| {
-            world.environment.processes[node.slot()].crash_after = None;
-            if !world.environment.processes[node.slot()].up {
-                // Some implementations resume leadership after a restart, and heard from no peer while down.
-                world.step_down.on_resume(world.environment.at(node));
+            world.environment.processes[node.slot()].effects_until_crash = None;
+            if !world.environment.processes[node.slot()].is_up {
+                // Some implementations remain leader across a restart. Such a leader could not hear from its
+                // peers while it was down, so restart its CheckQuorum timeout.
+                world.step_down_monitor.on_resume(world.environment.current_step_of(node));
                 world.start_node(node);
                 world.drain_inbox(node);
             }
@@ -118,55 +121,57 @@ impl<S: System> World<S> {
     /// Pauses a process.
     pub(crate) fn pause(&mut self, node: NodeId) {
         let process = &mut self.environment.processes[node.slot()];
-        if process.up {
-            process.paused = true;
-            self.environment.record(node, RecordKind::Paused, Detail::default());
+        if process.is_up {
+            process.is_paused = true;
+            self.environment.record(node, RecordKind::Paused, RecordDetail::default());
         }
     }
 
-    /// Resumes those of `nodes` that are paused.
+    /// Resumes each node in the bitmask `nodes` that is paused.
     pub(crate) fn resume(&mut self, nodes: u64) {
         self.for_each_node(nodes, |world, node| {
             let process = &mut world.environment.processes[node.slot()];
-            if !std::mem::take(&mut process.paused) {
+            if !std::mem::take(&mut process.is_paused) {
                 return;
             }
-            let sync_done = std::mem::take(&mut process.sync_done_while_paused);
-            world.environment.record(node, RecordKind::Resumed, Detail::default());
+            let sync_completed = std::mem::take(&mut process.sync_done_while_paused);
+            world.environment.record(node, RecordKind::Resumed, RecordDetail::default());
             // A paused leader could not hear from its peers, so its step-down timeout starts again.
-            world.step_down.on_resume(world.environment.at(node));
-            if sync_done {
+            world.step_down_monitor.on_resume(world.environment.current_step_of(node));
+            if sync_completed {
                 // Finish the interrupted step before handling any queued event.
-                world.unblock(node);
+                world.resume_after_sync(node);
             } else {
                 world.drain_inbox(node);
             }
         });
     }
 
-    /// Fires a node's election timer now. Leaders and stopped nodes have none. A tick-based node also
-    /// gets the event, although it measures its own election timeout.
+    /// Fires a node's election timer immediately. Leaders and stopped nodes have no election timer. A
+    /// tick-based node also gets the event, although it measures its own election timeout.
     pub(crate) fn force_election_timeout(&mut self, node: NodeId) {
-        if self.can_time_out(node) {
+        if self.can_force_election_timeout(node) {
             let now = self.environment.now;
-            // Move the deadline too, or the event would be discarded as stale.
-            self.environment.processes[node.slot()].timer(TimerId::ELECTION).deadline = now;
-            self.receive(node, Input::Timer(TimerId::ELECTION, now));
+            // Set the timer's deadline to now, or the timer event would be discarded as stale.
+            self.environment.processes[node.slot()].timer_state_mut(TimerId::ELECTION).deadline = now;
+            self.receive(node, InboxEvent::Timer(TimerId::ELECTION, now));
         } else if self.systems.for_node(node).election_timer() == ElectionTimer::Unforceable {
-            self.environment.record_log(node, "`timeout` has no effect: the election timer is unforceable");
+            self.environment
+                .record_node_log_line(node, "`timeout` has no effect: the election timer is unforceable");
         }
     }
 
     /// Returns true if [`World::force_election_timeout`] has an effect on this node.
-    pub(crate) fn can_time_out(&self, node: NodeId) -> bool {
+    pub(crate) fn can_force_election_timeout(&self, node: NodeId) -> bool {
         let is_leader = self.environment.observations[node.slot()].role == Role::Leader;
         let process = &self.environment.processes[node.slot()];
-        let [election, interval] = &process.timers;
-        let counts_ticks = interval.is_set() || process.custom_timers.iter().any(TimerState::is_set);
+        let [election_timer, interval_timer] = &process.builtin_timers;
+        let has_tick_timer = interval_timer.is_set() || process.custom_timers.iter().any(TimerState::is_set);
         match self.systems.for_node(node).election_timer() {
-            // A tick-based system never sets the election timer, so any other running timer stands in for it.
-            ElectionTimer::Simulated => election.is_set() || counts_ticks && !is_leader,
-            ElectionTimer::Own => process.up && !is_leader,
+            // A tick-based system never sets the election timer. Assume that a non-leader with any other
+            // running timer counts ticks toward an election.
+            ElectionTimer::Simulated => election_timer.is_set() || has_tick_timer && !is_leader,
+            ElectionTimer::Own => process.is_up && !is_leader,
             ElectionTimer::Unforceable => false,
         }
     }
@@ -174,57 +179,62 @@ impl<S: System> World<S> {
     /// Fires a node's interval timer now, if it is set.
     pub(crate) fn force_heartbeat(&mut self, node: NodeId) {
         let now = self.environment.now;
-        let [_, interval] = &mut self.environment.processes[node.slot()].timers;
-        if interval.is_set() {
-            interval.deadline = now;
-            self.receive(node, Input::Timer(TimerId::INTERVAL, now));
+        let [_, interval_timer] = &mut self.environment.processes[node.slot()].builtin_timers;
+        if interval_timer.is_set() {
+            interval_timer.deadline = now;
+            self.receive(node, InboxEvent::Timer(TimerId::INTERVAL, now));
         }
     }
 
-    /// Sends a write to `node` from the client of `Act::Request`.
+    /// Sends a write to `node` for a scenario's `Action::Request`.
     pub(crate) fn send_scripted_write(&mut self, node: NodeId) {
         let environment = &mut self.environment;
-        let operation = environment.clients.scripted_write(node, environment.now, &environment.keys);
-        environment.invoke(&operation);
-        self.watch.completions.record_sent(operation.request.command);
+        let operation = environment.clients.start_scripted_write(node, environment.now, &environment.keys);
+        environment.record_invocation(&operation);
+        self.expectation_watcher.completions.record_command_sent(operation.request.command);
         // A request to a crashed node is lost, but stays in the history as unanswered.
-        if environment.processes[node.slot()].up {
-            self.log_request(node, operation.request.command);
-            self.receive(node, Input::Request(operation.request));
+        if environment.processes[node.slot()].is_up {
+            self.log_client_request(node, operation.request.command);
+            self.receive(node, InboxEvent::Request(operation.request));
         }
     }
 
-    /// Sends a request to `node` from a client of `Act::Ask`.
+    /// Sends a request to `node` from a numbered client, for a scenario's `Action::Ask`.
     pub(crate) fn send_scripted_request(&mut self, node: NodeId, client: u32, request: ScriptedRequest) {
         let environment = &mut self.environment;
-        let started =
-            environment.clients.scripted_request(client, request, node, environment.now, &environment.keys);
-        let Some(operation) = started else { return };
+        let new_operation = environment.clients.start_scripted_request(
+            client,
+            request,
+            node,
+            environment.now,
+            &environment.keys,
+        );
+        let Some(operation) = new_operation else { return };
         match request {
             ScriptedRequest::Again => {
-                // A retry belongs to an operation that is already in the history.
-                environment.record_client(RecordKind::AskedAgain, node, operation.request.command)
+                // Trace the retry, but do not add it to the client history, which has the original operation.
+                environment.trace_client_event(RecordKind::AskedAgain, node, operation.request.command)
             }
             ScriptedRequest::Get(_)
             | ScriptedRequest::Put(_)
             | ScriptedRequest::Append(_)
-            | ScriptedRequest::CompareAndSet(_) => environment.invoke(&operation),
+            | ScriptedRequest::CompareAndSet(_) => environment.record_invocation(&operation),
         }
-        self.watch.completions.record_sent(operation.request.command);
-        if environment.processes[node.slot()].up {
-            self.log_request(node, operation.request.command);
-            self.receive(node, Input::Request(operation.request));
+        self.expectation_watcher.completions.record_command_sent(operation.request.command);
+        if environment.processes[node.slot()].is_up {
+            self.log_client_request(node, operation.request.command);
+            self.receive(node, InboxEvent::Request(operation.request));
         }
     }
 
-    /// Tells a process that a write or a sync has failed. The remaining effects of its step do not happen, and the
-    /// failure is the next event that it handles.
+    /// Reports a failed write or sync to a node. The remaining effects of the current step are
+    /// discarded, and the disk failure is the next event that the node handles.
     pub(crate) fn deliver_disk_failure(&mut self, node: NodeId) {
         self.discard_deferred_effects(node);
         let process = &mut self.environment.processes[node.slot()];
         process.disk_failed = false;
-        // The error comes before any queued event, as it would from a failed system call.
-        process.inbox.push_front(Input::DiskFailed);
+        // Deliver the error before any queued event, as a failed system call would.
+        process.inbox.push_front(InboxEvent::DiskFailed);
         self.drain_inbox(node);
     }
 
@@ -232,126 +242,138 @@ impl<S: System> World<S> {
     pub(crate) fn set_disk_condition(&mut self, node: NodeId, condition: DiskCondition) {
         let disk = &mut self.environment.processes[node.slot()].disk;
         if std::mem::replace(&mut disk.condition, condition) != condition {
-            let state = match condition {
+            let disk_state = match condition {
                 DiskCondition::Healthy => DiskState::Works,
                 DiskCondition::Full => DiskState::Full,
                 DiskCondition::Failing => DiskState::Failing,
             };
-            self.environment.record(node, RecordKind::Disk(state), Detail::default());
+            self.environment.record(node, RecordKind::Disk(disk_state), RecordDetail::default());
         }
     }
 
     pub(crate) fn stall_disk(&mut self, node: NodeId) {
-        self.environment.processes[node.slot()].disk.stalled = true;
-        self.environment.record(node, RecordKind::Disk(DiskState::Stalled), Detail::default());
+        self.environment.processes[node.slot()].disk.is_stalled = true;
+        self.environment.record(node, RecordKind::Disk(DiskState::Stalled), RecordDetail::default());
     }
 
     /// Ends a disk stall. The delayed syncs complete in order.
     pub(crate) fn unstall_disk(&mut self, node: NodeId) {
         let process = &mut self.environment.processes[node.slot()];
-        if !std::mem::take(&mut process.disk.stalled) {
+        if !std::mem::take(&mut process.disk.is_stalled) {
             return;
         }
         let (stalled_syncs, incarnation) =
-            (std::mem::take(&mut process.disk.stalled_syncs), process.incarnation);
-        self.environment.record(node, RecordKind::Disk(DiskState::Works), Detail::default());
+            (std::mem::take(&mut process.disk.stalled_sync_count), process.incarnation);
+        self.environment.record(node, RecordKind::Disk(DiskState::Works), RecordDetail::default());
         for _ in 0..stalled_syncs {
             self.on_sync_done(node, incarnation);
         }
     }
 
-    /// Damages synced records of a node. The node will not start again.
+    /// Corrupts the synced records on a node's disk. The node cannot start from that disk again.
     pub(crate) fn corrupt_disk(&mut self, node: NodeId) {
         let disk = &mut self.environment.processes[node.slot()].disk;
-        (disk.damaged, disk.ever_lost_data) = (true, true);
-        self.environment.record(node, RecordKind::Disk(DiskState::Damaged), Detail::default());
+        (disk.is_corrupted, disk.ever_lost_data) = (true, true);
+        self.environment.record(node, RecordKind::Disk(DiskState::Damaged), RecordDetail::default());
     }
 
-    /// Crashes a node and empties its disk. If it has left the cluster, it comes back as a new node.
-    pub(crate) fn wipe(&mut self, node: NodeId) {
-        let members = self.membership.committed.members().all_nodes() | self.current_members().all_nodes();
-        let is_member = members & node.bit() != 0;
+    /// Crashes a node and erases its disk. A node that has left the cluster restarts as a new node.
+    pub(crate) fn wipe_disk(&mut self, node: NodeId) {
+        let member_nodes =
+            self.membership.committed_configs.members().all_nodes() | self.current_members().all_nodes();
+        let is_member = member_nodes & node.bit() != 0;
         self.crash(node);
         let environment = &mut self.environment;
         let disk = &mut environment.processes[node.slot()].disk;
-        // Only the wipe of a member can excuse a later stall.
+        // Record the wipe only for a cluster member, because only then can it explain a later stall.
         if is_member {
-            self.nemesis.wipes.push(Wipe {
+            self.nemesis.wipes.push(DiskWipe {
                 node,
                 term: disk.hard_state().term,
                 last_index: disk.last_index(),
             });
         }
         disk.wipe();
-        environment.record(node, RecordKind::Disk(DiskState::Wiped), Detail::default());
+        environment.record(node, RecordKind::Disk(DiskState::Wiped), RecordDetail::default());
         if environment.checks_enabled {
-            let at = environment.at(node);
-            environment.checks.wiped(at);
+            let at = environment.current_step_of(node);
+            environment.checks.on_wipe(at);
             if !is_member {
-                environment.checks.replaced(node);
+                environment.checks.on_node_replaced(node);
             }
         }
     }
 
-    /// Sets the rate of a node's clock; `None` restores its own rate.
-    pub(crate) fn set_clock_rate(&mut self, node: NodeId, rate: Option<u32>) {
+    /// Sets the rate of a node's clock. `None` restores the node's original rate.
+    pub(crate) fn set_clock_rate(&mut self, node: NodeId, clock_rate: Option<u32>) {
         let environment = &mut self.environment;
-        let rate = environment.processes[node.slot()].clock.set_rate(rate, environment.now);
+        let clock_rate = environment.processes[node.slot()].clock.set_rate(clock_rate, environment.now);
         let min_timeout = environment.processes[node.slot()]
             .clock
             .to_virtual_duration(environment.timing.election_timeout_min);
-        // The node's timeouts follow its own clock, so the checker's bound changes with the rate.
+        // The node measures timeouts on its own clock, so update the checker's minimum election timeout.
         environment.checks.set_min_election_timeout(node, min_timeout);
-        // Timers that are already set keep the old rate, so the step-down deadline is unknown.
-        self.step_down.untrack(node);
-        environment.record(node, RecordKind::ClockRate, Detail { a: u64::from(rate), ..Detail::default() });
+        // Running timers keep the old clock rate, so a leader's CheckQuorum deadline can no longer be
+        // computed. Stop checking that deadline.
+        self.step_down_monitor.untrack(node);
+        environment.record(
+            node,
+            RecordKind::ClockRate,
+            RecordDetail { a: u64::from(clock_rate), ..RecordDetail::default() },
+        );
         self.check_lease_drift(false);
     }
 
-    /// Jumps a node's clock forward. Its time-based guarantees then expire early, so the checks that
-    /// depend on them are relaxed.
-    pub(crate) fn set_clock_ahead(&mut self, node: NodeId, delta: Nanos) {
+    /// Jumps a node's clock forward. The node's timeouts and leases then expire early, so the checks
+    /// that rely on their duration are relaxed.
+    pub(crate) fn jump_clock_forward(&mut self, node: NodeId, jump_duration: Nanos) {
         let environment = &mut self.environment;
         let clock = &mut environment.processes[node.slot()].clock;
-        clock.jump_forward(delta);
-        let rate = clock.rate();
+        clock.jump_forward(jump_duration);
+        let clock_rate = clock.rate();
         environment.checks.set_min_election_timeout(node, 0);
-        self.step_down.untrack(node);
-        let detail = Detail { a: u64::from(rate), b: delta / 1_000_000, ..Detail::default() };
+        self.step_down_monitor.untrack(node);
+        let detail = RecordDetail {
+            a: u64::from(clock_rate),
+            b: jump_duration / 1_000_000,
+            ..RecordDetail::default()
+        };
         environment.record(node, RecordKind::ClockRate, detail);
         // Leases rely on bounded clock drift (thesis §6.4.1), which a jump violates.
-        if environment.leases != Leases::Off {
-            environment.leases = Leases::Outrun;
+        if environment.lease_status != LeaseStatus::Off {
+            environment.lease_status = LeaseStatus::Outrun;
         }
     }
 
     /// Marks leases as unsound if clock rates differ by more than `lease_drift`. Called when a node
     /// with leases starts, and when a clock rate changes.
     pub(crate) fn check_lease_drift(&mut self, has_leases: bool) {
-        let rates = || self.environment.processes.iter().map(|process| u64::from(process.clock.rate()));
-        let (slowest, fastest) = (rates().min().unwrap_or(1), rates().max().unwrap_or(1));
+        let clock_rates = || self.environment.processes.iter().map(|process| u64::from(process.clock.rate()));
+        let (slowest_rate, fastest_rate) =
+            (clock_rates().min().unwrap_or(1), clock_rates().max().unwrap_or(1));
         let max_drift_percent = self.plan.system.options.get("lease_drift").copied().unwrap_or(0);
-        let leases = &mut self.environment.leases;
-        if has_leases || *leases != Leases::Off {
-            let exceeds_bound = fastest * 100 > slowest * (100 + max_drift_percent);
-            // `max` makes the state sticky: leases never count as sound again once the bound was exceeded.
-            *leases = (*leases).max(if exceeds_bound { Leases::Outrun } else { Leases::Sound });
+        let lease_state = &mut self.environment.lease_status;
+        if has_leases || *lease_state != LeaseStatus::Off {
+            let exceeds_max_drift = fastest_rate * 100 > slowest_rate * (100 + max_drift_percent);
+            // `max` never returns to `Sound`: once the drift bound is exceeded, leases stay unsound.
+            *lease_state =
+                (*lease_state).max(if exceeds_max_drift { LeaseStatus::Outrun } else { LeaseStatus::Sound });
         }
     }
 }
 
 impl Environment {
-    /// Randomly tears the first record that a crash loses.
+    /// Decides at random whether a crash leaves the first lost record partially written (a torn write).
     fn maybe_tear_write(&mut self, node: NodeId) {
         let process = &mut self.processes[node.slot()];
-        let Some(torn) = process.disk.draw_torn_write(process.disk_key) else { return };
-        let (readable, entry_count) =
-            (torn.suffix.as_ref().map_or(0, |(_, entries)| entries.len()), torn.entry_count);
-        self.mark(Marker::WriteTorn);
+        let Some(torn_write) = process.disk.draw_torn_write(process.disk_rng_key) else { return };
+        let (readable_entry_count, entry_count) =
+            (torn_write.suffix.as_ref().map_or(0, |(_, entries)| entries.len()), torn_write.entry_count);
+        self.count_coverage_marker(Marker::WriteTorn);
         self.record(
             node,
             RecordKind::Torn,
-            Detail { a: readable as u64, b: entry_count as u64, ..Detail::default() },
+            RecordDetail { a: readable_entry_count as u64, b: entry_count as u64, ..RecordDetail::default() },
         );
     }
 }

@@ -1,66 +1,71 @@
-//! Actions on inter-node traffic whose endpoints are chosen by role or at random.
+//! Scenario actions that delay, drop, deliver or partition messages between nodes. The senders and
+//! receivers are chosen by role or at random.
 
 use crate::environment::node_messages::Envelope;
-use crate::net::network::grouped;
+use crate::net::late_messages::LateMessageFault;
+use crate::net::network::partition_reachability;
 use crate::net::payloads::SentSlots;
-use crate::net::stragglers::Straggler;
-use crate::record::trace::{RecordKind, Shape};
+use crate::record::trace::{PartitionShape, RecordKind};
 use crate::replica::System;
 use crate::world::World;
 use crate::world::faults::FollowUp;
-use crate::world::faults::targets::draw_nodes;
+use crate::world::faults::targets::pick_random_nodes;
 use whitewater_check::membership::Membership;
 use whitewater_check::types::Nanos;
-use whitewater_scenario::draws::{Key, between};
+use whitewater_scenario::draws::{Key, uniform_between};
 use whitewater_scenario::plan::{
-    Action, Interference, MessageFilter, MessageSelector, Nth, Straggle, Target, TrafficAction,
+    Action, Interference, LateMessagePlan, MessageFilter, MessageSelector, Nth, Target, TrafficAction,
 };
 
-/// Indexes of the random draws for the senders and receivers.
-const SENDERS_DRAW: u64 = 0;
-const RECEIVERS_DRAW: u64 = 1;
+/// Identifiers of the independent random numbers that choose the senders and the receivers.
+const SENDERS_RNG_STREAM: u64 = 0;
+const RECEIVERS_RNG_STREAM: u64 = 1;
 
-/// Indexes of the random draws for a straggler's kind and latency, and for the voters to cut off.
-const KIND_DRAW: u64 = 2;
-const LATENCY_DRAW: u64 = 3;
-const VOTERS_DRAW: u64 = 4;
+/// Identifiers of the independent random numbers that choose a late message's kind and latency, and
+/// the voters to partition away.
+const MESSAGE_KIND_RNG_STREAM: u64 = 2;
+const LATENCY_RNG_STREAM: u64 = 3;
+const VOTERS_RNG_STREAM: u64 = 4;
 
 impl<S: System> World<S> {
     /// Applies a traffic action, with `nodes` as its target. Returns `None` if it is not possible now.
     pub(crate) fn apply_traffic_action(
         &mut self,
-        traffic: &TrafficAction,
+        action: &TrafficAction,
         nodes: u64,
         duration: Option<Nanos>,
         key: Key,
     ) -> Option<FollowUp> {
-        match traffic {
-            TrafficAction::Halve => self.split_in_half(duration, key),
-            TrafficAction::Intercept(messages, interference) => {
-                let messages = self.resolve_endpoints(messages, key)?;
-                self.intercept(messages, *interference, duration)
+        match action {
+            TrafficAction::Halve => self.partition_in_half(duration, key),
+            TrafficAction::Intercept(selector, interference) => {
+                let selector = self.resolve_endpoints(selector, key)?;
+                self.start_interception(selector, *interference, duration)
             }
-            TrafficAction::Deliver(messages) => {
-                let messages = self.resolve_endpoints(messages, key)?;
-                let slots = self.matching_slots(&messages);
-                // With no matching message the action fails, and the timeline retries it when there is one.
-                let held = (!slots.is_empty()).then(|| self.environment.take_in_flight(&slots))?;
-                if held > 0 {
-                    self.environment.record_cluster(RecordKind::Released, held as u64, 0);
+            TrafficAction::Deliver(selector) => {
+                let selector = self.resolve_endpoints(selector, key)?;
+                let message_slots = self.matching_message_slots(&selector);
+                // If no message matches, the action fails, and the timeline retries it once a message matches.
+                let held_count = (!message_slots.is_empty())
+                    .then(|| self.environment.unschedule_messages(&message_slots))?;
+                if held_count > 0 {
+                    self.environment.trace_cluster_event(RecordKind::Released, held_count as u64, 0);
                 }
-                slots.into_iter().for_each(|slot| self.schedule_follow_up(0, FollowUp::Deliver(slot)));
-                self.log_action(Action::Traffic(TrafficAction::Deliver(messages)), None);
+                message_slots
+                    .into_iter()
+                    .for_each(|slot| self.schedule_follow_up(0, FollowUp::DeliverMessage(slot)));
+                self.log_action(Action::Traffic(TrafficAction::Deliver(selector)), None);
                 Some(FollowUp::Nothing)
             }
-            TrafficAction::DeliverCopy(messages) => {
-                let messages = self.resolve_endpoints(messages, key)?;
-                let slots = self.matching_slots(&messages);
-                slots.iter().for_each(|slot| {
-                    let copy = self.copy_message(*slot);
-                    self.schedule_follow_up(0, FollowUp::Deliver(copy));
+            TrafficAction::DeliverCopy(selector) => {
+                let selector = self.resolve_endpoints(selector, key)?;
+                let message_slots = self.matching_message_slots(&selector);
+                message_slots.iter().for_each(|slot| {
+                    let copy_slot = self.copy_message(*slot);
+                    self.schedule_follow_up(0, FollowUp::DeliverMessage(copy_slot));
                 });
-                (!slots.is_empty())
-                    .then(|| self.log_action(Action::Traffic(TrafficAction::DeliverCopy(messages)), None))?;
+                (!message_slots.is_empty())
+                    .then(|| self.log_action(Action::Traffic(TrafficAction::DeliverCopy(selector)), None))?;
                 Some(FollowUp::Nothing)
             }
             TrafficAction::Heartbeat(_) => {
@@ -68,9 +73,11 @@ impl<S: System> World<S> {
                 self.log_action(Action::Traffic(TrafficAction::Heartbeat(Target::Nodes(nodes))), None);
                 Some(FollowUp::Nothing)
             }
-            TrafficAction::Straggle(straggle) => self.start_straggle(*straggle, duration, key),
+            TrafficAction::Straggle(late_message_fault) => {
+                self.start_late_message_fault(*late_message_fault, duration, key)
+            }
             TrafficAction::CutQuorum(_) => {
-                self.split_off(majority_without(self.current_members(), nodes, key), duration)
+                self.partition_group(pick_majority_excluding(self.current_members(), nodes, key), duration)
             }
             TrafficAction::Quiet => {
                 self.nemesis.suspend(self.environment.now.saturating_add(duration.unwrap_or(Nanos::MAX)));
@@ -80,169 +87,197 @@ impl<S: System> World<S> {
         }
     }
 
-    /// Duplicates a held or in-flight message. Returns the duplicate's slot.
+    /// Duplicates a held or in-flight message. Returns the duplicate's slot in the message pool.
     pub(crate) fn copy_message(&mut self, slot: u32) -> u32 {
-        let copy = self.environment.copy_envelope(slot);
-        self.payloads.store_duplicate(SentSlots { slot, duplicate: Some(copy) });
-        copy
+        let copy_slot = self.environment.copy_envelope(slot);
+        self.payloads.store_duplicate(SentSlots { slot, duplicate_slot: Some(copy_slot) });
+        copy_slot
     }
 
-    /// The slots of the held or in-flight messages that match `messages`, in send order. Its endpoints
-    /// must already be resolved.
-    fn matching_slots(&self, messages: &MessageSelector) -> Vec<u32> {
-        let mut slots: Vec<u32> = select_all(messages)
+    /// Returns the pool slots of the held or in-flight messages that match `selector`, in send order.
+    /// The selector's sender and receiver roles must already be resolved to nodes.
+    fn matching_message_slots(&self, selector: &MessageSelector) -> Vec<u32> {
+        let mut message_slots: Vec<u32> = filter_ignoring_nth(selector)
             .into_iter()
-            .flat_map(|selector| self.environment.matching_in_flight(selector))
+            .flat_map(|filter| self.environment.matching_message_slots(filter))
             .collect();
-        // Queue order and slot numbers are arbitrary, but `nth` must count in send order.
-        slots.sort_by_key(|slot| {
+        // The selector's `nth` counts messages in send order, which differs from queue and slot order.
+        message_slots.sort_by_key(|slot| {
             let Envelope { sent_step, sequence, from, to, is_duplicate, .. } =
                 self.environment.messages[*slot];
             (sent_step, from, to, sequence, is_duplicate)
         });
-        let (first, count) = match messages.nth {
+        let (first_match, count) = match selector.nth {
             Nth::Every => (1, usize::MAX),
             Nth::Only(nth) => (nth, 1),
             Nth::From(nth) => (nth, usize::MAX),
         };
-        slots.into_iter().skip((first as usize).saturating_sub(1)).take(count).collect()
+        message_slots.into_iter().skip((first_match as usize).saturating_sub(1)).take(count).collect()
     }
 
-    fn split_in_half(&mut self, duration: Option<Nanos>, key: Key) -> Option<FollowUp> {
-        let half = draw_nodes(self.node_set(|_| true), self.plan.nodes / 2, key);
-        self.split_off(half, duration)
+    fn partition_in_half(&mut self, duration: Option<Nanos>, key: Key) -> Option<FollowUp> {
+        let half_of_nodes = pick_random_nodes(self.nodes_where(|_| true), self.plan.nodes / 2, key);
+        self.partition_group(half_of_nodes, duration)
     }
 
-    /// Partitions a group from all other nodes.
-    fn split_off(&mut self, group: u64, duration: Option<Nanos>) -> Option<FollowUp> {
-        let follow_up = self.cut(Shape::Groups, &[group], grouped(&[group]))?;
+    /// Partitions the nodes in the bitmask `group` from all other nodes.
+    fn partition_group(&mut self, group: u64, duration: Option<Nanos>) -> Option<FollowUp> {
+        let follow_up = self.cut_links(PartitionShape::Groups, &[group], partition_reachability(&[group]))?;
         self.log_action(Action::Partition(vec![group]), duration);
         Some(follow_up)
     }
 
-    /// Starts a `straggle` fault. It is logged with its drawn values, so that shrinking needs no draws.
-    fn start_straggle(
+    /// Starts a late-message fault, which delays the next message of one kind on each selected link and
+    /// drops later messages of that kind. The action log gets the randomly chosen values, so that
+    /// shrinking can replay the fault without randomness.
+    fn start_late_message_fault(
         &mut self,
-        mut straggle: Straggle,
+        mut late_message_fault: LateMessagePlan,
         duration: Option<Nanos>,
         key: Key,
     ) -> Option<FollowUp> {
-        let messages = self.straggle_selection(&straggle, key)?;
+        let selector = self.late_message_selector(&late_message_fault, key)?;
         let timing = self.plan.timing;
-        // The range covers messages that arrive within an election, and ones that outlast it.
-        let (min, max) = (timing.election_timeout_min / 4, timing.election_timeout_max.saturating_mul(2));
-        let delay = straggle.takes.unwrap_or_else(|| between(key.draw(LATENCY_DRAW), min, max));
-        let id = self.nemesis.next_id();
-        let straggler = Straggler::new(id, messages.to_filter()?, delay, straggle.isolate);
-        self.environment.interceptor.stragglers.active.push(straggler);
-        // Store the drawn values, so that the logged action replays without randomness.
-        (straggle.kind, straggle.takes) = (messages.kind, Some(delay));
-        (straggle.from, straggle.to) = (messages.from, messages.to);
-        self.log_action(Action::Traffic(TrafficAction::Straggle(straggle)), duration);
+        // Short delays in this range end within one election, and long ones outlast the election.
+        let (min_delay, max_delay) =
+            (timing.election_timeout_min / 4, timing.election_timeout_max.saturating_mul(2));
+        let delay = late_message_fault
+            .takes
+            .unwrap_or_else(|| uniform_between(key.draw(LATENCY_RNG_STREAM), min_delay, max_delay));
+        let id = self.nemesis.next_fault_id();
+        let late_message_rule =
+            LateMessageFault::new(id, selector.to_filter()?, delay, late_message_fault.isolate);
+        self.environment.interceptor.late_message_faults.active_faults.push(late_message_rule);
+        // Store the randomly chosen values, so that the logged action replays without randomness.
+        (late_message_fault.kind, late_message_fault.takes) = (selector.kind, Some(delay));
+        (late_message_fault.from, late_message_fault.to) = (selector.from, selector.to);
+        self.log_action(Action::Traffic(TrafficAction::Straggle(late_message_fault)), duration);
         Some(FollowUp::EndInterception(id))
     }
 
-    /// The messages that a `straggle` selects now. `None` if a role is vacant or there is no kind to draw yet.
-    fn straggle_selection(&self, straggle: &Straggle, key: Key) -> Option<MessageSelector> {
-        let kinds = &self.environment.interceptor.stragglers.kinds;
-        let drawn =
-            || Some(kinds[between(key.draw(KIND_DRAW), 0, kinds.len().checked_sub(1)? as u64) as usize]);
-        let mut messages = MessageSelector::default();
-        messages.kind = Some(straggle.kind.or_else(drawn)?);
-        (messages.from, messages.to) = (straggle.from, straggle.to);
-        self.resolve_endpoints(&messages, key)
+    /// Chooses the messages that a late-message fault applies to. Returns `None` if no node has the
+    /// sender or receiver role, or if the kind is random and the system has not sent any message yet.
+    fn late_message_selector(
+        &self,
+        late_message_fault: &LateMessagePlan,
+        key: Key,
+    ) -> Option<MessageSelector> {
+        let sent_message_kinds = &self.environment.interceptor.late_message_faults.sent_kinds;
+        let pick_random_kind = || {
+            Some(
+                sent_message_kinds[uniform_between(
+                    key.draw(MESSAGE_KIND_RNG_STREAM),
+                    0,
+                    sent_message_kinds.len().checked_sub(1)? as u64,
+                ) as usize],
+            )
+        };
+        let mut selector = MessageSelector::default();
+        selector.kind = Some(late_message_fault.kind.or_else(pick_random_kind)?);
+        (selector.from, selector.to) = (late_message_fault.from, late_message_fault.to);
+        self.resolve_endpoints(&selector, key)
     }
 
-    fn intercept(
+    fn start_interception(
         &mut self,
-        messages: MessageSelector,
+        selector: MessageSelector,
         interference: Interference,
         duration: Option<Nanos>,
     ) -> Option<FollowUp> {
-        let id = self.nemesis.next_id();
-        if let Nth::From(nth) = messages.nth {
-            // A plain filter can select only the n-th message, so "from the n-th on" has its own path.
-            let selector = MessageFilter { nth: Some(nth), ..select_all(&messages)? };
-            self.environment.interceptor.begin_from_nth(id, selector, interference);
-            self.log_action(Action::Traffic(TrafficAction::Intercept(messages, interference)), duration);
+        let id = self.nemesis.next_fault_id();
+        if let Nth::From(nth) = selector.nth {
+            // A `MessageFilter` can match only the n-th message itself. Matching every message from the
+            // n-th onward needs a separate interceptor call.
+            let filter = MessageFilter { nth: Some(nth), ..filter_ignoring_nth(&selector)? };
+            self.environment.interceptor.begin_from_nth(id, filter, interference);
+            self.log_action(Action::Traffic(TrafficAction::Intercept(selector, interference)), duration);
         } else {
-            let selector = messages.to_filter()?;
-            self.environment.interceptor.begin(id, selector, interference);
-            self.log_action(Action::Intercept(selector, interference), duration);
+            let filter = selector.to_filter()?;
+            self.environment.interceptor.begin_interception(id, filter, interference);
+            self.log_action(Action::Intercept(filter, interference), duration);
         }
         Some(FollowUp::EndInterception(id))
     }
 
-    /// Resolves the sender and receiver roles in `messages` to nodes. `None` if a role is vacant.
-    fn resolve_endpoints(&self, messages: &MessageSelector, key: Key) -> Option<MessageSelector> {
-        let resolve = |target, excluded: u64, draw_index| {
+    /// Resolves the sender and receiver roles in `selector` to nodes. Returns `None` if no node has one
+    /// of the roles.
+    fn resolve_endpoints(&self, selector: &MessageSelector, key: Key) -> Option<MessageSelector> {
+        let resolve_role = |target, excluded_nodes: u64, rng_stream| {
             if target == Target::All {
                 return Some(Target::All);
             }
-            let (nodes, count) = self.candidates_for(target);
-            let nodes = draw_nodes(nodes & !excluded, count, key.subkey(draw_index));
+            let (nodes, count) = self.matching_nodes_and_count(target);
+            let nodes = pick_random_nodes(nodes & !excluded_nodes, count, key.subkey(rng_stream));
             (nodes != 0).then_some(Target::Nodes(nodes))
         };
-        let from = resolve(messages.from, 0, SENDERS_DRAW)?;
-        // A node sends no messages to itself.
-        let sender = if let Target::Nodes(node) = from
-            && node.count_ones() == 1
+        let from = resolve_role(selector.from, 0, SENDERS_RNG_STREAM)?;
+        // A node sends no messages to itself, so exclude a sole sender from the receivers.
+        let sole_sender_mask = if let Target::Nodes(sender_mask) = from
+            && sender_mask.count_ones() == 1
         {
-            node
+            sender_mask
         } else {
             0
         };
-        let mut resolved = *messages;
-        (resolved.from, resolved.to) = (from, resolve(messages.to, sender, RECEIVERS_DRAW)?);
-        Some(resolved)
+        let mut resolved_selector = *selector;
+        (resolved_selector.from, resolved_selector.to) =
+            (from, resolve_role(selector.to, sole_sender_mask, RECEIVERS_RNG_STREAM)?);
+        Some(resolved_selector)
     }
 
-    /// Returns true if a waiting traffic action can run now: its sender and receiver roles are filled,
-    /// and for a delivery, a matching message exists.
+    /// Returns true if a waiting traffic action can run now: some nodes have its sender and receiver
+    /// roles, and, if the action delivers messages, a matching message exists.
     pub(crate) fn can_apply_traffic_action(&self, action: &Action, key: Key) -> bool {
-        if let Action::Traffic(TrafficAction::Straggle(straggle)) = action {
-            return self.straggle_selection(straggle, key).is_some();
+        if let Action::Traffic(TrafficAction::Straggle(late_message_fault)) = action {
+            return self.late_message_selector(late_message_fault, key).is_some();
         }
         if let Action::Traffic(TrafficAction::CutQuorum(target)) = action {
             return self
                 .select_nodes(*target, key)
-                .is_some_and(|nodes| majority_without(self.current_members(), nodes, key) != 0);
+                .is_some_and(|nodes| pick_majority_excluding(self.current_members(), nodes, key) != 0);
         }
-        let Some(messages) = action.messages() else { return false };
-        let Some(messages) = self.resolve_endpoints(&messages, key) else { return false };
+        let Some(selector) = action.message_selector() else { return false };
+        let Some(selector) = self.resolve_endpoints(&selector, key) else { return false };
         !matches!(action, Action::Traffic(TrafficAction::Deliver(_) | TrafficAction::DeliverCopy(_)))
-            || !self.matching_slots(&messages).is_empty()
+            || !self.matching_message_slots(&selector).is_empty()
     }
 }
 
-/// A selector for all matching messages, ignoring `nth`. `None` if the endpoints are unresolved.
-fn select_all(messages: &MessageSelector) -> Option<MessageFilter> {
-    let mut all = *messages;
-    all.nth = Nth::Every;
-    all.to_filter()
+/// Converts a selector to a filter that ignores `nth`, and so passes every matching message.
+/// Returns `None` if the selector's sender or receiver role is not resolved to nodes.
+fn filter_ignoring_nth(selector: &MessageSelector) -> Option<MessageFilter> {
+    let mut unrestricted_selector = *selector;
+    unrestricted_selector.nth = Nth::Every;
+    unrestricted_selector.to_filter()
 }
 
-/// Draws a majority of the voters, or as many as there are outside `spared`. In a joint configuration it is a
-/// majority of one side, with as few voters of the other side as possible.
-fn majority_without(members: Membership, spared: u64, key: Key) -> u64 {
+/// Picks a random majority of the voters outside `excluded_nodes`, or all such voters if there are too few.
+/// In a joint configuration, picks a majority of either the old or the new voter set, including as
+/// few voters of the other set as possible.
+fn pick_majority_excluding(members: Membership, excluded_nodes: u64, key: Key) -> u64 {
     let Membership { voters, outgoing, .. } = members;
-    // A joint configuration needs a majority of both sides (§6), so blocking one side is enough.
-    let use_outgoing =
-        outgoing & !spared != 0 && (voters & !spared == 0 || key.subkey(VOTERS_DRAW).draw(0) & 1 == 1);
-    let (side, other) = if use_outgoing { (outgoing, voters) } else { (voters, outgoing) };
-    let majority = side.count_ones() as u8 / 2 + 1;
-    let exclusive = draw_nodes(side & !spared & !other, majority, key);
-    exclusive | draw_nodes(side & !spared & other, majority - exclusive.count_ones() as u8, key)
+    // A joint configuration needs a majority of both voter sets (§6), so blocking one set is enough.
+    let use_outgoing = outgoing & !excluded_nodes != 0
+        && (voters & !excluded_nodes == 0 || key.subkey(VOTERS_RNG_STREAM).draw(0) & 1 == 1);
+    let (voter_set, other_set) = if use_outgoing { (outgoing, voters) } else { (voters, outgoing) };
+    let majority_size = voter_set.count_ones() as u8 / 2 + 1;
+    let picked_from_one_set = pick_random_nodes(voter_set & !excluded_nodes & !other_set, majority_size, key);
+    picked_from_one_set
+        | pick_random_nodes(
+            voter_set & !excluded_nodes & other_set,
+            majority_size - picked_from_one_set.count_ones() as u8,
+            key,
+        )
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use std::collections::BTreeSet;
-    use whitewater_scenario::draws::Purpose;
+    use whitewater_scenario::draws::KeyPurpose;
 
     #[test]
-    fn majority_without_draws_a_voter_majority_excluding_spared_nodes() {
+    fn random_voter_majority_never_contains_an_excluded_node() {
         for (voters, outgoing, expected) in [
             (0b00001, 0, vec![0]),
             (0b00011, 0, vec![0b00010]),
@@ -252,9 +287,10 @@ mod tests {
             (0b00001, 0b00111, vec![0b00110]),
         ] {
             let members = Membership { voters, outgoing, learners: 0b10_0000 };
-            let cut = |seed| majority_without(members, 0b1, Key::new(seed, Purpose::Nemesis, 0));
+            let pick_majority =
+                |seed| pick_majority_excluding(members, 0b1, Key::new(seed, KeyPurpose::Nemesis, 0));
             assert_eq!(
-                (0..40).map(cut).collect::<BTreeSet<_>>(),
+                (0..40).map(pick_majority).collect::<BTreeSet<_>>(),
                 BTreeSet::from_iter(expected),
                 "{members:?}"
             );

@@ -1,7 +1,9 @@
-//! Tracks which configurations could be in force, from the entries in the logs.
+//! Tracks which membership configurations could be in effect, based on the entries in the nodes'
+//! logs.
 //!
-//! The liveness check cannot trust the configuration that a node reports: a node that has lost or
-//! ignores its configuration would otherwise excuse the stall that it causes.
+//! The liveness check cannot trust the configuration that a node reports. If a buggy node lost or
+//! ignored its configuration, the check would see no quorum and would not report the resulting
+//! stall.
 
 use crate::node::disk::Disk;
 use crate::node::process::Process;
@@ -14,15 +16,16 @@ use whitewater_check::types::{Entry, Index, NodeId, Term};
 /// The last two configurations of a log.
 #[derive(Clone, Copy, Debug)]
 struct RecentConfigs {
-    previous: Membership,
-    latest: Membership,
-    /// The index of `latest`; 0 for the initial configuration.
-    index: Index,
+    previous_config: Membership,
+    latest_config: Membership,
+    /// The log index of the latest configuration's entry; 0 for the initial configuration.
+    latest_config_index: Index,
 }
 
 impl RecentConfigs {
-    fn push(&mut self, index: Index, latest: Membership) {
-        *self = Self { previous: self.latest, latest, index };
+    fn push(&mut self, index: Index, config: Membership) {
+        *self =
+            Self { previous_config: self.latest_config, latest_config: config, latest_config_index: index };
     }
 
     fn observe_entry(&mut self, index: Index, entry: Entry) {
@@ -35,38 +38,43 @@ impl RecentConfigs {
 /// The configurations in the committed log.
 #[derive(Debug)]
 pub(crate) struct CommittedConfigs {
-    recent: RecentConfigs,
-    /// Each earlier configuration, with the index and term of the entry that ended it.
-    superseded: Vec<(Membership, Index, Term)>,
-    /// The last entry that any node has committed.
-    index: Index,
-    term: Term,
+    recent_configs: RecentConfigs,
+    /// Each earlier configuration, with the index and term of the configuration entry that replaced it.
+    superseded_configs: Vec<(Membership, Index, Term)>,
+    /// The highest log index that any node has committed.
+    commit_index: Index,
+    commit_term: Term,
 }
 
 impl CommittedConfigs {
-    pub(crate) fn new(initial: Membership) -> Self {
-        let recent = RecentConfigs { previous: initial, latest: initial, index: 0 };
-        Self { recent, superseded: Vec::new(), index: 0, term: 0 }
+    pub(crate) fn new(initial_config: Membership) -> Self {
+        let recent_configs = RecentConfigs {
+            previous_config: initial_config,
+            latest_config: initial_config,
+            latest_config_index: 0,
+        };
+        Self { recent_configs, superseded_configs: Vec::new(), commit_index: 0, commit_term: 0 }
     }
 
     /// The last committed configuration.
     pub(crate) fn members(&self) -> Membership {
-        self.recent.latest
+        self.recent_configs.latest_config
     }
 
-    /// The index of the last committed configuration; 0 for the initial one.
-    pub(crate) fn members_index(&self) -> Index {
-        self.recent.index
+    /// The log index of the last committed configuration entry; 0 for the initial configuration.
+    pub(crate) fn config_entry_index(&self) -> Index {
+        self.recent_configs.latest_config_index
     }
 
     /// Returns true if `node` alone was a quorum of an earlier configuration.
     pub(crate) fn was_sole_voter(&self, node: NodeId) -> bool {
-        self.superseded.iter().any(|(members, ..)| members.has_quorum(node.bit()))
+        self.superseded_configs.iter().any(|(members, ..)| members.has_quorum(node.bit()))
     }
 
-    /// Reads the entries that `replica` is the first to commit. Returns true if one is a configuration.
+    /// Scans the entries that `replica` has committed before any other node. Returns true if they
+    /// include a configuration entry.
     #[inline(never)]
-    pub(crate) fn advance(
+    pub(crate) fn read_newly_committed(
         &mut self,
         replica: &impl Observe,
         observation: &Observation,
@@ -74,85 +82,98 @@ impl CommittedConfigs {
     ) -> bool {
         // The commit index comes from the system under test and may exceed its log.
         let commit_index = observation.commit_index.min(observation.last_index);
-        if commit_index <= self.index {
+        if commit_index <= self.commit_index {
             return false;
         }
-        let previous_index = self.recent.index;
+        let old_config_index = self.recent_configs.latest_config_index;
         // Entries that are already compacted cannot be read from the replica.
-        if replica.snapshot().0 > self.index {
-            let earlier = self.members();
-            self.read_compacted(replica, processes);
-            self.superseded
-                .extend((self.recent.index != previous_index).then_some((earlier, self.index, self.term)));
+        if replica.snapshot().0 > self.commit_index {
+            let old_config = self.members();
+            self.read_compacted_entries(replica, processes);
+            self.superseded_configs.extend(
+                (self.recent_configs.latest_config_index != old_config_index).then_some((
+                    old_config,
+                    self.commit_index,
+                    self.commit_term,
+                )),
+            );
         }
-        for index in self.index + 1..=commit_index {
+        for index in self.commit_index + 1..=commit_index {
             let entry = replica.entry(index);
-            self.recent.observe_entry(index, entry);
-            (self.index, self.term) = (index, entry.term);
-            if self.recent.index == index {
-                self.superseded.push((self.recent.previous, index, entry.term));
+            self.recent_configs.observe_entry(index, entry);
+            (self.commit_index, self.commit_term) = (index, entry.term);
+            if self.recent_configs.latest_config_index == index {
+                self.superseded_configs.push((self.recent_configs.previous_config, index, entry.term));
             }
         }
-        self.recent.index != previous_index
+        self.recent_configs.latest_config_index != old_config_index
     }
 
-    /// Reads entries that were committed and compacted in one step, from a disk that still has them.
-    fn read_compacted(&mut self, replica: &impl Observe, processes: &[Process]) {
+    /// Scans entries that `replica` committed and compacted within a single step, by reading them from
+    /// any disk that still has them.
+    fn read_compacted_entries(&mut self, replica: &impl Observe, processes: &[Process]) {
         let (snapshot_index, term) = replica.snapshot();
         let has_entries = |disk: &&Disk| {
             // By Log Matching (§5.3), a log with the snapshot's last entry also has the entries before it.
-            disk.snapshot().last_index <= self.index && term_at(disk, snapshot_index) == Some(term)
+            disk.snapshot().last_index <= self.commit_index && term_at(disk, snapshot_index) == Some(term)
         };
         if let Some(disk) = processes.iter().map(|process| &process.disk).find(has_entries) {
-            let compacted = entries_after(disk, self.index).take_while(|(index, _)| *index <= snapshot_index);
-            compacted.for_each(|(index, entry)| self.recent.observe_entry(index, entry));
-        } else if let Some(reported) = replica.membership()
-            && reported.voters != 0
-            && reported != self.members()
+            let compacted_entries =
+                entries_after(disk, self.commit_index).take_while(|(index, _)| *index <= snapshot_index);
+            compacted_entries.for_each(|(index, entry)| self.recent_configs.observe_entry(index, entry));
+        } else if let Some(reported_config) = replica.membership()
+            && reported_config.voters != 0
+            && reported_config != self.members()
         {
-            // A single voter may leave no copy of an entry, so its report is the only evidence.
-            self.recent.push(snapshot_index, reported);
+            // In a single-voter cluster no disk may have the entries any more, so fall back to the
+            // configuration that the replica reports.
+            self.recent_configs.push(snapshot_index, reported_config);
         }
-        (self.index, self.term) = (snapshot_index, term);
+        (self.commit_index, self.commit_term) = (snapshot_index, term);
     }
 }
 
 impl<S: System> World<S> {
-    /// Returns true if wiping `node` would leave a quorum of an earlier configuration unaware of its end.
-    /// An empty node passes through all of them as it catches up, so that quorum could elect a leader.
-    pub(crate) fn wipe_revives_old_quorum(&self, node: NodeId) -> bool {
-        self.membership.committed.superseded.iter().any(|&(members, index, term)| {
-            let unaware = self.node_set(|other| {
-                let disk = &self.environment.processes[other.slot()].disk;
+    /// Returns true if, after wiping `node`, a quorum of an earlier configuration would lack the entry
+    /// that replaced that configuration. A wiped node adopts each earlier configuration as it catches
+    /// up, so such a quorum could elect a leader.
+    pub(crate) fn wipe_enables_stale_quorum(&self, node: NodeId) -> bool {
+        self.membership.committed_configs.superseded_configs.iter().any(|&(members, index, term)| {
+            let nodes_missing_entry = self.nodes_where(|peer| {
+                let disk = &self.environment.processes[peer.slot()].disk;
                 disk.snapshot().last_index < index && term_at(disk, index) != Some(term)
             });
-            // The wiped node counts as unaware, because it forgets the entry that ended the configuration.
-            members.has_quorum(unaware | node.bit())
+            // Include the wiped node, because the wipe erases the entry that replaced the configuration.
+            members.has_quorum(nodes_missing_entry | node.bit())
         })
     }
 
-    /// The configurations in which `node` needs a quorum to be elected and to commit; usually both are the
-    /// same. `None` if Raft does not require the node to start elections.
-    pub(crate) fn configurations_of(&self, node: NodeId) -> Option<[Membership; 2]> {
-        let committed = &self.membership.committed;
+    /// Returns the configuration in which `node` needs a quorum to be elected, and the one in which it
+    /// needs a quorum to commit. The two are usually equal. Returns `None` if Raft does not require the
+    /// node to start elections.
+    pub(crate) fn quorum_configs_for(&self, node: NodeId) -> Option<[Membership; 2]> {
+        let committed_configs = &self.membership.committed_configs;
         let disk = &self.environment.processes[node.slot()].disk;
-        let mut recent = committed.recent;
-        // Entries of a log that conflicts with the committed one can never take effect.
-        if self.membership.initial_members.is_some() && term_at(disk, committed.index) == Some(committed.term)
+        let mut recent_configs = committed_configs.recent_configs;
+        // Consider the node's uncommitted configuration entries only if its log contains the last
+        // committed entry. Entries in a conflicting log can never take effect.
+        if self.membership.initial_members.is_some()
+            && term_at(disk, committed_configs.commit_index) == Some(committed_configs.commit_term)
         {
-            entries_after(disk, committed.index)
-                .for_each(|(index, entry)| recent.observe_entry(index, entry));
+            entries_after(disk, committed_configs.commit_index)
+                .for_each(|(index, entry)| recent_configs.observe_entry(index, entry));
         }
-        let RecentConfigs { previous, latest, index } = recent;
+        let RecentConfigs { previous_config, latest_config, latest_config_index: config_index } =
+            recent_configs;
         let is_voter = |members: Membership| (members.voters | members.outgoing) & node.bit() != 0;
-        // A system may switch when it applies the entry, as etcd does, but no later.
-        if self.environment.observations[node.slot()].last_applied < index
-            && self.membership_at(node) != latest
+        // A system may adopt a configuration as late as when it applies the entry, as etcd does.
+        if self.environment.observations[node.slot()].last_applied < config_index
+            && self.membership_of_node(node) != latest_config
         {
-            return is_voter(previous).then_some([previous, latest]);
+            return is_voter(previous_config).then_some([previous_config, latest_config]);
         }
         // Thesis §4.2.2: a node may be needed as leader until its removal is committed.
-        (is_voter(latest) || is_voter(committed.members())).then_some([latest; 2])
+        (is_voter(latest_config) || is_voter(committed_configs.members())).then_some([latest_config; 2])
     }
 
     /// The nodes whose durable logs allow them to vote for `candidate` (§5.4.1).
@@ -161,8 +182,8 @@ impl<S: System> World<S> {
             let disk = &self.environment.processes[node.slot()].disk;
             (term_at(disk, disk.last_index()), disk.last_index())
         };
-        // Tuples compare by term first, then by length, as the election restriction does.
-        self.node_set(|node| last_entry(node) <= last_entry(candidate))
+        // Tuples compare by last term and then by last index, as the election restriction does.
+        self.nodes_where(|node| last_entry(node) <= last_entry(candidate))
     }
 }
 
@@ -173,7 +194,8 @@ fn term_at(disk: &Disk, index: Index) -> Option<Term> {
     }
 }
 
-/// The entries after `index`, which must be in the durable log or the last index of its snapshot.
+/// Iterates over the durable entries after `index`, which must not be below the snapshot's last
+/// index or beyond the end of the log.
 fn entries_after(disk: &Disk, index: Index) -> impl Iterator<Item = (Index, Entry)> {
     (index + 1..).zip(disk.log()[(index - disk.snapshot().last_index) as usize..].iter().copied())
 }

@@ -5,126 +5,156 @@ use crate::net::intercept::BlockingCriteria;
 use crate::node::disk::DiskCondition;
 use crate::replica::System;
 use crate::world::World;
-use crate::world::liveness::quorum::connected_quorum;
+use crate::world::liveness::quorum::find_connected_quorum;
 use whitewater_check::types::NodeId;
 use whitewater_scenario::text::nodes_in_mask;
 
-/// Formats a set of nodes: `n1` for one, `{n1, n2}` for several.
-pub(super) fn node_list(nodes: u64) -> String {
+/// Formats a bitmask of nodes: `n1` for one node, `{n1, n2}` for several.
+pub(super) fn format_node_set(nodes: u64) -> String {
     let names = nodes_in_mask(nodes).map(|node| node.to_string()).collect::<Vec<_>>().join(", ");
     if nodes.is_power_of_two() { names } else { format!("{{{names}}}") }
 }
 
 impl<S: System> World<S> {
-    /// The injected fault that keeps a node from working, as text to follow its name. A node that has halted
-    /// of its own accord has none.
-    pub(crate) fn fault_of(&self, node: NodeId) -> Option<&'static str> {
+    /// Describes the injected fault that keeps `node` from working, as a phrase such as "is paused".
+    /// Returns `None` if there is no such fault, even if the node has halted by itself.
+    pub(crate) fn describe_node_fault(&self, node: NodeId) -> Option<&'static str> {
         let process = &self.environment.processes[node.slot()];
-        let is_kept_down = self.recovery.is_some_and(|recovery| recovery.kept_down & node.bit() != 0);
+        let is_kept_down = self.recovery.is_some_and(|recovery| recovery.kept_down_nodes & node.bit() != 0);
         Some(match process.disk.condition {
-            // Being down counts only if the simulator caused it. Otherwise a node could excuse a stall by
-            // halting.
-            _ if !process.up && process.disk.damaged => "has a damaged disk",
-            _ if !process.up && is_kept_down => "is down",
-            _ if process.paused => "is paused",
-            _ if process.disk.stalled => "has a stalled disk",
+            // A stopped node counts as faulty only if the simulator stopped it. Otherwise a buggy node
+            // could avoid a liveness violation by halting.
+            _ if !process.is_up && process.disk.is_corrupted => "has a damaged disk",
+            _ if !process.is_up && is_kept_down => "is down",
+            _ if process.is_paused => "is paused",
+            _ if process.disk.is_stalled => "has a stalled disk",
             DiskCondition::Full => "has a full disk",
             DiskCondition::Failing => "has a failing disk",
             DiskCondition::Healthy => return None,
         })
     }
 
-    /// The nodes without an injected fault.
+    /// Returns a bitmask of the nodes that no injected fault affects.
     pub(crate) fn healthy_nodes(&self) -> u64 {
-        self.node_set(|node| self.fault_of(node).is_none())
+        self.nodes_where(|node| self.describe_node_fault(node).is_none())
     }
 
-    /// Describes the faults of nodes, and of the links between healthy nodes.
-    pub(crate) fn remaining_faults(&self) -> Vec<String> {
-        let healthy = self.healthy_nodes();
-        let node_faults = self.nodes().filter_map(|node| Some(format!("{node} {}", self.fault_of(node)?)));
-        let (mut faults, criteria): (Vec<_>, _) = (node_faults.collect(), self.blocking_criteria());
-        for from in nodes_in_mask(healthy) {
-            let blocked = healthy & self.node_set(|to| !self.reaches(from, to, criteria));
-            let slow = self.node_set(|to| self.is_slow(from, to));
-            for (nodes, cause) in [(blocked & !slow, ""), (blocked & slow, " by a long delay")] {
+    /// Describes each injected fault that is still active on a node or on a link between healthy nodes.
+    pub(crate) fn describe_remaining_faults(&self) -> Vec<String> {
+        let healthy_nodes = self.healthy_nodes();
+        let node_faults =
+            self.nodes().filter_map(|node| Some(format!("{node} {}", self.describe_node_fault(node)?)));
+        let (mut faults, criteria): (Vec<_>, _) = (node_faults.collect(), self.link_blocking_criteria());
+        for from in nodes_in_mask(healthy_nodes) {
+            let blocked_peers = healthy_nodes & self.nodes_where(|to| !self.can_reach(from, to, criteria));
+            let slow_peers = self.nodes_where(|to| self.is_link_too_slow(from, to));
+            for (nodes, cause_text) in
+                [(blocked_peers & !slow_peers, ""), (blocked_peers & slow_peers, " by a long delay")]
+            {
                 if nodes != 0 {
-                    faults.push(format!("messages from {from} to {} are blocked{cause}", node_list(nodes)));
+                    faults.push(format!(
+                        "messages from {from} to {} are blocked{cause_text}",
+                        format_node_set(nodes)
+                    ));
                 }
             }
         }
         faults
     }
 
-    /// Raft guarantees progress only if a round trip is shorter than the election timeout (§5.6).
-    fn blocking_criteria(&self) -> BlockingCriteria {
+    /// The criteria for treating a link as blocked. Long delays count, because Raft guarantees progress
+    /// only if a round trip is shorter than the election timeout (§5.6).
+    fn link_blocking_criteria(&self) -> BlockingCriteria {
         BlockingCriteria {
             max_round_trip: self.plan.timing.election_timeout_min,
             include_votes: true,
-            predicted: false,
+            assume_raft_messages_used: false,
         }
     }
 
     /// Returns true if messages from one node to another are delayed for so long that they count as blocked.
-    fn is_slow(&self, from: NodeId, to: NodeId) -> bool {
-        self.environment.interceptor.long_delay(from, to, self.blocking_criteria()).is_some()
+    fn is_link_too_slow(&self, from: NodeId, to: NodeId) -> bool {
+        self.environment.interceptor.excessive_delay(from, to, self.link_blocking_criteria()).is_some()
     }
 
-    fn reaches(&self, from: NodeId, to: NodeId, criteria: BlockingCriteria) -> bool {
+    fn can_reach(&self, from: NodeId, to: NodeId, criteria: BlockingCriteria) -> bool {
         let environment = &self.environment;
         from == to
-            || !environment.network.is_cut(from, to) && !environment.interceptor.severs(from, to, criteria)
+            || !environment.network.is_cut(from, to)
+                && !environment.interceptor.makes_link_unusable(from, to, criteria)
     }
 
     /// Returns true if at least some messages pass between two nodes in each direction, however late.
     pub(crate) fn can_exchange_messages(&self, a: NodeId, b: NodeId) -> bool {
         let interceptor = &self.environment.interceptor;
-        self.environment.network.are_connected(a, b) && !interceptor.blocks(a, b) && !interceptor.blocks(b, a)
+        self.environment.network.are_connected(a, b)
+            && !interceptor.blocks_all_messages(a, b)
+            && !interceptor.blocks_all_messages(b, a)
     }
 
-    /// `leader`, and the nodes whose links to it carry entries and their acknowledgements.
-    pub(crate) fn linked_to(&self, leader: NodeId) -> u64 {
+    /// Returns a bitmask of `leader` and the nodes that can receive its entries and acknowledge them.
+    pub(crate) fn nodes_connected_to_leader(&self, leader: NodeId) -> u64 {
         // An established leader needs no votes, so blocked vote messages do not matter here.
-        let criteria = BlockingCriteria { include_votes: false, ..self.blocking_criteria() };
-        let severed = |a, b| self.environment.interceptor.severs(a, b, criteria);
-        let linked = self.node_set(|node| {
+        let criteria = BlockingCriteria { include_votes: false, ..self.link_blocking_criteria() };
+        let is_blocked = |a, b| self.environment.interceptor.makes_link_unusable(a, b, criteria);
+        let connected_nodes = self.nodes_where(|node| {
             self.environment.network.are_connected(leader, node)
-                && !severed(leader, node)
-                && !severed(node, leader)
+                && !is_blocked(leader, node)
+                && !is_blocked(node, leader)
         });
-        linked | leader.bit()
+        connected_nodes | leader.bit()
     }
 
-    /// Returns true if `leader` is linked to enough of `nodes` to commit.
+    /// Returns true if the members of `nodes` that are connected to `leader` form a commit quorum.
     pub(crate) fn can_commit_with(&self, leader: NodeId, nodes: u64) -> bool {
-        let needed = self.configurations_of(leader).unwrap_or([self.membership.committed.members(); 2]);
-        needed.iter().all(|members| self.membership.sizes.commits(*members, nodes & self.linked_to(leader)))
+        let required_configs =
+            self.quorum_configs_for(leader).unwrap_or([self.membership.committed_configs.members(); 2]);
+        required_configs.iter().all(|members| {
+            self.membership
+                .quorum_sizes
+                .is_commit_quorum(*members, nodes & self.nodes_connected_to_leader(leader))
+        })
     }
 
-    /// The largest fully connected subset of `nodes` that can elect a leader and commit; empty if none can.
-    pub(crate) fn quorum_among(&self, nodes: u64) -> u64 {
-        self.quorum_under(self.blocking_criteria(), nodes)
+    /// Returns a bitmask of the largest fully connected subset of `nodes` that can elect a leader and
+    /// commit entries, or 0 if no subset can.
+    pub(crate) fn largest_connected_quorum(&self, nodes: u64) -> u64 {
+        self.largest_quorum_with_criteria(self.link_blocking_criteria(), nodes)
     }
 
-    /// Returns true if `nodes` would still contain a quorum once they send votes and entries to each other.
+    /// Returns true if `nodes` contain a connected quorum, counting also the interception rules that
+    /// have not matched a message yet but would block votes or entries.
     pub(crate) fn would_have_quorum(&self, nodes: u64) -> bool {
-        self.quorum_under(BlockingCriteria { predicted: true, ..self.blocking_criteria() }, nodes) != 0
+        self.largest_quorum_with_criteria(
+            BlockingCriteria { assume_raft_messages_used: true, ..self.link_blocking_criteria() },
+            nodes,
+        ) != 0
     }
 
-    fn quorum_under(&self, criteria: BlockingCriteria, nodes: u64) -> u64 {
-        let connected = |a, b| self.reaches(a, b, criteria) && self.reaches(b, a, criteria);
-        let sizes = &self.membership.sizes;
-        // With a fixed configuration, the most up-to-date node of any quorum can win its votes.
+    fn largest_quorum_with_criteria(&self, criteria: BlockingCriteria, nodes: u64) -> u64 {
+        let are_connected = |a, b| self.can_reach(a, b, criteria) && self.can_reach(b, a, criteria);
+        let quorum_sizes = &self.membership.quorum_sizes;
+        // Without membership changes, the most up-to-date node in any quorum can win that quorum's votes.
         if self.membership.initial_members.is_none() {
-            return connected_quorum(&[self.membership.committed.members()], sizes, nodes, connected);
+            return find_connected_quorum(
+                &[self.membership.committed_configs.members()],
+                quorum_sizes,
+                nodes,
+                are_connected,
+            );
         }
-        // Otherwise each candidate has its own configuration, and needs voters that accept its log
-        // (§5.4.1).
+        // With membership changes, each candidate may use a different configuration, and needs voters
+        // whose logs are no more up to date than its own (§5.4.1).
         let quorums = nodes_in_mask(nodes).filter_map(|candidate| {
             let voters = nodes
                 & self.eligible_voters_for(candidate)
-                & self.node_set(|node| connected(candidate, node));
-            let quorum = connected_quorum(&self.configurations_of(candidate)?, sizes, voters, connected);
+                & self.nodes_where(|node| are_connected(candidate, node));
+            let quorum = find_connected_quorum(
+                &self.quorum_configs_for(candidate)?,
+                quorum_sizes,
+                voters,
+                are_connected,
+            );
             (quorum != 0).then_some(quorum | candidate.bit())
         });
         quorums.max_by_key(|quorum| quorum.count_ones()).unwrap_or(0)

@@ -1,17 +1,18 @@
-//! Checks that the cluster recovers, and decides when a fault excuses it.
+//! The liveness check: the cluster must recover after faults end, unless a remaining injected fault
+//! makes recovery impossible.
 
-pub(crate) mod agreement;
 pub(crate) mod configurations;
+pub(crate) mod convergence;
+pub(crate) mod delivery_times;
 pub(crate) mod diagnosis;
-pub(crate) mod exchanges;
-pub(crate) mod excuse;
 pub(crate) mod health;
 pub(crate) mod livelock;
+pub(crate) mod message_storm;
 pub(crate) mod passive_stages;
 pub(crate) mod probes;
 pub(crate) mod quorum;
 pub(crate) mod recovery;
+pub(crate) mod skip_reasons;
 mod stage;
 pub mod stall;
 pub(crate) mod step_down;
-pub(crate) mod storm;

@@ -1,305 +1,355 @@
-//! The first two stages of the recovery phase, in which the simulator only observes.
+//! The first two stages of the recovery phase, in which the simulator only observes the cluster.
 //!
-//! Stopping the clients, sending a write or crashing a node can each repair a stuck cluster. So the cluster must
-//! first commit under the scenario's own load, and then catch up while it is idle.
+//! Stopping the clients, sending a write or crashing a node can each unblock a stuck cluster and
+//! hide a bug. So the cluster must first commit under the scenario's own client load (the loaded
+//! stage), and then catch up without any load (the idle stage).
 //!
-//! A stage is left early if its failure could have an innocent cause. The stages that follow then decide.
+//! A stage ends early if a correct system could also fail it, for example through overload. The
+//! later stages then decide whether the cluster has recovered.
 
 use crate::clients::Request;
 use crate::queue::event::ScheduledEvent;
 use crate::replica::System;
 use crate::world::World;
-use crate::world::liveness::exchanges::MessageClass;
+use crate::world::liveness::delivery_times::MessageClass;
 use crate::world::liveness::recovery::RecoveryState;
-use crate::world::liveness::stage::Stage;
+use crate::world::liveness::stage::RecoveryStage;
 use whitewater_check::observe::Role;
 use whitewater_check::types::{Index, Nanos, Term};
 use whitewater_scenario::text::nodes_in_mask;
 
-/// For how many maximum election timeouts the effects of the last faults may linger.
-const GRACE_TIMEOUTS: Nanos = 2;
+/// The grace period during which the last faults may still affect the cluster, in maximum election
+/// timeouts.
+const GRACE_PERIOD_ELECTION_TIMEOUTS: Nanos = 2;
 
-/// After this many maximum election timeouts without a write, or without a message from the leader, the cluster
-/// counts as idle, or the leader as hibernating.
-const SILENCE_TIMEOUTS: Nanos = 3;
+/// The length of a silence, in maximum election timeouts. The cluster counts as idle after this
+/// long without a write, and a leader counts as hibernating after this long without sending a
+/// message.
+const SILENCE_ELECTION_TIMEOUTS: Nanos = 3;
 
-/// For how many maximum election timeouts an idle cluster is given to elect a leader. One that hibernates does so
-/// only after a request.
-const IDLE_ELECTION: Nanos = 4;
+/// How long the idle stage waits for a leader, in maximum election timeouts. The stage then ends
+/// without failing, because a hibernating cluster elects a leader only after a client request.
+const IDLE_LEADERLESS_TIMEOUTS: Nanos = 4;
 
-/// The load ends if a quorum needs more than this many maximum election timeouts for the entries that precede the
-/// next commit. Each entry that the clients add meanwhile would take as long again.
-const SLOW_CATCH_UP: u64 = 8;
+/// The loaded stage ends early if the followers would need more than this many maximum election
+/// timeouts to receive the entries needed for the next commit. Further client writes would only
+/// lengthen the backlog.
+const MAX_CATCH_UP_TIMEOUTS: u64 = 8;
 
-/// The idle stage is omitted if a node needs more than this many maximum election timeouts for its queued work.
-const LONG_QUEUE: Nanos = 40;
+/// The idle stage is skipped if a node needs more than this many maximum election timeouts to
+/// process its inbox and pending syncs.
+const MAX_QUEUED_WORK_TIMEOUTS: Nanos = 40;
 
-/// The load ends if it has added this many entries without a commit, and at that rate would add `MAX_GROWTH` more
-/// before the deadline. A stuck leader may resend its whole backlog with every heartbeat.
-const MIN_GROWTH: u64 = 1_000;
-const MAX_GROWTH: u64 = 10_000;
+/// The loaded stage ends early if the log has grown by this many entries without a commit, and at
+/// that rate would grow by `MAX_PROJECTED_LOG_GROWTH` more before the deadline. A long backlog is costly, because
+/// a stuck leader may resend all of it with every heartbeat.
+const MIN_OBSERVED_LOG_GROWTH: u64 = 1_000;
+const MAX_PROJECTED_LOG_GROWTH: u64 = 10_000;
 
-/// The stage under load may have this many events, or as many as the run had before it.
-const MAX_EVENTS: u64 = 200_000;
+/// The loaded stage ends early after this many events, or after as many events as the run had
+/// before the stage, whichever is greater.
+const LOADED_STAGE_EVENT_BUDGET: u64 = 200_000;
 
-const TOO_BUSY: &str = "the cluster was too overloaded to become idle";
+const OVERLOADED_REASON: &str = "the cluster was too overloaded to become idle";
 
-/// The only reason for an omitted stage that comes from the system's own behaviour, not from the scenario.
-pub const SILENT_LEADER: &str = "the idle leader fell silent before every node had caught up";
+/// The reason given when the idle stage is skipped because the leader stopped sending messages.
+/// Unlike the other reasons for skipping a stage, it comes from the system's behaviour, not the
+/// scenario.
+pub const SILENT_LEADER_REASON: &str = "the idle leader fell silent before every node had caught up";
 
-/// The state carried between the polls of a stage.
+/// The state kept between polls of the loaded and idle recovery stages.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct PassiveStageState {
-    next_poll: Nanos,
-    /// The number of applied commands at the first poll. Those before it may have been in flight all along.
-    commits: Option<u64>,
-    /// The number of events before the stage.
-    events: u64,
-    /// The last index of the longest log before the stage.
-    longest_log: Index,
-    /// Whether a write has reached a leader, or a cluster without one, and when the last one did.
-    has_writes: bool,
-    last_write: Nanos,
-    /// The result of `queued_work` at the previous poll.
-    queued: Option<Nanos>,
+    next_poll_at: Nanos,
+    /// The number of applied commands at the stage's first poll. These commands do not show progress,
+    /// because they may have been in flight when the faults ended.
+    commits_at_first_poll: Option<u64>,
+    /// The number of simulator events before the loaded stage began.
+    events_before_stage: u64,
+    /// The last index of the longest log when the loaded stage began.
+    initial_last_index: Index,
+    /// Whether a client write has reached the leader, or any node while there was no leader.
+    has_received_write: bool,
+    /// When the last such write arrived, or when the loaded stage began if there was none.
+    last_write_at: Nanos,
+    /// The result of `max_queued_work_time` at the previous poll.
+    last_queued_work_time: Option<Nanos>,
     /// Whether a node was found with a heartbeat interval or more of queued work.
     was_overloaded: bool,
-    /// The result of `missing_entries` at the previous poll.
-    missing: Option<(Term, u64)>,
+    /// The result of `count_missing_entries` at the previous poll.
+    last_missing_entries: Option<(Term, u64)>,
     /// The leader's last index at the previous poll.
-    leader_log: Index,
-    /// Why a stage could not be decided.
-    pub(super) undecided_reason: Option<&'static str>,
+    leader_last_index: Index,
+    /// The reason why a stage ended without passing or failing.
+    pub(super) inconclusive_reason: Option<&'static str>,
 }
 
 impl<S: System> World<S> {
-    /// Begins the first stage, in which the scenario's clients keep running, if it has any.
+    /// Begins the loaded stage, in which the scenario's clients keep running and a command must commit.
     pub(super) fn begin_loaded_stage(&mut self) {
-        // Without clients there is no load to commit.
+        // Without clients there are no commands to commit, so go straight to the idle stage.
         if self.plan.clients.is_empty() {
             return self.begin_idle_stage();
         }
-        (self.passive_stages.events, self.passive_stages.last_write) =
-            (self.environment.counters.events, self.environment.now);
-        self.passive_stages.longest_log = self.longest_log();
-        self.begin_stage(Stage::Loaded, None);
+        (self.passive_stages.events_before_stage, self.passive_stages.last_write_at) =
+            (self.environment.counters.event_count, self.environment.now);
+        self.passive_stages.initial_last_index = self.max_last_index();
+        self.begin_stage(RecoveryStage::UnderLoad, None);
         self.poll_stage_after(self.plan.timing.heartbeat);
     }
 
     pub(super) fn begin_idle_stage(&mut self) {
-        // A leader with such a queue would handle thousands of stale replies at one instant, which looks
-        // like a message storm.
-        if self.queued_work() > self.timeouts(LONG_QUEUE) {
-            return self.skip_stage(TOO_BUSY);
+        // Skip the stage if a node has too much queued work. A leader would handle thousands of stale
+        // replies at one instant, which would be mistaken for a message storm.
+        if self.max_queued_work_time() > self.election_timeouts(MAX_QUEUED_WORK_TIMEOUTS) {
+            return self.skip_to_write_stage(OVERLOADED_REASON);
         }
         self.environment.clients.close();
-        self.begin_stage(Stage::Idle, None);
+        self.begin_stage(RecoveryStage::Idle, None);
         self.poll_stage_after(self.plan.timing.election_timeout_max);
     }
 
     fn poll_stage_after(&mut self, delay: Nanos) {
-        let remaining =
+        let time_left =
             self.recovery.map_or(0, |recovery| recovery.deadline.saturating_sub(self.environment.now));
-        // The last poll falls on the deadline, and time must advance between polls.
-        let delay = delay.min(remaining).max(1);
-        self.passive_stages.next_poll = self.environment.now.saturating_add(delay);
+        // Poll no later than the deadline, and at least 1 ns from now so that virtual time advances.
+        let delay = delay.min(time_left).max(1);
+        self.passive_stages.next_poll_at = self.environment.now.saturating_add(delay);
         self.environment.schedule(delay, ScheduledEvent::PhaseEnd);
     }
 
     /// Records a client request that reaches a live node during the recovery phase.
     #[cold]
-    pub(crate) fn record_load(&mut self, request: Request) {
-        // A client may keep asking the wrong node, which is no load on the leader.
-        let is_load =
+    pub(crate) fn record_recovery_request(&mut self, request: Request) {
+        // A client may keep retrying at a follower. Such requests give the leader nothing to commit.
+        let counts_as_load =
             self.environment.observations[request.to.slot()].role == Role::Leader || self.leader().is_none();
-        if is_load && !request.read_only {
-            self.passive_stages.has_writes = true;
-            self.passive_stages.last_write = self.environment.now;
+        if counts_as_load && !request.read_only {
+            self.passive_stages.has_received_write = true;
+            self.passive_stages.last_write_at = self.environment.now;
         }
     }
 
-    /// Returns true if a command was committed under load.
+    /// Returns true if a client command was committed since the first poll of the loaded stage.
     pub(super) fn has_committed_under_load(&self) -> bool {
-        self.passive_stages.commits.is_some_and(|before| self.environment.counters.commits > before)
+        self.passive_stages
+            .commits_at_first_poll
+            .is_some_and(|baseline_commits| self.environment.counters.commits > baseline_commits)
     }
 
-    /// Returns true if the idle leader has committed all that it may, except for entries that it has just appended.
+    /// Returns true if the idle leader has committed every entry that it had at the previous poll, or
+    /// has no entry from its own term and so cannot commit more (§5.4.2).
     pub(super) fn has_committed_while_idle(&self) -> bool {
         self.leader_and_term().is_some_and(|(leader, term)| {
             let observation = &self.environment.observations[leader.slot()];
-            observation.commit_index >= observation.last_index.min(self.passive_stages.leader_log)
-                || self.lacks_own_entry(leader, term)
+            observation.commit_index >= observation.last_index.min(self.passive_stages.leader_last_index)
+                || self.lacks_entry_from_own_term(leader, term)
         })
     }
 
-    /// Decides whether the stage continues, if a poll is due.
+    /// If a poll is due, decides whether the loaded or idle stage continues, ends early or fails.
     pub(super) fn poll_stage(&mut self) {
-        // Earlier stages may have left `PhaseEnd` events in the queue, which are not polls of this one.
-        let Some(recovery) = self.recovery.filter(|_| self.environment.now >= self.passive_stages.next_poll)
+        // Ignore `PhaseEnd` events that earlier stages left in the queue, which arrive before the poll is
+        // due.
+        let Some(recovery) =
+            self.recovery.filter(|_| self.environment.now >= self.passive_stages.next_poll_at)
         else {
             return;
         };
-        // The baseline is taken at the first poll, because earlier commits may have been in flight.
-        self.passive_stages.commits.get_or_insert(self.environment.counters.commits);
+        // Count commits from the first poll on, because earlier ones may have been in flight already.
+        self.passive_stages.commits_at_first_poll.get_or_insert(self.environment.counters.commits);
         let is_past_deadline = self.environment.now >= self.extend_deadline();
-        let is_past_grace = is_past_deadline || self.has_lasted(GRACE_TIMEOUTS);
-        // Right after the faults end, an excuse may be transient, so it must outlast the grace period.
-        if is_past_grace && self.find_skip_reason().is_some() {
-            self.skip_stage("a fault kept the cluster from recovering before the simulator's write");
-        } else if recovery.stage == Stage::Loaded {
-            self.poll_loaded_stage(is_past_grace, is_past_deadline);
+        let is_past_grace_period = is_past_deadline || self.stage_has_lasted(GRACE_PERIOD_ELECTION_TIMEOUTS);
+        // A reason to skip the liveness check may be transient right after the faults end, so look for
+        // one only after the grace period.
+        if is_past_grace_period && self.find_liveness_skip_reason().is_some() {
+            self.skip_to_write_stage("a fault kept the cluster from recovering before the simulator's write");
+        } else if recovery.stage == RecoveryStage::UnderLoad {
+            self.poll_loaded_stage(is_past_grace_period, is_past_deadline);
         } else {
             self.poll_idle_stage(recovery.stage_start.time, is_past_deadline);
         }
     }
 
-    fn poll_loaded_stage(&mut self, is_past_grace: bool, is_past_deadline: bool) {
-        let queued = self.queued_work();
-        let before = self.passive_stages.queued.replace(queued).unwrap_or(Nanos::MAX);
-        self.passive_stages.was_overloaded |= is_past_grace && queued >= self.plan.timing.heartbeat;
-        // A queue that a fault left behind drains. A long one that grows only adds to the work of the next stage.
-        let is_overloaded = queued > before.max(self.timeouts(1)) || self.has_too_many_events();
-        let has_no_load =
-            self.environment.now - self.passive_stages.last_write > self.timeouts(SILENCE_TIMEOUTS);
+    fn poll_loaded_stage(&mut self, is_past_grace_period: bool, is_past_deadline: bool) {
+        let queued_work_time = self.max_queued_work_time();
+        let previous_work_time =
+            self.passive_stages.last_queued_work_time.replace(queued_work_time).unwrap_or(Nanos::MAX);
+        self.passive_stages.was_overloaded |=
+            is_past_grace_period && queued_work_time >= self.plan.timing.heartbeat;
+        // A queue of work left by a fault shrinks over time. A long queue that still grows means overload,
+        // and more load would only add to the work of the next stage.
+        let is_overloaded = queued_work_time > previous_work_time.max(self.election_timeouts(1))
+            || self.has_too_many_events();
+        let has_no_load = self.environment.now - self.passive_stages.last_write_at
+            > self.election_timeouts(SILENCE_ELECTION_TIMEOUTS);
         if is_overloaded || is_past_deadline && self.passive_stages.was_overloaded {
-            self.passive_stages.undecided_reason =
+            self.passive_stages.inconclusive_reason =
                 Some("the cluster was overloaded, and committed nothing under load");
             self.begin_idle_stage();
-        } else if is_past_grace && self.catches_up_slowly() {
-            self.passive_stages.undecided_reason = Some("a quorum was too far behind to commit under load");
+        } else if is_past_grace_period && self.catches_up_slowly() {
+            self.passive_stages.inconclusive_reason =
+                Some("a quorum was too far behind to commit under load");
             self.begin_idle_stage();
-        } else if is_past_grace && self.backlog_grows_too_fast() {
-            self.passive_stages.undecided_reason =
+        } else if is_past_grace_period && self.backlog_grows_too_fast() {
+            self.passive_stages.inconclusive_reason =
                 Some("the load built a long backlog, and nothing was committed");
             self.begin_idle_stage();
-        } else if has_no_load || is_past_deadline && !self.passive_stages.has_writes {
+        } else if has_no_load || is_past_deadline && !self.passive_stages.has_received_write {
             // No writes reach the leader, so the lack of commits proves nothing.
-            self.replace_stage(Self::begin_idle_stage);
+            self.replace_inapplicable_stage(Self::begin_idle_stage);
         } else {
-            self.continue_stage(is_past_deadline);
+            self.poll_again_or_fail(is_past_deadline);
         }
     }
 
     fn backlog_grows_too_fast(&self) -> bool {
         let (now, Some(recovery)) = (self.environment.now, self.recovery) else { return false };
-        let growth = self.longest_log().saturating_sub(self.passive_stages.longest_log);
-        let (elapsed, remaining) = (now - recovery.stage_start.time, recovery.deadline.saturating_sub(now));
-        // Extrapolates the growth so far to the deadline, cross-multiplied to avoid a division.
-        growth >= MIN_GROWTH && growth.saturating_mul(remaining) > MAX_GROWTH.saturating_mul(elapsed)
+        let log_growth = self.max_last_index().saturating_sub(self.passive_stages.initial_last_index);
+        let (elapsed, time_left) = (now - recovery.stage_start.time, recovery.deadline.saturating_sub(now));
+        // Extrapolate the log's growth rate to the deadline. Cross-multiplying avoids a division.
+        log_growth >= MIN_OBSERVED_LOG_GROWTH
+            && log_growth.saturating_mul(time_left) > MAX_PROJECTED_LOG_GROWTH.saturating_mul(elapsed)
     }
 
-    /// Returns true if the followers that the next commit needs have gained entries since the last call, but too few.
+    /// Returns true if the followers needed for the next commit have received entries since the last
+    /// poll, but at a rate too low to catch up within `MAX_CATCH_UP_TIMEOUTS` election timeouts.
     fn catches_up_slowly(&mut self) -> bool {
-        let missing = self.missing_entries();
-        let before = std::mem::replace(&mut self.passive_stages.missing, missing);
-        missing.zip(before).is_some_and(|((term, remaining), (earlier_term, earlier))| {
-            // Polls are one election timeout apart, so the quotient is the remaining time in timeouts.
-            term == earlier_term && remaining < earlier && remaining / (earlier - remaining) > SLOW_CATCH_UP
+        let missing_now = self.count_missing_entries();
+        let missing_before = std::mem::replace(&mut self.passive_stages.last_missing_entries, missing_now);
+        missing_now.zip(missing_before).is_some_and(|((term, count), (earlier_term, earlier_count))| {
+            // Polls are one election timeout apart, so the missing entries divided by the entries gained
+            // since the last poll give the remaining time in election timeouts.
+            term == earlier_term
+                && count < earlier_count
+                && count / (earlier_count - count) > MAX_CATCH_UP_TIMEOUTS
         })
     }
 
-    /// The leader's term, and how many entries its followers lack in all before the next one that it can commit.
-    fn missing_entries(&self) -> Option<(Term, u64)> {
+    /// Returns the leader's term, and the total number of entries that its followers lack up to the
+    /// next index that the leader can commit.
+    fn count_missing_entries(&self) -> Option<(Term, u64)> {
         let (leader, term) = self.leader_and_term()?;
-        let (next, followers) = (self.next_to_commit(leader)?, self.commit_obstacle(leader).ok()?);
+        let (next_index, followers) =
+            (self.next_index_to_commit(leader)?, self.followers_blocking_commit(leader).ok()?);
         let last_indexes =
             nodes_in_mask(followers).map(|node| self.environment.observations[node.slot()].last_index);
-        Some((term, last_indexes.map(|last_index| next.saturating_sub(last_index)).sum()))
+        Some((term, last_indexes.map(|last_index| next_index.saturating_sub(last_index)).sum()))
     }
 
-    fn poll_idle_stage(&mut self, began: Nanos, is_past_deadline: bool) {
-        let live = self.live_nodes();
+    fn poll_idle_stage(&mut self, stage_start_time: Nanos, is_past_deadline: bool) {
+        let live_nodes = self.live_nodes();
         let Some(leader) = self.leader() else {
-            // A cluster that holds elections is not waiting for a request.
-            let is_electing = self.deliveries.any_after(
-                began,
-                live,
-                live,
+            // Vote requests show that the cluster is not hibernating until a client request arrives.
+            let is_electing = self.delivery_times.any_delivered_after(
+                stage_start_time,
+                live_nodes,
+                live_nodes,
                 &[MessageClass::VoteRequest, MessageClass::PreVoteRequest],
             );
             return match is_past_deadline && !is_electing
-                || !is_past_deadline && self.has_lasted(IDLE_ELECTION)
+                || !is_past_deadline && self.stage_has_lasted(IDLE_LEADERLESS_TIMEOUTS)
             {
-                true => self.replace_stage(|world| world.begin_write_stage(Stage::Recovered)),
-                false => self.continue_stage(is_past_deadline),
+                true => self
+                    .replace_inapplicable_stage(|world| world.begin_write_stage(RecoveryStage::FirstWrite)),
+                false => self.poll_again_or_fail(is_past_deadline),
             };
         };
-        let recently = self.environment.now.saturating_sub(self.timeouts(SILENCE_TIMEOUTS));
-        // A silent leader may be hibernating by design, so let a write wake it instead of failing.
-        if self.has_lasted(SILENCE_TIMEOUTS)
-            && !self.deliveries.any_after(recently, leader.bit(), live, &MessageClass::SENT_BY_LEADER)
+        let silence_window_start =
+            self.environment.now.saturating_sub(self.election_timeouts(SILENCE_ELECTION_TIMEOUTS));
+        // A leader that sends nothing may be hibernating by design. Send a write to wake the leader instead
+        // of failing the stage.
+        if self.stage_has_lasted(SILENCE_ELECTION_TIMEOUTS)
+            && !self.delivery_times.any_delivered_after(
+                silence_window_start,
+                leader.bit(),
+                live_nodes,
+                &MessageClass::SENT_BY_LEADER,
+            )
         {
             // A leader that is working through its queue is not hibernating.
-            self.skip_stage(if self.queued_work() > 0 { TOO_BUSY } else { SILENT_LEADER });
+            self.skip_to_write_stage(if self.max_queued_work_time() > 0 {
+                OVERLOADED_REASON
+            } else {
+                SILENT_LEADER_REASON
+            });
         } else {
-            self.continue_stage(is_past_deadline);
+            self.poll_again_or_fail(is_past_deadline);
         }
     }
 
-    fn timeouts(&self, count: Nanos) -> Nanos {
+    fn election_timeouts(&self, count: Nanos) -> Nanos {
         self.plan.timing.election_timeout_max.saturating_mul(count)
     }
 
-    fn has_lasted(&self, timeouts: Nanos) -> bool {
+    fn stage_has_lasted(&self, timeout_count: Nanos) -> bool {
         self.recovery.is_some_and(|recovery| {
-            self.environment.now - recovery.stage_start.time >= self.timeouts(timeouts)
+            self.environment.now - recovery.stage_start.time >= self.election_timeouts(timeout_count)
         })
     }
 
-    /// Begins the next stage in place of one that did not apply. The time so far counts, so that a cluster gets no
-    /// longer to recover, but half of the limit always remains for what the next stage adds.
-    fn replace_stage(&mut self, begin_next: impl FnOnce(&mut Self)) {
-        let Some(RecoveryState { stage_start: began, .. }) = self.recovery else { return };
-        begin_next(self);
+    /// Begins the next stage in place of a stage that did not apply. The time already spent is deducted
+    /// from the new stage's time limit, but at least half of that limit always remains.
+    fn replace_inapplicable_stage(&mut self, begin_next_stage: impl FnOnce(&mut Self)) {
+        let Some(RecoveryState { stage_start: original_start, .. }) = self.recovery else { return };
+        begin_next_stage(self);
         let (now, Some(recovery)) = (self.environment.now, &mut self.recovery) else { return };
-        let limit = recovery.deadline - now;
-        let remaining = limit.saturating_sub(now - began.time).max(limit / 2);
-        (recovery.stage_start, recovery.deadline) = (began, now + remaining);
-        self.environment.schedule(remaining, ScheduledEvent::PhaseEnd);
+        let time_limit = recovery.deadline - now;
+        let time_left = time_limit.saturating_sub(now - original_start.time).max(time_limit / 2);
+        (recovery.stage_start, recovery.deadline) = (original_start, now + time_left);
+        self.environment.schedule(time_left, ScheduledEvent::PhaseEnd);
     }
 
-    fn continue_stage(&mut self, is_past_deadline: bool) {
-        // No innocent explanation applied before the deadline, so the stage has failed.
+    fn poll_again_or_fail(&mut self, is_past_deadline: bool) {
+        // The deadline has passed and no reason to skip the stage applies, so the stage has failed.
         if is_past_deadline {
             return self.fail_stage();
         }
-        self.passive_stages.leader_log =
+        self.passive_stages.leader_last_index =
             self.leader().map_or(0, |leader| self.environment.observations[leader.slot()].last_index);
-        // An overload should be noticed before it has built a long backlog.
-        let is_early = self.stage() == Some(Stage::Loaded) && !self.has_lasted(GRACE_TIMEOUTS);
-        self.poll_stage_after(if is_early { self.plan.timing.heartbeat } else { self.timeouts(1) });
+        // Poll often early in the loaded stage, to detect an overload before a long backlog builds up.
+        let is_in_grace_period = self.recovery_stage() == Some(RecoveryStage::UnderLoad)
+            && !self.stage_has_lasted(GRACE_PERIOD_ELECTION_TIMEOUTS);
+        self.poll_stage_after(if is_in_grace_period {
+            self.plan.timing.heartbeat
+        } else {
+            self.election_timeouts(1)
+        });
     }
 
-    fn skip_stage(&mut self, reason: &'static str) {
-        self.passive_stages.undecided_reason = Some(reason);
+    fn skip_to_write_stage(&mut self, reason: &'static str) {
+        self.passive_stages.inconclusive_reason = Some(reason);
         self.environment.clients.close();
-        self.begin_write_stage(Stage::Recovered);
+        self.begin_write_stage(RecoveryStage::FirstWrite);
     }
 
-    /// The deadline of the stage. Under load it moves with each new leader, which may have to replicate all that it
-    /// inherited before it can commit.
+    /// Updates and returns the current stage's deadline. In the loaded stage, a new leader can extend
+    /// the deadline, because the leader may have to replicate all its earlier entries before it can
+    /// commit.
     fn extend_deadline(&mut self) -> Nanos {
-        let limit = self.stage_timeout(Stage::Loaded);
+        let time_limit = self.stage_timeout(RecoveryStage::UnderLoad);
         let Some(recovery) = &mut self.recovery else { return 0 };
-        if recovery.stage == Stage::Loaded {
-            recovery.deadline = recovery.deadline.max(recovery.stage_start.time.saturating_add(limit));
+        if recovery.stage == RecoveryStage::UnderLoad {
+            recovery.deadline = recovery.deadline.max(recovery.stage_start.time.saturating_add(time_limit));
         }
         recovery.deadline
     }
 
-    /// How long the busiest node needs for its pending syncs, and for a sync after each event in its inbox.
-    fn queued_work(&self) -> Nanos {
-        let (environment, sync) = (&self.environment, self.environment.mean_sync());
-        let work = nodes_in_mask(self.healthy_nodes() & self.live_nodes()).map(|node| {
+    /// Estimates how long the busiest node needs to finish its pending syncs, plus one sync for each
+    /// event in its inbox.
+    fn max_queued_work_time(&self) -> Nanos {
+        let (environment, mean_sync_time) = (&self.environment, self.environment.mean_sync_latency());
+        let work_times = nodes_in_mask(self.healthy_nodes() & self.live_nodes()).map(|node| {
             let process = &environment.processes[node.slot()];
-            sync.saturating_mul(process.inbox.len() as u64)
-                .saturating_add(process.disk.busy_for(environment.now))
+            mean_sync_time
+                .saturating_mul(process.inbox.len() as u64)
+                .saturating_add(process.disk.remaining_sync_time(environment.now))
         });
-        work.max().unwrap_or(0)
+        work_times.max().unwrap_or(0)
     }
 
     fn has_too_many_events(&self) -> bool {
-        self.environment.counters.events - self.passive_stages.events
-            > self.passive_stages.events.max(MAX_EVENTS)
+        self.environment.counters.event_count - self.passive_stages.events_before_stage
+            > self.passive_stages.events_before_stage.max(LOADED_STAGE_EVENT_BUDGET)
     }
 }

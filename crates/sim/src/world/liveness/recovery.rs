@@ -1,27 +1,31 @@
 //! The recovery phase: faults end, a quorum comes back, and the cluster must make progress unaided.
 //!
-//! The nemesis stops, cuts end, disks and clocks are repaired, paused processes resume, and no more
-//! messages are lost. Only faults that the scenario marks as `standing` remain. In half of the runs
-//! a random minority is taken out, because a spare node hides quorum bugs. Those of its nodes that
-//! are down stay down. The others crash immediately if the scenario has random crashes anyway, and
-//! otherwise after stage 2, or in stage 4 if the leader is among them. In runs with membership
-//! changes, all nodes come back, and only members have to converge. The stages are:
+//! Random fault injection stops, partitions heal, disks and clocks are repaired, paused processes
+//! resume, and no more messages are lost. Only faults that the scenario marks as permanent
+//! (`standing`) remain. The stages are:
 //!
 //! 1. The scenario's clients keep running, and a command must be committed.
 //! 2. The clients stop, and the nodes must catch up. See `passive_stages` for these two stages.
 //! 3. A new write must complete, and all live nodes connected to the leader must have applied the
 //!    same commands.
-//! 4. The leader crashes, if a quorum remains without it, and the same must hold again. A healthy
-//!    leader hides election bugs.
-//! 5. All nodes come back and must apply the same commands, so `finally` covers the whole cluster.
+//! 4. The leader crashes, if a quorum remains without it, and stage 3's conditions must hold again.
+//!    A healthy leader would hide election bugs.
+//! 5. All nodes come back and must apply the same commands, so that end-of-run (`finally`)
+//!    expectations cover the whole cluster.
 //!
-//! After stages 3 and 5, `probes` retries what the run left unfinished.
+//! After stages 3 and 5, the `probes` module retries the requests that the run left unfinished.
+//!
+//! In half of the runs a random minority of the nodes is kept down, because a node beyond the
+//! quorum can hide quorum bugs. Nodes of that minority that are already down stay down. The others
+//! crash immediately if the scenario has random crashes anyway. Otherwise they crash after stage 2,
+//! or in stage 4 if they include the leader. In runs with membership changes, all nodes come back,
+//! and only members have to converge.
 //!
 //! Each stage may take twenty maximum election timeouts, plus time for the backlog: two mean round
 //! trips, sync included, for every entry of the longest log and every event in an inbox. That is
-//! enough for a system that sends and syncs entries one by one. A faster system never needs that
-//! long, but its stalls are detected later. A scenario can set another limit, for example if its
-//! election timeouts do not guarantee a leader that soon.
+//! enough for a system that sends and syncs entries one by one. For a faster system, the generous
+//! limit only delays the detection of a stall. A scenario can set another limit, for example if its
+//! election timeouts do not guarantee a leader within the default limit.
 
 use crate::node::disk::DiskCondition;
 use crate::queue::event::ScheduledEvent;
@@ -30,85 +34,89 @@ use crate::replica::System;
 use crate::verdict::RecoveryOutcome;
 use crate::world::World;
 use crate::world::faults::PermanentFaults;
-use crate::world::faults::targets::draw_nodes;
-use crate::world::liveness::agreement::LastCommand;
-use crate::world::liveness::exchanges::DeliveryTimes;
-use crate::world::liveness::stage::Stage;
+use crate::world::faults::targets::pick_random_nodes;
+use crate::world::liveness::convergence::NoOpStreakStart;
+use crate::world::liveness::delivery_times::DeliveryTimes;
+use crate::world::liveness::stage::RecoveryStage;
 use whitewater_check::types::{At, Command, Index, Nanos, NodeId, Term};
-use whitewater_scenario::draws::Purpose;
+use whitewater_scenario::draws::KeyPurpose;
 use whitewater_scenario::plan::{Action, Target};
-use whitewater_scenario::predicate::Aspects;
+use whitewater_scenario::predicate::StateDependencies;
 
-/// The time limit of a stage, in maximum election timeouts.
-const STAGE_TIMEOUTS: Nanos = 20;
+/// The base time limit of a recovery stage, in maximum election timeouts.
+const STAGE_LIMIT_ELECTION_TIMEOUTS: Nanos = 20;
 
-/// Multiplies the time limit in runs with membership changes. A node that has missed a change
-/// starts elections in terms that the others never see, and its vote may be needed.
-const MEMBERSHIP_CHANGE_FACTOR: Nanos = 4;
+/// The factor by which a stage's time limit grows in runs with membership changes. Elections take
+/// longer there: a node that missed a change starts elections in terms that the other nodes never
+/// see, yet they may need its vote.
+const MEMBERSHIP_CHANGE_TIME_FACTOR: Nanos = 4;
 
-/// How many times the longest election timeout a stage may take if the range of election timeouts is narrow.
-/// Randomization then needs many rounds to break a split vote (§5.2, §9.3).
-const SPLIT_VOTE_TIMEOUTS: Nanos = 400;
+/// The time limit of a recovery stage, in maximum election timeouts, if the range of election
+/// timeouts is narrow. Randomization then needs many rounds to break a split vote (§5.2, §9.3).
+const SPLIT_VOTE_LIMIT_ELECTION_TIMEOUTS: Nanos = 400;
 
-/// The probe client's timeout before it retries on the next node, in nanoseconds.
-const PROBE_TIMEOUT: Nanos = 100_000_000;
+/// How long the simulator waits for a response to its own write before retrying at the next node,
+/// in nanoseconds.
+const PROBE_WRITE_TIMEOUT: Nanos = 100_000_000;
 
-/// How often a run may repeat a stage for a leader that has no entry of its own term.
-const MAX_REPEATS: u8 = 8;
+/// The maximum number of times that a run repeats a recovery stage because a new leader has no
+/// entry from its own term.
+const MAX_STAGE_REPEATS: u8 = 8;
 
 /// The state of the recovery phase.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct RecoveryState {
-    /// When the phase began.
+    /// The virtual time at which the recovery phase began.
     started_at: Nanos,
-    /// The probe write that must complete, from the third stage on.
-    probe: Option<Command>,
-    /// The nodes that the simulator keeps down in this stage.
-    pub kept_down: u64,
-    /// The live nodes that are to crash so that only a quorum is left.
-    spare_nodes: u64,
+    /// The write that the simulator sent to test liveness, which must complete. `None` before stage 3.
+    probe_write: Option<Command>,
+    /// A bitmask of the nodes that the simulator keeps down in the current stage.
+    pub kept_down_nodes: u64,
+    /// A bitmask of the live nodes that the simulator will crash later, to leave only a bare quorum.
+    nodes_to_crash: u64,
     /// The leader that the simulator has crashed, and when.
     pub crashed_leader: Option<(NodeId, Nanos)>,
     /// The leader at the start of this stage, and its term.
-    pub first_leader: Option<(NodeId, Term)>,
-    /// When the current stage began, and the last step before it.
+    pub leader_at_stage_start: Option<(NodeId, Term)>,
+    /// The time at which the current stage began, and the last step before that time.
     pub stage_start: At,
-    /// When the current stage must have ended.
+    /// The virtual time by which the cluster must pass the current stage.
     pub(super) deadline: Nanos,
     /// How many stages were repeated for a leader without an entry of its own term.
-    repeats: u8,
-    pub(super) last_command: LastCommand,
-    pub(super) stage: Stage,
-    /// How the phase has ended, if it has.
-    pub end: Option<RecoveryEnd>,
+    stage_repeats: u8,
+    pub(super) no_op_streak_start: NoOpStreakStart,
+    pub(super) stage: RecoveryStage,
+    /// How the recovery phase ended. `None` while the phase is in progress.
+    pub outcome: Option<RecoveryResult>,
 }
 
 /// How the recovery phase ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum RecoveryEnd {
-    /// The probe write completed and all nodes converged.
+pub(crate) enum RecoveryResult {
+    /// The simulator's write completed and all nodes converged.
     Recovered,
-    /// A stage timed out.
+    /// A recovery stage timed out, which is a liveness violation.
     Stalled,
-    /// A stage timed out, but Raft does not guarantee recovery here; [`World::skip_reason`] says why.
+    /// A recovery stage timed out, but an injected fault explains the stall. [`World::liveness_skip_reason`]
+    /// describes the fault.
     Skipped,
 }
 
 impl<S: System> World<S> {
     /// Handles the timer that ends the fault phase, or that polls or ends a recovery stage.
-    pub(crate) fn end_of_phase(&mut self) {
+    pub(crate) fn on_phase_timer(&mut self) {
         let Some(recovery) = self.recovery else { return self.end_faults() };
         if self.probes.is_active() {
             self.poll_probe();
-        } else if recovery.end.is_some() {
-            // The run is over.
-        } else if recovery.probe.is_none() {
-            // The first two stages have no probe write, and are polled instead.
+        } else if recovery.outcome.is_some() {
+            // The recovery phase has already ended, so ignore the timer.
+        } else if recovery.probe_write.is_none() {
+            // The loaded and idle stages have no write from the simulator, and are polled instead.
             self.poll_stage();
         } else if self.environment.now >= recovery.deadline {
-            // Repeats are limited, or a cluster that keeps changing leaders would never fail the check.
-            if recovery.repeats < MAX_REPEATS && self.new_leader_needs_write(&recovery) {
-                self.recovery = Some(RecoveryState { repeats: recovery.repeats + 1, ..recovery });
+            // Limit the repeats, or a cluster that keeps changing leaders would never fail the check.
+            if recovery.stage_repeats < MAX_STAGE_REPEATS && self.new_leader_needs_write(&recovery) {
+                self.recovery = Some(RecoveryState { stage_repeats: recovery.stage_repeats + 1, ..recovery });
                 self.repeat_stage();
             } else {
                 self.fail_stage();
@@ -116,25 +124,32 @@ impl<S: System> World<S> {
         }
     }
 
-    pub(super) fn stage(&self) -> Option<Stage> {
+    pub(super) fn recovery_stage(&self) -> Option<RecoveryStage> {
         self.recovery.as_ref().map(|recovery| recovery.stage)
     }
 
-    /// Returns true if a leader that appends no no-op was elected after the stage's write. It may not commit
-    /// what it inherited until it gets a write of its own (§5.4.2).
+    /// Returns true if a new leader was elected after the stage's write and has appended no entry of
+    /// its own. Such a leader cannot commit entries from earlier terms until it gets another write
+    /// (§5.4.2).
     fn new_leader_needs_write(&self, recovery: &RecoveryState) -> bool {
-        let new_leader = self.leader_and_term().filter(|leader| Some(*leader) != recovery.first_leader);
-        self.is_committing() && new_leader.is_some_and(|(leader, term)| self.lacks_own_entry(leader, term))
+        let new_leader =
+            self.leader_and_term().filter(|leader| Some(*leader) != recovery.leader_at_stage_start);
+        self.has_met_commit_requirement()
+            && new_leader.is_some_and(|(leader, term)| self.lacks_entry_from_own_term(leader, term))
     }
 
-    /// Ends the phase, because a stage or a probe has timed out.
+    /// Ends the recovery phase, because a stage or a liveness probe has timed out.
     pub(super) fn fail_stage(&mut self) {
         // A timeout is a liveness violation only if no injected fault explains it.
-        let end = if self.find_skip_reason().is_some() { RecoveryEnd::Skipped } else { RecoveryEnd::Stalled };
-        self.recovery = self.recovery.map(|recovery| RecoveryState { end: Some(end), ..recovery });
+        let outcome = if self.find_liveness_skip_reason().is_some() {
+            RecoveryResult::Skipped
+        } else {
+            RecoveryResult::Stalled
+        };
+        self.recovery = self.recovery.map(|recovery| RecoveryState { outcome: Some(outcome), ..recovery });
     }
 
-    /// After a probe, the cluster must complete a write and catch up again.
+    /// Restarts the current recovery stage: the cluster must complete a new write and catch up again.
     pub(super) fn repeat_stage(&mut self) {
         if let Some(recovery) = self.recovery {
             self.begin_write_stage(recovery.stage);
@@ -142,7 +157,7 @@ impl<S: System> World<S> {
     }
 
     fn end_faults(&mut self) {
-        // Metrics and `before_recovery` describe the scenario, so capture them before any repair.
+        // Capture metrics and pre-recovery expectations now, before any fault is repaired.
         self.environment.gauges.stop(self.environment.now, self.environment.clients.answer_count());
         self.evaluate_before_recovery();
         if !self.plan.settles {
@@ -150,156 +165,179 @@ impl<S: System> World<S> {
             return;
         }
         self.nemesis.stop();
-        self.deliveries = DeliveryTimes::recording(self.plan.nodes);
-        let permanent = PermanentFaults::from_follow_ups(&self.timeline.permanent);
+        self.delivery_times = DeliveryTimes::enabled_for_nodes(self.plan.nodes);
+        let permanent_faults = PermanentFaults::from_follow_ups(&self.timeline.permanent_faults);
         self.environment.network.stop_random_faults();
-        let remaining = self.remove_cuts_except(&permanent.cuts);
-        self.release_held(|interceptor| interceptor.end_all_but(&permanent.interceptions));
-        self.environment.record_cluster(RecordKind::Settling, remaining as u64, 0);
+        let remaining_cuts = self.remove_cuts_except(&permanent_faults.cut_ids);
+        self.release_held_messages(|interceptor| interceptor.end_all_but(&permanent_faults.interception_ids));
+        self.environment.trace_cluster_event(RecordKind::Settling, remaining_cuts as u64, 0);
         self.recovery = Some(RecoveryState { started_at: self.environment.now, ..RecoveryState::default() });
-        // The stage must exist before nodes recover, because their first steps run immediately.
+        // Begin the first stage before restarting nodes, because a restarted node takes a step immediately.
         self.begin_loaded_stage();
-        self.recover_nodes(&permanent);
+        self.recover_nodes(&permanent_faults);
     }
 
     /// Ends all node faults except permanent ones, and restarts the nodes.
-    fn recover_nodes(&mut self, permanent: &PermanentFaults) {
-        let all_nodes = self.nodes().fold(0, |set, node| set | node.bit());
-        self.for_each_node(all_nodes & !permanent.stalled_disks, Self::unstall_disk);
-        self.for_each_node(all_nodes & !permanent.broken_disks, |world, node| {
+    fn recover_nodes(&mut self, permanent_faults: &PermanentFaults) {
+        let all_nodes = self.nodes().fold(0, |mask, node| mask | node.bit());
+        self.for_each_node(all_nodes & !permanent_faults.stalled_disks, Self::unstall_disk);
+        self.for_each_node(all_nodes & !permanent_faults.broken_disks, |world, node| {
             world.set_disk_condition(node, DiskCondition::Healthy)
         });
-        let drifting = self.nemesis.drifting & !permanent.drifting;
-        self.for_each_node(drifting, |world, node| world.set_clock_rate(node, None));
-        // Random crashes can occur at any time, so they may also leave a bare quorum, which some stuck
-        // elections require. In other scenarios, a crash could repair a stuck node before it is detected.
-        let may_crash = self
+        let drifting_clocks = self.nemesis.drifting_clocks & !permanent_faults.drifting_clocks;
+        self.for_each_node(drifting_clocks, |world, node| world.set_clock_rate(node, None));
+        // If the scenario has random crashes anyway, crash down to a bare quorum now, because some
+        // elections get stuck only then. Otherwise postpone the crashes, because crashing a stuck node
+        // would reset it before the stall is detected.
+        let has_random_crashes = self
             .plan
             .chaos
             .iter()
-            .flat_map(|chaos| &chaos.pick)
-            .any(|pick| matches!(pick.act, Action::Crash(_)));
-        let left_out = all_nodes & !self.draw_required_nodes(if may_crash { 0 } else { self.live_nodes() });
-        let spare_nodes = if may_crash { 0 } else { left_out & self.live_nodes() };
-        let kept_down = left_out & !spare_nodes;
-        self.recovery = self.recovery.map(|recovery| RecoveryState { kept_down, spare_nodes, ..recovery });
-        // Logged first, because the log needs to know which nodes are down now.
-        self.log_recovery_start(all_nodes & !kept_down, kept_down);
-        self.for_each_node(kept_down, Self::crash);
-        self.resume(all_nodes & !kept_down & !permanent.paused);
-        self.restart(all_nodes & !kept_down);
+            .flat_map(|rule| &rule.pick)
+            .any(|choice| matches!(choice.act, Action::Crash(_)));
+        let excluded_nodes =
+            all_nodes & !self.pick_recovery_nodes(if has_random_crashes { 0 } else { self.live_nodes() });
+        let nodes_to_crash = if has_random_crashes { 0 } else { excluded_nodes & self.live_nodes() };
+        let kept_down_nodes = excluded_nodes & !nodes_to_crash;
+        self.recovery =
+            self.recovery.map(|recovery| RecoveryState { kept_down_nodes, nodes_to_crash, ..recovery });
+        // Log the actions before applying them, because logging depends on which nodes are still down.
+        self.log_recovery_start(all_nodes & !kept_down_nodes, kept_down_nodes);
+        self.for_each_node(kept_down_nodes, Self::crash);
+        self.resume(all_nodes & !kept_down_nodes & !permanent_faults.paused_nodes);
+        self.restart(all_nodes & !kept_down_nodes);
     }
 
-    /// Draws the nodes that the cluster must recover with: all recoverable nodes, or in half of the
-    /// runs a bare quorum with as many `preferred` nodes as possible. Falls back to all of them if
-    /// permanent faults disconnect that quorum.
-    fn draw_required_nodes(&self, preferred: u64) -> u64 {
-        let (recoverable, key) = (self.recoverable_nodes(), self.environment.keys.key(Purpose::Settle, 0));
-        // With membership changes, the configuration that needs a quorum can still change.
+    /// Picks the nodes that stay up for recovery: all recoverable nodes or, in half of the runs, a
+    /// random bare quorum with as many `preferred_nodes` nodes as possible. Falls back to all recoverable
+    /// nodes if permanent faults disconnect the chosen quorum.
+    fn pick_recovery_nodes(&self, preferred_nodes: u64) -> u64 {
+        let (recoverable_nodes, key) =
+            (self.recoverable_nodes(), self.environment.keys.key(KeyPurpose::Settle, 0));
+        // With membership changes, keep all nodes, because a later configuration may need a different
+        // quorum.
         if self.membership.initial_members.is_some() || key.draw(0) & 1 == 0 {
-            return recoverable;
+            return recoverable_nodes;
         }
-        let (sizes, nodes) = (&self.membership.sizes, u32::from(self.plan.nodes));
-        // A system may use different quorums for elections and commits, and needs both.
-        let size = sizes.election(nodes).max(sizes.commit(nodes)) as u8;
-        let first = draw_nodes(recoverable & preferred, size, key.subkey(1));
-        let quorum =
-            first | draw_nodes(recoverable & !preferred, size - first.count_ones() as u8, key.subkey(1));
-        let permanent = PermanentFaults::from_follow_ups(&self.timeline.permanent);
-        let working = quorum & !(permanent.paused | permanent.stalled_disks | permanent.broken_disks);
-        if self.would_have_quorum(working) { quorum } else { recoverable }
+        let (quorum_sizes, node_count) = (&self.membership.quorum_sizes, u32::from(self.plan.nodes));
+        // Election and commit quorums may differ in size. Recovery needs both, so use the larger size.
+        let quorum_size = quorum_sizes.election(node_count).max(quorum_sizes.commit(node_count)) as u8;
+        let preferred_picks =
+            pick_random_nodes(recoverable_nodes & preferred_nodes, quorum_size, key.subkey(1));
+        let quorum = preferred_picks
+            | pick_random_nodes(
+                recoverable_nodes & !preferred_nodes,
+                quorum_size - preferred_picks.count_ones() as u8,
+                key.subkey(1),
+            );
+        let permanent_faults = PermanentFaults::from_follow_ups(&self.timeline.permanent_faults);
+        let working_nodes = quorum
+            & !(permanent_faults.paused_nodes
+                | permanent_faults.stalled_disks
+                | permanent_faults.broken_disks);
+        if self.would_have_quorum(working_nodes) { quorum } else { recoverable_nodes }
     }
 
     /// The nodes that can restart: their disks are intact and no permanent fault keeps them down.
     fn recoverable_nodes(&self) -> u64 {
-        let permanent = PermanentFaults::from_follow_ups(&self.timeline.permanent);
-        self.node_set(|node| {
-            !self.environment.processes[node.slot()].disk.damaged && permanent.down & node.bit() == 0
+        let permanent_faults = PermanentFaults::from_follow_ups(&self.timeline.permanent_faults);
+        self.nodes_where(|node| {
+            !self.environment.processes[node.slot()].disk.is_corrupted
+                && permanent_faults.crashed_nodes & node.bit() == 0
         })
     }
 
-    /// Begins a stage with a probe write that the cluster must complete.
-    pub(super) fn begin_write_stage(&mut self, stage: Stage) {
-        let write = self.send_probe_write();
-        self.begin_stage(stage, Some(write));
+    /// Sends a new write, and begins a recovery stage in which the cluster must complete that write.
+    pub(super) fn begin_write_stage(&mut self, stage: RecoveryStage) {
+        let probe_write = self.send_probe_write();
+        self.begin_stage(stage, Some(probe_write));
     }
 
-    /// Starts a write that is retried until it completes.
+    /// Sends a write from the simulator's own client, which retries until the write completes.
     pub(super) fn send_probe_write(&mut self) -> Command {
         let environment = &mut self.environment;
         let operation =
-            environment.clients.start_write_probe(PROBE_TIMEOUT, environment.now, &environment.keys);
-        environment.invoke(&operation);
+            environment.clients.start_write_probe(PROBE_WRITE_TIMEOUT, environment.now, &environment.keys);
+        environment.record_invocation(&operation);
         environment.send_request(operation.request);
         operation.request.command
     }
 
     /// Begins a stage, in which the cluster must recover unaided before the deadline.
-    pub(super) fn begin_stage(&mut self, stage: Stage, probe: Option<Command>) {
+    pub(super) fn begin_stage(&mut self, stage: RecoveryStage, probe_write: Option<Command>) {
         let Some(recovery) = self.recovery else { return };
-        let (limit, stage_start) = (self.stage_timeout(stage), self.environment.at(self.current_node));
-        // The stages without a write schedule their own polls.
-        if probe.is_some() {
-            self.environment.schedule(limit, ScheduledEvent::PhaseEnd);
+        let (time_limit, stage_start) =
+            (self.stage_timeout(stage), self.environment.current_step_of(self.current_node));
+        // Schedule the deadline only for a stage with a write. The other stages schedule their own polls.
+        if probe_write.is_some() {
+            self.environment.schedule(time_limit, ScheduledEvent::PhaseEnd);
         }
         self.recovery = Some(RecoveryState {
-            probe,
-            // In the last stage, only nodes that cannot restart are excused for being down.
-            kept_down: if stage == Stage::Complete { !self.recoverable_nodes() } else { recovery.kept_down },
-            first_leader: self.leader_and_term(),
+            probe_write,
+            // In the last stage, only nodes that cannot restart are allowed to be down.
+            kept_down_nodes: if stage == RecoveryStage::AllNodesUp {
+                !self.recoverable_nodes()
+            } else {
+                recovery.kept_down_nodes
+            },
+            leader_at_stage_start: self.leader_and_term(),
             stage_start,
-            deadline: stage_start.time.saturating_add(limit),
-            last_command: self.track_last_command(LastCommand::default()),
+            deadline: stage_start.time.saturating_add(time_limit),
+            no_op_streak_start: self.update_no_op_streak_start(NoOpStreakStart::default()),
             stage,
             ..recovery
         });
-        // The cluster may already satisfy the new stage, so check it even if nothing changes.
-        self.environment.changed_aspects = Aspects::ALL;
+        // The cluster may already pass the new stage, so force a check by marking all state as changed.
+        self.environment.changed_predicate_inputs = StateDependencies::ALL;
     }
 
-    /// How long a stage may take.
-    pub(super) fn stage_timeout(&self, stage: Stage) -> Nanos {
+    /// The time limit of a recovery stage.
+    pub(super) fn stage_timeout(&self, stage: RecoveryStage) -> Nanos {
         let counters = &self.environment.counters;
-        // One more commit needs no entry beyond the first of the leader's term.
-        let entries = if stage == Stage::Loaded {
-            counters.max_applied.max(counters.longest_inherited_log)
+        // The loaded stage needs only one commit, so count only the entries up to the first one in the
+        // leader's term, not the whole backlog.
+        let backlog_size = if stage == RecoveryStage::UnderLoad {
+            counters.max_applied.max(counters.longest_log_at_election)
         } else {
-            self.backlog()
+            self.backlog_size()
         };
-        self.plan.settle_within.unwrap_or_else(|| self.default_stage_timeout(entries))
+        self.plan.settle_within.unwrap_or_else(|| self.default_stage_timeout(backlog_size))
     }
 
     /// The default time limit of a stage, given a backlog of entries and events.
-    pub(super) fn default_stage_timeout(&self, backlog: u64) -> Nanos {
+    pub(super) fn default_stage_timeout(&self, backlog_size: u64) -> Nanos {
         let (timing, round_trip) = (&self.plan.timing, self.environment.mean_round_trip());
-        let backlog = backlog.saturating_mul(2).saturating_mul(round_trip);
-        let range = timing.election_timeout_max.saturating_sub(timing.election_timeout_min);
-        let has_changes = self.membership.initial_members.is_some();
-        // A candidate may have to gain a whole timeout on a voter whose configuration omits it.
-        let needed = round_trip.max(if has_changes { timing.election_timeout_max / 2 } else { 0 });
-        // A range narrower than a round trip makes repeated split votes likely (§5.2).
-        let multiplier = if (1..needed).contains(&range) {
-            SPLIT_VOTE_TIMEOUTS
-        } else if has_changes {
-            STAGE_TIMEOUTS * MEMBERSHIP_CHANGE_FACTOR
+        let backlog_time = backlog_size.saturating_mul(2).saturating_mul(round_trip);
+        let timeout_range = timing.election_timeout_max.saturating_sub(timing.election_timeout_min);
+        let has_membership_changes = self.membership.initial_members.is_some();
+        // With membership changes, a candidate may have to time out a whole election ahead of a voter whose
+        // configuration omits the candidate, so the range of timeouts must be wider.
+        let min_useful_range =
+            round_trip.max(if has_membership_changes { timing.election_timeout_max / 2 } else { 0 });
+        // A range of election timeouts narrower than a round trip makes repeated split votes likely (§5.2).
+        let timeout_count = if (1..min_useful_range).contains(&timeout_range) {
+            SPLIT_VOTE_LIMIT_ELECTION_TIMEOUTS
+        } else if has_membership_changes {
+            STAGE_LIMIT_ELECTION_TIMEOUTS * MEMBERSHIP_CHANGE_TIME_FACTOR
         } else {
-            STAGE_TIMEOUTS
+            STAGE_LIMIT_ELECTION_TIMEOUTS
         };
-        timing.election_timeout_max.saturating_mul(multiplier).saturating_add(backlog)
+        timing.election_timeout_max.saturating_mul(timeout_count).saturating_add(backlog_time)
     }
 
     /// An upper bound on pending work: the entries of the longest log plus the events in all inboxes.
-    pub(crate) fn backlog(&self) -> u64 {
-        let waiting: usize = self.environment.processes.iter().map(|process| process.inbox.len()).sum();
-        self.longest_log().saturating_add(waiting as u64)
+    pub(crate) fn backlog_size(&self) -> u64 {
+        let queued_events: usize = self.environment.processes.iter().map(|process| process.inbox.len()).sum();
+        self.max_last_index().saturating_add(queued_events as u64)
     }
 
     /// The highest last index in any node's memory or on any disk.
-    pub(super) fn longest_log(&self) -> Index {
-        let in_memory = self.environment.observations.iter().map(|observation| observation.last_index);
-        // A crashed node has no observation, but its log on disk still has to be replicated.
-        let on_disk = self.environment.processes.iter().map(|process| process.disk.last_index());
-        in_memory.chain(on_disk).max().unwrap_or(0)
+    pub(super) fn max_last_index(&self) -> Index {
+        let indexes_in_memory =
+            self.environment.observations.iter().map(|observation| observation.last_index);
+        // A crashed node has no in-memory state, but the log on its disk may still have to be replicated.
+        let indexes_on_disk = self.environment.processes.iter().map(|process| process.disk.last_index());
+        indexes_in_memory.chain(indexes_on_disk).max().unwrap_or(0)
     }
 
     /// Returns true if the run is over.
@@ -307,108 +345,121 @@ impl<S: System> World<S> {
     pub(crate) fn is_finished(&mut self) -> bool {
         match &self.recovery {
             None => self.faults_ended,
-            Some(recovery) => recovery.end.is_some() || self.advance_stage(),
+            Some(recovery) => recovery.outcome.is_some() || self.advance_stage(),
         }
     }
 
-    /// Begins the next stage if the cluster has passed this one. Returns true if that was the last.
-    /// The cluster is checked only if something has changed.
+    /// Begins the next recovery stage if the cluster has passed the current one. Returns true if the
+    /// cluster has passed the last stage. Convergence is checked only after the cluster state has
+    /// changed.
     #[inline(never)]
     fn advance_stage(&mut self) -> bool {
-        let Some(&RecoveryState { stage, probe, last_command, .. }) = self.recovery.as_ref() else {
+        let Some(&RecoveryState { stage, probe_write, no_op_streak_start, .. }) = self.recovery.as_ref()
+        else {
             return false;
         };
-        // Under load the followers always trail the leader, so one commit passes the stage.
-        if stage == Stage::Loaded {
+        // Under load the followers always trail the leader, so require only one commit, not convergence.
+        if stage == RecoveryStage::UnderLoad {
             if self.has_committed_under_load() {
                 self.begin_idle_stage();
             }
             return false;
         }
-        let is_answered = probe.is_none_or(|probe| self.environment.clients.is_answered(probe));
+        let is_answered =
+            probe_write.is_none_or(|probe_write| self.environment.clients.is_answered(probe_write));
         // The convergence check is costly, so it runs only if its result could have changed.
-        if !is_answered || self.probes.is_active() || !self.take_changes() {
+        if !is_answered || self.probes.is_active() || !self.take_state_change_flags() {
             return false;
         }
-        let last_command = self.track_last_command(last_command);
-        self.recovery.iter_mut().for_each(|recovery| recovery.last_command = last_command);
+        let no_op_streak_start = self.update_no_op_streak_start(no_op_streak_start);
+        self.recovery.iter_mut().for_each(|recovery| recovery.no_op_streak_start = no_op_streak_start);
         self.has_converged() && self.end_stage(stage)
     }
 
-    /// Completes a stage that the cluster has passed. Returns true if it was the last.
-    fn end_stage(&mut self, stage: Stage) -> bool {
-        if stage == Stage::Idle {
-            // A leader must show that it completes a write before a crash can replace it. Followers need not wait.
-            let leader = self.leader().map_or(0, NodeId::bit);
-            if let Some(recovery) = self.recovery.filter(|recovery| recovery.spare_nodes & leader == 0) {
-                self.crash_if_quorum_remains(recovery.spare_nodes);
+    /// Completes a recovery stage that the cluster has passed. Returns true if no stage remains.
+    fn end_stage(&mut self, stage: RecoveryStage) -> bool {
+        if stage == RecoveryStage::Idle {
+            // Crash the excluded minority now, unless it includes the leader. The leader must first show
+            // that it can complete a write.
+            let leader_mask = self.leader().map_or(0, NodeId::bit);
+            if let Some(recovery) =
+                self.recovery.filter(|recovery| recovery.nodes_to_crash & leader_mask == 0)
+            {
+                self.crash_if_quorum_remains(recovery.nodes_to_crash);
             }
-            self.begin_write_stage(Stage::Recovered);
+            self.begin_write_stage(RecoveryStage::FirstWrite);
             return false;
         }
-        // Later elections are caused by the simulator, so they must not count as completed transfers.
-        self.requests.close_transfers();
-        // Try each remaining stage in order. One that does not apply falls through to the next.
-        let continues = stage == Stage::Recovered
-            && (self.start_probe(false) || self.crash_spares_or_leader())
-            || stage != Stage::Complete && self.restart_all();
-        if continues {
+        // The simulator causes the elections from here on, so they must not complete a leadership transfer.
+        self.admin_requests.close_transfers();
+        // Begin the first remaining stage that applies: a probe, the crash stage, or the final restart.
+        let has_next_stage = stage == RecoveryStage::FirstWrite
+            && (self.start_probe(false) || self.crash_minority_or_leader())
+            || stage != RecoveryStage::AllNodesUp && self.restart_recoverable_nodes();
+        if has_next_stage {
             return false;
         }
-        let end = (!self.start_probe(true)).then_some(RecoveryEnd::Recovered);
-        self.recovery =
-            self.recovery.map(|recovery| RecoveryState { end, stage: Stage::Complete, ..recovery });
-        // If a fault excuses the run instead, the whole liveness check counts as skipped.
-        if let Some(reason) = self.passive_stages.undecided_reason.filter(|_| end.is_some()) {
-            self.probes.omitted.get_or_insert(reason);
+        let outcome = (!self.start_probe(true)).then_some(RecoveryResult::Recovered);
+        self.recovery = self.recovery.map(|recovery| RecoveryState {
+            outcome,
+            stage: RecoveryStage::AllNodesUp,
+            ..recovery
+        });
+        // Report an inconclusive stage only if the cluster recovered. If a fault prevents recovery, the
+        // whole liveness check is reported as skipped instead.
+        if let Some(reason) = self.passive_stages.inconclusive_reason.filter(|_| outcome.is_some()) {
+            self.probes.omitted_reason.get_or_insert(reason);
         }
-        end.is_some()
+        outcome.is_some()
     }
 
     /// Returns true if a node or a link has changed since the last call.
-    fn take_changes(&mut self) -> bool {
-        let links_changed = std::mem::take(&mut self.environment.interceptor.links_changed);
-        std::mem::take(&mut self.environment.changed_aspects) != Aspects::NOTHING || links_changed
+    fn take_state_change_flags(&mut self) -> bool {
+        let links_changed = std::mem::take(&mut self.environment.interceptor.has_new_intercepted_link);
+        std::mem::take(&mut self.environment.changed_predicate_inputs) != StateDependencies::NOTHING
+            || links_changed
     }
 
-    /// Restarts all nodes that are down and can come back. Returns true if there was any.
-    fn restart_all(&mut self) -> bool {
-        let down = self.recoverable_nodes() & !self.live_nodes();
-        if down == 0 {
+    /// Restarts every stopped node that can restart, and begins the last recovery stage. Returns false
+    /// if there is no such node.
+    fn restart_recoverable_nodes(&mut self) -> bool {
+        let down_nodes = self.recoverable_nodes() & !self.live_nodes();
+        if down_nodes == 0 {
             return false;
         }
-        self.log_action(Action::Restart(Target::Nodes(down)), None);
-        self.restart(down);
+        self.log_action(Action::Restart(Target::Nodes(down_nodes)), None);
+        self.restart(down_nodes);
         self.after_event();
         // No new write is sent: restarted nodes must catch up without one.
-        self.begin_stage(Stage::Complete, self.recovery.and_then(|recovery| recovery.probe));
+        self.begin_stage(RecoveryStage::AllNodesUp, self.recovery.and_then(|recovery| recovery.probe_write));
         true
     }
 
-    /// Crashes the spare nodes, or else the leader. Returns true if a quorum was left for that.
-    fn crash_spares_or_leader(&mut self) -> bool {
+    /// Crashes the minority chosen at the start of recovery, or else the leader, and begins the next
+    /// stage. Returns false if neither can crash without losing the quorum.
+    fn crash_minority_or_leader(&mut self) -> bool {
         let (Some(recovery), Some(leader)) = (self.recovery, self.leader()) else { return false };
-        let has_crashed =
-            self.crash_if_quorum_remains(recovery.spare_nodes) || self.crash_if_quorum_remains(leader.bit());
+        let has_crashed = self.crash_if_quorum_remains(recovery.nodes_to_crash)
+            || self.crash_if_quorum_remains(leader.bit());
         if has_crashed {
-            self.begin_write_stage(Stage::Crashed);
+            self.begin_write_stage(RecoveryStage::AfterCrash);
         }
         has_crashed
     }
 
-    /// Crashes `nodes` until the last stage, if the others contain a connected quorum. Returns true if
-    /// it did.
+    /// Crashes `nodes` and keeps them down until the last stage, provided that the remaining nodes
+    /// contain a connected quorum. Returns true if the nodes were crashed.
     fn crash_if_quorum_remains(&mut self, nodes: u64) -> bool {
-        // Raft guarantees progress only with a quorum, so the check must never take it away.
-        let is_possible =
+        // Raft guarantees progress only with a quorum, so the liveness check must always leave one.
+        let quorum_remains =
             nodes != 0 && self.would_have_quorum(self.live_nodes() & self.healthy_nodes() & !nodes);
-        let Some(recovery) = self.recovery.filter(|_| is_possible) else { return false };
+        let Some(recovery) = self.recovery.filter(|_| quorum_remains) else { return false };
         self.log_action(Action::Crash(Target::Nodes(nodes)), None);
         let leader = self.leader().filter(|leader| nodes & leader.bit() != 0);
         let crashed_leader = leader.map(|leader| (leader, self.environment.now));
         self.recovery = Some(RecoveryState {
-            kept_down: recovery.kept_down | nodes,
-            spare_nodes: 0,
+            kept_down_nodes: recovery.kept_down_nodes | nodes,
+            nodes_to_crash: 0,
             crashed_leader,
             ..recovery
         });
@@ -421,43 +472,45 @@ impl<S: System> World<S> {
         self.leader().map(|leader| (leader, self.environment.observations[leader.slot()].term))
     }
 
-    /// Returns true if the leader has committed what this stage asks of it.
-    pub(crate) fn is_committing(&self) -> bool {
-        self.recovery.is_some_and(|recovery| match recovery.probe {
-            Some(probe) => self.environment.clients.is_answered(probe),
-            // The loaded stage ends at its first commit, so while it lasts nothing has been committed.
-            None => recovery.stage == Stage::Idle && self.has_committed_while_idle(),
+    /// Returns true if the leader has committed what the current recovery stage requires: the
+    /// simulator's write or, in the idle stage, the leader's existing entries.
+    pub(crate) fn has_met_commit_requirement(&self) -> bool {
+        self.recovery.is_some_and(|recovery| match recovery.probe_write {
+            Some(probe_write) => self.environment.clients.is_answered(probe_write),
+            // The loaded stage ends at the first commit, so during that stage the result is always false.
+            None => recovery.stage == RecoveryStage::Idle && self.has_committed_while_idle(),
         })
     }
 
-    /// How many applied commands were not issued by a client before the recovery phase.
+    /// Counts the applied commands that are not part of the scenario's load: those issued during the
+    /// recovery phase, and those that no client issued.
     pub(crate) fn commits_during_recovery(&self) -> u64 {
         let Some(recovery) = self.recovery else { return 0 };
         let checks = &self.environment.checks;
         let commands = (1..=checks.last_applied()).filter_map(|index| checks.first_applied(index)?.command);
         // Commands that no client issued, such as configuration entries, are not scenario load either.
-        let is_late = |command: &Command| {
+        let is_not_scenario_command = |command: &Command| {
             checks
                 .history()
                 .get(*command)
                 .is_none_or(|operation| operation.invoked.time >= recovery.started_at)
         };
-        commands.filter(is_late).count() as u64
+        commands.filter(is_not_scenario_command).count() as u64
     }
 
     /// The outcome of the recovery phase.
     pub(crate) fn recovery_outcome(&self) -> RecoveryOutcome {
-        match self.recovery.and_then(|recovery| recovery.end) {
+        match self.recovery.and_then(|recovery| recovery.outcome) {
             None => RecoveryOutcome::NotReached,
-            Some(RecoveryEnd::Recovered) => RecoveryOutcome::Settled,
-            Some(RecoveryEnd::Stalled) => RecoveryOutcome::Stalled,
-            Some(RecoveryEnd::Skipped) => RecoveryOutcome::Impossible,
+            Some(RecoveryResult::Recovered) => RecoveryOutcome::Settled,
+            Some(RecoveryResult::Stalled) => RecoveryOutcome::Stalled,
+            Some(RecoveryResult::Skipped) => RecoveryOutcome::Impossible,
         }
     }
 
     /// Why the liveness check was skipped, if an injected fault prevented recovery.
-    pub(crate) fn skip_reason(&self) -> Option<String> {
-        self.recovery.filter(|recovery| recovery.end == Some(RecoveryEnd::Skipped))?;
-        self.find_skip_reason()
+    pub(crate) fn liveness_skip_reason(&self) -> Option<String> {
+        self.recovery.filter(|recovery| recovery.outcome == Some(RecoveryResult::Skipped))?;
+        self.find_liveness_skip_reason()
     }
 }

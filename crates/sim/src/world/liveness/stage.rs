@@ -1,16 +1,16 @@
 //! The stages of the recovery phase, described in the `recovery` module.
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Stage {
+pub(super) enum RecoveryStage {
     /// Faults have ended, and the scenario's clients still run.
     #[default]
-    Loaded,
+    UnderLoad,
     /// The clients have stopped.
     Idle,
-    /// The simulator has sent its first write.
-    Recovered,
-    /// The leader or a minority was crashed.
-    Crashed,
-    /// All nodes have come back.
-    Complete,
+    /// The simulator has sent its first write, which the cluster must complete.
+    FirstWrite,
+    /// The simulator has crashed the leader or a minority, and the cluster must complete another write.
+    AfterCrash,
+    /// All nodes that can restart are up, and must catch up.
+    AllNodesUp,
 }

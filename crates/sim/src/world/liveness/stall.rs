@@ -1,37 +1,39 @@
-//! The kinds of `progress` violation.
+//! The kinds of liveness violation, which are reported under the `progress` property.
 
 use whitewater_check::finding::Finding;
 
-/// What a stalled cluster failed to do.
+/// The kind of a liveness violation, named after what the stalled cluster failed to do.
 ///
-/// Except for `Recovery`, the finding's `at` names the node concerned and the start of the probe that failed.
+/// For every kind except `Recovery`, [`Finding::at`] gives the affected node and the start of the
+/// liveness probe that failed.
 #[non_exhaustive]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stall {
-    /// Elect a leader, complete a write, or bring all members up to date.
+    /// The cluster did not elect a leader, complete a write, or bring all members up to date.
     Recovery,
-    /// Leave a joint configuration.
+    /// The cluster did not leave a joint configuration.
     Joint,
-    /// Commit a membership change.
+    /// The cluster did not commit a membership change.
     Change,
-    /// Make the target of a transfer leader.
+    /// The target of a leadership transfer did not become leader.
     Transfer,
-    /// Respond to a read.
+    /// A node did not respond to a read.
     Read,
-    /// Advance a lagging follower while clients keep writing.
+    /// A lagging follower did not catch up while clients kept writing.
     CatchUp,
 }
 
 impl Stall {
-    /// The kind of a `progress` finding.
+    /// Determines the kind of a liveness violation from the start of its text.
     #[must_use]
-    pub fn of(finding: &Finding) -> Self {
-        let text = finding.facts.first().map_or("", |fact| &fact.text);
-        let mut kinds = [Self::Joint, Self::Change, Self::Transfer, Self::Read, Self::CatchUp].into_iter();
-        kinds.find(|kind| text.starts_with(kind.title())).unwrap_or(Self::Recovery)
+    pub fn from_finding(finding: &Finding) -> Self {
+        let text = finding.facts.first().map_or("", |detail| &detail.text);
+        let mut stall_kinds =
+            [Self::Joint, Self::Change, Self::Transfer, Self::Read, Self::CatchUp].into_iter();
+        stall_kinds.find(|kind| text.starts_with(kind.title())).unwrap_or(Self::Recovery)
     }
 
-    /// The heading of the failure, with which the finding's text starts.
+    /// The heading for this kind of liveness violation. The violation's text starts with the heading.
     #[must_use]
     pub fn title(self) -> &'static str {
         match self {

@@ -1,14 +1,14 @@
-//! Checks that a leader which does not hear from a majority steps down within the timeout that it
-//! declares (CheckQuorum, thesis §6.2).
+//! Checks that a leader which does not hear from a majority steps down within the timeout that the
+//! system declares (CheckQuorum, thesis §6.2).
 //!
-//! The simulator does this check, because it knows when a process could run and how fast its clock
-//! is. It asks each new leader for its timeout. A leader without one is not tracked, which costs one
-//! bitmask test per step. A leader is checked only when one of its timers fires, because it need not
-//! read its clock in other steps.
+//! The check is in the simulator, which knows when a process could run and how fast its clock is.
+//! The simulator asks each new leader for its step-down timeout. A leader that declares none is not
+//! tracked, and costs only one bitmask test per step. A tracked leader is checked only when one of
+//! its timers fires, because a leader need not read its clock in other steps.
 //!
-//! Time blocked on the disk does not count, because the process can neither receive messages nor step
-//! down. The timeout restarts after a pause, a restart or a membership change. A leader whose clock
-//! rate changes is no longer checked, because the timers that it has set keep the old rate.
+//! Time blocked on the disk does not count, because the process can neither receive messages nor
+//! step down. The timeout restarts after a pause, a restart or a membership change. A leader whose
+//! clock rate changes is no longer checked, because its running timers keep the old rate.
 
 use crate::node::clock::Clock;
 use crate::replica::System;
@@ -24,7 +24,7 @@ use whitewater_check::types::{At, Nanos, NodeId, Term, majority};
 #[derive(Debug, Default)]
 pub(crate) struct StepDownMonitor {
     /// Bitmask of the tracked leaders.
-    nodes: u64,
+    tracked_leader_mask: u64,
     leaders: Vec<TrackedLeader>,
 }
 
@@ -33,34 +33,37 @@ pub(crate) struct StepDownMonitor {
 struct TrackedLeader {
     node: NodeId,
     term: Term,
-    /// How long it may lead without hearing from a majority, in nanoseconds of its own clock.
+    /// How long the node may remain leader without hearing from a majority, in nanoseconds on the
+    /// node's own clock.
     step_down_timeout: Nanos,
-    /// The configuration that it uses.
+    /// The membership configuration that the leader uses.
     members: Membership,
-    /// For each node, when the leader last heard from it.
-    contacts: Vec<LastContact>,
-    /// When the process blocked on its disk, if it is blocked.
+    /// The leader's last contact with each node, indexed by node.
+    last_contacts: Vec<LastContact>,
+    /// The time at which the leader blocked on a disk sync. `None` if the leader is not blocked.
     blocked_since: Option<Nanos>,
-    /// The last step that began with a timer.
+    /// The last step in which the leader handled a timer event.
     last_timer_step: u32,
 }
 
-/// When a leader last heard from a node.
+/// The last time that a leader heard from one peer.
 #[derive(Clone, Copy, Debug)]
 struct LastContact {
-    /// The step of the last message, or the step in which tracking began if there was none.
+    /// The step in which the peer's last message arrived or, without a message, in which tracking
+    /// began.
     at: At,
-    /// The start of the current timeout: the time of `at`, shifted by all time blocked on the disk.
-    since: Nanos,
-    /// Whether there was a message.
-    has_message: bool,
+    /// The start of the step-down timeout for this peer: the time of the last contact, moved forward by
+    /// the time that the leader has since spent blocked on its disk.
+    timeout_start: Nanos,
+    /// Whether the leader has received a message from the peer since tracking began or restarted.
+    has_received_message: bool,
 }
 
 impl StepDownMonitor {
     /// Returns true if `node` is a leader with a step-down timeout.
     #[inline]
     pub(crate) fn is_tracking(&self, node: NodeId) -> bool {
-        self.nodes & node.bit() != 0
+        self.tracked_leader_mask & node.bit() != 0
     }
 
     /// Records that a leader handles a message. `term` is 0 if the system does not report terms.
@@ -68,7 +71,8 @@ impl StepDownMonitor {
     pub(crate) fn on_message(&mut self, at: At, from: NodeId, term: Term) {
         // A message from another term does not show that the sender follows this leader.
         if let Some(leader) = self.leader_mut(at.node).filter(|leader| term == leader.term || term == 0) {
-            leader.contacts[from.slot()] = LastContact { at, since: at.time, has_message: true };
+            leader.last_contacts[from.slot()] =
+                LastContact { at, timeout_start: at.time, has_received_message: true };
         }
     }
 
@@ -82,7 +86,7 @@ impl StepDownMonitor {
 
     /// Records that the leader blocks on its disk.
     #[cold]
-    pub(crate) fn on_block(&mut self, node: NodeId, now: Nanos) {
+    pub(crate) fn on_disk_wait_start(&mut self, node: NodeId, now: Nanos) {
         if let Some(leader) = self.leader_mut(node) {
             leader.blocked_since.get_or_insert(now);
         }
@@ -92,8 +96,12 @@ impl StepDownMonitor {
     #[cold]
     pub(crate) fn on_resume(&mut self, at: At) {
         if let Some(leader) = self.leader_mut(at.node) {
-            leader.contacts.fill(LastContact { at, since: at.time, has_message: false });
-            // The timeout has just restarted, so earlier blocked time must not be credited as well.
+            leader.last_contacts.fill(LastContact {
+                at,
+                timeout_start: at.time,
+                has_received_message: false,
+            });
+            // The timeout restarts now, so only disk wait time from now on may extend the timeout.
             leader.blocked_since = leader.blocked_since.map(|_| at.time);
         }
     }
@@ -101,19 +109,28 @@ impl StepDownMonitor {
     /// Stops tracking `node` until it is elected again.
     #[cold]
     pub(crate) fn untrack(&mut self, node: NodeId) {
-        self.nodes &= !node.bit();
+        self.tracked_leader_mask &= !node.bit();
         self.leaders.retain(|leader| leader.node != node);
     }
 
-    fn track(&mut self, at: At, term: Term, step_down_timeout: Nanos, (nodes, members): (u8, Membership)) {
-        let contacts = vec![LastContact { at, since: at.time, has_message: false }; usize::from(nodes)];
-        self.nodes |= at.node.bit();
+    fn track(
+        &mut self,
+        at: At,
+        term: Term,
+        step_down_timeout: Nanos,
+        (node_count, members): (u8, Membership),
+    ) {
+        let last_contacts = vec![
+            LastContact { at, timeout_start: at.time, has_received_message: false };
+            usize::from(node_count)
+        ];
+        self.tracked_leader_mask |= at.node.bit();
         self.leaders.push(TrackedLeader {
             node: at.node,
             term,
             step_down_timeout,
             members,
-            contacts,
+            last_contacts,
             blocked_since: None,
             last_timer_step: 0,
         });
@@ -125,50 +142,63 @@ impl StepDownMonitor {
 }
 
 impl TrackedLeader {
-    /// Ends a disk wait, and excludes its duration from the timeout.
-    fn unblock(&mut self, now: Nanos) {
+    /// Ends a wait for the disk, and excludes the time spent waiting from the step-down timeout.
+    fn end_disk_wait(&mut self, now: Nanos) {
         if let Some(blocked_since) = self.blocked_since.take() {
-            self.contacts.iter_mut().for_each(|contact| contact.since += now - blocked_since);
+            self.last_contacts.iter_mut().for_each(|contact| contact.timeout_start += now - blocked_since);
         }
     }
 
-    /// The other nodes, and when the leader last heard from them.
+    /// Iterates over the leader's peers, each with the leader's last contact with that peer.
     fn peers(&self) -> impl Iterator<Item = (NodeId, LastContact)> {
-        let nodes = (0..=u8::MAX).map(NodeId).zip(self.contacts.iter().copied());
+        let nodes = (0..=u8::MAX).map(NodeId).zip(self.last_contacts.iter().copied());
         nodes.filter(|(node, _)| *node != self.node)
     }
 
-    /// Evidence that the leader has outlived its step-down timeout, if it has.
-    fn overdue_evidence(&self, at: At, clock: &Clock, sizes: &QuorumSizes) -> Option<Vec<Evidence>> {
+    /// Returns the details of a violation if the leader has not heard from a quorum within its
+    /// step-down timeout.
+    fn missed_step_down_violation(
+        &self,
+        at: At,
+        clock: &Clock,
+        quorum_sizes: &QuorumSizes,
+    ) -> Option<Vec<Evidence>> {
         let max_silence = clock.to_virtual_duration(self.step_down_timeout);
-        let in_time = self.peers().filter(|(_, contact)| at.time - contact.since <= max_silence);
-        let in_time = in_time.fold(self.node.bit(), |set, (peer, _)| set | peer.bit());
+        let recent_contacts =
+            self.peers().filter(|(_, contact)| at.time - contact.timeout_start <= max_silence);
+        let recently_heard_nodes = recent_contacts.fold(self.node.bit(), |mask, (peer, _)| mask | peer.bit());
         // A leader that can still commit has no reason to step down.
-        if self.members.has_quorum(in_time) || sizes.commits(self.members, in_time) {
+        if self.members.has_quorum(recently_heard_nodes)
+            || quorum_sizes.is_commit_quorum(self.members, recently_heard_nodes)
+        {
             return None;
         }
         // In a joint configuration, report the voter set in which the majority is missing.
-        let voter_set = self.members.set_without_majority(in_time);
+        let voter_set = self.members.set_without_majority(recently_heard_nodes);
         // The leader counts toward the majority only if it is a voter in that set (§6).
-        let needed = majority(voter_set.count_ones()) - u32::from(voter_set & self.node.bit() != 0);
-        let needed = needed as usize;
+        let peers_needed = majority(voter_set.count_ones()) - u32::from(voter_set & self.node.bit() != 0);
+        let peers_needed = peers_needed as usize;
         let mut peers: Vec<_> = self.peers().filter(|(peer, _)| voter_set & peer.bit() != 0).collect();
-        peers.sort_by_key(|(_, contact)| Reverse(contact.since));
-        // Until it heard from the last of these, the leader had a majority.
-        let ((peer, last), more_recent) = peers[..needed].split_last()?;
+        peers.sort_by_key(|(_, contact)| Reverse(contact.timeout_start));
+        // The leader lost its majority when the oldest of the `peers_needed` most recent contacts expired.
+        let ((peer, deciding_contact), later_contacts) = peers[..peers_needed].split_last()?;
         let (term, step_down_timeout) = (self.term, self.step_down_timeout);
-        let last_contact = match last.has_message {
+        let last_contact_statement = match deciding_contact.has_received_message {
             true => Statement::LastHeard { peer: *peer, term },
             false => Statement::Leads { term },
         };
-        let heard_since = more_recent
+        let peers_heard_since = later_contacts
             .iter()
-            .filter(|(_, contact)| contact.has_message)
-            .fold(0, |set, (peer, _)| set | peer.bit());
-        let waited = clock.read(at.time) - clock.read(last.since);
-        let violation =
-            Statement::LeadsUnheard { term, since: heard_since, waited, promised: step_down_timeout };
-        Some(vec![Evidence::new(last.at, last_contact), Evidence::new(at, violation)])
+            .filter(|(_, contact)| contact.has_received_message)
+            .fold(0, |mask, (peer, _)| mask | peer.bit());
+        let silence_duration = clock.read(at.time) - clock.read(deciding_contact.timeout_start);
+        let violation = Statement::LeadsUnheard {
+            term,
+            since: peers_heard_since,
+            waited: silence_duration,
+            promised: step_down_timeout,
+        };
+        Some(vec![Evidence::new(deciding_contact.at, last_contact_statement), Evidence::new(at, violation)])
     }
 }
 
@@ -178,37 +208,50 @@ impl<S: System> World<S> {
     #[inline(never)]
     pub(crate) fn check_step_down(&mut self, at: At, observation: &Observation) {
         let is_leader = observation.role == Role::Leader;
-        let members = self.membership_at(at.node);
-        let leader =
-            self.step_down.leader_mut(at.node).filter(|leader| is_leader && leader.term == observation.term);
+        let members = self.membership_of_node(at.node);
+        let leader = self
+            .step_down_monitor
+            .leader_mut(at.node)
+            .filter(|leader| is_leader && leader.term == observation.term);
         let environment = &mut self.environment;
         let Some(leader) = leader else {
-            // The node is untracked, deposed or in a new term. If it leads, tracking starts afresh.
-            self.step_down.untrack(at.node);
+            // The node is untracked, deposed or in a new term. If the node is a leader, track it afresh.
+            self.step_down_monitor.untrack(at.node);
             let replica =
                 self.replicas[at.node.slot()].as_ref().filter(|_| is_leader && environment.checks_enabled);
             if let Some(step_down_timeout) = replica.and_then(Observe::leads_unheard) {
-                self.step_down.track(at, observation.term, step_down_timeout, (self.plan.nodes, members));
+                self.step_down_monitor.track(
+                    at,
+                    observation.term,
+                    step_down_timeout,
+                    (self.plan.nodes, members),
+                );
             }
             return;
         };
-        leader.unblock(at.time);
+        leader.end_disk_wait(at.time);
         // The leader has had no chance to hear from a majority of the new configuration yet.
         if leader.members != members {
             leader.members = members;
-            leader.contacts.fill(LastContact { at, since: at.time, has_message: false });
+            leader.last_contacts.fill(LastContact {
+                at,
+                timeout_start: at.time,
+                has_received_message: false,
+            });
         }
-        // A leader need not read its clock unless a timer fires, so only then can it be overdue.
+        // A leader need not read its clock until a timer fires, so check the timeout only in timer steps.
         if leader.last_timer_step != at.step {
             return;
         }
         environment.checks.mark_checked(Property::StepsDownInTime);
-        if let Some(evidence) =
-            leader.overdue_evidence(at, &environment.processes[at.node.slot()].clock, &self.membership.sizes)
-        {
-            environment.checks.report_evidence(Property::StepsDownInTime, at, evidence);
-            // Report each leadership only once.
-            self.step_down.untrack(at.node);
+        if let Some(violation_details) = leader.missed_step_down_violation(
+            at,
+            &environment.processes[at.node.slot()].clock,
+            &self.membership.quorum_sizes,
+        ) {
+            environment.checks.report_evidence(Property::StepsDownInTime, at, violation_details);
+            // Stop tracking the leader, so that the violation is reported only once per term.
+            self.step_down_monitor.untrack(at.node);
         }
     }
 }

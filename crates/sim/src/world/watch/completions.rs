@@ -1,47 +1,52 @@
-//! Records when the requests of timeline entries with an `id` complete, for `completed(ID)`.
+//! Records when the requests sent by a timeline action complete, so that a scenario can refer to
+//! the action by its ID in a `completed(ID)` condition.
 
 use crate::replica::System;
 use crate::world::World;
-use crate::world::requests::AdminRequestLog;
+use crate::world::request_outcomes::AdminRequestLog;
 use std::ops::Range;
 use whitewater_check::types::{Command, Nanos};
 use whitewater_scenario::internal::{DecodedAction, timeline_actions};
 use whitewater_scenario::plan::{Action, AdminRequest, Plan, Target};
-use whitewater_scenario::predicate::Aspects;
+use whitewater_scenario::predicate::StateDependencies;
 
-/// A transfer is abandoned after one election timeout (thesis §3.10), and its election may take another.
-/// A target that wins later than that was not elected because of the transfer.
-const TRANSFER_TIMEOUTS: u64 = 2;
+/// The time limit for a leadership transfer, in maximum election timeouts. A leader aborts a
+/// transfer after one timeout (thesis §3.10), and the target's election may take another. A later
+/// election win is not attributed to the transfer.
+const TRANSFER_LIMIT_ELECTION_TIMEOUTS: u64 = 2;
 
-/// The timeline entries that have an ID.
+/// Tracks the completion of the timeline actions that have an ID.
 #[derive(Debug)]
-pub(crate) struct Completions {
-    entries: Vec<TrackedEntry>,
-    /// How many of them have run and not completed.
-    pending: usize,
-    /// The commands of `request` actions, each with whether its client has had any response.
-    commands: Vec<(Command, bool)>,
+pub(crate) struct CompletionTracker {
+    tracked_actions: Vec<TrackedAction>,
+    /// The number of tracked actions that have run but not completed.
+    pending_count: usize,
+    /// The client commands that timeline actions have sent, each with a flag that says whether the
+    /// client has received any response.
+    client_commands: Vec<(Command, bool)>,
 }
 
 #[derive(Debug)]
-struct TrackedEntry {
-    /// The position in the timeline.
+struct TrackedAction {
+    /// The action's position in the scenario's timeline.
     timeline_index: usize,
     id: String,
     state: CompletionState,
-    /// How long it took until each of its requests had a response, which may be a refusal.
+    /// How long it took until every request of the action had a response. A refusal counts as a
+    /// response.
     response_time: Option<Nanos>,
 }
 
 #[derive(Debug)]
 enum CompletionState {
-    /// The entry has not run, or reached no node.
+    /// The action has not run, or its request reached no node.
     NotRequested,
-    /// The entry has made these requests, as positions in the list of their kind.
+    /// The action has sent requests that are not all complete. The range indexes the list of requests
+    /// of that kind.
     Pending {
         kind: RequestKind,
-        requests: Range<usize>,
-        since: Nanos,
+        request_range: Range<usize>,
+        requested_at: Nanos,
     },
     Completed {
         elapsed: Nanos,
@@ -50,189 +55,213 @@ enum CompletionState {
 
 #[derive(Clone, Copy, Debug)]
 enum RequestKind {
-    Replacement,
-    Change,
-    Transfer,
-    Command,
+    DiskReplacement,
+    MembershipChange,
+    LeadershipTransfer,
+    ClientCommand,
 }
 
-/// The number of requests of each kind so far. A replacement comes before the changes that it consists of.
+/// The number of requests of each kind sent so far. Disk replacements are listed before membership
+/// changes, because a replacement also sends membership changes and must take precedence.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RequestCounts([(RequestKind, usize); 4]);
 
-impl Completions {
+impl CompletionTracker {
     pub(super) fn new(plan: &Plan) -> Self {
-        let tracked = |(timeline_index, entry): (usize, DecodedAction<'_>)| {
-            Some(TrackedEntry {
+        let to_tracked_action = |(timeline_index, action): (usize, DecodedAction<'_>)| {
+            Some(TrackedAction {
                 timeline_index,
-                id: entry.id?.to_owned(),
+                id: action.id?.to_owned(),
                 state: CompletionState::NotRequested,
                 response_time: None,
             })
         };
         Self {
-            entries: timeline_actions(plan).enumerate().filter_map(tracked).collect(),
-            pending: 0,
-            commands: Vec::new(),
+            tracked_actions: timeline_actions(plan).enumerate().filter_map(to_tracked_action).collect(),
+            pending_count: 0,
+            client_commands: Vec::new(),
         }
     }
 
     #[inline]
     pub(super) fn any_pending(&self) -> bool {
-        self.pending > 0
+        self.pending_count > 0
     }
 
-    /// Notes that a `request` action sends this command.
-    pub(crate) fn record_sent(&mut self, command: Command) {
-        // Most scenarios have no entry with an ID, and need not keep their commands.
-        if !self.entries.is_empty() {
-            self.commands.push((command, false));
+    /// Records a client command that a timeline action has sent.
+    pub(crate) fn record_command_sent(&mut self, command: Command) {
+        // Store the command only if some timeline action has an ID. In most scenarios none does.
+        if !self.tracked_actions.is_empty() {
+            self.client_commands.push((command, false));
         }
     }
 
     pub(super) fn response_time_of(&self, id: &str) -> Option<Nanos> {
-        self.entries
+        self.tracked_actions
             .iter()
-            .find(|entry| entry.id == id)?
+            .find(|action| action.id == id)?
             .response_time
             .or_else(|| self.completion_time_of(id))
     }
 
-    pub(super) fn obstacle_of(&self, id: &str, request_log: &AdminRequestLog) -> Option<String> {
-        let entry = self.entries.iter().find(|entry| entry.id == id)?;
-        let CompletionState::Pending { kind, requests, .. } = &entry.state else { return None };
-        requests.clone().find_map(|request| match kind {
-            RequestKind::Replacement => {
-                let replacement = &request_log.replacements[request];
-                (!replacement.completed).then(|| replacement.obstacle())
+    pub(super) fn reason_incomplete(&self, id: &str, request_log: &AdminRequestLog) -> Option<String> {
+        let action = self.tracked_actions.iter().find(|action| action.id == id)?;
+        let CompletionState::Pending { kind, request_range, .. } = &action.state else { return None };
+        request_range.clone().find_map(|request_index| match kind {
+            RequestKind::DiskReplacement => {
+                let replacement = &request_log.disk_replacements[request_index];
+                (!replacement.completed).then(|| replacement.describe_unfinished_stage())
             }
-            RequestKind::Transfer => {
-                request_log.transfers[request].aborted.then(|| "the leader aborted it".to_owned())
+            RequestKind::LeadershipTransfer => {
+                request_log.transfers[request_index].aborted.then(|| "the leader aborted it".to_owned())
             }
-            RequestKind::Change | RequestKind::Command => None,
+            RequestKind::MembershipChange | RequestKind::ClientCommand => None,
         })
     }
 
     pub(super) fn completion_time_of(&self, id: &str) -> Option<Nanos> {
-        let entry = self.entries.iter().find(|entry| entry.id == id)?;
-        if let CompletionState::Completed { elapsed } = entry.state { Some(elapsed) } else { None }
+        let action = self.tracked_actions.iter().find(|action| action.id == id)?;
+        if let CompletionState::Completed { elapsed } = action.state { Some(elapsed) } else { None }
     }
 }
 
 impl<S: System> World<S> {
     pub(crate) fn request_counts(&self) -> RequestCounts {
         RequestCounts([
-            (RequestKind::Replacement, self.requests.replacements.len()),
-            (RequestKind::Change, self.requests.changes.len()),
-            (RequestKind::Transfer, self.requests.transfers.len()),
-            (RequestKind::Command, self.watch.completions.commands.len()),
+            (RequestKind::DiskReplacement, self.admin_requests.disk_replacements.len()),
+            (RequestKind::MembershipChange, self.admin_requests.membership_changes.len()),
+            (RequestKind::LeadershipTransfer, self.admin_requests.transfers.len()),
+            (RequestKind::ClientCommand, self.expectation_watcher.completions.client_commands.len()),
         ])
     }
 
-    /// Attributes the requests since `before` to the timeline entry `timeline_index`, which has just run.
-    pub(crate) fn track_completion(&mut self, timeline_index: usize, before: RequestCounts) {
-        let entries = &self.watch.completions.entries;
-        let Some(index) = entries.iter().position(|entry| entry.timeline_index == timeline_index) else {
+    /// Starts tracking the timeline action at `timeline_index`, which has just run. The action's
+    /// requests are those sent since the counts in `counts_before` were taken.
+    pub(crate) fn track_completion(&mut self, timeline_index: usize, counts_before: RequestCounts) {
+        let tracked_actions = &self.expectation_watcher.completions.tracked_actions;
+        let Some(tracked_index) =
+            tracked_actions.iter().position(|action| action.timeline_index == timeline_index)
+        else {
             return;
         };
-        let mut counts = before.0.into_iter().zip(self.request_counts().0);
-        // The first kind that grew wins, so a replacement is tracked instead of its changes.
-        let state = match counts.find(|(before, now)| now.1 > before.1) {
+        let mut count_pairs = counts_before.0.into_iter().zip(self.request_counts().0);
+        // Track the first request kind whose count grew. A disk replacement is thus tracked as a whole,
+        // rather than as its membership changes.
+        let state = match count_pairs.find(|(old_count, new_count)| new_count.1 > old_count.1) {
             Some(((kind, start), (_, end))) => {
-                self.watch.completions.pending += 1;
-                CompletionState::Pending { kind, requests: start..end, since: self.environment.now }
+                self.expectation_watcher.completions.pending_count += 1;
+                CompletionState::Pending {
+                    kind,
+                    request_range: start..end,
+                    requested_at: self.environment.now,
+                }
             }
-            None if self.transfers_to_leader(&self.plan.timeline[timeline_index].act) => {
-                // No request was sent, but the transfer's goal already holds.
+            None if self.is_transfer_to_current_leader(&self.plan.timeline[timeline_index].act) => {
+                // No request was sent because the transfer target is already the leader, so the action is complete.
                 CompletionState::Completed { elapsed: 0 }
             }
             None => CompletionState::NotRequested,
         };
-        self.watch.completions.entries[index].state = state;
+        self.expectation_watcher.completions.tracked_actions[tracked_index].state = state;
     }
 
-    /// Returns true for a transfer whose only possible target already leads.
-    fn transfers_to_leader(&self, action: &Action) -> bool {
+    /// Returns true if `action` is a leadership transfer to the node that is already the leader.
+    fn is_transfer_to_current_leader(&self, action: &Action) -> bool {
         let Action::Administer(_, AdminRequest::Transfer(to)) = action else { return false };
         self.leader().is_some_and(|leader| [Target::Leader, Target::node(leader)].contains(to))
     }
 
-    /// Notes a response to `command`. Returns true if an entry now has responses to all of its commands.
+    /// Records a response to `command`. Returns true if that was the last outstanding response for some
+    /// tracked action.
     #[cold]
     pub(super) fn record_response(&mut self, command: Command) -> bool {
-        let Completions { entries, commands, .. } = &mut self.watch.completions;
-        commands.iter_mut().for_each(|(sent, has_response)| *has_response |= *sent == command);
-        let mut is_new = false;
-        for entry in entries.iter_mut().filter(|entry| entry.response_time.is_none()) {
-            if let CompletionState::Pending { kind: RequestKind::Command, requests, since } = &entry.state
-                && commands[requests.clone()].iter().all(|(_, has_response)| *has_response)
+        let CompletionTracker { tracked_actions, client_commands, .. } =
+            &mut self.expectation_watcher.completions;
+        client_commands
+            .iter_mut()
+            .for_each(|(sent_command, has_response)| *has_response |= *sent_command == command);
+        let mut has_newly_answered_action = false;
+        for action in tracked_actions.iter_mut().filter(|action| action.response_time.is_none()) {
+            if let CompletionState::Pending { kind: RequestKind::ClientCommand, request_range, requested_at } =
+                &action.state
+                && client_commands[request_range.clone()].iter().all(|(_, has_response)| *has_response)
             {
-                entry.response_time = Some(self.environment.now - since);
-                is_new = true;
+                action.response_time = Some(self.environment.now - requested_at);
+                has_newly_answered_action = true;
             }
         }
-        if is_new {
-            self.wake_conditions();
+        if has_newly_answered_action {
+            self.mark_conditions_stale();
         }
-        is_new
+        has_newly_answered_action
     }
 
-    fn wake_conditions(&mut self) {
-        // Recovery also reads the change flags, and adding an ID must not change the run.
+    fn mark_conditions_stale(&mut self) {
+        // The recovery phase also reads the change flags. Leave them alone then, so that giving an action
+        // an ID cannot change the run.
         if self.recovery.is_none() {
-            self.environment.changed_aspects |= Aspects::NUMBERS;
+            self.environment.changed_predicate_inputs |= StateDependencies::TERMS_AND_LOGS;
         }
     }
 
-    /// Notes the entries whose requests have all completed. Returns true if there is a new one.
+    /// Marks each tracked action as completed once all its requests have completed. Returns true if any
+    /// action was newly marked.
     #[cold]
     pub(super) fn poll_completions(&mut self) -> bool {
         self.record_admin_responses();
-        let pending = self.watch.completions.pending;
-        for index in 0..self.watch.completions.entries.len() {
-            let TrackedEntry { state, response_time, .. } = &self.watch.completions.entries[index];
-            let CompletionState::Pending { kind, requests, since } = state else { continue };
-            let elapsed = self.environment.now - since;
-            if requests.clone().all(|request| self.is_request_complete(*kind, request, elapsed)) {
-                self.watch.completions.entries[index].state = CompletionState::Completed { elapsed };
-                self.watch.completions.pending -= 1;
-                self.wake_conditions();
+        let pending_before = self.expectation_watcher.completions.pending_count;
+        for i in 0..self.expectation_watcher.completions.tracked_actions.len() {
+            let TrackedAction { state, response_time, .. } =
+                &self.expectation_watcher.completions.tracked_actions[i];
+            let CompletionState::Pending { kind, request_range, requested_at } = state else { continue };
+            let elapsed = self.environment.now - requested_at;
+            if request_range
+                .clone()
+                .all(|request_index| self.is_request_complete(*kind, request_index, elapsed))
+            {
+                self.expectation_watcher.completions.tracked_actions[i].state =
+                    CompletionState::Completed { elapsed };
+                self.expectation_watcher.completions.pending_count -= 1;
+                self.mark_conditions_stale();
             } else if response_time.is_none()
-                && requests.clone().all(|request| {
-                    self.is_declined(*kind, request) || self.is_request_complete(*kind, request, elapsed)
+                && request_range.clone().all(|request_index| {
+                    self.is_refused_or_aborted(*kind, request_index)
+                        || self.is_request_complete(*kind, request_index, elapsed)
                 })
             {
-                // A refusal counts as a response, but the entry stays pending because a retry may complete it.
-                self.watch.completions.entries[index].response_time = Some(elapsed);
-                self.wake_conditions();
+                // A refusal counts as a response, but the action stays pending because a retry may still succeed.
+                self.expectation_watcher.completions.tracked_actions[i].response_time = Some(elapsed);
+                self.mark_conditions_stale();
             }
         }
-        self.watch.completions.pending < pending
+        self.expectation_watcher.completions.pending_count < pending_before
     }
 
     /// Returns true for an admin request that was refused or aborted.
-    fn is_declined(&self, kind: RequestKind, request: usize) -> bool {
+    fn is_refused_or_aborted(&self, kind: RequestKind, request_index: usize) -> bool {
         match kind {
-            RequestKind::Change => self.requests.changes[request].refused,
-            RequestKind::Transfer => {
-                self.requests.transfers[request].refused || self.requests.transfers[request].aborted
+            RequestKind::MembershipChange => self.admin_requests.membership_changes[request_index].refused,
+            RequestKind::LeadershipTransfer => {
+                self.admin_requests.transfers[request_index].refused
+                    || self.admin_requests.transfers[request_index].aborted
             }
-            RequestKind::Replacement | RequestKind::Command => false,
+            RequestKind::DiskReplacement | RequestKind::ClientCommand => false,
         }
     }
 
-    fn is_request_complete(&self, kind: RequestKind, request: usize, elapsed: Nanos) -> bool {
+    fn is_request_complete(&self, kind: RequestKind, request_index: usize, elapsed: Nanos) -> bool {
         match kind {
-            RequestKind::Replacement => self.requests.replacements[request].completed,
-            RequestKind::Change => self.requests.changes[request].completed,
-            RequestKind::Transfer => {
-                self.requests.transfers[request].completed
-                    && !self.requests.transfers[request].refused
-                    && elapsed <= TRANSFER_TIMEOUTS * self.plan.timing.election_timeout_max
+            RequestKind::DiskReplacement => self.admin_requests.disk_replacements[request_index].completed,
+            RequestKind::MembershipChange => self.admin_requests.membership_changes[request_index].completed,
+            RequestKind::LeadershipTransfer => {
+                self.admin_requests.transfers[request_index].completed
+                    && !self.admin_requests.transfers[request_index].refused
+                    && elapsed <= TRANSFER_LIMIT_ELECTION_TIMEOUTS * self.plan.timing.election_timeout_max
             }
-            RequestKind::Command => {
-                self.environment.clients.is_answered(self.watch.completions.commands[request].0)
-            }
+            RequestKind::ClientCommand => self
+                .environment
+                .clients
+                .is_answered(self.expectation_watcher.completions.client_commands[request_index].0),
         }
     }
 }

@@ -1,5 +1,5 @@
-//! Evaluates the `sometimes` and `never` expectations during the run. They apply only before the
-//! recovery phase.
+//! Evaluates expectations that a condition is true at some point (`sometimes`) or at no point
+//! (`never`) of a run. These expectations apply only before the recovery phase.
 
 mod completions;
 
@@ -7,46 +7,51 @@ use crate::environment::Environment;
 use crate::replica::{Replica, System};
 use crate::verdict::ExpectationResult;
 use crate::world::World;
-use crate::world::requests::AdminRequestLog;
-use completions::Completions;
+use crate::world::request_outcomes::AdminRequestLog;
+use completions::CompletionTracker;
 use whitewater_check::markers::Marker;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Observe, Role};
 use whitewater_check::types::{Command, Nanos, NodeId};
 use whitewater_scenario::plan::{Expect, Plan, Quantifier};
-use whitewater_scenario::predicate::{Aspects, ClusterView, Condition, NodeView};
+use whitewater_scenario::predicate::{ClusterView, Condition, NodeView, StateDependencies};
 
 /// The evaluation state of a run's condition-based expectations.
 #[derive(Debug)]
 pub(crate) struct ExpectationWatcher {
-    /// The expectations on conditions: those of `Plan::expect`, then the others.
+    /// The expectations on cluster conditions: first those in `Plan::expect`, then those from
+    /// `Plan::expected_conditions`.
     pub expectations: Vec<WatchedExpectation>,
-    /// The parts of the cluster state that the still-watched conditions read.
-    reads: Aspects,
-    /// The markers that had occurred at the last check, as a set.
-    markers: u32,
-    pub completions: Completions,
+    /// The parts of the cluster state that the conditions still being watched depend on.
+    dependencies: StateDependencies,
+    /// A bit set of the coverage markers (named situations, such as a lost write) that had occurred at
+    /// the last check.
+    seen_coverage_markers: u32,
+    pub completions: CompletionTracker,
 }
 
-/// An expectation on a condition.
+/// An expectation that a condition on the cluster state holds, and its evaluation so far.
 #[derive(Debug)]
 pub(crate) struct WatchedExpectation {
-    /// Its position among all expectations.
-    pub index: usize,
+    /// The expectation's position among all of the scenario's expectations.
+    pub expectation_index: usize,
     pub quantifier: Quantifier,
     pub condition: Condition,
-    /// When the condition first held. Only `sometimes` and `never` are watched.
-    pub first_seen: Option<Nanos>,
-    /// The result of a `finally` or `before_recovery` at the end of `run_for`.
-    pub before_recovery: Option<ExpectationResult>,
-    /// What the condition reads, as long as it is watched.
-    reads: Aspects,
+    /// The time at which the condition was first true. Recorded only for `sometimes` and `never`
+    /// expectations.
+    pub first_true_at: Option<Nanos>,
+    /// For an end-of-run or pre-recovery expectation, the result at the end of the fault phase.
+    pub result_before_recovery: Option<ExpectationResult>,
+    /// The parts of the cluster state that the condition depends on. Empty if the condition is not
+    /// being watched.
+    dependencies: StateDependencies,
 }
 
 impl ExpectationWatcher {
-    /// Begins to watch the expectations of a plan, which still has its annotations.
+    /// Creates a watcher for the plan's expectations. Call before the plan's annotations are removed,
+    /// because they hold some of the conditions.
     pub(crate) fn new(plan: &Plan) -> Self {
-        let basic = plan.expect.iter().map(|expect| match expect {
+        let plan_conditions = plan.expect.iter().map(|expectation| match expectation {
             Expect::Finally(predicate) => Some((Quantifier::Finally, Condition::from(predicate.clone()))),
             Expect::Sometimes(predicate) => Some((Quantifier::Sometimes, predicate.clone().into())),
             Expect::Never(predicate) => Some((Quantifier::Never, predicate.clone().into())),
@@ -55,31 +60,33 @@ impl ExpectationWatcher {
             | Expect::CommittedAtLeast(_)
             | Expect::Measured { .. } => None,
         });
-        let all = basic.chain(plan.expected_conditions().cloned().map(Some)).enumerate();
-        let expectations = Vec::from_iter(all.filter_map(|(index, expectation)| {
+        let all_conditions = plan_conditions.chain(plan.expected_conditions().cloned().map(Some)).enumerate();
+        let expectations = Vec::from_iter(all_conditions.filter_map(|(expectation_index, expectation)| {
             let (quantifier, condition) = expectation?;
             let is_watched = matches!(quantifier, Quantifier::Sometimes | Quantifier::Never);
-            let reads = if is_watched { condition.dependencies() } else { Aspects::NOTHING };
+            let dependencies = if is_watched { condition.dependencies() } else { StateDependencies::NOTHING };
             Some(WatchedExpectation {
-                index,
+                expectation_index,
                 quantifier,
                 condition,
-                first_seen: None,
-                before_recovery: None,
-                reads,
+                first_true_at: None,
+                result_before_recovery: None,
+                dependencies,
             })
         }));
         Self {
-            reads: aspects_read_by(&expectations),
+            dependencies: combined_dependencies(&expectations),
             expectations,
-            markers: 0,
-            completions: Completions::new(plan),
+            seen_coverage_markers: 0,
+            completions: CompletionTracker::new(plan),
         }
     }
 }
 
-fn aspects_read_by(expectations: &[WatchedExpectation]) -> Aspects {
-    expectations.iter().fold(Aspects::NOTHING, |all, expectation| all | expectation.reads)
+fn combined_dependencies(expectations: &[WatchedExpectation]) -> StateDependencies {
+    expectations
+        .iter()
+        .fold(StateDependencies::NOTHING, |combined, expectation| combined | expectation.dependencies)
 }
 
 impl<S: System> World<S> {
@@ -87,88 +94,96 @@ impl<S: System> World<S> {
     /// every step and every action.
     #[inline]
     pub(crate) fn after_event(&mut self) {
-        if self.watch.completions.any_pending() {
+        if self.expectation_watcher.completions.any_pending() {
             self.poll_completions();
         }
         if self.observer.is_some() {
             self.notify_observer();
         }
-        let markers = self.environment.checks.markers().seen();
-        // The checker counts markers without setting a change flag, so detect new ones here.
-        if self.watch.markers != markers {
-            self.watch.markers = markers;
-            self.environment.changed_aspects |= Aspects::MARKERS;
+        let seen_markers = self.environment.checks.markers().nonzero_mask();
+        // The checker counts coverage markers without setting a change flag, so detect new markers here.
+        if self.expectation_watcher.seen_coverage_markers != seen_markers {
+            self.expectation_watcher.seen_coverage_markers = seen_markers;
+            self.environment.changed_predicate_inputs |= StateDependencies::COVERAGE_MARKERS;
         }
-        // During recovery, conditions no longer apply and the liveness check consumes the change flags.
-        if self.environment.changed_aspects != Aspects::NOTHING && self.recovery.is_none() {
+        // Scenario conditions do not apply in the recovery phase, and the liveness check needs the change
+        // flags, so leave the flags set then.
+        if self.environment.changed_predicate_inputs != StateDependencies::NOTHING && self.recovery.is_none()
+        {
             self.evaluate_changed_conditions();
         }
     }
 
-    /// Must be called when a client has received a response, which is neither a step nor an action.
+    /// Updates the tracked timeline actions after a client receives a response. A response is neither a
+    /// step nor an action, so `after_event` is not otherwise called.
     #[inline]
     pub(crate) fn after_response(&mut self, command: Command) {
-        // `|` instead of `||`, because both calls update state.
-        if self.watch.completions.any_pending() && (self.record_response(command) | self.poll_completions()) {
+        // Use `|` instead of `||`, because both calls update state and so both must run.
+        if self.expectation_watcher.completions.any_pending()
+            && (self.record_response(command) | self.poll_completions())
+        {
             self.after_event();
         }
     }
 
-    /// Evaluates the predicates that may have changed.
+    /// Re-evaluates the timeline triggers, random fault triggers and expectations after a state change.
     #[inline(never)]
     fn evaluate_changed_conditions(&mut self) {
-        let changed = std::mem::take(&mut self.environment.changed_aspects);
+        let changed_aspects = std::mem::take(&mut self.environment.changed_predicate_inputs);
         self.poll_timeline();
-        self.check_chaos_triggers(changed);
-        if self.watch.reads.intersects(changed) {
-            self.watch_expectations(changed);
+        self.check_chaos_triggers(changed_aspects);
+        if self.expectation_watcher.dependencies.intersects(changed_aspects) {
+            self.evaluate_watched_expectations(changed_aspects);
         }
     }
 
-    /// Evaluates the predicates of expectations that may have changed.
-    fn watch_expectations(&mut self, changed: Aspects) {
-        let mut expectations = std::mem::take(&mut self.watch.expectations);
+    /// Evaluates each watched expectation whose condition depends on the state in `changed_aspects`.
+    fn evaluate_watched_expectations(&mut self, changed_aspects: StateDependencies) {
+        let mut expectations = std::mem::take(&mut self.expectation_watcher.expectations);
         for expectation in &mut expectations {
-            if expectation.reads.intersects(changed) && expectation.condition.holds(&self.view()) {
+            if expectation.dependencies.intersects(changed_aspects)
+                && expectation.condition.holds(&self.cluster_view())
+            {
                 // Only the first occurrence matters, so stop watching the condition.
-                (expectation.first_seen, expectation.reads) = (Some(self.environment.now), Aspects::NOTHING);
+                (expectation.first_true_at, expectation.dependencies) =
+                    (Some(self.environment.now), StateDependencies::NOTHING);
             }
         }
-        self.watch.reads = aspects_read_by(&expectations);
-        self.watch.expectations = expectations;
+        self.expectation_watcher.dependencies = combined_dependencies(&expectations);
+        self.expectation_watcher.expectations = expectations;
     }
 
-    /// The cluster as predicates see it.
-    pub(crate) fn view(&self) -> View<'_, S::Replica> {
-        View {
+    /// Returns a read-only view of the cluster, for evaluating scenario conditions.
+    pub(crate) fn cluster_view(&self) -> LiveClusterView<'_, S::Replica> {
+        LiveClusterView {
             environment: &self.environment,
             replicas: &self.replicas,
-            committed: self.membership.committed.members(),
-            completions: &self.watch.completions,
-            requests: &self.requests,
+            committed_config: self.membership.committed_configs.members(),
+            completions: &self.expectation_watcher.completions,
+            admin_requests: &self.admin_requests,
         }
     }
 }
 
-/// The cluster as predicates see it.
-pub(crate) struct View<'a, R: Replica> {
+/// A read-only view of the running cluster, on which scenario conditions are evaluated.
+pub(crate) struct LiveClusterView<'a, R: Replica> {
     pub environment: &'a Environment,
     pub replicas: &'a [Option<R>],
     /// The last committed configuration.
-    pub committed: Membership,
-    completions: &'a Completions,
-    requests: &'a AdminRequestLog,
+    pub committed_config: Membership,
+    completions: &'a CompletionTracker,
+    admin_requests: &'a AdminRequestLog,
 }
 
-impl<R: Replica> ClusterView for View<'_, R> {
+impl<R: Replica> ClusterView for LiveClusterView<'_, R> {
     fn nodes(&self) -> usize {
         self.replicas.len()
     }
 
-    fn node(&self, node: usize) -> NodeView {
-        let observation = &self.environment.observations[node];
+    fn node(&self, node_index: usize) -> NodeView {
+        let observation = &self.environment.observations[node_index];
         NodeView {
-            up: self.environment.processes[node].up,
+            up: self.environment.processes[node_index].is_up,
             role: observation.role,
             term: observation.term,
             commit_index: observation.commit_index,
@@ -188,35 +203,36 @@ impl<R: Replica> ClusterView for View<'_, R> {
             .filter(|(observation, _)| observation.role == Role::Leader);
         let leader =
             leaders.max_by_key(|(observation, _)| observation.term).and_then(|(_, replica)| replica.as_ref());
-        let members = leader.and_then(Observe::membership).map_or(u64::MAX, Membership::all_nodes);
-        let members = members | self.committed.all_nodes();
+        let member_mask = leader.and_then(Observe::membership).map_or(u64::MAX, Membership::all_nodes);
+        let member_mask = member_mask | self.committed_config.all_nodes();
         let member_nodes = (0..).zip(processes.iter().zip(self.replicas));
-        let member_nodes =
-            member_nodes.filter(|(node, _)| members & NodeId(*node).bit() != 0).map(|(_, state)| state);
-        // A node in mid-step may have a log that is not yet durable or checked.
-        if member_nodes.clone().any(|(process, _)| process.up && process.blocked) {
+        let member_nodes = member_nodes
+            .filter(|(node, _)| member_mask & NodeId(*node).bit() != 0)
+            .map(|(_, node_state)| node_state);
+        // A node in the middle of a step may have log entries that are not yet durable or checked.
+        if member_nodes.clone().any(|(process, _)| process.is_up && process.is_blocked_on_sync) {
             return false;
         }
-        let mut live = member_nodes.filter_map(|(_, replica)| replica.as_ref());
-        let Some(first) = live.next() else { return false };
-        let last = first.look().last_index;
-        live.all(|replica| {
-            // Nodes compact at different indexes, so compare only the entries that both still have.
-            let snapshot_index = first.snapshot().0.max(replica.snapshot().0);
-            replica.look().last_index == last
-                && snapshot_index <= last
-                && first
+        let mut live_replicas = member_nodes.filter_map(|(_, replica)| replica.as_ref());
+        let Some(first_replica) = live_replicas.next() else { return false };
+        let last_index = first_replica.look().last_index;
+        live_replicas.all(|replica| {
+            // Nodes compact at different indexes, so compare only the entries that both replicas still have.
+            let snapshot_index = first_replica.snapshot().0.max(replica.snapshot().0);
+            replica.look().last_index == last_index
+                && snapshot_index <= last_index
+                && first_replica
                     .term(snapshot_index)
-                    .is_none_or(|term| replica.term(snapshot_index).is_none_or(|other| term == other))
+                    .is_none_or(|term| replica.term(snapshot_index).is_none_or(|other_term| term == other_term))
                 // Compare from the end, where logs are most likely to differ.
-                && (snapshot_index..last)
+                && (snapshot_index..last_index)
                     .rev()
-                    .all(|prev_index| first.entry(prev_index + 1) == replica.entry(prev_index + 1))
+                    .all(|prev_index| first_replica.entry(prev_index + 1) == replica.entry(prev_index + 1))
         })
     }
 
     fn committed_configuration(&self) -> Membership {
-        self.committed
+        self.committed_config
     }
 
     fn response_time(&self, id: &str) -> Option<Nanos> {
@@ -224,14 +240,14 @@ impl<R: Replica> ClusterView for View<'_, R> {
     }
 
     fn obstacle(&self, id: &str) -> Option<String> {
-        self.completions.obstacle_of(id, self.requests)
+        self.completions.reason_incomplete(id, self.admin_requests)
     }
 
     fn completion_time(&self, id: &str) -> Option<Nanos> {
         self.completions.completion_time_of(id)
     }
 
-    fn marker(&self, marker: usize) -> u64 {
-        self.environment.checks.markers().count(Marker::ALL[marker])
+    fn marker(&self, marker_index: usize) -> u64 {
+        self.environment.checks.markers().count(Marker::ALL[marker_index])
     }
 }

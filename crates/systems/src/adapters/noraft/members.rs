@@ -8,11 +8,13 @@ use whitewater_check::types::{Command, Nanos};
 use whitewater_sim::effects::Effects;
 
 impl Server {
-    /// §6: a node with an active leader ignores RequestVote, because the candidate may have been
-    /// removed. noraft leaves this to the application. Its helper
-    /// ([`noraft::Node::could_be_disruptive_request_vote`]) ignores time, so a node that does not yet
+    /// Returns true for a RequestVote that arrives while a leader is active, because the candidate
+    /// may have been removed from the cluster (§6). Also tracks when the leader was last heard from.
+    ///
+    /// noraft leaves this check to the application. Its helper
+    /// [`noraft::Node::could_be_disruptive_request_vote`] ignores time, so a node that does not yet
     /// know that it is a voter would keep its first vote forever.
-    pub(super) fn should_ignore(&mut self, message: &Message, now: Nanos) -> bool {
+    pub(super) fn should_ignore_vote_request(&mut self, message: &Message, now: Nanos) -> bool {
         match message {
             Message::AppendEntriesCall { term, .. } if *term >= self.node.current_term() => {
                 self.leader_active_until = now + self.min_election_timeout;
@@ -25,37 +27,37 @@ impl Server {
         }
     }
 
-    /// Proposes the target membership. noraft rejects it while another change is in progress.
-    pub(super) fn propose_membership(&mut self, target: Membership, effects: &mut Effects<'_, Self>) {
-        let current = self.node.config().clone();
-        if to_membership(&current) != target {
-            let voters = node_ids(target.voters);
-            let is_joint = voters != current.voters;
-            let mut next = ClusterConfig::new();
-            next.non_voters = &node_ids(target.learners) - &current.voters;
-            next.new_voters = if is_joint { voters } else { BTreeSet::new() };
-            next.voters = current.voters;
-            let position = self.node.propose_config(next);
+    /// Proposes a membership change. noraft rejects the proposal while another one is in progress.
+    pub(super) fn propose_membership(&mut self, target_members: Membership, effects: &mut Effects<'_, Self>) {
+        let current_config = self.node.config().clone();
+        if to_membership(&current_config) != target_members {
+            let voters = to_node_ids(target_members.voters);
+            let is_joint = voters != current_config.voters;
+            let mut next_config = ClusterConfig::new();
+            next_config.non_voters = &to_node_ids(target_members.learners) - &current_config.voters;
+            next_config.new_voters = if is_joint { voters } else { BTreeSet::new() };
+            next_config.voters = current_config.voters;
+            let position = self.node.propose_config(next_config);
             if position.is_invalid() {
                 return effects.change_refused();
             }
             self.process_actions(&[], position.index.get(), effects);
         }
-        self.pending_membership = Some(target);
+        self.pending_membership = Some(target_members);
         self.report_membership_change(effects);
     }
 
     /// Reports the pending membership change once it is committed. Call after every step while a
     /// change is pending.
     pub(super) fn report_membership_change(&mut self, effects: &mut Effects<'_, Self>) {
-        let Some(target) = self.pending_membership else { return };
-        let committed = self.node.log().get_position_and_config(self.node.commit_index());
-        let is_committed = committed.is_some_and(|(_, config)| config == self.node.config());
-        let is_done = to_membership(self.node.config()) == target && is_committed;
-        if is_done {
-            effects.members_changed(target);
+        let Some(target_members) = self.pending_membership else { return };
+        let committed_config = self.node.log().get_position_and_config(self.node.commit_index());
+        let is_committed = committed_config.is_some_and(|(_, config)| config == self.node.config());
+        let is_change_complete = to_membership(self.node.config()) == target_members && is_committed;
+        if is_change_complete {
+            effects.members_changed(target_members);
         }
-        if is_done || !self.node.role().is_leader() {
+        if is_change_complete || !self.node.role().is_leader() {
             self.pending_membership = None;
         }
     }
@@ -64,9 +66,8 @@ impl Server {
 /// Converts a noraft configuration to the simulator's type. In a joint configuration, noraft's
 /// `voters` are the outgoing voters.
 pub(super) fn to_membership(config: &ClusterConfig) -> Membership {
-    let to_bitmask = |nodes: &BTreeSet<NodeId>| {
-        nodes.iter().fold(0, |to_bitmask, node| to_bitmask | to_sim_id(*node).bit())
-    };
+    let to_bitmask =
+        |nodes: &BTreeSet<NodeId>| nodes.iter().fold(0, |mask, node| mask | to_sim_id(*node).bit());
     let learners = to_bitmask(&config.non_voters);
     match config.is_joint_consensus() {
         true => Membership {
@@ -81,14 +82,14 @@ pub(super) fn to_membership(config: &ClusterConfig) -> Membership {
 /// The inverse of [`to_membership`].
 pub(super) fn to_cluster_config(members: Membership) -> ClusterConfig {
     let mut config = ClusterConfig::new();
-    let (voters, outgoing) = (node_ids(members.voters), node_ids(members.outgoing));
-    config.non_voters = node_ids(members.learners);
+    let (voters, outgoing) = (to_node_ids(members.voters), to_node_ids(members.outgoing));
+    config.non_voters = to_node_ids(members.learners);
     (config.voters, config.new_voters) =
         if members.is_joint() { (outgoing, voters) } else { (voters, outgoing) };
     config
 }
 
-fn node_ids(mask: u64) -> BTreeSet<NodeId> {
+fn to_node_ids(mask: u64) -> BTreeSet<NodeId> {
     whitewater_scenario::text::nodes_in_mask(mask).map(|node| NodeId::new(node.0.into())).collect()
 }
 

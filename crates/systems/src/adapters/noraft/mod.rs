@@ -23,7 +23,7 @@ use whitewater_sim::explore::fingerprint;
 use whitewater_sim::replica::{Ability, Event, Replica, StartState, System, Unsupported};
 
 /// Default number of applied entries between snapshots.
-const SNAPSHOT_EVERY: u64 = 10_000;
+const DEFAULT_SNAPSHOT_EVERY: u64 = 10_000;
 
 /// The noraft system. The `snapshot_every` option is the number of applied entries between
 /// snapshots; 0 disables them.
@@ -31,7 +31,7 @@ const SNAPSHOT_EVERY: u64 = 10_000;
 pub struct Noraft {
     snapshot_every: u64,
     /// Initial cluster size if membership changes are enabled; otherwise 0.
-    initial_members: u8,
+    initial_voter_count: u8,
 }
 
 impl System for Noraft {
@@ -41,12 +41,14 @@ impl System for Noraft {
         if let Some(bug) = &config.bug {
             return Err(Unsupported(format!("noraft has no bug `{bug}` to plant")));
         }
-        let mut system = Self { snapshot_every: SNAPSHOT_EVERY, initial_members: 0 };
+        let mut system = Self { snapshot_every: DEFAULT_SNAPSHOT_EVERY, initial_voter_count: 0 };
         for (name, value) in &config.options {
             match (name.as_str(), *value) {
                 ("snapshot_every", 0) => system.snapshot_every = u64::MAX,
-                ("snapshot_every", entries) => system.snapshot_every = entries,
-                (MEMBERS_OPTION, count) => system.initial_members = u8::try_from(count).unwrap_or(u8::MAX),
+                ("snapshot_every", entry_count) => system.snapshot_every = entry_count,
+                (MEMBERS_OPTION, count) => {
+                    system.initial_voter_count = u8::try_from(count).unwrap_or(u8::MAX)
+                }
                 _ => {
                     return Err(Unsupported(format!(
                         "noraft has no option `{name}`; valid options: snapshot_every and members"
@@ -59,19 +61,20 @@ impl System for Noraft {
 
     fn start(&self, start_state: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
         let mut config = ClusterConfig::new();
-        let initial_voters = if self.initial_members > 0 { self.initial_members } else { start_state.voters };
-        if start_state.node.0 < initial_voters {
-            config.voters.extend((0..initial_voters).map(|node| noraft::NodeId::new(node.into())));
+        let voter_count =
+            if self.initial_voter_count > 0 { self.initial_voter_count } else { start_state.voters };
+        if start_state.node.0 < voter_count {
+            config.voters.extend((0..voter_count).map(|node| noraft::NodeId::new(node.into())));
         }
-        // Without a snapshot, `state` may refer to a state captured by another node.
+        // If this node has no snapshot, `snapshot.state` may name another node's captured state.
         let snapshot_members = Membership::from_bytes(effects.attached(start_state.snapshot.state))
             .filter(|_| start_state.snapshot.last_index > 0);
         let config = snapshot_members.map_or(config, members::to_cluster_config);
-        let to_log_entry = |to_log_entry: &Entry| match to_log_entry.command {
+        let to_log_entry = |entry: &Entry| match entry.command {
             Some(command) => Membership::from_command(command).map_or(LogEntry::Command, |members| {
                 LogEntry::ClusterConfig(members::to_cluster_config(members))
             }),
-            None => LogEntry::Term(noraft::Term::new(to_log_entry.term)),
+            None => LogEntry::Term(noraft::Term::new(entry.term)),
         };
         let entries = LogEntries::from_iter(
             snapshot_position(start_state.snapshot),
@@ -85,13 +88,13 @@ impl System for Noraft {
         );
         let mut server = Server {
             node,
-            heartbeat: start_state.heartbeat,
+            heartbeat_interval: start_state.heartbeat,
             snapshot_every: self.snapshot_every,
             snapshot: start_state.snapshot,
             commands: start_state.log.iter().map(|entry| entry.command).collect(),
-            applied: start_state.snapshot.last_index,
-            changed_from: None,
-            dynamic_membership: self.initial_members > 0,
+            last_applied: start_state.snapshot.last_index,
+            first_changed_index: None,
+            has_dynamic_membership: self.initial_voter_count > 0,
             min_election_timeout: start_state.election_timeout.0,
             leader_active_until: 0,
             pending_membership: None,
@@ -104,7 +107,11 @@ impl System for Noraft {
     }
 
     fn abilities(&self) -> &'static [Ability] {
-        if self.initial_members > 0 { &[Ability::Snapshots, Ability::Members] } else { &[Ability::Snapshots] }
+        if self.initial_voter_count > 0 {
+            &[Ability::Snapshots, Ability::Members]
+        } else {
+            &[Ability::Snapshots]
+        }
     }
 }
 
@@ -112,21 +119,21 @@ impl System for Noraft {
 #[derive(Debug)]
 pub struct Server {
     node: Node,
-    heartbeat: Nanos,
+    heartbeat_interval: Nanos,
     snapshot_every: u64,
     /// The snapshot that replaced the entries before the start of noraft's log.
     snapshot: Snapshot,
     /// The command of each entry after the snapshot; `None` for an entry that noraft created itself.
     commands: Vec<Option<Command>>,
-    applied: Index,
-    changed_from: Option<Index>,
+    last_applied: Index,
+    first_changed_index: Option<Index>,
     /// Whether membership changes are enabled.
-    dynamic_membership: bool,
-    /// The minimum election timeout, for which a leader counts as active after each AppendEntries.
+    has_dynamic_membership: bool,
+    /// The minimum election timeout. A leader counts as active for this long after an AppendEntries.
     min_election_timeout: Nanos,
     /// Local time until which this node considers the leader active.
     leader_active_until: Nanos,
-    /// The target of the membership change in progress.
+    /// The membership that the membership change in progress will produce.
     pending_membership: Option<Membership>,
 }
 
@@ -148,20 +155,20 @@ impl Replica for Server {
                 self.process_actions(&[], 0, effects);
             }
             Event::Message { message: Wire { message: Some(message), commands, snapshot }, .. } => {
-                if self.dynamic_membership && self.should_ignore(message, effects.clock()) {
+                if self.has_dynamic_membership && self.should_ignore_vote_request(message, effects.clock()) {
                     return;
                 }
                 self.node.handle_message(message).expect("noraft rejected a message from a peer");
                 if let Some(snapshot) = snapshot.filter(|_| message.term() == self.node.current_term()) {
                     self.install_snapshot(snapshot, effects);
                 }
-                self.process_actions(commands, first_index(message), effects);
+                self.process_actions(commands, first_entry_index(message), effects);
             }
             Event::Request { command, .. } => {
                 let position = self.node.propose_command();
                 if position.is_invalid() {
-                    let hint = self.node.voted_for().filter(|&node| node != self.node.id());
-                    effects.refuse(command, NotLeader { hint: hint.map(to_sim_id) });
+                    let leader_hint = self.node.voted_for().filter(|&node| node != self.node.id());
+                    effects.refuse(command, NotLeader { hint: leader_hint.map(to_sim_id) });
                 } else {
                     self.process_actions(&[Some(command)], position.index.get(), effects);
                 }
@@ -177,11 +184,11 @@ impl Replica for Server {
     }
 
     fn take_snapshot(&mut self, effects: &mut Effects<'_, Self>) {
-        self.compact(1, effects);
+        self.compact_log(1, effects);
     }
 
-    /// noraft exposes role-specific state only through `Debug`. Its metrics are excluded because they
-    /// do not affect behavior and count every duplicate message.
+    /// Hashes the node's `Debug` output, the only access to noraft's role-specific state. noraft's
+    /// metrics are excluded, because they do not affect behavior and count every duplicate message.
     fn fingerprint(&self) -> Option<u64> {
         Some(fingerprint(&format!("{self:?}").replacen(&format!("{:?}", self.node.metrics()), "", 1)))
     }
@@ -191,28 +198,32 @@ impl Replica for Server {
         Some(fingerprint(&(message, commands, snapshot)))
     }
 
-    fn describe(wire: &Wire) -> MessageInfo {
-        let Some(message) = &wire.message else { return MessageInfo::default() };
-        let base = MessageInfo { term: message.term().get(), ..MessageInfo::default() };
-        if let Some(snapshot) = wire.snapshot {
-            return MessageInfo { kind: Kind::InstallSnapshot, prev_log_index: snapshot.last_index, ..base };
+    fn describe(wire_message: &Wire) -> MessageInfo {
+        let Some(message) = &wire_message.message else { return MessageInfo::default() };
+        let base_info = MessageInfo { term: message.term().get(), ..MessageInfo::default() };
+        if let Some(snapshot) = wire_message.snapshot {
+            return MessageInfo {
+                kind: Kind::InstallSnapshot,
+                prev_log_index: snapshot.last_index,
+                ..base_info
+            };
         }
         match message {
-            Message::RequestVoteCall { .. } => MessageInfo { kind: Kind::RequestVote, ..base },
+            Message::RequestVoteCall { .. } => MessageInfo { kind: Kind::RequestVote, ..base_info },
             Message::RequestVoteReply { vote_granted, .. } => {
-                MessageInfo { kind: Kind::RequestVoteReply, granted: Some(*vote_granted), ..base }
+                MessageInfo { kind: Kind::RequestVoteReply, granted: Some(*vote_granted), ..base_info }
             }
             Message::AppendEntriesCall { commit_index, entries, .. } => MessageInfo {
                 kind: Kind::AppendEntries,
                 commit_index: Some(commit_index.get()),
                 prev_log_index: entries.prev_position().index.get(),
                 entries: entries.len() as u32,
-                ..base
+                ..base_info
             },
             Message::AppendEntriesReply { last_position, .. } => MessageInfo {
                 kind: Kind::AppendEntriesReply,
                 acknowledged: Some(last_position.index.get()),
-                ..base
+                ..base_info
             },
         }
     }
@@ -229,9 +240,9 @@ impl Observe for Server {
             role,
             term: self.node.current_term().get(),
             commit_index: self.node.commit_index().get(),
-            last_applied: self.applied,
+            last_applied: self.last_applied,
             last_index: self.last_index(),
-            changed_from: self.changed_from,
+            changed_from: self.first_changed_index,
         }
     }
 
@@ -245,11 +256,11 @@ impl Observe for Server {
     }
 
     fn seen(&mut self) {
-        self.changed_from = None;
+        self.first_changed_index = None;
     }
 
     fn membership(&self) -> Option<Membership> {
-        self.dynamic_membership.then(|| members::to_membership(self.node.config()))
+        self.has_dynamic_membership.then(|| members::to_membership(self.node.config()))
     }
 }
 
@@ -287,41 +298,41 @@ impl Server {
                 }
                 Action::BroadcastMessage(message) => {
                     self.persist(&mut hard_state, &mut suffix, effects);
-                    let wire = self.to_wire(message);
+                    let wire_message = self.to_wire_message(message);
                     let self_id = self.node.id();
                     self.node
                         .peers()
                         .filter(|&peer| peer != self_id)
-                        .for_each(|peer| effects.send(to_sim_id(peer), &wire));
+                        .for_each(|peer| effects.send(to_sim_id(peer), &wire_message));
                 }
                 Action::SendMessage(to, message) => {
                     self.persist(&mut hard_state, &mut suffix, effects);
-                    effects.send(to_sim_id(to), &self.to_wire(message));
+                    effects.send(to_sim_id(to), &self.to_wire_message(message));
                 }
                 Action::InstallSnapshot(to) => effects.send(to_sim_id(to), &self.snapshot_message()),
             }
         }
         self.persist(&mut hard_state, &mut suffix, effects);
-        self.apply(effects);
-        self.compact(self.snapshot_every, effects);
+        self.apply_committed(effects);
+        self.compact_log(self.snapshot_every, effects);
     }
 
-    /// Builds an empty AppendEntries call that carries the latest snapshot. Its commit index is the
-    /// snapshot's last index.
+    /// Builds an empty AppendEntries message that carries the latest snapshot. The message's commit
+    /// index is the snapshot's last index.
     fn snapshot_message(&self) -> Wire {
-        let call = Message::AppendEntriesCall {
+        let append_entries = Message::AppendEntriesCall {
             from: self.node.id(),
             term: self.node.current_term(),
             commit_index: LogIndex::new(self.snapshot.last_index),
             entries: LogEntries::new(snapshot_position(self.snapshot)),
         };
-        Wire { message: Some(call), commands: Vec::new(), snapshot: Some(self.snapshot) }
+        Wire { message: Some(append_entries), commands: Vec::new(), snapshot: Some(self.snapshot) }
     }
 
     /// Installs the leader's snapshot, unless all entries it covers are already committed locally. If
     /// the log contains the snapshot's last entry, the entries after it are kept.
     fn install_snapshot(&mut self, snapshot: Snapshot, effects: &mut Effects<'_, Self>) {
-        let keeps_suffix = self.node.log().entries().contains(snapshot_position(snapshot));
+        let keeps_log_suffix = self.node.log().entries().contains(snapshot_position(snapshot));
         let snapshot_members = Membership::from_bytes(effects.attached(snapshot.state));
         let config = snapshot_members.map_or_else(|| self.node.config().clone(), members::to_cluster_config);
         if self.node.commit_index().get() >= snapshot.last_index
@@ -330,28 +341,34 @@ impl Server {
             return;
         }
         self.commands.drain(
-            ..if keeps_suffix { self.command_offset(snapshot.last_index) + 1 } else { self.commands.len() },
+            ..if keeps_log_suffix {
+                self.command_offset(snapshot.last_index) + 1
+            } else {
+                self.commands.len()
+            },
         );
         self.snapshot = snapshot;
-        self.applied = snapshot.last_index;
-        self.mark_changed(snapshot.last_index + 1);
-        let truncation: Option<(Index, &[Entry])> = (!keeps_suffix).then_some((snapshot.last_index + 1, &[]));
+        self.last_applied = snapshot.last_index;
+        self.mark_log_changed(snapshot.last_index + 1);
+        let truncation: Option<(Index, &[Entry])> =
+            (!keeps_log_suffix).then_some((snapshot.last_index + 1, &[]));
         effects.write_snapshot(Some(self.hard_state()), snapshot, truncation);
         effects.sync();
         effects.restore(snapshot);
     }
 
     /// Takes a snapshot and compacts the log if it contains at least `min_entries` applied entries.
-    fn compact(&mut self, min_entries: u64, effects: &mut Effects<'_, Self>) {
-        let compacted = self.applied - self.snapshot.last_index;
-        if compacted < min_entries {
+    fn compact_log(&mut self, min_entries: u64, effects: &mut Effects<'_, Self>) {
+        let compacted_count = self.last_applied - self.snapshot.last_index;
+        if compacted_count < min_entries {
             return;
         }
-        let Entry { term, .. } = self.entry(self.applied);
-        let snapshot = Snapshot { last_index: self.applied, last_term: term, state: effects.capture() };
-        let applied_config = self.node.log().get_position_and_config(LogIndex::new(self.applied));
+        let Entry { term, .. } = self.entry(self.last_applied);
+        let snapshot = Snapshot { last_index: self.last_applied, last_term: term, state: effects.capture() };
+        let applied_config = self.node.log().get_position_and_config(LogIndex::new(self.last_applied));
         let config = applied_config.map_or_else(ClusterConfig::new, |(_, config)| config.clone());
-        if let Some(members) = members::to_membership(&config).to_bytes().filter(|_| self.dynamic_membership)
+        if let Some(members) =
+            members::to_membership(&config).to_bytes().filter(|_| self.has_dynamic_membership)
         {
             effects.attach(snapshot.state, &members);
         }
@@ -360,42 +377,44 @@ impl Server {
             "an applied entry is missing from the log"
         );
         effects.write_snapshot(None, snapshot, None);
-        self.commands.drain(..compacted as usize);
+        self.commands.drain(..compacted_count as usize);
         self.snapshot = snapshot;
     }
 
     fn set_timer(&self, effects: &mut Effects<'_, Self>) {
         if self.node.role().is_leader() {
             effects.cancel_timer(Timer::Election);
-            effects.set_interval_timer(self.heartbeat);
+            effects.set_interval_timer(self.heartbeat_interval);
         } else {
             effects.cancel_timer(Timer::Interval);
             effects.set_election_timer();
         }
     }
 
-    /// Removes the commands of entries after `last`. noraft truncates its in-memory log before it emits
+    /// Removes the commands of entries after `last_index`. noraft truncates its in-memory log before it emits
     /// the action that persists the truncation.
-    fn truncate_commands(&mut self, last: Index) {
-        let length = (last - self.snapshot.last_index) as usize;
+    fn truncate_commands(&mut self, last_index: Index) {
+        let length = (last_index - self.snapshot.last_index) as usize;
         if length < self.commands.len() {
             self.commands.truncate(length);
-            self.mark_changed(last + 1);
+            self.mark_log_changed(last_index + 1);
         }
     }
 
-    fn mark_changed(&mut self, from: Index) {
-        self.changed_from = Some(self.changed_from.map_or(from, |lowest| lowest.min(from)));
+    fn mark_log_changed(&mut self, first_index: Index) {
+        self.first_changed_index =
+            Some(self.first_changed_index.map_or(first_index, |lowest| lowest.min(first_index)));
     }
 
-    /// Records entries that noraft has added to its log. Returns the first changed index and the entries to write.
+    /// Stores the commands of the entries that noraft has appended to its log. Returns the first
+    /// changed index and the entries to write to disk.
     fn append(
         &mut self,
         entries: &LogEntries,
         new_commands: &[Option<Command>],
         first_new_index: Index,
     ) -> (Index, Vec<Entry>) {
-        let from = entries.prev_position().index.get() + 1;
+        let first_index = entries.prev_position().index.get() + 1;
         let command_at = |index: Index| match index
             .checked_sub(first_new_index)
             .and_then(|offset| new_commands.get(offset as usize))
@@ -403,22 +422,22 @@ impl Server {
             Some(command) => *command,
             None => self.commands.get(self.command_offset(index)).copied().flatten(),
         };
-        let written: Vec<Entry> = entries
+        let new_entries: Vec<Entry> = entries
             .iter_with_positions()
             .map(|(position, entry)| Entry {
                 term: position.term.get(),
                 command: match entry {
                     LogEntry::Command => command_at(position.index.get()),
                     LogEntry::Term(_) | LogEntry::ClusterConfig(_) => {
-                        members::membership_command(&entry).filter(|_| self.dynamic_membership)
+                        members::membership_command(&entry).filter(|_| self.has_dynamic_membership)
                     }
                 },
             })
             .collect();
-        self.commands.truncate(self.command_offset(from));
-        self.commands.extend(written.iter().map(|entry| entry.command));
-        self.mark_changed(from);
-        (from, written)
+        self.commands.truncate(self.command_offset(first_index));
+        self.commands.extend(new_entries.iter().map(|entry| entry.command));
+        self.mark_log_changed(first_index);
+        (first_index, new_entries)
     }
 
     fn persist(
@@ -434,7 +453,7 @@ impl Server {
         }
     }
 
-    fn to_wire(&self, message: Message) -> Wire {
+    fn to_wire_message(&self, message: Message) -> Wire {
         let commands = match &message {
             Message::AppendEntriesCall { entries, .. } => {
                 let positions = entries.iter_with_positions();
@@ -449,22 +468,22 @@ impl Server {
         Wire { message: Some(message), commands, snapshot: None }
     }
 
-    fn apply(&mut self, effects: &mut Effects<'_, Self>) {
-        while self.applied < self.node.commit_index().get() {
-            self.applied += 1;
-            let Entry { term, command } = self.entry(self.applied);
+    fn apply_committed(&mut self, effects: &mut Effects<'_, Self>) {
+        while self.last_applied < self.node.commit_index().get() {
+            self.last_applied += 1;
+            let Entry { term, command } = self.entry(self.last_applied);
             let command = command.filter(|command| Membership::from_command(*command).is_none());
-            effects.apply(self.applied, command);
+            effects.apply(self.last_applied, command);
             let should_reply = self.node.role().is_leader() && term == self.node.current_term().get();
             if let Some(command) = command.filter(|_| should_reply) {
-                effects.reply(command, self.applied);
+                effects.reply(command, self.last_applied);
             }
         }
     }
 }
 
-/// The index of the first entry in a message; 0 for a message that never has entries.
-fn first_index(message: &Message) -> Index {
+/// The log index of the first entry in an AppendEntries message; 0 for any other message.
+fn first_entry_index(message: &Message) -> Index {
     match message {
         Message::AppendEntriesCall { entries, .. } => entries.prev_position().index.get() + 1,
         Message::RequestVoteCall { .. }

@@ -1,8 +1,8 @@
 //! The storage, state machine and network implementations that openraft requires.
 //!
-//! They perform no I/O. They queue openraft's requests in [`IoState`], and the adapter executes them
-//! in order once openraft is idle. Every write is therefore durable before any later message is
-//! sent.
+//! These implementations perform no I/O. They queue openraft's requests in [`IoState`], and the
+//! adapter executes the requests in order once openraft is idle. Every write is therefore durable
+//! before any later message is sent.
 
 use super::runtime::Runtime;
 use openraft::async_runtime::AsyncRuntime;
@@ -40,7 +40,7 @@ pub(super) struct IoState {
     pub(super) log: Vec<LogEntry>,
     pub(super) vote: Option<Vote<u64>>,
     /// I/O requests that the adapter has not executed yet, in order.
-    pub(super) pending: Vec<IoRequest>,
+    pub(super) pending_requests: Vec<IoRequest>,
     /// The ID of the last RPC that this node sent.
     pub(super) last_request_id: u64,
     /// Response channels of this node's outstanding RPCs, by request ID.
@@ -52,7 +52,8 @@ impl IoState {
     fn send(&mut self, to: NodeId, request: Request, sender: Sender<Rc<Response>>) -> u64 {
         self.last_request_id += 1;
         self.response_senders.insert(self.last_request_id, sender);
-        self.pending.push(IoRequest::Send(to, Wire::Request(self.last_request_id, Rc::new(request))));
+        self.pending_requests
+            .push(IoRequest::Send(to, Wire::Request(self.last_request_id, Rc::new(request))));
         self.last_request_id
     }
 }
@@ -61,18 +62,18 @@ impl IoState {
 #[derive(Debug)]
 pub(super) enum IoRequest {
     SaveVote(Vote<u64>),
-    /// Replaces the log suffix starting at this index with these entries.
+    /// `(first index, entries)`: replaces the log from the first index on with the entries.
     SaveLog(Index, Vec<LogEntry>),
     Send(NodeId, Wire),
     Apply(Index, Option<Command>),
     Reply(Command, Index),
-    Refuse(Command, Option<u64>),
+    RejectNotLeader(Command, Option<u64>),
 }
 
 /// A message between two nodes. The request ID matches a response to its request.
 #[derive(Clone, Debug, Default)]
 pub enum Wire {
-    /// A placeholder for unused message slots.
+    /// No message. The default value for the simulator's unused message buffers.
     #[default]
     Nothing,
     /// An RPC request with its ID.
@@ -95,13 +96,14 @@ pub enum Response {
         response: AppendEntriesResponse<u64>,
         /// The vote from the request, which openraft's response does not include.
         vote: Vote<u64>,
-        /// The last index in the request, if the follower accepted it.
+        /// The last log index of the AppendEntries request, if the follower accepted the request.
         accepted: Option<Index>,
     },
     Vote(VoteResponse<u64>),
 }
 
-/// A handle to the shared state. It serves as openraft's storage, state machine and network.
+/// A handle to the node's [`IoState`]. Implements openraft's storage, state machine and network
+/// traits.
 #[derive(Clone, Debug)]
 pub(super) struct SimulatedIo(pub(super) Rc<RefCell<IoState>>);
 
@@ -111,13 +113,13 @@ impl SimulatedIo {
         use openraft::async_runtime::AsyncOneshotSendExt;
         let sender = self.0.borrow_mut().response_senders.remove(&request_id);
         if let Some(sender) = sender {
-            // The task may have stopped waiting.
+            // Sending fails if the requesting task has stopped waiting, which is harmless.
             let _ = sender.send(Rc::clone(response));
         }
     }
 
     pub(super) fn enqueue(&self, request: IoRequest) {
-        self.0.borrow_mut().pending.push(request);
+        self.0.borrow_mut().pending_requests.push(request);
     }
 }
 
@@ -127,18 +129,18 @@ impl RaftLogReader<Types> for SimulatedIo {
         R: RangeBounds<u64> + Clone + Debug + openraft::OptionalSend,
     {
         let log = &self.0.borrow().log;
-        let from = match range.start_bound() {
-            Bound::Included(&from) => from,
-            Bound::Excluded(&before) => before + 1,
+        let start = match range.start_bound() {
+            Bound::Included(&first) => first,
+            Bound::Excluded(&excluded_index) => excluded_index + 1,
             Bound::Unbounded => 0,
         };
-        let to = match range.end_bound() {
+        let end = match range.end_bound() {
             Bound::Included(&last) => last + 1,
-            Bound::Excluded(&to) => to,
+            Bound::Excluded(&end) => end,
             Bound::Unbounded => u64::MAX,
         };
-        let to = to.min(log.len() as u64);
-        Ok(log[from.min(to) as usize..to as usize].to_vec())
+        let end = end.min(log.len() as u64);
+        Ok(log[start.min(end) as usize..end as usize].to_vec())
     }
 }
 
@@ -171,12 +173,12 @@ impl RaftLogStorage<Types> for SimulatedIo {
     {
         let entries: Vec<LogEntry> = entries.into_iter().collect();
         let mut state = self.0.borrow_mut();
-        let from = state.log.len();
-        let first = entries.first().map_or(from as u64, |entry| entry.log_id.index);
-        assert_eq!(first, from as u64, "openraft appends right after the end of its log");
+        let log_len = state.log.len();
+        let first_index = entries.first().map_or(log_len as u64, |entry| entry.log_id.index);
+        assert_eq!(first_index, log_len as u64, "openraft appends right after the end of its log");
         state.log.extend(entries.iter().cloned());
         drop(state);
-        self.enqueue(IoRequest::SaveLog(first + 1, entries));
+        self.enqueue(IoRequest::SaveLog(first_index + 1, entries));
         callback.log_io_completed(Ok(()));
         Ok(())
     }
@@ -207,9 +209,9 @@ impl RaftStateMachine<Types> for SimulatedIo {
         I: IntoIterator<Item = LogEntry> + openraft::OptionalSend,
         I::IntoIter: openraft::OptionalSend,
     {
-        let apply =
+        let enqueue_apply =
             |entry: LogEntry| self.enqueue(IoRequest::Apply(entry.log_id.index + 1, entry_command(&entry)));
-        Ok(entries.into_iter().map(apply).collect())
+        Ok(entries.into_iter().map(enqueue_apply).collect())
     }
 
     async fn get_snapshot_builder(&mut self) -> Self {
@@ -240,21 +242,21 @@ impl RaftSnapshotBuilder<Types> for SimulatedIo {
 }
 
 impl RaftNetworkFactory<Types> for SimulatedIo {
-    type Network = Peer;
+    type Network = PeerConnection;
 
-    async fn new_client(&mut self, target: u64, _: &EmptyNode) -> Peer {
-        Peer { io: self.clone(), to: NodeId(target as u8) }
+    async fn new_client(&mut self, target: u64, _: &EmptyNode) -> PeerConnection {
+        PeerConnection { io: self.clone(), to: NodeId(target as u8) }
     }
 }
 
 /// A connection to one peer.
 #[derive(Debug)]
-pub(super) struct Peer {
+pub(super) struct PeerConnection {
     io: SimulatedIo,
     to: NodeId,
 }
 
-impl Peer {
+impl PeerConnection {
     /// Sends a request and waits for the response. openraft enforces the timeout.
     async fn call<E: std::error::Error>(
         &self,
@@ -281,7 +283,7 @@ impl Drop for PendingRequestGuard {
 
 type RpcResult<T, E = openraft::error::Infallible> = Result<T, RPCError<u64, EmptyNode, RaftError<u64, E>>>;
 
-impl RaftNetwork<Types> for Peer {
+impl RaftNetwork<Types> for PeerConnection {
     async fn append_entries(
         &mut self,
         request: AppendEntriesRequest<Types>,
@@ -293,7 +295,9 @@ impl RaftNetwork<Types> for Peer {
         };
         Ok(match response {
             AppendEntriesResponse::Success => AppendEntriesResponse::Success,
-            AppendEntriesResponse::PartialSuccess(last) => AppendEntriesResponse::PartialSuccess(*last),
+            AppendEntriesResponse::PartialSuccess(last_log_id) => {
+                AppendEntriesResponse::PartialSuccess(*last_log_id)
+            }
             AppendEntriesResponse::Conflict => AppendEntriesResponse::Conflict,
             AppendEntriesResponse::HigherVote(vote) => AppendEntriesResponse::HigherVote(*vote),
         })
@@ -317,7 +321,7 @@ impl RaftNetwork<Types> for Peer {
 /// The command in an entry, if there is one.
 pub(super) fn entry_command(entry: &LogEntry) -> Option<Command> {
     match entry.payload {
-        EntryPayload::Normal(word) => Command::from_word(word),
+        EntryPayload::Normal(encoded_command) => Command::from_word(encoded_command),
         EntryPayload::Blank | EntryPayload::Membership(_) => None,
     }
 }

@@ -53,7 +53,7 @@ impl System for Openraft {
 
     fn start(&self, start_state: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
         let executor = Executor::new(start_state.luck);
-        let _entered = executor.enter(effects.clock());
+        let _executor_guard = executor.enter(effects.clock());
         let members: BTreeSet<u64> = (0..start_state.voters).map(u64::from).collect();
         let io = SimulatedIo(Rc::new(RefCell::new(recover_state(
             &start_state,
@@ -62,23 +62,23 @@ impl System for Openraft {
             effects.clock(),
         ))));
         let config = Arc::new(raft_config(&start_state));
-        let raft_slot = Rc::new(RefCell::new(None));
-        let (task_io, task_raft_slot) = (io.clone(), Rc::clone(&raft_slot));
+        let raft_cell = Rc::new(RefCell::new(None));
+        let (task_io, task_raft_cell) = (io.clone(), Rc::clone(&raft_cell));
         let (node_id, is_first_start) =
             (start_state.node.0.into(), io.0.borrow().vote.is_none() && start_state.log.is_empty());
         executor.spawn(async move {
             let (log, state_machine) = (task_io.clone(), task_io.clone());
             let raft =
                 Raft::new(node_id, config, task_io, log, state_machine).await.expect("the disk is readable");
-            task_raft_slot.replace(Some(raft.clone()));
+            task_raft_cell.replace(Some(raft.clone()));
             if is_first_start {
-                // This fails if a peer's message arrived first, in which case the membership
-                // comes from that peer.
+                // Initialization fails if a peer's message arrived first. The node then learns the
+                // membership from that peer.
                 let _ = raft.initialize(members).await;
             }
         });
         executor.run();
-        let raft = raft_slot.take().expect("openraft starts without waiting for time");
+        let raft = raft_cell.take().expect("openraft starts without waiting for time");
         let recent_request_ids = vec![BTreeSet::new(); start_state.voters.into()];
         let mut server = Server {
             raft,
@@ -86,8 +86,8 @@ impl System for Openraft {
             io,
             recent_request_ids,
             status: Rc::default(),
-            applied: 0,
-            changed_from: None,
+            last_applied: 0,
+            first_changed_index: None,
         };
         server.run_until_idle(effects);
         server
@@ -98,14 +98,14 @@ impl System for Openraft {
 fn recover_state(
     start_state: &StartState<'_>,
     members: &BTreeSet<u64>,
-    vote_committed: bool,
+    is_vote_committed: bool,
     now: Nanos,
 ) -> IoState {
     let HardState { term, vote } = start_state.hard_state;
-    let vote = vote.map(|_| Vote { leader_id: to_leader_id(term), committed: vote_committed });
-    let to_log_entry = |(index, to_log_entry): (usize, &Entry)| LogEntry {
-        log_id: LogId::new(to_leader_id(to_log_entry.term), index as u64),
-        payload: match to_log_entry.command {
+    let vote = vote.map(|_| Vote { leader_id: to_leader_id(term), committed: is_vote_committed });
+    let to_log_entry = |(index, entry): (usize, &Entry)| LogEntry {
+        log_id: LogId::new(to_leader_id(entry.term), index as u64),
+        payload: match entry.command {
             Some(command) => EntryPayload::Normal(command.word()),
             None if index == 0 => EntryPayload::Membership(Membership::new(vec![members.clone()], None)),
             None => EntryPayload::Blank,
@@ -121,18 +121,18 @@ fn recover_state(
 }
 
 fn raft_config(start_state: &StartState<'_>) -> Config {
-    let milliseconds = |time: Nanos| (time / 1_000_000).max(1);
+    let to_millis = |time: Nanos| (time / 1_000_000).max(1);
     let config = Config {
-        heartbeat_interval: milliseconds(start_state.heartbeat),
-        election_timeout_min: milliseconds(start_state.election_timeout.0),
-        election_timeout_max: milliseconds(start_state.election_timeout.1),
+        heartbeat_interval: to_millis(start_state.heartbeat),
+        election_timeout_min: to_millis(start_state.election_timeout.0),
+        election_timeout_max: to_millis(start_state.election_timeout.1),
         snapshot_policy: openraft::SnapshotPolicy::Never,
         ..Config::default()
     };
     config.validate().expect("heartbeat must be shorter than election_timeout")
 }
 
-/// An openraft node with its runtime, its disk and its network.
+/// An openraft node with its async executor, and its simulated disk and network.
 pub struct Server {
     raft: Raft<Types>,
     executor: Rc<Executor>,
@@ -141,8 +141,8 @@ pub struct Server {
     recent_request_ids: Vec<BTreeSet<u64>>,
     /// openraft's role, term and commit index after the last step.
     status: Rc<Cell<NodeStatus>>,
-    applied: Index,
-    changed_from: Option<Index>,
+    last_applied: Index,
+    first_changed_index: Option<Index>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -160,8 +160,8 @@ impl fmt::Debug for Server {
 
 impl Drop for Server {
     fn drop(&mut self) {
-        let _entered = self.executor.enter(0);
-        self.executor.clear();
+        let _executor_guard = self.executor.enter(0);
+        self.executor.drop_tasks();
     }
 }
 
@@ -169,7 +169,7 @@ impl Replica for Server {
     type Message = Wire;
 
     fn handle(&mut self, event: Event<'_, Wire>, effects: &mut Effects<'_, Self>) {
-        let _entered = Rc::clone(&self.executor).enter(effects.clock());
+        let _executor_guard = Rc::clone(&self.executor).enter(effects.clock());
         let raft = self.raft.clone();
         match event {
             Event::Message { from, message: Wire::Request(request_id, request) } => {
@@ -184,9 +184,11 @@ impl Replica for Server {
                 let io = self.io.clone();
                 self.executor.spawn(async move {
                     match raft.client_write(command.word()).await {
-                        Ok(written) => io.enqueue(IoRequest::Reply(command, written.log_id.index + 1)),
-                        Err(RaftError::APIError(ClientWriteError::ForwardToLeader(forward))) => {
-                            io.enqueue(IoRequest::Refuse(command, forward.leader_id));
+                        Ok(write_response) => {
+                            io.enqueue(IoRequest::Reply(command, write_response.log_id.index + 1))
+                        }
+                        Err(RaftError::APIError(ClientWriteError::ForwardToLeader(redirect))) => {
+                            io.enqueue(IoRequest::RejectNotLeader(command, redirect.leader_id));
                         }
                         Err(_) => {}
                     }
@@ -229,11 +231,11 @@ impl Replica for Server {
                     granted: Some(response.vote_granted),
                     ..MessageInfo::default()
                 },
-                Response::AppendEntries { vote, accepted, .. } => MessageInfo {
+                Response::AppendEntries { vote, accepted: last_accepted_index, .. } => MessageInfo {
                     kind: Kind::AppendEntriesReply,
                     term: to_sim_term(&vote.leader_id),
-                    granted: Some(accepted.is_some()),
-                    acknowledged: *accepted,
+                    granted: Some(last_accepted_index.is_some()),
+                    acknowledged: *last_accepted_index,
                     ..MessageInfo::default()
                 },
             },
@@ -244,11 +246,11 @@ impl Replica for Server {
 impl Server {
     /// Records a peer's request ID. Returns false for a duplicate.
     fn record_request_id(&mut self, from: NodeId, request_id: u64) -> bool {
-        let recent = &mut self.recent_request_ids[from.slot()];
-        if recent.len() > DEDUP_WINDOW {
-            recent.pop_first();
+        let recent_ids = &mut self.recent_request_ids[from.slot()];
+        if recent_ids.len() > DEDUP_WINDOW {
+            recent_ids.pop_first();
         }
-        recent.insert(request_id)
+        recent_ids.insert(request_id)
     }
 
     /// Passes a peer's RPC to openraft and sends the response. If openraft has stopped, no response
@@ -259,18 +261,23 @@ impl Server {
             let response = match &*request {
                 Request::Vote(request) => raft.vote(request.clone()).await.ok().map(Response::Vote),
                 Request::AppendEntries(request) => {
-                    let last = request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id);
+                    let last_log_id =
+                        request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id);
                     let vote = request.vote;
                     raft.append_entries(request.clone()).await.ok().map(|response| match response {
                         AppendEntriesResponse::HigherVote(vote) => {
                             Response::AppendEntries { response, vote, accepted: None }
                         }
-                        AppendEntriesResponse::Success => {
-                            Response::AppendEntries { response, vote, accepted: Some(to_sim_index(last)) }
-                        }
-                        AppendEntriesResponse::PartialSuccess(last) => {
-                            Response::AppendEntries { response, vote, accepted: Some(to_sim_index(last)) }
-                        }
+                        AppendEntriesResponse::Success => Response::AppendEntries {
+                            response,
+                            vote,
+                            accepted: Some(to_sim_index(last_log_id)),
+                        },
+                        AppendEntriesResponse::PartialSuccess(last_log_id) => Response::AppendEntries {
+                            response,
+                            vote,
+                            accepted: Some(to_sim_index(last_log_id)),
+                        },
                         AppendEntriesResponse::Conflict => {
                             Response::AppendEntries { response, vote, accepted: None }
                         }
@@ -289,7 +296,7 @@ impl Server {
         let status = Rc::clone(&self.status);
         self.raft.external_request(move |state| status.set(node_status(state)));
         self.executor.run();
-        let requests = std::mem::take(&mut self.io.0.borrow_mut().pending);
+        let requests = std::mem::take(&mut self.io.0.borrow_mut().pending_requests);
         for request in requests {
             self.execute_request(request, effects);
         }
@@ -300,25 +307,26 @@ impl Server {
 
     fn execute_request(&mut self, request: IoRequest, effects: &mut Effects<'_, Self>) {
         match request {
-            IoRequest::SaveVote(Vote { leader_id, committed }) => {
+            IoRequest::SaveVote(Vote { leader_id, committed: is_vote_committed }) => {
                 let vote = Some(NodeId(leader_id.node_id as u8));
-                effects.keep(&[committed.into()]);
+                effects.keep(&[is_vote_committed.into()]);
                 effects.write(Some(HardState { term: to_sim_term(&leader_id), vote }), None);
                 effects.sync();
             }
-            IoRequest::SaveLog(first, entries) => {
+            IoRequest::SaveLog(first_index, entries) => {
                 let entries: Vec<Entry> = entries.iter().map(to_sim_entry).collect();
-                effects.write(None, Some((first, &entries)));
+                effects.write(None, Some((first_index, &entries)));
                 effects.sync();
-                self.changed_from = Some(self.changed_from.map_or(first, |lowest| lowest.min(first)));
+                self.first_changed_index =
+                    Some(self.first_changed_index.map_or(first_index, |lowest| lowest.min(first_index)));
             }
             IoRequest::Send(to, message) => effects.send(to, &message),
             IoRequest::Apply(index, command) => {
-                self.applied = index;
+                self.last_applied = index;
                 effects.apply(index, command);
             }
             IoRequest::Reply(command, index) => effects.reply(command, index),
-            IoRequest::Refuse(command, leader) => {
+            IoRequest::RejectNotLeader(command, leader) => {
                 effects.refuse(command, NotLeader { hint: leader.map(|node| NodeId(node as u8)) });
             }
         }
@@ -332,9 +340,9 @@ impl Observe for Server {
             role,
             term,
             commit_index,
-            last_applied: self.applied,
+            last_applied: self.last_applied,
             last_index: self.io.0.borrow().log.len() as Index,
-            changed_from: self.changed_from,
+            changed_from: self.first_changed_index,
         }
     }
 
@@ -343,7 +351,7 @@ impl Observe for Server {
     }
 
     fn seen(&mut self) {
-        self.changed_from = None;
+        self.first_changed_index = None;
     }
 }
 

@@ -35,13 +35,13 @@ type ReadyQueue = Arc<Mutex<VecDeque<u64>>>;
 pub(super) struct Executor {
     now: Cell<Nanos>,
     seed: u64,
-    draw_count: Cell<u64>,
+    rng_draw_count: Cell<u64>,
     /// The ID for the next task or sleep.
     next_id: Cell<u64>,
     tasks: RefCell<BTreeMap<u64, Task>>,
     ready_queue: ReadyQueue,
     /// Wakers of pending sleeps, by deadline and ID.
-    sleeps: RefCell<BTreeMap<(Nanos, u64), Waker>>,
+    sleep_wakers: RefCell<BTreeMap<(Nanos, u64), Waker>>,
 }
 
 impl Executor {
@@ -50,15 +50,15 @@ impl Executor {
         Rc::new(Self {
             now: Cell::new(0),
             seed,
-            draw_count: Cell::new(0),
+            rng_draw_count: Cell::new(0),
             next_id: Cell::new(0),
             tasks: RefCell::default(),
             ready_queue: ReadyQueue::default(),
-            sleeps: RefCell::default(),
+            sleep_wakers: RefCell::default(),
         })
     }
 
-    /// Makes this the thread's current executor and sets its clock to `now`.
+    /// Installs this executor as the thread's current executor, and sets its clock to `now`.
     pub(super) fn enter(self: &Rc<Self>, now: Nanos) -> EnterGuard {
         self.now.set(now);
         EnterGuard(CURRENT_EXECUTOR.replace(Some(Rc::clone(self))))
@@ -77,8 +77,9 @@ impl Executor {
             while let Some(task_id) = self.pop_ready() {
                 self.poll(task_id);
             }
-            let due = self.next_deadline().is_some_and(|deadline| deadline <= self.now.get());
-            let Some((_, waker)) = due.then(|| self.sleeps.borrow_mut().pop_first()).flatten() else {
+            let is_sleep_due = self.next_deadline().is_some_and(|deadline| deadline <= self.now.get());
+            let Some((_, waker)) = is_sleep_due.then(|| self.sleep_wakers.borrow_mut().pop_first()).flatten()
+            else {
                 return;
             };
             waker.wake();
@@ -87,11 +88,11 @@ impl Executor {
 
     /// The earliest sleep deadline, on the node's clock.
     pub(super) fn next_deadline(&self) -> Option<Nanos> {
-        self.sleeps.borrow().first_key_value().map(|(&(deadline, _), _)| deadline)
+        self.sleep_wakers.borrow().first_key_value().map(|(&(deadline, _), _)| deadline)
     }
 
-    /// Drops all tasks. They reference the executor, which would otherwise leak.
-    pub(super) fn clear(&self) {
+    /// Drops all tasks. Tasks hold references to the executor, so the cycle would otherwise leak.
+    pub(super) fn drop_tasks(&self) {
         let tasks = self.tasks.take();
         drop(tasks);
         self.tasks.take();
@@ -188,8 +189,8 @@ impl AsyncRuntime for Runtime {
 
     fn sleep_until(deadline: Instant) -> Sleep {
         let executor = current_executor();
-        let key = (deadline.0, executor.allocate_id());
-        Sleep { executor, key, registered: false }
+        let deadline_and_id = (deadline.0, executor.allocate_id());
+        Sleep { executor, deadline_and_id, is_registered: false }
     }
 
     fn timeout<R, F: Future<Output = R> + OptionalSend>(duration: Duration, future: F) -> Timeout<F> {
@@ -264,33 +265,34 @@ impl Sub for Instant {
 #[derive(Debug)]
 pub struct Sleep {
     executor: Rc<Executor>,
-    key: (Nanos, u64),
-    /// True after the first poll. From then on, the sleep completes when the executor removes it.
-    registered: bool,
+    deadline_and_id: (Nanos, u64),
+    /// True after the first poll. From then on, the sleep is complete once its waker is no longer in
+    /// the executor's `sleep_wakers`.
+    is_registered: bool,
 }
 
 impl Future for Sleep {
     type Output = ();
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {
-        let mut sleeps = self.executor.sleeps.borrow_mut();
-        if self.registered && !sleeps.contains_key(&self.key) {
+        let mut sleep_wakers = self.executor.sleep_wakers.borrow_mut();
+        if self.is_registered && !sleep_wakers.contains_key(&self.deadline_and_id) {
             return Poll::Ready(());
         }
-        sleeps.insert(self.key, context.waker().clone());
-        drop(sleeps);
-        self.registered = true;
+        sleep_wakers.insert(self.deadline_and_id, context.waker().clone());
+        drop(sleep_wakers);
+        self.is_registered = true;
         Poll::Pending
     }
 }
 
 impl Drop for Sleep {
     fn drop(&mut self) {
-        self.executor.sleeps.borrow_mut().remove(&self.key);
+        self.executor.sleep_wakers.borrow_mut().remove(&self.deadline_and_id);
     }
 }
 
-/// A future that ends with [`Elapsed`] if it takes too long.
+/// Wraps a future, and returns [`Elapsed`] if the future does not complete before a deadline.
 pub struct Timeout<F> {
     future: Pin<Box<F>>,
     sleep: Sleep,
@@ -360,9 +362,9 @@ impl RngCore for SeededRng {
     }
 
     fn next_u64(&mut self) -> u64 {
-        let draw = self.0.draw_count.get() + 1;
-        self.0.draw_count.set(draw);
-        draws::mix(self.0.seed, draw)
+        let draw_number = self.0.rng_draw_count.get() + 1;
+        self.0.rng_draw_count.set(draw_number);
+        draws::mix(self.0.seed, draw_number)
     }
 
     fn fill_bytes(&mut self, bytes: &mut [u8]) {

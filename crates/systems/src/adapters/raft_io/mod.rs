@@ -11,8 +11,8 @@
 mod members;
 
 use raft_io::{
-    Action, Event as TheirEvent, HardState as TheirHardState, LogEntry, MemoryLog, Message, RaftConfig,
-    RaftLog, RaftNode, Role as TheirRole, Snapshot as TheirSnapshot,
+    Action, Event as LibraryEvent, HardState as LibraryHardState, LogEntry, MemoryLog, Message, RaftConfig,
+    RaftLog, RaftNode, Role as LibraryRole, Snapshot as LibrarySnapshot,
 };
 use std::cell::RefCell;
 use std::fmt;
@@ -33,24 +33,29 @@ pub struct RaftIo {
     /// Number of entries between snapshots; 0 disables snapshots.
     snapshot_every: usize,
     /// Maximum number of entries per message.
-    max_batch: usize,
+    max_entries_per_message: usize,
     /// Whether reads use ReadIndex. Otherwise they go through the log.
-    read_index: bool,
+    uses_read_index: bool,
     /// Initial cluster size if membership changes are enabled; otherwise 0.
-    initial_members: u8,
+    initial_voter_count: u8,
 }
 
 impl System for RaftIo {
     type Replica = Server;
 
     fn configure(config: &SystemConfig) -> Result<Self, Unsupported> {
-        let mut system = Self { snapshot_every: 0, max_batch: 64, read_index: true, initial_members: 0 };
+        let mut system = Self {
+            snapshot_every: 0,
+            max_entries_per_message: 64,
+            uses_read_index: true,
+            initial_voter_count: 0,
+        };
         for (name, value) in &config.options {
             match name.as_str() {
                 "snapshot_every" => system.snapshot_every = *value as usize,
-                "max_batch" => system.max_batch = *value as usize,
-                "read_index" => system.read_index = *value != 0,
-                MEMBERS_OPTION => system.initial_members = u8::try_from(*value).unwrap_or(u8::MAX),
+                "max_batch" => system.max_entries_per_message = *value as usize,
+                "read_index" => system.uses_read_index = *value != 0,
+                MEMBERS_OPTION => system.initial_voter_count = u8::try_from(*value).unwrap_or(u8::MAX),
                 // The crate always uses single-server changes and PreVote.
                 "single_changes" | "pre_vote" => {}
                 _ => return Err(Unsupported(format!("raft-io has no option `{name}`"))),
@@ -63,9 +68,9 @@ impl System for RaftIo {
     }
 
     fn start(&self, start_state: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
-        let dynamic_membership = self.initial_members > 0;
-        let initial_voters = if dynamic_membership { self.initial_members } else { start_state.voters };
-        let voters: Vec<u64> = (0..initial_voters).map(|node| to_raft_id(NodeId(node))).collect();
+        let has_dynamic_membership = self.initial_voter_count > 0;
+        let voter_count = if has_dynamic_membership { self.initial_voter_count } else { start_state.voters };
+        let voters: Vec<u64> = (0..voter_count).map(|node| to_raft_id(NodeId(node))).collect();
         let tick_interval = start_state.heartbeat / TICKS_PER_HEARTBEAT;
         let to_ticks = |time: Nanos| (time / tick_interval) as u32;
         let config = RaftConfig::new(to_raft_id(start_state.node), voters.clone())
@@ -75,17 +80,17 @@ impl System for RaftIo {
             )
             .with_heartbeat_interval(TICKS_PER_HEARTBEAT as u32)
             .with_snapshot_threshold(self.snapshot_every)
-            .with_max_batch(self.max_batch)
+            .with_max_batch(self.max_entries_per_message)
             .with_seed(start_state.luck);
         if start_state.snapshot.last_index > 0 {
             effects.restore(start_state.snapshot);
         }
         effects.set_interval_timer(1 + start_state.luck % tick_interval);
         let mut snapshot_voters = voters.clone();
-        if dynamic_membership && start_state.snapshot.last_index > 0 {
-            snapshot_voters = decode_ids(effects.attached(start_state.snapshot.state));
+        if has_dynamic_membership && start_state.snapshot.last_index > 0 {
+            snapshot_voters = decode_member_ids(effects.attached(start_state.snapshot.state));
         }
-        let bootstrap_voters = (start_state.node.0 >= initial_voters).then_some(voters);
+        let bootstrap_voters = (start_state.node.0 >= voter_count).then_some(voters);
         let log = recover_log(&start_state, &snapshot_voters);
         Server {
             raft: RaftNode::with_log(
@@ -93,53 +98,53 @@ impl System for RaftIo {
                 RecordingLog { log, pending_changes: RefCell::default(), bootstrap_voters },
             ),
             tick_interval,
-            applied: start_state.snapshot.last_index,
-            changed_from: None,
-            read_index: self.read_index,
-            dynamic_membership,
+            last_applied: start_state.snapshot.last_index,
+            first_changed_index: None,
+            uses_read_index: self.uses_read_index,
+            has_dynamic_membership,
             pending_membership: None,
         }
     }
 
     fn abilities(&self) -> &'static [Ability] {
-        if self.initial_members > 0 { &[Ability::Members] } else { &[] }
+        if self.initial_voter_count > 0 { &[Ability::Members] } else { &[] }
     }
 }
 
 /// Decodes the member IDs attached to a snapshot's state.
-fn decode_ids(bytes: &[u8]) -> Vec<u64> {
+fn decode_member_ids(bytes: &[u8]) -> Vec<u64> {
     bytes.chunks_exact(8).map(|id| id.iter().rev().fold(0, |id, byte| id << 8 | u64::from(*byte))).collect()
 }
 
 /// Rebuilds the crate's in-memory log from the simulated disk.
 fn recover_log(start_state: &StartState<'_>, voters: &[u64]) -> MemoryLog {
-    const INFALLIBLE: &str = "a log in memory does not fail";
+    const MEMORY_LOG_NEVER_FAILS: &str = "a log in memory does not fail";
     let mut log = MemoryLog::new();
     let HardState { term, vote } = start_state.hard_state;
-    log.set_hard_state(TheirHardState { term, voted_for: vote.map(to_raft_id) }).expect(INFALLIBLE);
+    log.set_hard_state(LibraryHardState { term, voted_for: vote.map(to_raft_id) })
+        .expect(MEMORY_LOG_NEVER_FAILS);
     let Snapshot { last_index, last_term, state } = start_state.snapshot;
     if last_index > 0 {
         let data = state.0.to_le_bytes().to_vec();
-        let snapshot = TheirSnapshot::with_config(last_index, last_term, voters.to_vec(), data);
-        log.apply_snapshot(&snapshot).expect(INFALLIBLE);
+        let snapshot = LibrarySnapshot::with_config(last_index, last_term, voters.to_vec(), data);
+        log.apply_snapshot(&snapshot).expect(MEMORY_LOG_NEVER_FAILS);
     }
-    let to_log_entry = |(index, to_log_entry): (Index, &Entry)| match to_log_entry.command {
-        Some(command) => members::to_config_entry(index, to_log_entry).unwrap_or_else(|| {
-            LogEntry::new(to_log_entry.term, index, command.word().to_le_bytes().to_vec())
-        }),
-        None => LogEntry::config(to_log_entry.term, index, voters),
+    let to_log_entry = |(index, entry): (Index, &Entry)| match entry.command {
+        Some(command) => members::to_config_entry(index, entry)
+            .unwrap_or_else(|| LogEntry::new(entry.term, index, command.word().to_le_bytes().to_vec())),
+        None => LogEntry::config(entry.term, index, voters),
     };
     let entries: Vec<LogEntry> = (last_index + 1..).zip(start_state.log).map(to_log_entry).collect();
-    log.append(&entries).expect(INFALLIBLE);
+    log.append(&entries).expect(MEMORY_LOG_NEVER_FAILS);
     log
 }
 
 /// A change that the crate made to its log.
 enum LogChange {
     HardState(HardState),
-    /// Replaces the log suffix starting at this index with these entries.
+    /// `(first index, entries)`: replaces the log from the first index on with the entries.
     Suffix(Index, Vec<LogEntry>),
-    /// A snapshot, its members, and whether the entries after it are kept.
+    /// A snapshot, the member IDs in its configuration, and whether later log entries are kept.
     Snapshot(Snapshot, Vec<u64>, bool),
     Sync,
 }
@@ -148,7 +153,7 @@ enum LogChange {
 struct RecordingLog {
     log: MemoryLog,
     pending_changes: RefCell<Vec<LogChange>>,
-    /// The cluster's initial voters. Set only if this node is not one of them.
+    /// The cluster's initial voters. `Some` only on a node that starts outside the cluster.
     bootstrap_voters: Option<Vec<u64>>,
 }
 
@@ -175,23 +180,23 @@ impl RaftLog for RecordingLog {
 
     fn append(&mut self, entries: &[LogEntry]) -> raft_io::Result<()> {
         self.log.append(entries)?;
-        if let Some(first) = entries.first() {
-            self.pending_changes.get_mut().push(LogChange::Suffix(first.index, entries.to_vec()));
+        if let Some(first_entry) = entries.first() {
+            self.pending_changes.get_mut().push(LogChange::Suffix(first_entry.index, entries.to_vec()));
         }
         Ok(())
     }
 
-    fn truncate(&mut self, from: Index) -> raft_io::Result<()> {
-        self.pending_changes.get_mut().push(LogChange::Suffix(from, Vec::new()));
-        self.log.truncate(from)
+    fn truncate(&mut self, first_index: Index) -> raft_io::Result<()> {
+        self.pending_changes.get_mut().push(LogChange::Suffix(first_index, Vec::new()));
+        self.log.truncate(first_index)
     }
 
-    fn hard_state(&self) -> TheirHardState {
+    fn hard_state(&self) -> LibraryHardState {
         self.log.hard_state()
     }
 
-    fn set_hard_state(&mut self, state: TheirHardState) -> raft_io::Result<()> {
-        let TheirHardState { term, voted_for } = state;
+    fn set_hard_state(&mut self, state: LibraryHardState) -> raft_io::Result<()> {
+        let LibraryHardState { term, voted_for } = state;
         self.pending_changes
             .get_mut()
             .push(LogChange::HardState(HardState { term, vote: voted_for.map(to_sim_id) }));
@@ -207,22 +212,22 @@ impl RaftLog for RecordingLog {
         self.log.snapshot_index()
     }
 
-    fn snapshot(&self) -> Option<TheirSnapshot> {
+    fn snapshot(&self) -> Option<LibrarySnapshot> {
         let bootstrap_snapshot =
-            || Some(TheirSnapshot::with_config(0, 0, self.bootstrap_voters.clone()?, Vec::new()));
+            || Some(LibrarySnapshot::with_config(0, 0, self.bootstrap_voters.clone()?, Vec::new()));
         self.log.snapshot().or_else(bootstrap_snapshot)
     }
 
-    fn apply_snapshot(&mut self, snapshot: &TheirSnapshot) -> raft_io::Result<()> {
+    fn apply_snapshot(&mut self, snapshot: &LibrarySnapshot) -> raft_io::Result<()> {
         if snapshot.index > self.log.snapshot_index() {
-            let keeps_suffix = self.log.term_at(snapshot.index) == Some(snapshot.term);
+            let keeps_log_suffix = self.log.term_at(snapshot.index) == Some(snapshot.term);
             let (last_index, last_term, state) =
                 (snapshot.index, snapshot.term, decode_state_name(&snapshot.data));
             let sim_snapshot = Snapshot { last_index, last_term, state };
             self.pending_changes.get_mut().push(LogChange::Snapshot(
                 sim_snapshot,
                 snapshot.config.clone(),
-                keeps_suffix,
+                keeps_log_suffix,
             ));
         }
         self.log.apply_snapshot(snapshot)
@@ -233,13 +238,14 @@ impl RaftLog for RecordingLog {
 pub struct Server {
     raft: RaftNode<RecordingLog>,
     tick_interval: Nanos,
-    /// The last index applied to the state machine. The crate's own count includes pending actions.
-    applied: Index,
-    changed_from: Option<Index>,
-    read_index: bool,
+    /// The last index applied to the state machine. raft-io's own `last_applied` can be higher,
+    /// because it includes apply actions that the adapter has not executed yet.
+    last_applied: Index,
+    first_changed_index: Option<Index>,
+    uses_read_index: bool,
     /// Whether membership changes are enabled.
-    dynamic_membership: bool,
-    /// The target of the membership change in progress.
+    has_dynamic_membership: bool,
+    /// The membership that the membership change in progress will produce.
     pending_membership: Option<Membership>,
 }
 
@@ -249,7 +255,7 @@ impl fmt::Debug for Server {
     }
 }
 
-/// A raft-io message. `None` is only a placeholder for unused message slots.
+/// A raft-io message. `None` is the default value for the simulator's unused message buffers.
 pub type Wire = Option<Message>;
 
 impl Replica for Server {
@@ -259,21 +265,21 @@ impl Replica for Server {
         match event {
             Event::Timer(Timer::Interval) => {
                 effects.set_interval_timer(self.tick_interval);
-                self.step(TheirEvent::Tick, effects);
+                self.step(LibraryEvent::Tick, effects);
             }
-            // A scenario forces an election timeout. The crate has no timer to expire, so tick it until
-            // it emits an action. Non-voters are skipped because they never would.
+            // A scenario forces an election timeout. The crate has no timer to expire, so tick the
+            // node until it emits an action. A non-voter never starts an election, so it is skipped.
             Event::Timer(Timer::Election) => {
                 let is_voter = self.raft.members().contains(&self.raft.id());
-                while is_voter && !self.raft.is_leader() && !self.step(TheirEvent::Tick, effects) {}
+                while is_voter && !self.raft.is_leader() && !self.step(LibraryEvent::Tick, effects) {}
             }
             Event::Message { message: Some(message), .. } => {
-                self.step(TheirEvent::Message(message.clone()), effects);
+                self.step(LibraryEvent::Message(message.clone()), effects);
             }
             Event::Request { command, read_only } => {
-                let request = match read_only && self.read_index {
-                    true => TheirEvent::Read { id: command.word() },
-                    false => TheirEvent::Propose(command.word().to_le_bytes().to_vec()),
+                let request = match read_only && self.uses_read_index {
+                    true => LibraryEvent::Read { id: command.word() },
+                    false => LibraryEvent::Propose(command.word().to_le_bytes().to_vec()),
                 };
                 match self.raft.step(request) {
                     Ok(actions) => _ = self.process_actions(actions, effects),
@@ -312,56 +318,65 @@ impl Replica for Server {
 
     fn describe(message: &Wire) -> MessageInfo {
         let Some(message) = message else { return MessageInfo::default() };
-        let base = MessageInfo { term: message.term(), ..MessageInfo::default() };
+        let base_info = MessageInfo { term: message.term(), ..MessageInfo::default() };
         match message {
-            Message::RequestVote(_) => MessageInfo { kind: Kind::RequestVote, ..base },
+            Message::RequestVote(_) => MessageInfo { kind: Kind::RequestVote, ..base_info },
             Message::RequestVoteReply(reply) => {
-                MessageInfo { kind: Kind::RequestVoteReply, granted: Some(reply.vote_granted), ..base }
+                MessageInfo { kind: Kind::RequestVoteReply, granted: Some(reply.vote_granted), ..base_info }
             }
             Message::AppendEntries(request) => MessageInfo {
                 kind: Kind::AppendEntries,
                 commit_index: Some(request.leader_commit),
                 prev_log_index: request.prev_log_index,
                 entries: request.entries.len() as u32,
-                ..base
+                ..base_info
             },
-            Message::AppendEntriesReply(reply) => append_reply_info(base, reply.success, reply.match_index),
-            Message::InstallSnapshot(request) => {
-                MessageInfo { kind: Kind::InstallSnapshot, prev_log_index: request.snapshot.index, ..base }
+            Message::AppendEntriesReply(reply) => {
+                append_reply_info(base_info, reply.success, reply.match_index)
             }
+            Message::InstallSnapshot(request) => MessageInfo {
+                kind: Kind::InstallSnapshot,
+                prev_log_index: request.snapshot.index,
+                ..base_info
+            },
             Message::InstallSnapshotReply(reply) => {
-                append_reply_info(base, reply.last_index > 0, reply.last_index)
+                append_reply_info(base_info, reply.last_index > 0, reply.last_index)
             }
-            // A PreVote carries the sender's next term, which it has not entered yet.
-            Message::PreVote(request) => MessageInfo { term: request.term - 1, ..base },
+            // A PreVote carries the sender's current term plus one.
+            Message::PreVote(request) => MessageInfo { term: request.term - 1, ..base_info },
             Message::PreVoteReply(_)
             | Message::TimeoutNow(_)
             | Message::ReadProbe(_)
             | Message::ReadProbeReply(_)
-            | _ => base,
+            | _ => base_info,
         }
     }
 }
 
-fn append_reply_info(base: MessageInfo, granted: bool, index: Index) -> MessageInfo {
-    let acknowledged = granted.then_some(index);
-    MessageInfo { kind: Kind::AppendEntriesReply, granted: Some(granted), acknowledged, ..base }
+fn append_reply_info(base_info: MessageInfo, granted: bool, index: Index) -> MessageInfo {
+    let acknowledged_index = granted.then_some(index);
+    MessageInfo {
+        kind: Kind::AppendEntriesReply,
+        granted: Some(granted),
+        acknowledged: acknowledged_index,
+        ..base_info
+    }
 }
 
 impl Observe for Server {
     fn look(&self) -> Observation {
         let role = match self.raft.role() {
-            TheirRole::Follower => Role::Follower,
-            TheirRole::Candidate => Role::Candidate,
-            TheirRole::Leader => Role::Leader,
+            LibraryRole::Follower => Role::Follower,
+            LibraryRole::Candidate => Role::Candidate,
+            LibraryRole::Leader => Role::Leader,
         };
         Observation {
             role,
             term: self.raft.term(),
             commit_index: self.raft.commit_index(),
-            last_applied: self.applied,
+            last_applied: self.last_applied,
             last_index: self.raft.log().last_index(),
-            changed_from: self.changed_from,
+            changed_from: self.first_changed_index,
         }
     }
 
@@ -375,17 +390,17 @@ impl Observe for Server {
     }
 
     fn seen(&mut self) {
-        self.changed_from = None;
+        self.first_changed_index = None;
     }
 
     fn membership(&self) -> Option<Membership> {
-        self.dynamic_membership.then(|| self.members())
+        self.has_dynamic_membership.then(|| self.members())
     }
 }
 
 impl Server {
-    /// Passes an event to the crate. Returns true if it produced any action.
-    fn step(&mut self, event: TheirEvent, effects: &mut Effects<'_, Self>) -> bool {
+    /// Passes an event to raft-io and executes the resulting actions. Returns true if there were any.
+    fn step(&mut self, event: LibraryEvent, effects: &mut Effects<'_, Self>) -> bool {
         let actions = self.raft.step(event).expect("only requests fail");
         self.process_actions(actions, effects)
     }
@@ -400,7 +415,7 @@ impl Server {
                     self.apply_config_entries(index - 1, effects);
                     let command = decode_command(&command);
                     effects.apply(index, command);
-                    self.applied = index;
+                    self.last_applied = index;
                     let should_reply = self.raft.is_leader() && term == self.raft.term();
                     if let Some(command) = command.filter(|_| should_reply) {
                         effects.reply(command, index);
@@ -409,7 +424,7 @@ impl Server {
                 Action::Snapshot { index, .. } => {
                     self.apply_config_entries(index, effects);
                     let data = effects.capture().0.to_le_bytes().to_vec();
-                    self.step(TheirEvent::Snapshot { index, data }, effects);
+                    self.step(LibraryEvent::Snapshot { index, data }, effects);
                 }
                 Action::RestoreSnapshot { index, term, data } => {
                     effects.restore(Snapshot {
@@ -417,7 +432,7 @@ impl Server {
                         last_term: term,
                         state: decode_state_name(&data),
                     });
-                    self.applied = index;
+                    self.last_applied = index;
                 }
                 Action::ReadReady { id, index } => {
                     self.apply_config_entries(index, effects);
@@ -432,32 +447,36 @@ impl Server {
 
     /// Applies the configuration entries up to `index`, for which the crate emits no action.
     fn apply_config_entries(&mut self, index: Index, effects: &mut Effects<'_, Self>) {
-        while self.applied < index {
-            self.applied += 1;
-            effects.apply(self.applied, None);
+        while self.last_applied < index {
+            self.last_applied += 1;
+            effects.apply(self.last_applied, None);
         }
     }
 
     /// Replays the crate's log changes onto the simulated disk.
     fn persist(&mut self, effects: &mut Effects<'_, Self>) {
-        for change in self.raft.log().pending_changes.take() {
-            match change {
+        for log_change in self.raft.log().pending_changes.take() {
+            match log_change {
                 LogChange::HardState(state) => effects.write(Some(state), None),
-                LogChange::Suffix(from, entries) => {
+                LogChange::Suffix(first_index, entries) => {
                     let entries: Vec<Entry> = entries.iter().map(|entry| self.to_sim_entry(entry)).collect();
-                    self.mark_changed(from);
-                    effects.write(None, Some((from, &entries)));
+                    self.mark_log_changed(first_index);
+                    effects.write(None, Some((first_index, &entries)));
                 }
-                LogChange::Snapshot(snapshot, members, keeps_suffix) => {
-                    let next = snapshot.last_index + 1;
-                    if self.dynamic_membership {
+                LogChange::Snapshot(snapshot, members, keeps_log_suffix) => {
+                    let next_index = snapshot.last_index + 1;
+                    if self.has_dynamic_membership {
                         let bytes: Vec<u8> = members.iter().flat_map(|id| id.to_le_bytes()).collect();
                         effects.attach(snapshot.state, &bytes);
                     }
-                    if !keeps_suffix {
-                        self.mark_changed(next);
+                    if !keeps_log_suffix {
+                        self.mark_log_changed(next_index);
                     }
-                    effects.write_snapshot(None, snapshot, (!keeps_suffix).then_some((next, &[][..])));
+                    effects.write_snapshot(
+                        None,
+                        snapshot,
+                        (!keeps_log_suffix).then_some((next_index, &[][..])),
+                    );
                 }
                 LogChange::Sync => effects.sync(),
             }
@@ -468,13 +487,14 @@ impl Server {
     fn to_sim_entry(&self, entry: &LogEntry) -> Entry {
         let command = match entry.members() {
             None => decode_command(&entry.command),
-            Some(_) => members::membership_command(entry).filter(|_| self.dynamic_membership),
+            Some(_) => members::membership_command(entry).filter(|_| self.has_dynamic_membership),
         };
         Entry { term: entry.term, command }
     }
 
-    fn mark_changed(&mut self, from: Index) {
-        self.changed_from = Some(self.changed_from.map_or(from, |lowest| lowest.min(from)));
+    fn mark_log_changed(&mut self, first_index: Index) {
+        self.first_changed_index =
+            Some(self.first_changed_index.map_or(first_index, |lowest| lowest.min(first_index)));
     }
 }
 
@@ -491,7 +511,7 @@ fn decode_command(data: &[u8]) -> Option<Command> {
     Command::from_word(u64::from_le_bytes(data.try_into().ok()?))
 }
 
-/// Decodes a snapshot's data, which is the name of a captured state.
+/// Decodes a snapshot's data: the ID of a state machine copy that the simulator holds.
 fn decode_state_name(data: &[u8]) -> StateName {
     StateName(u64::from_le_bytes(data.try_into().expect("a snapshot contains a name")))
 }

@@ -1,14 +1,14 @@
 //! Membership changes in raft-rs: joint consensus, which the crate exits automatically, and
 //! single-server changes.
 //!
-//! The crate activates a configuration when it is applied, and its entries contain deltas. The
-//! simulator's log stores the complete resulting configuration instead. That configuration travels
-//! in the entry's context field, so the adapter can always reconstruct the delta.
+//! The crate activates a configuration when its entry is applied, and the entry contains only a
+//! delta. The simulator's log stores the complete resulting configuration instead. The adapter
+//! puts the complete configuration in the entry's context field, and derives the delta from it.
 
 use crate::adapters::raft_rs::Server;
 use crate::adapters::raft_rs::translate::{to_raft_id, to_sim_id};
 use raft::eraftpb::{
-    ConfChangeSingle, ConfChangeTransition, ConfChangeType, ConfChangeV2, ConfState, Entry as TheirEntry,
+    ConfChangeSingle, ConfChangeTransition, ConfChangeType, ConfChangeV2, ConfState, Entry as LibraryEntry,
 };
 use raft::{INVALID_ID, StateRole};
 use whitewater_check::membership::Membership;
@@ -16,62 +16,67 @@ use whitewater_scenario::text::nodes_in_mask;
 use whitewater_sim::effects::Effects;
 
 impl Server {
-    /// The crate's active membership.
+    /// The membership that is currently active in raft-rs.
     pub(super) fn members(&self) -> Membership {
         to_membership(&self.node.raft.prs().conf().to_conf_state())
     }
 
     /// Proposes the target membership. The crate drops the proposal if its applied index lags behind.
-    pub(super) fn propose_membership(&mut self, target: Membership, effects: &mut Effects<'_, Self>) {
-        let (current, raft) = (self.members(), &self.node.raft);
-        if raft.state != StateRole::Leader || current.is_joint() || raft.has_pending_conf() {
+    pub(super) fn propose_membership(&mut self, target_members: Membership, effects: &mut Effects<'_, Self>) {
+        let (current_members, raft) = (self.members(), &self.node.raft);
+        if raft.state != StateRole::Leader || current_members.is_joint() || raft.has_pending_conf() {
             return effects.change_refused();
         }
-        if current == target {
-            return effects.members_changed(target);
+        if current_members == target_members {
+            return effects.members_changed(target_members);
         }
-        let is_single_change =
-            (current.voters ^ target.voters | current.learners ^ target.learners).count_ones() == 1;
-        let outgoing = if is_single_change && self.single_changes { 0 } else { current.voters };
-        let next = Membership { outgoing, ..target };
-        let context = next.to_bytes().map_or_else(Vec::new, Vec::from);
-        if self.node.propose_conf_change(context, conf_change(current, next)).is_err() {
+        let is_single_change = (current_members.voters ^ target_members.voters
+            | current_members.learners ^ target_members.learners)
+            .count_ones()
+            == 1;
+        let outgoing_voters =
+            if is_single_change && self.uses_single_server_changes { 0 } else { current_members.voters };
+        let next_members = Membership { outgoing: outgoing_voters, ..target_members };
+        let context = next_members.to_bytes().map_or_else(Vec::new, Vec::from);
+        if self.node.propose_conf_change(context, build_conf_change(current_members, next_members)).is_err() {
             return effects.change_refused();
         }
-        self.pending_membership = Some(target);
+        self.pending_membership = Some(target_members);
         self.process_ready(effects);
     }
 
     /// Reports the pending membership change once it is applied.
     pub(super) fn report_membership_change(&mut self, effects: &mut Effects<'_, Self>) {
-        let Some(target) = self.pending_membership else { return };
-        if self.members() == target {
+        let Some(target_members) = self.pending_membership else { return };
+        if self.members() == target_members {
             self.pending_membership = None;
-            effects.members_changed(target);
+            effects.members_changed(target_members);
         } else if self.node.raft.state != StateRole::Leader {
             self.pending_membership = None;
         }
     }
 
-    /// Whether the leader must take a new snapshot because a member is missing from the current one. A
-    /// node rejects a snapshot whose configuration does not include it.
+    /// Whether this node is the leader and its latest snapshot lacks a current member. The leader
+    /// then needs a new snapshot, because a node rejects a snapshot that does not list it as a member.
     pub(super) fn snapshot_lacks_member(&self) -> bool {
         let (raft, store) = (&self.node.raft, self.node.store());
-        let index = store.snapshot.last_index;
-        let snapshot_members = store.members_at(index).all_nodes();
+        let snapshot_index = store.snapshot.last_index;
+        let snapshot_member_mask = store.members_at(snapshot_index).all_nodes();
         let mut members = raft.prs().iter().filter_map(|(id, _)| to_sim_id(*id));
-        index > 0 && raft.state == StateRole::Leader && members.any(|node| snapshot_members & node.bit() == 0)
+        snapshot_index > 0
+            && raft.state == StateRole::Leader
+            && members.any(|node| snapshot_member_mask & node.bit() == 0)
     }
 
-    /// Applies the configuration in an entry.
-    pub(super) fn apply_conf_entry(&mut self, entry: &TheirEntry) {
-        let current = self.members();
-        let next = members_after(entry, current);
-        let state = self
+    /// Activates the configuration in a committed membership change entry.
+    pub(super) fn apply_conf_entry(&mut self, entry: &LibraryEntry) {
+        let current_members = self.members();
+        let next_members = members_after(entry, current_members);
+        let conf_state = self
             .node
-            .apply_conf_change(&conf_change(current, next))
+            .apply_conf_change(&build_conf_change(current_members, next_members))
             .expect("raft-rs rejected a membership change");
-        debug_assert_eq!(to_membership(&state), next, "from {current}");
+        debug_assert_eq!(to_membership(&conf_state), next_members, "from {current_members}");
         // The crate leaves it to the application to stop a removed or demoted leader (issue 373 of raft-rs).
         let raft = &mut self.node.raft;
         if self.steps_down_on_removal && raft.state == StateRole::Leader && !raft.promotable() {
@@ -81,56 +86,60 @@ impl Server {
 }
 
 /// The membership after a configuration entry. An empty context means leaving joint consensus.
-pub(super) fn members_after(entry: &TheirEntry, previous: Membership) -> Membership {
-    Membership::from_bytes(&entry.context).unwrap_or(Membership { outgoing: 0, ..previous })
+pub(super) fn members_after(entry: &LibraryEntry, previous_members: Membership) -> Membership {
+    Membership::from_bytes(&entry.context).unwrap_or(Membership { outgoing: 0, ..previous_members })
 }
 
 /// Builds the delta from the current configuration to the next.
-fn conf_change(current: Membership, next: Membership) -> ConfChangeV2 {
-    let mut change = ConfChangeV2::default();
-    if current.is_joint() {
-        return change;
+fn build_conf_change(current_members: Membership, next_members: Membership) -> ConfChangeV2 {
+    let mut conf_change_v2 = ConfChangeV2::default();
+    if current_members.is_joint() {
+        return conf_change_v2;
     }
     let nodes_by_change_type = [
-        (next.voters & !current.voters, ConfChangeType::AddNode),
-        (next.learners & !current.learners, ConfChangeType::AddLearnerNode),
-        (current.all_nodes() & !(next.voters | next.learners), ConfChangeType::RemoveNode),
+        (next_members.voters & !current_members.voters, ConfChangeType::AddNode),
+        (next_members.learners & !current_members.learners, ConfChangeType::AddLearnerNode),
+        (
+            current_members.all_nodes() & !(next_members.voters | next_members.learners),
+            ConfChangeType::RemoveNode,
+        ),
     ];
-    let singles = nodes_by_change_type.into_iter().flat_map(|(nodes, change_type)| {
-        nodes_in_mask(nodes).map(move |node| {
-            let mut single = ConfChangeSingle { node_id: to_raft_id(node), ..ConfChangeSingle::default() };
-            single.set_change_type(change_type);
-            single
+    let single_changes = nodes_by_change_type.into_iter().flat_map(|(node_mask, change_type)| {
+        nodes_in_mask(node_mask).map(move |node| {
+            let mut single_change =
+                ConfChangeSingle { node_id: to_raft_id(node), ..ConfChangeSingle::default() };
+            single_change.set_change_type(change_type);
+            single_change
         })
     });
-    change.set_changes(singles.collect::<Vec<_>>().into());
+    conf_change_v2.set_changes(single_changes.collect::<Vec<_>>().into());
     let transition =
-        if next.is_joint() { ConfChangeTransition::Implicit } else { ConfChangeTransition::Auto };
-    change.set_transition(transition);
-    change
+        if next_members.is_joint() { ConfChangeTransition::Implicit } else { ConfChangeTransition::Auto };
+    conf_change_v2.set_transition(transition);
+    conf_change_v2
 }
 
 /// Converts a raft-rs configuration to the simulator's type. A voter being demoted to learner still
 /// votes while the configuration is joint.
-pub(super) fn to_membership(state: &ConfState) -> Membership {
+pub(super) fn to_membership(conf_state: &ConfState) -> Membership {
     let to_bitmask = |nodes: &[u64]| {
         nodes.iter().filter_map(|node| to_sim_id(*node)).fold(0, |mask, node| mask | node.bit())
     };
     Membership {
-        voters: to_bitmask(&state.voters),
-        outgoing: to_bitmask(&state.voters_outgoing),
-        learners: to_bitmask(&state.learners) | to_bitmask(&state.learners_next),
+        voters: to_bitmask(&conf_state.voters),
+        outgoing: to_bitmask(&conf_state.voters_outgoing),
+        learners: to_bitmask(&conf_state.learners) | to_bitmask(&conf_state.learners_next),
     }
 }
 
 /// The inverse of [`to_membership`].
 pub(super) fn to_conf_state(members: Membership) -> ConfState {
     let to_ids = |mask: u64| nodes_in_mask(mask).map(to_raft_id).collect::<Vec<_>>();
-    let mut state = ConfState::default();
-    state.set_voters(to_ids(members.voters));
-    state.set_voters_outgoing(to_ids(members.outgoing));
-    state.set_learners(to_ids(members.learners & !members.outgoing));
-    state.set_learners_next(to_ids(members.learners & members.outgoing));
-    state.auto_leave = members.is_joint();
-    state
+    let mut conf_state = ConfState::default();
+    conf_state.set_voters(to_ids(members.voters));
+    conf_state.set_voters_outgoing(to_ids(members.outgoing));
+    conf_state.set_learners(to_ids(members.learners & !members.outgoing));
+    conf_state.set_learners_next(to_ids(members.learners & members.outgoing));
+    conf_state.auto_leave = members.is_joint();
+    conf_state
 }

@@ -1,4 +1,4 @@
-//! Summarizes raft-rs messages for the checkers, and sends them.
+//! Sends raft-rs messages, and summarizes them for the property checkers.
 
 use crate::adapters::raft_rs::Server;
 use crate::adapters::raft_rs::translate::to_sim_id;
@@ -9,36 +9,36 @@ use whitewater_sim::effects::Effects;
 
 /// Summarizes a message for the checkers.
 pub(super) fn describe(message: &Message) -> MessageInfo {
-    let kind = kind(message.msg_type).unwrap_or(Kind::Other);
-    let base = MessageInfo { kind, term: sender_term(message), ..MessageInfo::default() };
-    match base.kind {
+    let kind = rpc_kind(message.msg_type).unwrap_or(Kind::Other);
+    let base_info = MessageInfo { kind, term: sender_term(message), ..MessageInfo::default() };
+    match base_info.kind {
         Kind::Other if message.msg_type == MessageType::MsgRequestPreVoteResponse => {
-            MessageInfo { granted: Some(!message.reject), ..base }
+            MessageInfo { granted: Some(!message.reject), ..base_info }
         }
-        Kind::RequestVote | Kind::Other | Kind::Named(_) => base,
+        Kind::RequestVote | Kind::Other | Kind::Named(_) => base_info,
         Kind::InstallSnapshot => {
-            MessageInfo { prev_log_index: message.get_snapshot().get_metadata().index, ..base }
+            MessageInfo { prev_log_index: message.get_snapshot().get_metadata().index, ..base_info }
         }
-        Kind::RequestVoteReply => MessageInfo { granted: Some(!message.reject), ..base },
+        Kind::RequestVoteReply => MessageInfo { granted: Some(!message.reject), ..base_info },
         Kind::AppendEntries => MessageInfo {
             commit_index: Some(message.commit),
             prev_log_index: message.index,
             entries: message.entries.len() as u32,
-            ..base
+            ..base_info
         },
-        Kind::AppendEntriesReply if message.msg_type == MessageType::MsgHeartbeatResponse => base,
+        Kind::AppendEntriesReply if message.msg_type == MessageType::MsgHeartbeatResponse => base_info,
         Kind::AppendEntriesReply if message.reject => {
-            MessageInfo { granted: Some(false), prev_log_index: message.index, ..base }
+            MessageInfo { granted: Some(false), prev_log_index: message.index, ..base_info }
         }
         Kind::AppendEntriesReply => {
-            MessageInfo { granted: Some(true), acknowledged: Some(message.index), ..base }
+            MessageInfo { granted: Some(true), acknowledged: Some(message.index), ..base_info }
         }
     }
 }
 
 /// Maps a message type to the paper's RPC, or returns the crate's own name as `Err` if there is none.
 /// The crate's separate heartbeat messages map to AppendEntries.
-pub(super) fn kind(message_type: MessageType) -> Result<Kind, &'static str> {
+pub(super) fn rpc_kind(message_type: MessageType) -> Result<Kind, &'static str> {
     use MessageType as M;
     match message_type {
         M::MsgRequestVote => Ok(Kind::RequestVote),
@@ -72,7 +72,7 @@ fn sender_term(message: &Message) -> Term {
 }
 
 /// Sends each message to its recipient.
-pub(super) fn send(messages: &[Message], effects: &mut Effects<'_, Server>) {
+pub(super) fn send_messages(messages: &[Message], effects: &mut Effects<'_, Server>) {
     for message in messages {
         effects.send(to_sim_id(message.to).expect("raft-rs sent a message without a recipient"), message);
     }

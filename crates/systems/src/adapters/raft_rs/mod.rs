@@ -8,9 +8,10 @@
 //! that a restarted node does not revert to an older configuration.
 //!
 //! Once enough entries are applied, the adapter writes a snapshot and compacts the log. A snapshot
-//! message contains only the name of the captured state. After sending a snapshot, a leader pauses
-//! replication to that follower until the outcome is reported. So every few heartbeats the adapter
-//! reports pending snapshots as failed, as an application would after a timeout.
+//! message contains only the ID of a state machine copy that the simulator holds. After sending a
+//! snapshot, a leader pauses replication to that follower until the application reports the
+//! outcome. So every few heartbeats the adapter reports pending snapshots as failed, as an
+//! application would after a timeout.
 //!
 //! `store` implements the crate's storage trait, `messages` summarizes messages, `members` handles
 //! membership changes, `requests` handles clients and leadership transfers, and `translate` converts
@@ -18,8 +19,8 @@
 //!
 //! The crate draws election timeouts from the thread's RNG, which cannot be seeded. So after every
 //! call the adapter overwrites the timeout with a value derived from the seed, node, term and role,
-//! using a hidden method meant for the crate's own tests. It cannot do this only when the timeout
-//! changes, because a new draw may equal the old one.
+//! using a hidden method meant for the crate's own tests. The adapter cannot wait for the timeout
+//! to change before overwriting it, because the crate may draw the same value again.
 //!
 //! A panic in the crate fails the run.
 
@@ -30,18 +31,18 @@ mod store;
 mod translate;
 
 use crate::adapters::raft_rs::members::{members_after, to_membership};
-use crate::adapters::raft_rs::messages::send;
+use crate::adapters::raft_rs::messages::send_messages;
 use crate::adapters::raft_rs::store::{Store, to_sim_snapshot};
 use crate::adapters::raft_rs::translate::{
-    confirmed_read, entry_command, is_conf_change, to_raft_id, to_sim_id,
+    decode_read_state, entry_command, is_conf_change, to_raft_id, to_sim_id,
 };
-use raft::eraftpb::{Entry as TheirEntry, Message};
+use raft::eraftpb::{Entry as LibraryEntry, Message};
 use raft::{Config, ProgressState, RawNode, Ready, SnapshotStatus, StateRole};
 use std::fmt;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{MessageInfo, Observation, Observe, Progress, Role};
 use whitewater_check::types::{Command, Entry, Index, Nanos, NodeId, Term};
-use whitewater_scenario::draws::{between, mix};
+use whitewater_scenario::draws::{mix, uniform_between};
 use whitewater_scenario::plan::{MEMBERS_OPTION, SystemConfig};
 use whitewater_sim::contract_types::{HardState, Snapshot, Timer};
 use whitewater_sim::effects::Effects;
@@ -51,10 +52,10 @@ use whitewater_sim::replica::{Ability, Event, Replica, StartState, System, Unsup
 const TICKS_PER_HEARTBEAT: u64 = 5;
 
 /// Maximum size of the entries in one message, in bytes: about a hundred entries.
-const BYTES_PER_APPEND: u64 = 2_048;
+const MAX_BYTES_PER_APPEND: u64 = 2_048;
 
 /// Default number of applied entries between snapshots.
-const SNAPSHOT_EVERY: u64 = 10_000;
+const DEFAULT_SNAPSHOT_EVERY: u64 = 10_000;
 
 /// Interval, in ticks, at which unanswered snapshots are reported as failed.
 const SNAPSHOT_TIMEOUT_TICKS: u64 = 4 * TICKS_PER_HEARTBEAT;
@@ -68,24 +69,25 @@ const SNAPSHOT_TIMEOUT_TICKS: u64 = 4 * TICKS_PER_HEARTBEAT;
 /// or below (raft-rs issue 555). This costs messages but loses no entries. It violates figure 2, and
 /// most runs that reorder messages detect it. Set `progress` to 0 to test other behavior.
 ///
-/// `pre_vote` and `check_quorum` enable the crate's settings of the same names. With `read_index`,
-/// reads bypass the log. With `follower_reads` as well, followers and learners also serve reads.
+/// `pre_vote` and `check_quorum` enable the crate's settings of the same names. With
+/// `read_index=1`, reads bypass the log. With `follower_reads=1` as well, followers and learners
+/// also serve reads.
 ///
 /// `step_down` defaults to 1: the adapter makes a removed or demoted leader step down, which the
 /// crate does not do itself.
 #[derive(Clone, Copy, Debug)]
 pub struct RaftRs {
-    native_timeouts: bool,
+    uses_unseeded_timeouts: bool,
     exposes_progress: bool,
     snapshot_every: u64,
     pre_vote: bool,
     check_quorum: bool,
-    read_index: bool,
+    uses_read_index: bool,
     follower_reads: bool,
     /// Initial cluster size if membership changes are enabled; otherwise 0.
-    initial_members: u8,
-    /// Whether a single-voter change uses one entry instead of joint consensus.
-    single_changes: bool,
+    initial_voter_count: u8,
+    /// Whether adding or removing one node uses a single log entry instead of joint consensus.
+    uses_single_server_changes: bool,
     steps_down_on_removal: bool,
 }
 
@@ -93,7 +95,7 @@ impl RaftRs {
     /// Lets the crate draw its own election timeouts. Such runs are not reproducible.
     #[must_use]
     pub fn with_own_timeouts(self) -> Self {
-        Self { native_timeouts: true, ..self }
+        Self { uses_unseeded_timeouts: true, ..self }
     }
 }
 
@@ -105,34 +107,34 @@ impl System for RaftRs {
             return Err(Unsupported(format!("raft-rs has no bug `{bug}` to plant")));
         }
         let mut system = Self {
-            native_timeouts: false,
+            uses_unseeded_timeouts: false,
             exposes_progress: true,
-            snapshot_every: SNAPSHOT_EVERY,
+            snapshot_every: DEFAULT_SNAPSHOT_EVERY,
             pre_vote: false,
             check_quorum: false,
-            read_index: false,
+            uses_read_index: false,
             follower_reads: false,
-            initial_members: 0,
-            single_changes: false,
+            initial_voter_count: 0,
+            uses_single_server_changes: false,
             steps_down_on_removal: true,
         };
         for (name, &value) in &config.options {
-            let flag = match name.as_str() {
+            let bool_option = match name.as_str() {
                 "snapshot_every" => {
                     system.snapshot_every = if value == 0 { u64::MAX } else { value };
                     continue;
                 }
                 MEMBERS_OPTION => {
-                    system.initial_members = u8::try_from(value).unwrap_or(u8::MAX);
+                    system.initial_voter_count = u8::try_from(value).unwrap_or(u8::MAX);
                     continue;
                 }
-                "single_changes" => &mut system.single_changes,
+                "single_changes" => &mut system.uses_single_server_changes,
                 "step_down" => &mut system.steps_down_on_removal,
                 "follower_reads" => &mut system.follower_reads,
                 "progress" => &mut system.exposes_progress,
                 "pre_vote" => &mut system.pre_vote,
                 "check_quorum" => &mut system.check_quorum,
-                "read_index" => &mut system.read_index,
+                "read_index" => &mut system.uses_read_index,
                 _ => {
                     return Err(Unsupported(format!(
                         "raft-rs has no option `{name}`; valid options: progress, snapshot_every, \
@@ -144,15 +146,15 @@ impl System for RaftRs {
             if value > 1 {
                 return Err(Unsupported(format!("{name} is {value}; it must be 0 or 1")));
             }
-            *flag = value == 1;
+            *bool_option = value == 1;
         }
-        // A node may not know that it was removed. CheckQuorum keeps it from disrupting the cluster.
-        system.check_quorum |= system.initial_members > 0;
+        // A removed node may not know of its removal. CheckQuorum stops it from disrupting the rest.
+        system.check_quorum |= system.initial_voter_count > 0;
         Ok(system)
     }
 
     fn abilities(&self) -> &'static [Ability] {
-        match self.initial_members {
+        match self.initial_voter_count {
             0 => &[Ability::Snapshots, Ability::Transfer],
             _ => &[Ability::Snapshots, Ability::Transfer, Ability::Members],
         }
@@ -166,18 +168,20 @@ impl System for RaftRs {
             ..raft_config(&start_state, tick_interval)
         };
         let logger = slog::Logger::root(slog::Discard, slog::o!());
-        // Without a snapshot, `state` may refer to a state captured by another node.
+        // If this node has no snapshot, `snapshot.state` may name another node's captured state.
         let snapshot_members = Membership::from_bytes(effects.attached(start_state.snapshot.state))
             .filter(|_| start_state.snapshot.last_index > 0);
-        let initial_voters = if self.initial_members > 0 { self.initial_members } else { start_state.voters };
-        // A non-member also starts from the initial membership, because later entries are only deltas.
-        let members = snapshot_members.unwrap_or_else(|| Membership::of_first(initial_voters.into()));
-        let committed = effects.kept().try_into().map_or(0, u64::from_le_bytes);
-        let node = RawNode::new(&config, Store::recover(&start_state, members, committed), &logger)
+        let voter_count =
+            if self.initial_voter_count > 0 { self.initial_voter_count } else { start_state.voters };
+        // A node outside the cluster also starts from the initial membership, because membership
+        // change entries contain only deltas.
+        let members = snapshot_members.unwrap_or_else(|| Membership::with_first_voters(voter_count.into()));
+        let commit_index = effects.kept().try_into().map_or(0, u64::from_le_bytes);
+        let node = RawNode::new(&config, Store::recover(&start_state, members, commit_index), &logger)
             .expect("raft-rs rejected its configuration or storage");
-        let timeout_range = (config.min_election_tick, config.max_election_tick - 1);
-        let timeout_range = (!self.native_timeouts).then_some(timeout_range);
-        let Self { exposes_progress, snapshot_every, read_index, .. } = *self;
+        let election_timeout_range = (config.min_election_tick, config.max_election_tick - 1);
+        let election_timeout_range = (!self.uses_unseeded_timeouts).then_some(election_timeout_range);
+        let Self { exposes_progress, snapshot_every, uses_read_index, .. } = *self;
         // The leader checks for a quorum every `election_tick` ticks, and a peer may go silent right
         // after a check, so stepping down can take two periods.
         let step_down_timeout =
@@ -185,35 +189,41 @@ impl System for RaftRs {
         let mut server = Server {
             node,
             tick_interval,
-            ticks: 0,
-            timeout_range,
+            tick_count: 0,
+            election_timeout_range,
             seed: start_state.luck,
             exposes_progress,
             snapshot_every,
-            read_index,
+            uses_read_index,
             follower_reads: self.follower_reads,
             confirmed_reads: Vec::new(),
             read_count: 0,
             step_down_timeout,
             transfer_target: None,
-            dynamic_membership: self.initial_members > 0,
-            single_changes: self.single_changes,
+            has_dynamic_membership: self.initial_voter_count > 0,
+            uses_single_server_changes: self.uses_single_server_changes,
             steps_down_on_removal: self.steps_down_on_removal,
             pending_membership: None,
         };
         if start_state.snapshot.last_index > 0 {
             effects.restore(start_state.snapshot);
         }
-        effects.set_interval_timer(between(mix(start_state.luck, TICK_PHASE_KEY), 1, tick_interval));
+        effects.set_interval_timer(uniform_between(
+            mix(start_state.luck, TICK_PHASE_RNG_KEY),
+            1,
+            tick_interval,
+        ));
         server.process_ready(effects);
         server
     }
 }
 
-/// The RNG key for the phase of a node's first tick. It is too large to collide with a term.
-const TICK_PHASE_KEY: u64 = u64::MAX;
+/// The key mixed with the seed to choose when a node first ticks. Election timeouts use keys
+/// derived from the term, which never get this large.
+const TICK_PHASE_RNG_KEY: u64 = u64::MAX;
 
-/// Builds the crate's configuration. A timeout of n ticks expires n - 1 to n ticks after it is set.
+/// Builds the raft-rs configuration. A timeout of n ticks expires between n - 1 and n tick
+/// intervals after it is set, so one tick is added to the election timeouts.
 fn raft_config(start_state: &StartState<'_>, tick_interval: Nanos) -> Config {
     let heartbeat_tick = TICKS_PER_HEARTBEAT as usize;
     let (min_timeout, max_timeout) = start_state.election_timeout;
@@ -224,7 +234,7 @@ fn raft_config(start_state: &StartState<'_>, tick_interval: Nanos) -> Config {
         heartbeat_tick,
         min_election_tick: election_tick,
         max_election_tick: ((max_timeout / tick_interval) as usize + 1).max(election_tick + 1),
-        max_size_per_msg: BYTES_PER_APPEND,
+        max_size_per_msg: MAX_BYTES_PER_APPEND,
         applied: start_state.snapshot.last_index,
         ..Config::default()
     }
@@ -234,29 +244,28 @@ fn raft_config(start_state: &StartState<'_>, tick_interval: Nanos) -> Config {
 pub struct Server {
     node: RawNode<Store>,
     tick_interval: Nanos,
-    /// The number of ticks so far.
-    ticks: u64,
+    tick_count: u64,
     /// Min and max election timeout in ticks; `None` if the crate draws its own timeouts.
-    timeout_range: Option<(usize, usize)>,
+    election_timeout_range: Option<(usize, usize)>,
     seed: u64,
     exposes_progress: bool,
     snapshot_every: u64,
     /// Whether reads are answered without a log entry.
-    read_index: bool,
+    uses_read_index: bool,
     follower_reads: bool,
     /// Confirmed reads waiting for the state machine to reach their read index.
     confirmed_reads: Vec<(Index, Command)>,
-    /// Number of reads requested so far. It makes each ReadIndex context unique even if a client
-    /// retries; otherwise the response to the old request would confirm the new one.
+    /// Number of reads requested so far, which makes each ReadIndex context unique. Without it, the
+    /// quorum's response to a client's earlier read could confirm the client's retry.
     read_count: u64,
     step_down_timeout: Option<Nanos>,
     /// The target of the leadership transfer in progress.
     transfer_target: Option<NodeId>,
     /// Whether membership changes are enabled.
-    dynamic_membership: bool,
-    single_changes: bool,
+    has_dynamic_membership: bool,
+    uses_single_server_changes: bool,
     steps_down_on_removal: bool,
-    /// The target of the membership change in progress.
+    /// The membership that the membership change in progress will produce.
     pending_membership: Option<Membership>,
 }
 
@@ -281,11 +290,11 @@ impl Replica for Server {
                 self.node.campaign().expect("raft-rs failed to start an election");
             }
             Event::Message { message, .. } => {
-                let result = self.node.step(message.clone());
+                let step_result = self.node.step(message.clone());
                 // After a membership change, the crate rejects replies from removed nodes.
                 assert!(
-                    result.is_ok() || self.dynamic_membership,
-                    "raft-rs rejected a message from a peer: {result:?}"
+                    step_result.is_ok() || self.has_dynamic_membership,
+                    "raft-rs rejected a message from a peer: {step_result:?}"
                 );
             }
             Event::Request { command, read_only } => self.handle_request(command, read_only, effects),
@@ -296,7 +305,7 @@ impl Replica for Server {
     }
 
     fn called(message: &Message) -> Option<&'static str> {
-        messages::kind(message.msg_type).err()
+        messages::rpc_kind(message.msg_type).err()
     }
 
     fn describe(message: &Message) -> MessageInfo {
@@ -308,7 +317,7 @@ impl Replica for Server {
     }
 
     fn take_snapshot(&mut self, effects: &mut Effects<'_, Self>) {
-        self.compact(1, effects);
+        self.compact_log(1, effects);
     }
 
     fn transfer(&mut self, to: NodeId, effects: &mut Effects<'_, Self>) {
@@ -331,7 +340,7 @@ impl Observe for Server {
             commit_index: raft.raft_log.committed,
             last_applied: raft.raft_log.applied,
             last_index: raft.raft_log.last_index(),
-            changed_from: self.node.store().changed_from,
+            changed_from: self.node.store().first_changed_index,
         }
     }
 
@@ -352,13 +361,13 @@ impl Observe for Server {
     }
 
     fn seen(&mut self) {
-        self.node.mut_store().changed_from = None;
+        self.node.mut_store().first_changed_index = None;
     }
 
     fn progress(&self, peer: NodeId) -> Option<Progress> {
         let raft = &self.node.raft;
-        let is_exposed = self.exposes_progress && raft.state == StateRole::Leader;
-        let progress = raft.prs().get(to_raft_id(peer)).filter(|_| is_exposed)?;
+        let is_progress_visible = self.exposes_progress && raft.state == StateRole::Leader;
+        let progress = raft.prs().get(to_raft_id(peer)).filter(|_| is_progress_visible)?;
         Some(Progress { match_index: progress.matched, next_index: progress.next_idx })
     }
 
@@ -367,7 +376,7 @@ impl Observe for Server {
     }
 
     fn membership(&self) -> Option<Membership> {
-        self.dynamic_membership.then(|| self.members())
+        self.has_dynamic_membership.then(|| self.members())
     }
 }
 
@@ -375,12 +384,12 @@ impl Server {
     /// Ticks the crate. Every `SNAPSHOT_TIMEOUT_TICKS` ticks, reports all pending snapshots as failed.
     fn tick(&mut self) {
         self.node.tick();
-        self.ticks += 1;
-        if self.ticks.is_multiple_of(SNAPSHOT_TIMEOUT_TICKS) {
+        self.tick_count += 1;
+        if self.tick_count.is_multiple_of(SNAPSHOT_TIMEOUT_TICKS) {
             let peers = self.node.raft.prs().iter();
-            let awaiting_snapshot = peers.filter(|(_, progress)| progress.state == ProgressState::Snapshot);
-            let awaiting_snapshot: Vec<u64> = awaiting_snapshot.map(|(&peer, _)| peer).collect();
-            awaiting_snapshot
+            let snapshot_peers = peers.filter(|(_, progress)| progress.state == ProgressState::Snapshot);
+            let snapshot_peers: Vec<u64> = snapshot_peers.map(|(&peer, _)| peer).collect();
+            snapshot_peers
                 .into_iter()
                 .for_each(|peer| self.node.report_snapshot(peer, SnapshotStatus::Failure));
         }
@@ -390,31 +399,32 @@ impl Server {
     fn process_ready(&mut self, effects: &mut Effects<'_, Self>) {
         while self.node.has_ready() {
             let mut ready = self.node.ready();
-            self.confirmed_reads.extend(ready.take_read_states().into_iter().filter_map(confirmed_read));
-            send(&ready.take_messages(), effects);
-            let committed = ready.take_committed_entries();
+            self.confirmed_reads.extend(ready.take_read_states().into_iter().filter_map(decode_read_state));
+            send_messages(&ready.take_messages(), effects);
+            let committed_entries = ready.take_committed_entries();
             // A membership change can make the leader step down, which the crate forbids until the
             // `Ready` is advanced.
-            let first_change = committed.iter().position(is_conf_change).unwrap_or(committed.len());
-            let (before_change, from_change) = committed.split_at(first_change);
-            self.apply(before_change, effects);
+            let conf_change_position =
+                committed_entries.iter().position(is_conf_change).unwrap_or(committed_entries.len());
+            let (before_conf_change, from_conf_change) = committed_entries.split_at(conf_change_position);
+            self.apply(before_conf_change, effects);
             self.persist(&mut ready, effects);
-            send(&ready.take_persisted_messages(), effects);
+            send_messages(&ready.take_persisted_messages(), effects);
             let mut light_ready = self.node.advance_append(ready);
-            send(&light_ready.take_messages(), effects);
-            self.apply(from_change, effects);
+            send_messages(&light_ready.take_messages(), effects);
+            self.apply(from_conf_change, effects);
             self.apply(&light_ready.take_committed_entries(), effects);
             self.node.advance_apply();
         }
         self.answer_reads(effects);
-        self.compact(if self.snapshot_lacks_member() { 1 } else { self.snapshot_every }, effects);
-        self.report_transfer(effects);
+        self.compact_log(if self.snapshot_lacks_member() { 1 } else { self.snapshot_every }, effects);
+        self.report_transfer_outcome(effects);
         self.report_membership_change(effects);
-        self.set_seeded_timeout();
+        self.set_seeded_election_timeout();
     }
 
     /// Takes a snapshot and compacts the log if it contains at least `min_entries` applied entries.
-    fn compact(&mut self, min_entries: u64, effects: &mut Effects<'_, Self>) {
+    fn compact_log(&mut self, min_entries: u64, effects: &mut Effects<'_, Self>) {
         let last_index = self.node.raft.raft_log.applied;
         if last_index - self.node.store().snapshot.last_index < min_entries {
             return;
@@ -423,7 +433,8 @@ impl Server {
         let snapshot = Snapshot { last_index, last_term, state: effects.capture() };
         effects.write_snapshot(None, snapshot, None);
         self.node.mut_store().compact(snapshot);
-        let members = self.node.store().members_at(last_index).to_bytes().filter(|_| self.dynamic_membership);
+        let members =
+            self.node.store().members_at(last_index).to_bytes().filter(|_| self.has_dynamic_membership);
         members.into_iter().for_each(|members| effects.attach(snapshot.state, &members));
     }
 
@@ -433,32 +444,40 @@ impl Server {
         }
         let hard_state = ready.hs().map(|state| HardState { term: state.term, vote: to_sim_id(state.vote) });
         let entries = ready.take_entries();
-        let (first_index, count) = (entries.first().map(|entry| entry.index), entries.len() as Index);
+        let (first_index, entry_count) = (entries.first().map(|entry| entry.index), entries.len() as Index);
         let snapshot = to_sim_snapshot(ready.snapshot());
         if let Some(snapshot) = snapshot {
             let members = to_membership(ready.snapshot().get_metadata().get_conf_state());
-            self.node.mut_store().install(snapshot, members);
+            self.node.mut_store().install_snapshot(snapshot, members);
         }
         self.node.mut_store().append(entries);
-        let written = first_index
+        let written_entries = first_index
             .into_iter()
-            .flat_map(|first_index| first_index..first_index + count)
+            .flat_map(|first_index| first_index..first_index + entry_count)
             .map(|index| self.entry(index));
-        let written: Vec<Entry> = written.collect();
-        if self.dynamic_membership {
-            // Written atomically with the entries: a log must not hold two changes beyond the commit index.
+        let written_entries: Vec<Entry> = written_entries.collect();
+        if self.has_dynamic_membership {
+            // Persist the commit index atomically with the entries, so that a recovered log never
+            // has two uncommitted membership changes.
             effects.keep(&self.node.raft.raft_log.committed.to_le_bytes());
         }
         match snapshot {
             Some(snapshot) => {
-                // The snapshot replaces the whole log: the crate installs one only if the log does not have its last
-                // entry.
-                effects.write_snapshot(hard_state, snapshot, Some((snapshot.last_index + 1, &written)));
+                // The snapshot replaces the whole log, because raft-rs installs a snapshot only if the
+                // local log does not contain the snapshot's last entry.
+                effects.write_snapshot(
+                    hard_state,
+                    snapshot,
+                    Some((snapshot.last_index + 1, &written_entries)),
+                );
                 effects.sync();
                 effects.restore(snapshot);
             }
             None => {
-                effects.write(hard_state, first_index.map(|first_index| (first_index, written.as_slice())));
+                effects.write(
+                    hard_state,
+                    first_index.map(|first_index| (first_index, written_entries.as_slice())),
+                );
                 effects.sync();
             }
         }
@@ -466,7 +485,7 @@ impl Server {
 
     /// Applies committed entries. A leader replies to clients only for entries of its own term, which
     /// it proposed itself.
-    fn apply(&mut self, entries: &[TheirEntry], effects: &mut Effects<'_, Self>) {
+    fn apply(&mut self, entries: &[LibraryEntry], effects: &mut Effects<'_, Self>) {
         for entry in entries {
             if is_conf_change(entry) {
                 self.apply_conf_entry(entry);
@@ -484,10 +503,14 @@ impl Server {
         }
     }
 
-    fn set_seeded_timeout(&mut self) {
-        let Some((min_timeout, max_timeout)) = self.timeout_range else { return };
+    fn set_seeded_election_timeout(&mut self) {
+        let Some((min_timeout, max_timeout)) = self.election_timeout_range else { return };
         let raft = &mut self.node.raft;
-        let draw = mix(self.seed, raft.term << 2 | raft.state as u64);
-        raft.set_randomized_election_timeout(between(draw, min_timeout as u64, max_timeout as u64) as usize);
+        let random_value = mix(self.seed, raft.term << 2 | raft.state as u64);
+        raft.set_randomized_election_timeout(uniform_between(
+            random_value,
+            min_timeout as u64,
+            max_timeout as u64,
+        ) as usize);
     }
 }

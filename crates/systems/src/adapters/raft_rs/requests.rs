@@ -1,7 +1,7 @@
 //! Client requests and leadership transfers.
 //!
-//! Reads go through the log unless the scenario sets `read_index`. A non-leader rejects writes
-//! instead of letting the crate forward them to the leader.
+//! Reads go through the log unless the scenario sets the option `read_index=1`. A non-leader
+//! rejects writes instead of letting raft-rs forward them to the leader.
 
 use crate::adapters::raft_rs::Server;
 use crate::adapters::raft_rs::translate::{encode_command, to_raft_id, to_sim_id};
@@ -19,14 +19,14 @@ impl Server {
     ) {
         let raft = &self.node.raft;
         let (is_leader, leader) = (raft.state == StateRole::Leader, to_sim_id(raft.leader_id));
-        if read_only && self.read_index && (is_leader || self.follower_reads && leader.is_some()) {
-            // The context must be unique across nodes and restarts.
+        if read_only && self.uses_read_index && (is_leader || self.follower_reads && leader.is_some()) {
+            // The ReadIndex request context must be unique across nodes and restarts.
             self.read_count += 1;
-            let mut context = encode_command(command);
-            context
+            let mut read_context = encode_command(command);
+            read_context
                 .extend([raft.id, effects.clock(), self.read_count].into_iter().flat_map(u64::to_le_bytes));
-            // A leader that has committed nothing in its term ignores this, and the client retries.
-            self.node.read_index(context);
+            // A leader that has committed no entry in its term drops the read, and the client retries.
+            self.node.read_index(read_context);
         } else if !is_leader {
             effects.refuse(command, NotLeader { hint: leader });
         } else if self.node.propose(Vec::new(), encode_command(command)).is_err() {
@@ -34,11 +34,11 @@ impl Server {
         }
     }
 
-    /// Answers the confirmed reads whose index is applied.
+    /// Answers each quorum-confirmed read once the state machine has applied its read index.
     pub(super) fn answer_reads(&mut self, effects: &mut Effects<'_, Self>) {
-        let applied = self.node.raft.raft_log.applied;
-        self.confirmed_reads.retain(|&(index, command)| {
-            let is_applied = index <= applied;
+        let last_applied = self.node.raft.raft_log.applied;
+        self.confirmed_reads.retain(|&(read_index, command)| {
+            let is_applied = read_index <= last_applied;
             if is_applied {
                 effects.answer(command);
             }
@@ -46,30 +46,30 @@ impl Server {
         });
     }
 
-    pub(super) fn start_transfer(&mut self, to: NodeId, effects: &mut Effects<'_, Self>) {
-        let (raft, target) = (&self.node.raft, to_raft_id(to));
-        let is_eligible = target != raft.id && raft.prs().conf().voters().contains(target);
-        if raft.state != StateRole::Leader || raft.lead_transferee == Some(target) || !is_eligible {
-            return effects.transferred(to, Transferred::Refused);
+    pub(super) fn start_transfer(&mut self, transfer_target: NodeId, effects: &mut Effects<'_, Self>) {
+        let (raft, target_id) = (&self.node.raft, to_raft_id(transfer_target));
+        let is_other_voter = target_id != raft.id && raft.prs().conf().voters().contains(target_id);
+        if raft.state != StateRole::Leader || raft.lead_transferee == Some(target_id) || !is_other_voter {
+            return effects.transferred(transfer_target, Transferred::Refused);
         }
-        self.node.transfer_leader(target);
-        if let Some(previous_target) = self.transfer_target.replace(to) {
+        self.node.transfer_leader(target_id);
+        if let Some(previous_target) = self.transfer_target.replace(transfer_target) {
             effects.transferred(previous_target, Transferred::GaveUp);
         }
         self.process_ready(effects);
     }
 
-    /// Reports a transfer's outcome once the next leader is known. Stepping down alone does not mean
-    /// that the target won.
-    pub(super) fn report_transfer(&mut self, effects: &mut Effects<'_, Self>) {
+    /// Reports the outcome of a leadership transfer once the next leader is known. The old leader
+    /// stepping down does not prove that the transfer target won the election.
+    pub(super) fn report_transfer_outcome(&mut self, effects: &mut Effects<'_, Self>) {
         let raft = &self.node.raft;
         let leader = to_sim_id(raft.leader_id);
         if raft.lead_transferee.is_some() || raft.state == StateRole::Follower && leader.is_none() {
             return;
         }
         match self.transfer_target.take() {
-            Some(to) if leader == Some(to) => effects.transfer_completed(to),
-            Some(to) => effects.transferred(to, Transferred::GaveUp),
+            Some(target) if leader == Some(target) => effects.transfer_completed(target),
+            Some(target) => effects.transferred(target, Transferred::GaveUp),
             None => {}
         }
     }

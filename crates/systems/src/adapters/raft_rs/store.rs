@@ -1,10 +1,12 @@
 //! The crate's `Storage` implementation: a snapshot, the entries after it, and the initial state.
 //!
-//! The store is not durable. The adapter keeps it in step with its writes to the simulated disk.
+//! The store is in memory only. The adapter updates it whenever it writes to the simulated disk.
 
 use crate::adapters::raft_rs::members::{members_after, to_conf_state};
 use crate::adapters::raft_rs::translate::{encode_command, is_conf_change, to_raft_id};
-use raft::eraftpb::{Entry as TheirEntry, EntryType, HardState as TheirHardState, Snapshot as TheirSnapshot};
+use raft::eraftpb::{
+    Entry as LibraryEntry, EntryType, HardState as LibraryHardState, Snapshot as LibrarySnapshot,
+};
 use raft::{GetEntriesContext, INVALID_ID, RaftState, Storage, StorageError};
 use whitewater_check::membership::Membership;
 use whitewater_check::types::{Entry, Index};
@@ -17,26 +19,26 @@ pub(super) struct Store {
     /// The snapshot that replaced the entries before the start of `log`.
     pub(super) snapshot: Snapshot,
     /// The membership as of the snapshot's last index.
-    members: Membership,
-    log: Vec<TheirEntry>,
-    /// The lowest index that has changed since the last observation.
-    pub(super) changed_from: Option<Index>,
+    snapshot_members: Membership,
+    log: Vec<LibraryEntry>,
+    /// The lowest log index that has changed since the simulator last observed this node.
+    pub(super) first_changed_index: Option<Index>,
 }
 
 impl Store {
-    /// Rebuilds the store at startup. `members` is the membership as of the snapshot, and `committed` is
+    /// Rebuilds the store at startup. `members` is the membership as of the snapshot, and `commit_index` is
     /// the persisted commit index.
-    pub(super) fn recover(start_state: &StartState<'_>, members: Membership, committed: Index) -> Self {
-        let hard_state = TheirHardState {
+    pub(super) fn recover(start_state: &StartState<'_>, members: Membership, commit_index: Index) -> Self {
+        let hard_state = LibraryHardState {
             term: start_state.hard_state.term,
             vote: start_state.hard_state.vote.map_or(INVALID_ID, to_raft_id),
-            commit: committed.max(start_state.snapshot.last_index),
-            ..TheirHardState::default()
+            commit: commit_index.max(start_state.snapshot.last_index),
+            ..LibraryHardState::default()
         };
-        let to_raft_entry = |(index, to_raft_entry): (u64, &Entry)| {
-            let bytes = to_raft_entry.command.map(encode_command).unwrap_or_default();
-            let mut raft_entry = TheirEntry { term: to_raft_entry.term, index, ..TheirEntry::default() };
-            if to_raft_entry.command.and_then(Membership::from_command).is_some() {
+        let to_raft_entry = |(index, entry): (u64, &Entry)| {
+            let bytes = entry.command.map(encode_command).unwrap_or_default();
+            let mut raft_entry = LibraryEntry { term: entry.term, index, ..LibraryEntry::default() };
+            if entry.command.and_then(Membership::from_command).is_some() {
                 raft_entry.set_entry_type(EntryType::EntryConfChangeV2);
                 raft_entry.context = bytes.into();
             } else {
@@ -47,60 +49,61 @@ impl Store {
         Self {
             initial_state: RaftState::new(hard_state, to_conf_state(members)),
             snapshot: start_state.snapshot,
-            members,
+            snapshot_members: members,
             log: (start_state.snapshot.last_index + 1..).zip(start_state.log).map(to_raft_entry).collect(),
-            changed_from: None,
+            first_changed_index: None,
         }
     }
 
     /// The entry at `index`; `None` if the log does not have it.
-    pub(super) fn entry(&self, index: Index) -> Option<&TheirEntry> {
-        self.log.get(self.offset(index)?)
+    pub(super) fn entry(&self, index: Index) -> Option<&LibraryEntry> {
+        self.log.get(self.log_offset(index)?)
     }
 
     /// The membership after applying all entries up to `index`.
     pub(super) fn members_at(&self, index: Index) -> Membership {
         let conf_entries =
             self.log.iter().take_while(|entry| entry.index <= index).filter(|entry| is_conf_change(entry));
-        conf_entries.fold(self.members, |members, entry| members_after(entry, members))
+        conf_entries.fold(self.snapshot_members, |members, entry| members_after(entry, members))
     }
 
     /// The offset of `index` in `log`, possibly past its end. `None` if the entry was compacted.
-    fn offset(&self, index: Index) -> Option<usize> {
+    fn log_offset(&self, index: Index) -> Option<usize> {
         Some(index.checked_sub(self.snapshot.last_index + 1)? as usize)
     }
 
     /// Appends entries, replacing the log suffix that starts at their first index.
-    pub(super) fn append(&mut self, entries: Vec<TheirEntry>) {
-        let Some(from) = entries.first().map(|entry| entry.index) else { return };
-        self.log.truncate(self.offset(from).expect("raft-rs rewrote a compacted entry"));
+    pub(super) fn append(&mut self, entries: Vec<LibraryEntry>) {
+        let Some(first_index) = entries.first().map(|entry| entry.index) else { return };
+        self.log.truncate(self.log_offset(first_index).expect("raft-rs rewrote a compacted entry"));
         self.log.extend(entries);
-        self.mark_changed(from);
+        self.mark_log_changed(first_index);
     }
 
     /// Discards the log prefix that the snapshot covers.
     pub(super) fn compact(&mut self, snapshot: Snapshot) {
-        self.members = self.members_at(snapshot.last_index);
-        let compacted = snapshot.last_index - self.snapshot.last_index;
-        self.log.drain(..compacted as usize);
+        self.snapshot_members = self.members_at(snapshot.last_index);
+        let compacted_count = snapshot.last_index - self.snapshot.last_index;
+        self.log.drain(..compacted_count as usize);
         self.snapshot = snapshot;
     }
 
     /// Replaces the whole log with a snapshot and its membership.
-    pub(super) fn install(&mut self, snapshot: Snapshot, members: Membership) {
+    pub(super) fn install_snapshot(&mut self, snapshot: Snapshot, members: Membership) {
         self.log.clear();
-        self.members = members;
+        self.snapshot_members = members;
         self.snapshot = snapshot;
-        self.mark_changed(snapshot.last_index + 1);
+        self.mark_log_changed(snapshot.last_index + 1);
     }
 
-    fn mark_changed(&mut self, from: Index) {
-        self.changed_from = Some(self.changed_from.map_or(from, |lowest| lowest.min(from)));
+    fn mark_log_changed(&mut self, first_index: Index) {
+        self.first_changed_index =
+            Some(self.first_changed_index.map_or(first_index, |lowest| lowest.min(first_index)));
     }
 }
 
 /// Converts a snapshot received from the leader to the simulator's type; `None` if it is empty.
-pub(super) fn to_sim_snapshot(snapshot: &TheirSnapshot) -> Option<Snapshot> {
+pub(super) fn to_sim_snapshot(snapshot: &LibrarySnapshot) -> Option<Snapshot> {
     let (metadata, state_bytes) = (snapshot.get_metadata(), snapshot.data.as_ref().try_into().ok()?);
     let state = StateName(u64::from_le_bytes(state_bytes));
     Some(Snapshot { last_index: metadata.index, last_term: metadata.term, state })
@@ -117,18 +120,18 @@ impl Storage for Store {
         high: Index,
         max_size: impl Into<Option<u64>>,
         _: GetEntriesContext,
-    ) -> raft::Result<Vec<TheirEntry>> {
+    ) -> raft::Result<Vec<LibraryEntry>> {
         let max_size = max_size.into();
         // An entry needs at least four bytes, for its term and its index.
         let max_entries = max_size.map_or(u64::MAX, |bytes| bytes / 4 + 1).min(high - low);
-        let first = self.offset(low).ok_or(StorageError::Compacted)?;
-        let mut entries = self.log[first..first + max_entries as usize].to_vec();
+        let first_offset = self.log_offset(low).ok_or(StorageError::Compacted)?;
+        let mut entries = self.log[first_offset..first_offset + max_entries as usize].to_vec();
         raft::util::limit_size(&mut entries, max_size);
         Ok(entries)
     }
 
     fn term(&self, index: Index) -> raft::Result<u64> {
-        match self.offset(index) {
+        match self.log_offset(index) {
             Some(offset) => Ok(self.log.get(offset).ok_or(StorageError::Unavailable)?.term),
             None if index == self.snapshot.last_index => Ok(self.snapshot.last_term),
             None => Err(StorageError::Compacted.into()),
@@ -143,13 +146,13 @@ impl Storage for Store {
         Ok(self.snapshot.last_index + self.log.len() as Index)
     }
 
-    fn snapshot(&self, _: Index, _: u64) -> raft::Result<TheirSnapshot> {
+    fn snapshot(&self, _: Index, _: u64) -> raft::Result<LibrarySnapshot> {
         let Snapshot { last_index, last_term, state } = self.snapshot;
         let mut snapshot =
-            TheirSnapshot { data: state.0.to_le_bytes().to_vec().into(), ..TheirSnapshot::default() };
+            LibrarySnapshot { data: state.0.to_le_bytes().to_vec().into(), ..LibrarySnapshot::default() };
         let metadata = snapshot.mut_metadata();
         (metadata.index, metadata.term) = (last_index, last_term);
-        metadata.set_conf_state(to_conf_state(self.members));
+        metadata.set_conf_state(to_conf_state(self.snapshot_members));
         Ok(snapshot)
     }
 }

@@ -5,9 +5,9 @@ use raft::eraftpb::{Entry, EntryType};
 use whitewater_check::types::{Command, Index, NodeId};
 
 /// Decodes a read that a quorum has confirmed into its read index and command.
-pub(super) fn confirmed_read(state: ReadState) -> Option<(Index, Command)> {
-    let word = state.request_ctx.first_chunk()?;
-    Command::from_word(u64::from_le_bytes(*word)).map(|command| (state.index, command))
+pub(super) fn decode_read_state(state: ReadState) -> Option<(Index, Command)> {
+    let command_bytes = state.request_ctx.first_chunk()?;
+    Command::from_word(u64::from_le_bytes(*command_bytes)).map(|command| (state.index, command))
 }
 
 /// Encodes a command as entry data.
@@ -30,7 +30,7 @@ pub(super) fn to_raft_id(node: NodeId) -> u64 {
 }
 
 pub(super) fn to_sim_id(id: u64) -> Option<NodeId> {
-    id.checked_sub(1).map(|slot| NodeId(slot as u8))
+    id.checked_sub(1).map(|node_index| NodeId(node_index as u8))
 }
 
 /// Returns true if the entry is a membership change.

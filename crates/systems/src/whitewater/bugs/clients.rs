@@ -1,13 +1,13 @@
 //! Client interaction bugs (§8): what a client is told, when, and how often a request takes effect.
 //!
-//! The logs may remain correct despite these bugs, so only a check of client results finds them. All
-//! of them are planted in the driver.
+//! The logs may remain correct despite these bugs, so only checks of the clients' results find
+//! them. All are planted in the driver, the code between the Raft node and the simulator.
 
 use crate::whitewater::Driver;
 use crate::whitewater::bugs::{Bug, BugCampaign, BugInjection};
 use whitewater_check::property::Property;
 
-pub(super) const ANSWERS_BEFORE_COMMIT: Bug = Bug {
+pub(super) const ACKNOWLEDGES_WRITE_BEFORE_COMMIT: Bug = Bug {
     name: "answers-before-commit",
     about: "A leader acknowledges a write as soon as it appends the entry, before it is committed.",
     section: "§5.3",
@@ -17,7 +17,7 @@ pub(super) const ANSWERS_BEFORE_COMMIT: Bug = Bug {
     plant: BugInjection::Driver(Driver::AnswersBeforeCommit),
 };
 
-pub(super) const APPLIES_RETRY_TWICE: Bug = Bug {
+pub(super) const APPLIES_RETRIED_REQUEST_TWICE: Bug = Bug {
     name: "applies-retry-twice",
     about: "A retried request that appears in the log twice is applied twice.",
     section: "§8",
@@ -37,7 +37,7 @@ pub(super) const FORGETS_SESSIONS_ON_LEADER_CHANGE: Bug = Bug {
     plant: BugInjection::Driver(Driver::ForgetsSessions),
 };
 
-pub(super) const READS_FROM_FOLLOWERS: Bug = Bug {
+pub(super) const FOLLOWERS_SERVE_LOCAL_READS: Bug = Bug {
     name: "reads-from-followers",
     about: "Any node, even a follower, serves reads from its local state machine.",
     section: "§8",
@@ -47,7 +47,7 @@ pub(super) const READS_FROM_FOLLOWERS: Bug = Bug {
     plant: BugInjection::Driver(Driver::ReadsFromFollowers),
 };
 
-pub(super) const READS_LOCALLY: Bug = Bug {
+pub(super) const LEADER_SERVES_READS_WITHOUT_QUORUM: Bug = Bug {
     name: "reads-locally",
     about: "A leader serves reads from its local state machine without contacting a majority.",
     section: "§8",
@@ -57,7 +57,7 @@ pub(super) const READS_LOCALLY: Bug = Bug {
     plant: BugInjection::Driver(Driver::ReadsLocally),
 };
 
-pub(super) const SESSIONS_EXPIRE_BY_THE_CLOCK: Bug = Bug {
+pub(super) const EXPIRES_SESSIONS_BY_LOCAL_CLOCK: Bug = Bug {
     name: "sessions-expire-by-the-clock",
     about: "Each node expires client sessions by its local clock instead of at an agreed log index.",
     section: "thesis §6.3",
@@ -67,7 +67,7 @@ pub(super) const SESSIONS_EXPIRE_BY_THE_CLOCK: Bug = Bug {
     plant: BugInjection::Driver(Driver::ExpiresSessions),
 };
 
-pub(super) const TRUSTS_OVERLONG_LEASE: Bug = Bug {
+pub(super) const LEASE_OUTLASTS_ELECTION_TIMEOUT: Bug = Bug {
     name: "trusts-its-lease",
     about: "A leader serves reads on a lease of ten heartbeat intervals, longer than an election takes.",
     section: "thesis §6.4.1",

@@ -1,5 +1,5 @@
-//! Bugs that need several features at once, or delays of one message type. The `campaign/combined`
-//! scenario finds them.
+//! Planted bugs that show up only when several Raft extensions are enabled together, or when one
+//! message type is delayed. The `campaign/combined` scenario finds these bugs.
 
 use crate::whitewater::bugs::reads::STALE_READ_PROPERTIES;
 use crate::whitewater::bugs::{Bug, BugCampaign, BugInjection};
@@ -8,32 +8,32 @@ use whitewater_check::types::Command;
 use whitewater_raft::rules::{FeatureRules, leaves_joint};
 use whitewater_raft::types::Role;
 
-/// The name of the campaign.
-pub(super) const CAMPAIGN: &str = "combined";
+/// The name of the fuzzing campaign that must find the bugs in this module.
+pub(super) const CAMPAIGN_NAME: &str = "combined";
 
 /// A [`Bug`] that may also replace one of the [`FeatureRules`], which [`BugInjection`] cannot express.
-pub(super) struct CombinedBug {
+pub(super) struct FeatureInteractionBug {
     pub(super) bug: Bug,
     pub(super) replace_feature_rule: fn(&mut FeatureRules<Command>),
 }
 
-pub(super) fn find(name: &str) -> Option<&'static CombinedBug> {
-    ALL.iter().find(|combined| combined.bug.name == name)
+pub(super) fn find_by_name(name: &str) -> Option<&'static FeatureInteractionBug> {
+    FEATURE_INTERACTION_BUGS.iter().find(|candidate| candidate.bug.name == name)
 }
 
-/// No two of these replace the same rule, so any of them can be planted together.
-const ALL: &[CombinedBug] = &[
-    CHANGE_DONE_BEFORE_COMMIT,
+/// Each bug replaces a different rule, so any subset of the bugs can be planted together.
+const FEATURE_INTERACTION_BUGS: &[FeatureInteractionBug] = &[
+    ACKNOWLEDGES_CONFIG_BEFORE_COMMIT,
     INHERITED_JOINT_CONFIG_NEVER_LEFT,
     LATE_PRE_VOTE_STARTS_ELECTION,
-    LEARNERS_CONFIRM_READS,
-    LEASE_FROM_RESEND_TIME,
-    SNAPSHOT_TRANSFER_RESTARTS,
+    READ_QUORUM_COUNTS_LEARNERS,
+    LEASE_STARTS_AT_HEARTBEAT_RESEND,
+    NEW_SNAPSHOT_RESTARTS_TRANSFER,
 ];
 
-const NO_CORE_RULE: BugInjection = BugInjection::Rule(|_| {});
+const KEEP_CORE_RULES: BugInjection = BugInjection::Rule(|_| {});
 
-pub(super) const CHANGE_DONE_BEFORE_COMMIT: CombinedBug = CombinedBug {
+pub(super) const ACKNOWLEDGES_CONFIG_BEFORE_COMMIT: FeatureInteractionBug = FeatureInteractionBug {
     bug: Bug {
         name: "change-done-before-commit",
         about: "A leader acknowledges a membership change before the new configuration is committed.",
@@ -41,12 +41,12 @@ pub(super) const CHANGE_DONE_BEFORE_COMMIT: CombinedBug = CombinedBug {
         properties: &[Property::AcknowledgedMeansKept],
         seen: &[],
         hunted_in: BugCampaign::Membership,
-        plant: NO_CORE_RULE,
+        plant: KEEP_CORE_RULES,
     },
     replace_feature_rule: |rules| rules.change_is_complete = |state| !state.members.is_joint(),
 };
 
-pub(super) const INHERITED_JOINT_CONFIG_NEVER_LEFT: CombinedBug = CombinedBug {
+pub(super) const INHERITED_JOINT_CONFIG_NEVER_LEFT: FeatureInteractionBug = FeatureInteractionBug {
     bug: Bug {
         name: "inherited-joint-stays",
         about: "A new leader never leaves a joint configuration that an earlier leader appended.",
@@ -63,7 +63,7 @@ pub(super) const INHERITED_JOINT_CONFIG_NEVER_LEFT: CombinedBug = CombinedBug {
     replace_feature_rule: |_| {},
 };
 
-pub(super) const LATE_PRE_VOTE_STARTS_ELECTION: CombinedBug = CombinedBug {
+pub(super) const LATE_PRE_VOTE_STARTS_ELECTION: FeatureInteractionBug = FeatureInteractionBug {
     bug: Bug {
         name: "late-pre-vote-starts-election",
         about: "A node counts a late pre-vote and starts an election after it has heard the leader again.",
@@ -76,12 +76,12 @@ pub(super) const LATE_PRE_VOTE_STARTS_ELECTION: CombinedBug = CombinedBug {
         ],
         seen: &[],
         hunted_in: BugCampaign::Production,
-        plant: NO_CORE_RULE,
+        plant: KEEP_CORE_RULES,
     },
     replace_feature_rule: |rules| rules.awaits_pre_votes = |state| state.role == Role::Follower,
 };
 
-pub(super) const LEARNERS_CONFIRM_READS: CombinedBug = CombinedBug {
+pub(super) const READ_QUORUM_COUNTS_LEARNERS: FeatureInteractionBug = FeatureInteractionBug {
     bug: Bug {
         name: "learners-confirm-reads",
         about: "Heartbeat replies from learners count toward the ReadIndex quorum.",
@@ -89,14 +89,14 @@ pub(super) const LEARNERS_CONFIRM_READS: CombinedBug = CombinedBug {
         properties: STALE_READ_PROPERTIES,
         seen: &[],
         hunted_in: BugCampaign::Membership,
-        plant: NO_CORE_RULE,
+        plant: KEEP_CORE_RULES,
     },
     replace_feature_rule: |rules| {
         rules.counts_for_reads = |members, voters, node| voters.union(members.learners).contains(node);
     },
 };
 
-pub(super) const LEASE_FROM_RESEND_TIME: CombinedBug = CombinedBug {
+pub(super) const LEASE_STARTS_AT_HEARTBEAT_RESEND: FeatureInteractionBug = FeatureInteractionBug {
     bug: Bug {
         name: "lease-from-the-repeat",
         about: "A lease starts when a heartbeat was last resent, although replies may answer the first copy.",
@@ -104,12 +104,12 @@ pub(super) const LEASE_FROM_RESEND_TIME: CombinedBug = CombinedBug {
         properties: STALE_READ_PROPERTIES,
         seen: &[],
         hunted_in: BugCampaign::Leases,
-        plant: NO_CORE_RULE,
+        plant: KEEP_CORE_RULES,
     },
     replace_feature_rule: |rules| rules.round_start = |_, resent_at| resent_at,
 };
 
-pub(super) const SNAPSHOT_TRANSFER_RESTARTS: CombinedBug = CombinedBug {
+pub(super) const NEW_SNAPSHOT_RESTARTS_TRANSFER: FeatureInteractionBug = FeatureInteractionBug {
     bug: Bug {
         name: "snapshot-starts-over",
         about: "A busy leader switches to each new snapshot before a slow follower acknowledges a chunk.",
@@ -117,7 +117,7 @@ pub(super) const SNAPSHOT_TRANSFER_RESTARTS: CombinedBug = CombinedBug {
         properties: &[Property::Progress],
         seen: &[],
         hunted_in: BugCampaign::Snapshots,
-        plant: NO_CORE_RULE,
+        plant: KEEP_CORE_RULES,
     },
     replace_feature_rule: |rules| rules.snapshot_patience = 0,
 };

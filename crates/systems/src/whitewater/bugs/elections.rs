@@ -1,7 +1,7 @@
 //! Bugs in terms and voting (§5.1, §5.2, §5.4.1). Each can lead to two leaders in one term, or to a
 //! leader that lacks committed entries.
 //!
-//! Each replaces a rule in the node's rule table. Bugs in persisting the vote are in `storage`.
+//! Each bug replaces a rule in the node's rule table. Bugs in persisting the vote are in `storage`.
 
 use crate::whitewater::bugs::{Bug, BugCampaign, BugInjection};
 use whitewater_check::property::Property;
@@ -36,7 +36,7 @@ pub(super) const COUNTS_DUPLICATE_VOTES: Bug = Bug {
     seen: &["ktoso/akka-raft#45", "xnnyygn/xraft#27"],
     hunted_in: BugCampaign::Default,
     plant: BugInjection::Rule(|rules| {
-        rules.admit_vote = |view| is_granted(view) && view.message.term == view.state.current_term;
+        rules.admit_vote = |view| is_granted_vote(view) && view.message.term == view.state.current_term;
     }),
 };
 
@@ -59,7 +59,9 @@ pub(super) const COUNTS_STALE_VOTES: Bug = Bug {
     properties: &[Property::ElectedByAQuorum, Property::ElectionSafety],
     seen: &["andreev-io/little-raft#44", "ktoso/akka-raft#46", "eatonphil/raft-rs#3"],
     hunted_in: BugCampaign::Small,
-    plant: BugInjection::Rule(|rules| rules.admit_vote = |view| is_granted(view) && is_uncounted_voter(view)),
+    plant: BugInjection::Rule(|rules| {
+        rules.admit_vote = |view| is_granted_vote(view) && is_uncounted_voter(view)
+    }),
 };
 
 pub(super) const COMPARES_INDEXES_AS_U16: Bug = Bug {
@@ -71,8 +73,11 @@ pub(super) const COMPARES_INDEXES_AS_U16: Bug = Bug {
     hunted_in: BugCampaign::Aged,
     plant: BugInjection::Rule(|rules| {
         rules.log_up_to_date = |view| {
-            let voter_log = (view.state.log.last_term(), view.state.log.last_index() as u16);
-            view.message.body.candidate_log().is_some_and(|(term, index)| (term, index as u16) >= voter_log)
+            let voter_last_position = (view.state.log.last_term(), view.state.log.last_index() as u16);
+            view.message
+                .body
+                .candidate_log()
+                .is_some_and(|(term, index)| (term, index as u16) >= voter_last_position)
         };
     }),
 };
@@ -86,43 +91,46 @@ pub(super) const COMPARES_TERMS_AS_U8: Bug = Bug {
     hunted_in: BugCampaign::Aged,
     plant: BugInjection::Rule(|rules| {
         rules.log_up_to_date = |view| {
-            let voter_log = (view.state.log.last_term() as u8, view.state.log.last_index());
-            view.message.body.candidate_log().is_some_and(|(term, index)| (term as u8, index) >= voter_log)
+            let voter_last_position = (view.state.log.last_term() as u8, view.state.log.last_index());
+            view.message
+                .body
+                .candidate_log()
+                .is_some_and(|(term, index)| (term as u8, index) >= voter_last_position)
         };
     }),
 };
 
-pub(super) const COUNTS_AT_MOST_SEVEN_VOTERS: Bug = Bug {
+pub(super) const ELECTION_QUORUM_CAPPED_AT_FOUR: Bug = Bug {
     name: "counts-seven-voters-at-most",
     about: "The election quorum is capped at four votes, too few for more than seven nodes.",
     section: "§5.2",
     properties: &[Property::ElectedByAQuorum, Property::ElectionSafety],
     seen: &[],
     hunted_in: BugCampaign::Sizes,
-    plant: BugInjection::Rule(|rules| rules.election_quorum = |voters| majority(voters.min(7))),
+    plant: BugInjection::Rule(|rules| rules.election_quorum = |voter_count| majority(voter_count.min(7))),
 };
 
-pub(super) const HALF_IS_A_MAJORITY_OF_VOTES: Bug = Bug {
+pub(super) const ELECTION_QUORUM_ROUNDS_HALF_DOWN: Bug = Bug {
     name: "half-is-a-majority-of-votes",
     about: "The election quorum is floor(n/2) instead of a majority.",
     section: "§5.2",
     properties: &[Property::ElectedByAQuorum, Property::ElectionSafety],
     seen: &["mgodave/barge#64"],
     hunted_in: BugCampaign::Small,
-    plant: BugInjection::Rule(|rules| rules.election_quorum = |voters| voters / 2),
+    plant: BugInjection::Rule(|rules| rules.election_quorum = |voter_count| voter_count / 2),
 };
 
-pub(super) const HALF_OF_AN_EVEN_CLUSTER_ELECTS: Bug = Bug {
+pub(super) const ELECTION_QUORUM_ACCEPTS_EXACT_HALF: Bug = Bug {
     name: "half-of-an-even-cluster-elects",
     about: "The election quorum is ceil(n/2), so two of four nodes can elect a leader.",
     section: "§5.2",
     properties: &[Property::ElectedByAQuorum, Property::ElectionSafety],
     seen: &[],
     hunted_in: BugCampaign::Sizes,
-    plant: BugInjection::Rule(|rules| rules.election_quorum = |voters| voters.div_ceil(2)),
+    plant: BugInjection::Rule(|rules| rules.election_quorum = |voter_count| voter_count.div_ceil(2)),
 };
 
-pub(super) const KEEPS_VOTE_IN_THREE_BITS: Bug = Bug {
+pub(super) const TRUNCATES_VOTED_FOR_TO_THREE_BITS: Bug = Bug {
     name: "keeps-vote-in-three-bits",
     about: "Only three bits of votedFor are compared, so a node that voted for n9 can also vote for n1.",
     section: "§5.2",
@@ -137,7 +145,7 @@ pub(super) const KEEPS_VOTE_IN_THREE_BITS: Bug = Bug {
     }),
 };
 
-pub(super) const TAKES_LOWER_TERM: Bug = Bug {
+pub(super) const ADOPTS_LOWER_TERM: Bug = Bug {
     name: "takes-any-term",
     about: "A node adopts the term of every message, even one lower than its currentTerm.",
     section: "§5.1",
@@ -149,27 +157,27 @@ pub(super) const TAKES_LOWER_TERM: Bug = Bug {
     }),
 };
 
-pub(super) const VOTES_BY_INDEX_ONLY: Bug = Bug {
+pub(super) const VOTE_IGNORES_LAST_LOG_TERM: Bug = Bug {
     name: "votes-by-index-only",
     about: "The up-to-date check compares only the last log index and ignores the last log term.",
     section: "§5.4.1",
     properties: &[Property::LeaderCompleteness, Property::StateMachineSafety],
     seen: &["sile/noraft#22", "streed/simpleRaft#10"],
     hunted_in: BugCampaign::Small,
-    plant: BugInjection::Rule(|rules| rules.log_up_to_date = last_index_at_least_ours),
+    plant: BugInjection::Rule(|rules| rules.log_up_to_date = is_candidate_index_up_to_date),
 };
 
-pub(super) const VOTES_BY_TERM_ONLY: Bug = Bug {
+pub(super) const VOTE_IGNORES_LAST_LOG_INDEX: Bug = Bug {
     name: "votes-by-term-only",
     about: "The up-to-date check compares only the last log term and ignores the last log index.",
     section: "§5.4.1",
     properties: &[Property::LeaderCompleteness, Property::StateMachineSafety],
     seen: &["ravendb/ravendb#6733"],
     hunted_in: BugCampaign::Small,
-    plant: BugInjection::Rule(|rules| rules.log_up_to_date = last_term_at_least_ours),
+    plant: BugInjection::Rule(|rules| rules.log_up_to_date = is_candidate_term_up_to_date),
 };
 
-pub(super) const VOTES_TWICE: Bug = Bug {
+pub(super) const VOTES_TWICE_IN_ONE_TERM: Bug = Bug {
     name: "votes-twice",
     about: "A follower ignores votedFor and can vote for several candidates in one term.",
     section: "§5.2",
@@ -182,7 +190,7 @@ pub(super) const VOTES_TWICE: Bug = Bug {
     }),
 };
 
-pub(super) const VOTES_UNLESS_NEWER_AND_LONGER: Bug = Bug {
+pub(super) const VOTES_IF_TERM_OR_INDEX_UP_TO_DATE: Bug = Bug {
     name: "votes-unless-newer-and-longer",
     about: "The up-to-date check rejects a candidate only if both its last term and last index are lower.",
     section: "§5.4.1",
@@ -190,7 +198,8 @@ pub(super) const VOTES_UNLESS_NEWER_AND_LONGER: Bug = Bug {
     seen: &["markwylde/liferaft#8"],
     hunted_in: BugCampaign::Small,
     plant: BugInjection::Rule(|rules| {
-        rules.log_up_to_date = |view| last_term_at_least_ours(view) || last_index_at_least_ours(view)
+        rules.log_up_to_date =
+            |view| is_candidate_term_up_to_date(view) || is_candidate_index_up_to_date(view)
     }),
 };
 
@@ -204,7 +213,7 @@ pub(super) const VOTES_WITHOUT_LOG_CHECK: Bug = Bug {
     plant: BugInjection::Rule(|rules| rules.log_up_to_date = |_| true),
 };
 
-fn is_granted(view: &View<'_, Command>) -> bool {
+fn is_granted_vote(view: &View<'_, Command>) -> bool {
     matches!(view.message.body, Body::RequestVoteReply { granted: true })
 }
 
@@ -213,12 +222,12 @@ fn is_uncounted_voter(view: &View<'_, Command>) -> bool {
     view.state.role == Role::Candidate && !view.state.votes.contains(&view.from)
 }
 
-fn last_term_at_least_ours(view: &View<'_, Command>) -> bool {
-    let term = view.state.log.last_term();
-    view.message.body.candidate_log().is_some_and(|(last_log_term, _)| last_log_term >= term)
+fn is_candidate_term_up_to_date(view: &View<'_, Command>) -> bool {
+    let voter_last_term = view.state.log.last_term();
+    view.message.body.candidate_log().is_some_and(|(last_log_term, _)| last_log_term >= voter_last_term)
 }
 
-fn last_index_at_least_ours(view: &View<'_, Command>) -> bool {
-    let last_index = view.state.log.last_index();
-    view.message.body.candidate_log().is_some_and(|(_, last_log_index)| last_log_index >= last_index)
+fn is_candidate_index_up_to_date(view: &View<'_, Command>) -> bool {
+    let voter_last_index = view.state.log.last_index();
+    view.message.body.candidate_log().is_some_and(|(_, last_log_index)| last_log_index >= voter_last_index)
 }

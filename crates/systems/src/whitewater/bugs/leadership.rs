@@ -10,17 +10,19 @@ use whitewater_raft::rules::{adopt_term, log_up_to_date, resets_timer};
 pub(super) const DATA_LOSS_PROPERTIES: &[Property] =
     &[Property::LeaderCompleteness, Property::StateMachineSafety, Property::AcknowledgedMeansKept];
 
-pub(super) const HALF_OF_AN_EVEN_CLUSTER_PASSES_CHECK_QUORUM: Bug = Bug {
+pub(super) const CHECK_QUORUM_ACCEPTS_EXACT_HALF: Bug = Bug {
     name: "half-of-an-even-cluster-is-enough",
     about: "CheckQuorum requires only ceil(n/2) nodes, so a leader with two of four does not step down.",
     section: "thesis §6.2",
     properties: &[Property::StepsDownInTime],
     seen: &[],
     hunted_in: BugCampaign::Sizes,
-    plant: BugInjection::Rule(|rules| rules.leads_on = |reachable, voters| reachable >= voters.div_ceil(2)),
+    plant: BugInjection::Rule(|rules| {
+        rules.leads_on = |reachable_count, voter_count| reachable_count >= voter_count.div_ceil(2)
+    }),
 };
 
-pub(super) const HANDS_OVER_TO_LAGGING_TARGET: Bug = Bug {
+pub(super) const TRANSFERS_LEADERSHIP_TO_LAGGING_NODE: Bug = Bug {
     name: "hands-over-to-a-laggard",
     about: "A leader sends TimeoutNow to a transfer target whose log has not caught up.",
     section: "thesis §3.10",
@@ -30,8 +32,9 @@ pub(super) const HANDS_OVER_TO_LAGGING_TARGET: Bug = Bug {
     plant: BugInjection::Rule(|rules| rules.may_take_over = |_, _| true),
 };
 
-/// Harmless as long as voters perform the up-to-date check.
-pub(super) const HANDS_OVER_BEFORE_ACK: Bug = Bug {
+/// This bug alone loses no data, because voters still check that the transfer target's log is up
+/// to date.
+pub(super) const SENDS_TIMEOUT_NOW_BEFORE_ACK: Bug = Bug {
     name: "hands-over-before-the-answer",
     about: "A leader sends TimeoutNow once all entries are sent, before the target acknowledges them.",
     section: "thesis §3.10",
@@ -39,11 +42,11 @@ pub(super) const HANDS_OVER_BEFORE_ACK: Bug = Bug {
     seen: &[],
     hunted_in: BugCampaign::Production,
     plant: BugInjection::Rule(|rules| {
-        rules.may_take_over = |target, last_index| target.prev_log_index() == last_index;
+        rules.may_take_over = |target_progress, last_index| target_progress.prev_log_index() == last_index;
     }),
 };
 
-pub(super) const LEADS_WITHOUT_A_MAJORITY: Bug = Bug {
+pub(super) const CHECK_QUORUM_NEVER_FAILS: Bug = Bug {
     name: "leads-without-a-majority",
     about: "CheckQuorum never fails, so a leader that cannot reach a majority does not step down.",
     section: "thesis §6.2",
@@ -63,7 +66,7 @@ pub(super) const OBEYS_STALE_TIMEOUT_NOW: Bug = Bug {
     plant: BugInjection::Rule(|rules| rules.obeys_timeout_now = |_| true),
 };
 
-pub(super) const PRE_VOTE_RESETS_TIMER: Bug = Bug {
+pub(super) const PRE_VOTE_RESETS_ELECTION_TIMER: Bug = Bug {
     name: "pre-vote-resets-timer",
     about: "A node resets its election timer when it receives a PreVote request.",
     section: "thesis §9.6",
@@ -78,7 +81,7 @@ pub(super) const PRE_VOTE_RESETS_TIMER: Bug = Bug {
     }),
 };
 
-pub(super) const PRE_VOTES_DESPITE_ACTIVE_LEADER: Bug = Bug {
+pub(super) const GRANTS_PRE_VOTE_DESPITE_ACTIVE_LEADER: Bug = Bug {
     name: "pre-votes-against-its-leader",
     about: "A node grants a pre-vote although it has recently heard from a leader.",
     section: "thesis §9.6",
@@ -90,7 +93,7 @@ pub(super) const PRE_VOTES_DESPITE_ACTIVE_LEADER: Bug = Bug {
     }),
 };
 
-pub(super) const PRE_VOTES_FOR_ANY_LOG: Bug = Bug {
+pub(super) const PRE_VOTE_SKIPS_LOG_CHECK: Bug = Bug {
     name: "pre-votes-for-any-log",
     about: "A node grants a pre-vote without checking that the candidate's log is up to date.",
     section: "thesis §9.6",
@@ -112,14 +115,16 @@ pub(super) const REJECTED_PRE_VOTE_TERM_IGNORED: Bug = Bug {
     hunted_in: BugCampaign::Production,
     plant: BugInjection::Rule(|rules| {
         rules.adopt_term = |view| {
-            let is_reply = matches!(view.message.body, Body::Extension(Extension::PreVoteReply { .. }));
-            adopt_term(view) && !is_reply
+            let is_pre_vote_reply =
+                matches!(view.message.body, Body::Extension(Extension::PreVoteReply { .. }));
+            adopt_term(view) && !is_pre_vote_reply
         };
     }),
 };
 
-/// Harmless if PreVote is correct, because it performs the same check just before the election.
-pub(super) const TRUSTS_PRE_VOTES: Bug = Bug {
+/// This bug alone is harmless, because a correct PreVote checks that the candidate's log is up to
+/// date just before the election.
+pub(super) const VOTE_RELIES_ON_PRE_VOTE_LOG_CHECK: Bug = Bug {
     name: "trusts-pre-votes",
     about: "RequestVote skips the up-to-date check and relies on PreVote to have done it.",
     section: "thesis §9.6",
@@ -132,8 +137,9 @@ pub(super) const TRUSTS_PRE_VOTES: Bug = Bug {
     }),
 };
 
-/// Harmless if leaders transfer leadership only to fully caught-up nodes.
-pub(super) const TRUSTS_TRANSFER_TARGET: Bug = Bug {
+/// This bug alone is harmless, because a correct leader transfers leadership only to a node whose
+/// log has caught up.
+pub(super) const TRANSFER_VOTE_SKIPS_LOG_CHECK: Bug = Bug {
     name: "trusts-the-heir",
     about: "A node votes for a transfer target without checking that the target's log is up to date.",
     section: "thesis §3.10",

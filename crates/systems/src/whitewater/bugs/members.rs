@@ -6,7 +6,7 @@ use whitewater_check::property::Property;
 use whitewater_raft::members::{IndexedMembers, NodeSet};
 use whitewater_raft::types::Role;
 
-/// The bug in the thesis's own algorithm, which its author corrected in 2015.
+/// The single-server membership change bug in the Raft thesis, which Ongaro corrected in 2015.
 pub(super) const CHANGES_MEMBERSHIP_BEFORE_FIRST_COMMIT: Bug = Bug {
     name: "changes-before-its-first-commit",
     about: "A new leader starts a membership change before committing an entry from its own term.",
@@ -52,7 +52,7 @@ pub(super) const COUNTS_JOINT_CONFIG_AS_ONE_QUORUM: Bug = Bug {
     }),
 };
 
-pub(super) const COUNTS_LEARNERS: Bug = Bug {
+pub(super) const QUORUM_COUNTS_LEARNERS: Bug = Bug {
     name: "counts-learners",
     about: "Learners count toward quorums.",
     section: "thesis §4.2.1",
@@ -69,7 +69,7 @@ pub(super) const COUNTS_LEARNERS: Bug = Bug {
     }),
 };
 
-pub(super) const COUNTS_NEW_VOTERS_ONLY: Bug = Bug {
+pub(super) const JOINT_QUORUM_IGNORES_OLD_VOTERS: Bug = Bug {
     name: "counts-new-voters-only",
     about: "Joint consensus requires a majority of the new voters but not of the old ones.",
     section: "§6",
@@ -85,7 +85,7 @@ pub(super) const COUNTS_NEW_VOTERS_ONLY: Bug = Bug {
     plant: BugInjection::Rule(|rules| rules.electorates = |members| [members.voters, NodeSet::default()]),
 };
 
-pub(super) const IGNORES_INHERITED_MEMBERS: Bug = Bug {
+pub(super) const LEADER_IGNORES_EARLIER_TERM_CONFIG: Bug = Bug {
     name: "ignores-inherited-members",
     about: "A new leader ignores an uncommitted configuration entry from an earlier term.",
     section: "§6",
@@ -105,18 +105,18 @@ pub(super) const IGNORES_INHERITED_MEMBERS: Bug = Bug {
                 let term = state.log.term_at(config.index);
                 config.index <= state.commit_index || term == Some(state.current_term)
             };
-            let latest = || configs.last().copied().unwrap_or_default();
+            let latest_config = || configs.last().copied().unwrap_or_default();
             let is_leader = state.role == Role::Leader;
             if is_leader {
                 configs.iter().rfind(is_committed_or_own_term).copied().unwrap_or_default()
             } else {
-                latest()
+                latest_config()
             }
         };
     }),
 };
 
-pub(super) const KEEPS_TRUNCATED_MEMBERS: Bug = Bug {
+pub(super) const KEEPS_CONFIG_AFTER_LOG_TRUNCATION: Bug = Bug {
     name: "keeps-truncated-members",
     about: "A node keeps using a configuration after its entry is truncated from the log.",
     section: "§6",
@@ -132,7 +132,7 @@ pub(super) const KEEPS_TRUNCATED_MEMBERS: Bug = Bug {
     plant: BugInjection::Rule(|rules| rules.takes_back = |_, _| false),
 };
 
-pub(super) const LEAVES_JOINT_EARLY: Bug = Bug {
+pub(super) const LEAVES_JOINT_CONFIG_BEFORE_COMMIT: Bug = Bug {
     name: "leaves-joint-early",
     about: "A leader appends the new configuration before the joint configuration is committed.",
     section: "§6",
@@ -142,7 +142,7 @@ pub(super) const LEAVES_JOINT_EARLY: Bug = Bug {
     plant: BugInjection::Rule(|rules| rules.leaves_joint = |_| true),
 };
 
-pub(super) const LEADS_AFTER_ITS_REMOVAL: Bug = Bug {
+pub(super) const REMOVED_LEADER_NEVER_STEPS_DOWN: Bug = Bug {
     name: "leads-after-its-removal",
     about: "A leader does not step down after committing its own removal.",
     section: "thesis §4.2.2",
@@ -164,7 +164,7 @@ pub(super) const REMOVED_NODES_START_ELECTIONS: Bug = Bug {
     }),
 };
 
-pub(super) const SNAPSHOT_WITHOUT_MEMBERS: Bug = Bug {
+pub(super) const SNAPSHOT_OMITS_MEMBERSHIP: Bug = Bug {
     name: "snapshot-without-members",
     about: "Snapshots omit the configuration, so a node that restores one loses its membership list.",
     section: "§7",
@@ -174,7 +174,7 @@ pub(super) const SNAPSHOT_WITHOUT_MEMBERS: Bug = Bug {
     plant: BugInjection::Driver(Driver::SnapshotsWithoutMembers),
 };
 
-pub(super) const USES_MEMBERS_WHEN_APPLIED: Bug = Bug {
+pub(super) const ACTIVATES_CONFIG_ON_APPLY: Bug = Bug {
     name: "uses-members-when-applied",
     about: "A configuration takes effect when its entry is applied instead of when it is appended.",
     section: "§6",

@@ -1,8 +1,10 @@
-//! The bug zoo: bugs found in real implementations, which can be planted in the built-in Raft.
+//! The bug zoo: a catalog of Raft bugs, most of them from real implementations, which can be
+//! planted (deliberately injected) in the built-in Raft.
 //!
-//! A bug either replaces one rule in the paper's rule table or uses a faulty [`Driver`]. Each bug
-//! lists the section that it violates, the properties that must catch it, public reports of the same
-//! bug, and the campaign that must find it. The node's code has no special case for any bug.
+//! A bug either replaces one of the node's Raft rules or selects a faulty [`Driver`]. Each bug
+//! lists the section of the paper that it violates, the properties that must catch it, public bug
+//! reports, and the fuzzing campaign that must find it. The node's code has no special case for
+//! any bug.
 //!
 //! | bugs in | module |
 //! |---|---|
@@ -32,7 +34,7 @@ mod storage;
 
 use crate::SystemEntry;
 use crate::whitewater::Driver;
-use crate::whitewater::tables::RuleTables;
+use crate::whitewater::rule_tables::RuleTables;
 use std::mem;
 use whitewater_check::property::Property;
 use whitewater_check::types::Command;
@@ -42,10 +44,10 @@ use whitewater_sim::replica::Unsupported;
 #[doc(hidden)]
 pub use crate::compat::bugs::*;
 
-/// The system in which the bugs can be planted.
+/// The name of the built-in Raft, the only system in which bugs can be planted.
 pub const SYSTEM: &str = "whitewater";
 
-/// The bugs that can be planted in these systems; empty if the built-in Raft is not among them.
+/// Returns all plantable bugs if `systems` includes the built-in Raft, and none otherwise.
 #[must_use]
 pub fn planted_in(systems: &[SystemEntry]) -> &'static [Bug] {
     if systems.iter().any(|system| system.name == SYSTEM) { BUGS } else { &[] }
@@ -60,13 +62,13 @@ pub struct Bug {
     pub about: &'static str,
     /// The section of the paper that the bug violates.
     pub section: &'static str,
-    /// The properties that catch the bug. A violation of any one of them is enough.
+    /// The properties that the bug can violate. A violation of any of them counts as detecting it.
     pub properties: &'static [Property],
     /// Public reports of the same bug: GitHub issues and pull requests, as `owner/repository#number`.
     /// Empty if none was found.
     pub seen: &'static [&'static str],
-    /// The detecting campaign, or the closest one that [`BugCampaign`] has a variant for. [`Bug::campaign`]
-    /// returns the campaign that must find the bug.
+    /// The fuzzing campaign that searches for this bug. If that campaign has no [`BugCampaign`]
+    /// variant, this is the most similar campaign, and [`Bug::campaign`] returns the actual name.
     pub hunted_in: BugCampaign,
     /// How the bug is injected.
     pub plant: BugInjection,
@@ -76,41 +78,41 @@ impl Bug {
     /// The name of the campaign that must find the bug: one of [`campaigns`].
     #[must_use]
     pub fn campaign(&self) -> &'static str {
-        combined::find(self.name).map_or(self.hunted_in.name(), |_| combined::CAMPAIGN)
+        combined::find_by_name(self.name).map_or(self.hunted_in.name(), |_| combined::CAMPAIGN_NAME)
     }
 }
 
 /// The names of all bug-finding campaigns, including those that have no [`BugCampaign`] variant.
 pub fn campaigns() -> impl Iterator<Item = &'static str> + Clone {
-    BugCampaign::ALL.into_iter().map(BugCampaign::name).chain([combined::CAMPAIGN])
+    BugCampaign::ALL.into_iter().map(BugCampaign::name).chain([combined::CAMPAIGN_NAME])
 }
 
-/// A campaign that searches for bugs.
+/// A fuzzing campaign (a randomized scenario run with many seeds) that must detect planted bugs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BugCampaign {
-    /// Three nodes, short runs.
+    /// Short runs on three-node clusters.
     Small,
-    /// Three nodes with short logs, because snapshots are frequent.
+    /// Three-node clusters that take frequent snapshots, so their logs are short.
     Snapshots,
     /// Mostly five nodes, for bugs that need more than three nodes or more time.
     Default,
-    /// For liveness bugs, which show up over many runs as stalls and exceeded time bounds.
+    /// Runs for liveness bugs, which show up over many seeds as stalls and exceeded time bounds.
     Liveness,
-    /// For bugs in extensions to the paper's basic algorithm, which are enabled in most runs.
+    /// Runs that mostly enable production extensions of Raft, such as PreVote and ReadIndex.
     Production,
-    /// For membership bugs. Membership changes are frequent.
+    /// Runs with frequent membership changes.
     Membership,
-    /// Clusters with an even number of nodes, and with more than seven.
+    /// Clusters with an even number of nodes, and clusters with more than seven nodes.
     Sizes,
     /// Clusters whose nodes have different options.
     Mixed,
-    /// Messages delayed until a later term.
+    /// Runs in which messages are delayed until a later term.
     Late,
-    /// Leases on clocks that run at very different rates.
+    /// Runs with leader leases, on nodes whose clocks run at very different rates.
     Leases,
     /// Long-running clusters, with high terms, long logs and large messages.
     Aged,
-    /// Disks that reorder writes, and clocks that jump. Systems may not assume that either is absent.
+    /// Runs in which disks reorder writes and clocks jump. A correct system must tolerate both.
     Disorder,
 }
 
@@ -154,59 +156,61 @@ impl BugCampaign {
 /// How a bug is planted.
 #[derive(Clone, Copy, Debug)]
 pub enum BugInjection {
-    /// One rule is replaced. If it is one of the [`FeatureRules`], this function changes nothing: plant the
-    /// bug by its name.
+    /// A function that replaces one rule in the node's core rule table. For a bug in one of the
+    /// [`FeatureRules`], the function does nothing, and the bug must be planted by name.
     Rule(fn(&mut Rules<Command>)),
     /// The driver is replaced by a faulty one.
     Driver(Driver),
-    /// The bugs that the name joins with `+` are planted together.
+    /// Several bugs are planted together. This bug's name is their names joined with `+`.
     Together,
 }
 
 /// The bug with this name; `None` if there is none.
 #[must_use]
 pub fn find(name: &str) -> Option<&'static Bug> {
-    BUGS.iter().chain(LATENT_BUGS).find(|bug| bug.name == name)
+    BUGS.iter().chain(BUGS_HARMLESS_ALONE).find(|bug| bug.name == name)
 }
 
 /// Builds the rule tables and the driver with the named bugs injected.
 pub(super) fn inject_bugs<'a>(
-    names: impl Iterator<Item = &'a str>,
+    bug_names: impl Iterator<Item = &'a str>,
 ) -> Result<(RuleTables, Driver), Unsupported> {
-    // Each use of a constant may yield different function addresses, so copy all tables from one value.
+    // Rules are compared by function address, and each use of a constant may yield different
+    // addresses. So copy every rule table from this one value.
     let paper_rules = Rules::PAPER;
     let (mut rules, mut driver) = (paper_rules, Driver::Honest);
-    let mut features = FeatureRules::THESIS;
-    for name in names {
+    let mut feature_rules = FeatureRules::THESIS;
+    for name in bug_names {
         let bug = find(name).ok_or_else(|| Unsupported(format!("whitewater has no bug `{name}`")))?;
-        if let Some(combined) = combined::find(name) {
-            (combined.replace_feature_rule)(&mut features);
+        if let Some(feature_bug) = combined::find_by_name(name) {
+            (feature_bug.replace_feature_rule)(&mut feature_rules);
         }
-        let conflict = match bug.plant {
-            BugInjection::Rule(replace) => {
+        let conflicting_component = match bug.plant {
+            BugInjection::Rule(replace_rule) => {
                 let mut single_bug_rules = paper_rules;
-                replace(&mut single_bug_rules);
-                let conflict = single_bug_rules
-                    .differing_rules(&paper_rules)
-                    .find(|rule| rules.differing_rules(&paper_rules).any(|other| other == *rule));
-                replace(&mut rules);
-                conflict.map(|rule| format!("the rule `{rule}`"))
+                replace_rule(&mut single_bug_rules);
+                let conflicting_rule = single_bug_rules.differing_rules(&paper_rules).find(|rule| {
+                    rules.differing_rules(&paper_rules).any(|replaced_rule| replaced_rule == *rule)
+                });
+                replace_rule(&mut rules);
+                conflicting_rule.map(|rule| format!("the rule `{rule}`"))
             }
             BugInjection::Together => None,
             BugInjection::Driver(bug_driver) => {
                 (mem::replace(&mut driver, bug_driver) != Driver::Honest).then(|| "the driver".to_owned())
             }
         };
-        if let Some(component) = conflict {
+        if let Some(component) = conflicting_component {
             return Err(Unsupported(format!(
                 "`{name}` and another planted bug both replace {component}; plant only one of them"
             )));
         }
     }
-    Ok((RuleTables { core: rules, features }, driver))
+    Ok((RuleTables { core_rules: rules, feature_rules }, driver))
 }
 
-/// The option that this bug needs to take effect, and its minimum value. Planting the bug sets it.
+/// Returns the system option that the named bug needs to take effect, and the option's minimum
+/// value. Planting the bug sets the option automatically.
 #[must_use]
 pub fn required_option(name: &str) -> Option<(&'static str, u64)> {
     let feature_campaigns = [
@@ -229,139 +233,142 @@ pub fn required_option(name: &str) -> Option<(&'static str, u64)> {
     }
 }
 
-/// Bugs that are harmless alone. Campaigns search for them in pairs.
-const LATENT_BUGS: &[Bug] =
-    &[leadership::HANDS_OVER_BEFORE_ACK, leadership::TRUSTS_PRE_VOTES, leadership::TRUSTS_TRANSFER_TARGET];
+/// Bugs that violate safety only in combination with a second bug. See the `pairs` module.
+const BUGS_HARMLESS_ALONE: &[Bug] = &[
+    leadership::SENDS_TIMEOUT_NOW_BEFORE_ACK,
+    leadership::VOTE_RELIES_ON_PRE_VOTE_LOG_CHECK,
+    leadership::TRANSFER_VOTE_SKIPS_LOG_CHECK,
+];
 
 /// All bugs, sorted by their `name` field.
 pub const BUGS: &[Bug] = &[
     storage::ACCEPTS_TORN_RECORD,
-    replication::ACKNOWLEDGES_LOG_END,
+    replication::ACKNOWLEDGES_UNVERIFIED_ENTRIES,
     snapshots::ACKNOWLEDGES_SNAPSHOT_BEFORE_SYNC,
-    clients::ANSWERS_BEFORE_COMMIT,
-    replication::APPENDS_BLINDLY,
-    storage::APPLIES_LOG_AT_START,
-    clients::APPLIES_RETRY_TWICE,
+    clients::ACKNOWLEDGES_WRITE_BEFORE_COMMIT,
+    replication::APPENDS_DUPLICATE_ENTRIES,
+    storage::APPLIES_UNCOMMITTED_LOG_ON_RESTART,
+    clients::APPLIES_RETRIED_REQUEST_TWICE,
     progress::CANDIDATE_IGNORES_LEADER,
     progress::CANDIDATE_NEVER_RETRIES,
-    combined::CHANGE_DONE_BEFORE_COMMIT.bug,
+    combined::ACKNOWLEDGES_CONFIG_BEFORE_COMMIT.bug,
     members::CHANGES_MEMBERSHIP_BEFORE_FIRST_COMMIT,
     members::CHANGES_MEMBERSHIP_CONCURRENTLY,
     elections::CLEARS_VOTE_ON_STEP_DOWN,
     replication::COMMIT_INDEX_DECREASES,
-    replication::COMMITS_OLDER_TERM,
-    replication::COMMITS_PAST_NEW_ENTRIES,
-    snapshots::COMPACTS_BEFORE_SNAPSHOT,
+    replication::COMMITS_ENTRY_FROM_OLDER_TERM,
+    replication::FOLLOWER_COMMITS_UNVERIFIED_ENTRIES,
+    snapshots::COMPACTS_LOG_BEFORE_SNAPSHOT_IS_DURABLE,
     elections::COMPARES_INDEXES_AS_U16,
     elections::COMPARES_TERMS_AS_U8,
     reads::CONFIRMS_READ_WITHOUT_QUORUM,
-    reads::CONFIRMS_STALE_LEADER,
+    reads::ACKNOWLEDGES_STALE_READ_HEARTBEAT,
     members::COUNTS_JOINT_CONFIG_AS_ONE_QUORUM,
     elections::COUNTS_DUPLICATE_VOTES,
-    replication::COUNTS_ENTRIES_IN_A_BYTE,
-    members::COUNTS_LEARNERS,
-    members::COUNTS_NEW_VOTERS_ONLY,
-    replication::COUNTS_OLD_ACKNOWLEDGEMENTS,
+    replication::ENTRY_COUNT_OVERFLOWS_U8,
+    members::QUORUM_COUNTS_LEARNERS,
+    members::JOINT_QUORUM_IGNORES_OLD_VOTERS,
+    replication::COUNTS_ACKS_FROM_EARLIER_TERM,
     elections::COUNTS_REJECTED_VOTES,
-    replication::COUNTS_AT_MOST_SEVEN_REPLICAS,
-    elections::COUNTS_AT_MOST_SEVEN_VOTERS,
+    replication::COMMIT_QUORUM_CAPPED_AT_FOUR,
+    elections::ELECTION_QUORUM_CAPPED_AT_FOUR,
     elections::COUNTS_STALE_VOTES,
-    storage::COUNTS_UNSYNCED_SELF,
+    storage::LEADER_COUNTS_OWN_UNSYNCED_ENTRY,
     snapshots::TRUNCATES_LOG_IN_SEPARATE_WRITE,
     reads::FORGETS_LEASE_AT_RESTART,
-    storage::FORGETS_LOG,
+    storage::ACKNOWLEDGES_ENTRIES_BEFORE_FSYNC,
     clients::FORGETS_SESSIONS_ON_LEADER_CHANGE,
     snapshots::FORGETS_SNAPSHOT_TERM,
-    storage::FORGETS_VOTE,
-    progress::GIVES_UP_ON_FOLLOWERS,
-    replication::HALF_IS_A_MAJORITY_OF_COPIES,
-    elections::HALF_IS_A_MAJORITY_OF_VOTES,
-    replication::HALF_OF_AN_EVEN_CLUSTER_COMMITS,
-    elections::HALF_OF_AN_EVEN_CLUSTER_ELECTS,
-    leadership::HALF_OF_AN_EVEN_CLUSTER_PASSES_CHECK_QUORUM,
+    storage::REPLIES_BEFORE_PERSISTING_VOTE,
+    progress::STOPS_REPLICATING_TO_SILENT_FOLLOWER,
+    replication::COMMIT_QUORUM_ROUNDS_HALF_DOWN,
+    elections::ELECTION_QUORUM_ROUNDS_HALF_DOWN,
+    replication::COMMIT_QUORUM_ACCEPTS_EXACT_HALF,
+    elections::ELECTION_QUORUM_ACCEPTS_EXACT_HALF,
+    leadership::CHECK_QUORUM_ACCEPTS_EXACT_HALF,
     pairs::EARLY_TRANSFER_WITHOUT_LOG_CHECK,
-    leadership::HANDS_OVER_TO_LAGGING_TARGET,
+    leadership::TRANSFERS_LEADERSHIP_TO_LAGGING_NODE,
     pairs::LAGGING_TARGET_WITHOUT_LOG_CHECK,
     replication::HEARTBEATS_SKIP_PREV_LOG_CHECK,
     progress::HEARTBEATS_TOO_SLOW,
-    replication::HEARTBEATS_TRUNCATE,
+    replication::HEARTBEAT_TRUNCATES_LOG,
     replication::ACCEPTS_STALE_LEADER,
     replication::ACCEPTS_STALE_TERM_FROM_CURRENT_LEADER,
     progress::IGNORES_HIGHER_TERM_REPLY,
-    members::IGNORES_INHERITED_MEMBERS,
+    members::LEADER_IGNORES_EARLIER_TERM_CONFIG,
     storage::IGNORES_WRITE_ERRORS,
     combined::INHERITED_JOINT_CONFIG_NEVER_LEFT.bug,
-    snapshots::INSTALL_DROPS_TAIL,
-    snapshots::INSTALL_KEEPS_CONFLICTING_TAIL,
+    snapshots::SNAPSHOT_DISCARDS_MATCHING_SUFFIX,
+    snapshots::SNAPSHOT_KEEPS_CONFLICTING_SUFFIX,
     snapshots::INSTALLS_OLD_SNAPSHOT,
     replication::KEEPS_CONFLICTING_ENTRIES,
     replication::KEEPS_CONFLICTING_TAIL,
-    members::KEEPS_TRUNCATED_MEMBERS,
-    elections::KEEPS_VOTE_IN_THREE_BITS,
+    members::KEEPS_CONFIG_AFTER_LOG_TRUNCATION,
+    elections::TRUNCATES_VOTED_FOR_TO_THREE_BITS,
     combined::LATE_PRE_VOTE_STARTS_ELECTION.bug,
     replication::LEADER_TRUNCATES_OWN_LOG,
-    members::LEADS_AFTER_ITS_REMOVAL,
+    members::REMOVED_LEADER_NEVER_STEPS_DOWN,
     progress::LEADER_IGNORES_HIGHER_TERM,
-    leadership::LEADS_WITHOUT_A_MAJORITY,
-    combined::LEARNERS_CONFIRM_READS.bug,
-    reads::LEASE_ALLOWS_HALF_THE_DRIFT,
-    reads::LEASE_FROM_REPLY_TIME,
-    combined::LEASE_FROM_RESEND_TIME.bug,
+    leadership::CHECK_QUORUM_NEVER_FAILS,
+    combined::READ_QUORUM_COUNTS_LEARNERS.bug,
+    reads::LEASE_COVERS_HALF_THE_CLOCK_DRIFT,
+    reads::LEASE_STARTS_AT_HEARTBEAT_REPLY,
+    combined::LEASE_STARTS_AT_HEARTBEAT_RESEND.bug,
     reads::LEASE_GROWS_WITH_DRIFT,
     reads::LEASE_IGNORES_DRIFT,
     reads::LEASE_OUTLIVES_TRANSFER,
-    reads::LEASE_TAKES_PERCENT_FOR_PERMILLE,
-    members::LEAVES_JOINT_EARLY,
-    replication::MATCH_FROM_LOG_END,
-    snapshots::MISPLACES_COVERED_ENTRIES,
-    snapshots::MIXES_SNAPSHOTS,
-    snapshots::NEVER_RESENDS_CHUNKS,
+    reads::LEASE_DRIFT_MISREAD_AS_PER_MILLE,
+    members::LEAVES_JOINT_CONFIG_BEFORE_COMMIT,
+    replication::MATCH_INDEX_SET_TO_LEADER_LAST_INDEX,
+    snapshots::REAPPENDS_COMPACTED_ENTRIES,
+    snapshots::MIXES_CHUNKS_OF_TWO_SNAPSHOTS,
+    snapshots::NEVER_RESENDS_SNAPSHOT_CHUNKS,
     storage::NEVER_STORES_VOTE,
     replication::NEXT_INDEX_BELOW_MATCH_INDEX,
-    progress::NEXT_INDEX_STUCK,
+    progress::NEXT_INDEX_NEVER_DECREASES,
     leadership::OBEYS_STALE_TIMEOUT_NOW,
     pairs::STALE_TIMEOUT_NOW_WITHOUT_LOG_CHECK,
-    reads::OLD_REPLIES_CONFIRM_READS,
-    leadership::PRE_VOTE_RESETS_TIMER,
-    leadership::PRE_VOTES_DESPITE_ACTIVE_LEADER,
-    leadership::PRE_VOTES_FOR_ANY_LOG,
+    reads::READ_QUORUM_COUNTS_STALE_REPLIES,
+    leadership::PRE_VOTE_RESETS_ELECTION_TIMER,
+    leadership::GRANTS_PRE_VOTE_DESPITE_ACTIVE_LEADER,
+    leadership::PRE_VOTE_SKIPS_LOG_CHECK,
     pairs::PRE_VOTE_AND_VOTE_SKIP_LOG_CHECK,
-    reads::READS_BEFORE_ITS_FIRST_COMMIT,
-    clients::READS_FROM_FOLLOWERS,
-    clients::READS_LOCALLY,
-    progress::REDIRECTS_TO_ITSELF,
+    reads::SERVES_READS_BEFORE_COMMIT_IN_TERM,
+    clients::FOLLOWERS_SERVE_LOCAL_READS,
+    clients::LEADER_SERVES_READS_WITHOUT_QUORUM,
+    progress::REDIRECTS_CLIENTS_TO_ITSELF,
     leadership::REJECTED_PRE_VOTE_TERM_IGNORED,
-    progress::REFUSES_SHORTER_NEWER_LOG,
+    progress::DENIES_VOTE_TO_SHORTER_NEWER_LOG,
     members::REMOVED_NODES_START_ELECTIONS,
-    progress::RESETS_TIMER_ON_ANY_RPC,
-    replication::RESTAMPS_ENTRIES,
-    snapshots::RESTORES_NOTHING_AT_START,
+    progress::ANY_RPC_RESETS_ELECTION_TIMER,
+    replication::SENDS_ENTRIES_WITH_CURRENT_TERM,
+    snapshots::SKIPS_SNAPSHOT_RESTORE_ON_RESTART,
     snapshots::RESTORES_ONLY_OWN_SNAPSHOTS,
-    storage::RESURRECTS_TRUNCATED,
-    progress::SAME_TIMEOUT_FOR_ALL,
-    snapshots::SENDS_NEWER_STATE,
-    clients::SESSIONS_EXPIRE_BY_THE_CLOCK,
+    storage::TRUNCATION_NOT_PERSISTED,
+    progress::ELECTION_TIMEOUT_NOT_RANDOMIZED,
+    snapshots::SNAPSHOT_STATE_NEWER_THAN_ITS_INDEX,
+    clients::EXPIRES_SESSIONS_BY_LOCAL_CLOCK,
     replication::SKIPS_PREV_LOG_CHECK,
-    storage::SKIPS_REPLAY,
-    snapshots::SNAPSHOT_COVERS_UNAPPLIED,
-    combined::SNAPSHOT_TRANSFER_RESTARTS.bug,
-    members::SNAPSHOT_WITHOUT_MEMBERS,
-    snapshots::SNAPSHOT_WITHOUT_SESSIONS,
-    storage::SYNC_COVERS_LATER_WRITES,
-    elections::TAKES_LOWER_TERM,
+    storage::SKIPS_LOG_REPLAY_ON_RESTART,
+    snapshots::COMPACTS_UNAPPLIED_ENTRIES,
+    combined::NEW_SNAPSHOT_RESTARTS_TRANSFER.bug,
+    members::SNAPSHOT_OMITS_MEMBERSHIP,
+    snapshots::SNAPSHOT_OMITS_CLIENT_SESSIONS,
+    storage::ASSUMES_FSYNC_COVERS_LATER_WRITES,
+    elections::ADOPTS_LOWER_TERM,
     replication::DROPS_ENTRIES_OVER_BATCH_LIMIT,
     leadership::TRANSFER_NEVER_TIMES_OUT,
-    replication::TRUNCATES_MATCHING,
-    clients::TRUSTS_OVERLONG_LEASE,
-    members::USES_MEMBERS_WHEN_APPLIED,
-    elections::VOTES_BY_INDEX_ONLY,
-    elections::VOTES_BY_TERM_ONLY,
-    reads::VOTES_DURING_A_LEASE,
+    replication::TRUNCATES_MATCHING_ENTRIES,
+    clients::LEASE_OUTLASTS_ELECTION_TIMEOUT,
+    members::ACTIVATES_CONFIG_ON_APPLY,
+    elections::VOTE_IGNORES_LAST_LOG_TERM,
+    elections::VOTE_IGNORES_LAST_LOG_INDEX,
+    reads::GRANTS_VOTE_DURING_LEADER_LEASE,
     progress::VOTE_NEVER_CLEARED,
-    elections::VOTES_TWICE,
-    elections::VOTES_UNLESS_NEWER_AND_LONGER,
+    elections::VOTES_TWICE_IN_ONE_TERM,
+    elections::VOTES_IF_TERM_OR_INDEX_UP_TO_DATE,
     elections::VOTES_WITHOUT_LOG_CHECK,
-    progress::WAITS_FOR_ALL_VOTERS,
+    progress::COMMIT_REQUIRES_ALL_VOTERS,
     storage::WRITES_ENTRIES_SEPARATELY,
 ];
 
@@ -371,7 +378,7 @@ mod tests {
     use whitewater_scenario::per_node::split_bugs;
 
     #[test]
-    fn bugs_are_sorted_and_list_properties_and_section() {
+    fn planted_bug_list_is_sorted_and_has_complete_metadata() {
         assert!(BUGS.windows(2).all(|pair| pair[0].name < pair[1].name));
         assert!(BUGS.len() >= 35, "{} bugs", BUGS.len());
         for Bug { name, about, section, properties, .. } in BUGS {
@@ -383,43 +390,43 @@ mod tests {
     }
 
     #[test]
-    fn bugs_combine_unless_they_replace_the_same_rule_or_driver() {
-        let error_for =
-            |names: &str| inject_bugs(split_bugs(names)).err().map(|Unsupported(message)| message);
-        assert_eq!(error_for("votes-twice+forgets-vote+commits-older-term"), None);
+    fn planting_two_bugs_that_replace_the_same_component_fails() {
+        let injection_error =
+            |bug_names: &str| inject_bugs(split_bugs(bug_names)).err().map(|Unsupported(message)| message);
+        assert_eq!(injection_error("votes-twice+forgets-vote+commits-older-term"), None);
         let (rules, driver) =
             inject_bugs(["votes-twice", "skips-replay"].into_iter()).expect("they get along");
         assert_eq!(
-            (rules.core.differing_rules(&Rules::PAPER).any(|rule| rule == "grant_vote"), driver),
+            (rules.core_rules.differing_rules(&Rules::PAPER).any(|rule| rule == "grant_vote"), driver),
             (true, Driver::SkipsReplay)
         );
-        for (names, message) in [
+        for (bug_names, message) in [
             ("votes-by-index-only+votes-by-term-only", "the rule `log_up_to_date`"),
             ("skips-replay+votes-twice+skips-replay", "the driver"),
             ("votes-twice+typo", "no bug `typo`"),
         ] {
             assert!(
-                error_for(names).is_some_and(|text| text.contains(message)),
-                "{names}: {:?}",
-                error_for(names)
+                injection_error(bug_names).is_some_and(|text| text.contains(message)),
+                "{bug_names}: {:?}",
+                injection_error(bug_names)
             );
         }
     }
 
     #[test]
-    fn reports_are_github_references_and_most_bugs_have_one() {
-        let is_github_reference = |report: &&str| {
-            let (repository, number) = report.split_once('#').unwrap_or_default();
+    fn most_planted_bugs_cite_a_well_formed_github_issue() {
+        let is_github_reference = |reference: &&str| {
+            let (repository, number) = reference.split_once('#').unwrap_or_default();
             repository.split('/').filter(|part| !part.is_empty()).count() == 2
                 && number.parse::<u32>().is_ok()
         };
         assert!(BUGS.iter().flat_map(|bug| bug.seen).all(is_github_reference));
-        let unreported = BUGS.iter().filter(|bug| bug.seen.is_empty()).count();
-        assert!(unreported * 4 <= BUGS.len(), "{unreported} of {}", BUGS.len());
+        let unreported_count = BUGS.iter().filter(|bug| bug.seen.is_empty()).count();
+        assert!(unreported_count * 4 <= BUGS.len(), "{unreported_count} of {}", BUGS.len());
     }
 
     #[test]
-    fn liveness_campaign_bugs_violate_only_progress() {
+    fn planted_liveness_bugs_list_no_safety_property() {
         let is_liveness_bug = |bug: &&Bug| bug.hunted_in == BugCampaign::Liveness;
         assert!(BUGS.iter().filter(is_liveness_bug).all(|bug| bug.properties == [Property::Progress]));
     }

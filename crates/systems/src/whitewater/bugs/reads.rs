@@ -1,5 +1,5 @@
-//! Bugs in reads that bypass the log: ReadIndex (thesis §6.4) and leases (§6.4.1). Each can return
-//! stale data to a client.
+//! Bugs in reads that bypass the log: ReadIndex (thesis §6.4) and leader leases (§6.4.1). Each bug
+//! can return stale data to a client.
 
 use crate::whitewater::Driver;
 use crate::whitewater::bugs::{Bug, BugCampaign, BugInjection};
@@ -21,7 +21,7 @@ pub(super) const CONFIRMS_READ_WITHOUT_QUORUM: Bug = Bug {
     plant: BugInjection::Rule(|rules| rules.read_quorum = |_| 1),
 };
 
-pub(super) const CONFIRMS_STALE_LEADER: Bug = Bug {
+pub(super) const ACKNOWLEDGES_STALE_READ_HEARTBEAT: Bug = Bug {
     name: "confirms-anybody",
     about: "A node with ReadIndex disabled acknowledges ReadIndex heartbeats without checking their term.",
     section: "thesis §6.4",
@@ -41,7 +41,7 @@ pub(super) const FORGETS_LEASE_AT_RESTART: Bug = Bug {
     plant: BugInjection::Rule(|rules| rules.heard_before = |_| false),
 };
 
-pub(super) const LEASE_ALLOWS_HALF_THE_DRIFT: Bug = Bug {
+pub(super) const LEASE_COVERS_HALF_THE_CLOCK_DRIFT: Bug = Bug {
     name: "lease-allows-for-one-clock",
     about: "A lease allows for half the drift: a slow leader clock, but not fast follower clocks as well.",
     section: "thesis §6.4.1",
@@ -53,7 +53,7 @@ pub(super) const LEASE_ALLOWS_HALF_THE_DRIFT: Bug = Bug {
     }),
 };
 
-pub(super) const LEASE_FROM_REPLY_TIME: Bug = Bug {
+pub(super) const LEASE_STARTS_AT_HEARTBEAT_REPLY: Bug = Bug {
     name: "lease-from-the-answer",
     about: "A lease starts when the heartbeat replies arrive instead of when the heartbeat was sent.",
     section: "thesis §6.4.1",
@@ -104,7 +104,7 @@ pub(super) const LEASE_OUTLIVES_TRANSFER: Bug = Bug {
     }),
 };
 
-pub(super) const LEASE_TAKES_PERCENT_FOR_PERMILLE: Bug = Bug {
+pub(super) const LEASE_DRIFT_MISREAD_AS_PER_MILLE: Bug = Bug {
     name: "lease-takes-percent-for-permille",
     about: "The drift bound is read as per mille instead of percent, so the lease margin is too small.",
     section: "thesis §6.4.1",
@@ -116,7 +116,7 @@ pub(super) const LEASE_TAKES_PERCENT_FOR_PERMILLE: Bug = Bug {
     }),
 };
 
-pub(super) const OLD_REPLIES_CONFIRM_READS: Bug = Bug {
+pub(super) const READ_QUORUM_COUNTS_STALE_REPLIES: Bug = Bug {
     name: "old-answers-confirm",
     about: "ReadIndex counts replies to a heartbeat that was sent before the read arrived.",
     section: "thesis §6.4",
@@ -125,13 +125,14 @@ pub(super) const OLD_REPLIES_CONFIRM_READS: Bug = Bug {
     hunted_in: BugCampaign::Production,
     plant: BugInjection::Rule(|rules| {
         rules.confirms = |view, _| {
-            let is_reply = matches!(view.message.body, Body::Extension(Extension::HeartbeatReply { .. }));
-            is_reply && view.message.term == view.state.current_term
+            let is_heartbeat_reply =
+                matches!(view.message.body, Body::Extension(Extension::HeartbeatReply { .. }));
+            is_heartbeat_reply && view.message.term == view.state.current_term
         };
     }),
 };
 
-pub(super) const READS_BEFORE_ITS_FIRST_COMMIT: Bug = Bug {
+pub(super) const SERVES_READS_BEFORE_COMMIT_IN_TERM: Bug = Bug {
     name: "reads-before-its-first-commit",
     about: "A new leader serves reads before committing an entry from its own term.",
     section: "thesis §6.4",
@@ -141,7 +142,7 @@ pub(super) const READS_BEFORE_ITS_FIRST_COMMIT: Bug = Bug {
     plant: BugInjection::Rule(|rules| rules.may_read = |_| true),
 };
 
-pub(super) const VOTES_DURING_A_LEASE: Bug = Bug {
+pub(super) const GRANTS_VOTE_DURING_LEADER_LEASE: Bug = Bug {
     name: "votes-during-a-lease",
     about: "A node grants a vote although it has recently heard from a leader that may hold a lease.",
     section: "thesis §4.2.3",

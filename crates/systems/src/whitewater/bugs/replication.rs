@@ -1,8 +1,8 @@
 //! Bugs in log replication and commitment (§5.3, §5.4.2): which entries a follower accepts, what it
 //! replies, and what the leader concludes from the reply.
 //!
-//! Most replace a rule in the node's rule table. Where there is no rule to replace, the driver
-//! modifies a message instead.
+//! Most of these bugs replace a rule in the node's rule table. Where there is no rule to replace,
+//! the driver (the code between the node and the simulator) modifies a message instead.
 
 use crate::whitewater::Driver;
 use crate::whitewater::bugs::{Bug, BugCampaign, BugInjection};
@@ -15,7 +15,7 @@ use whitewater_raft::rules::{
 };
 use whitewater_raft::types::Index;
 
-pub(super) const ACKNOWLEDGES_LOG_END: Bug = Bug {
+pub(super) const ACKNOWLEDGES_UNVERIFIED_ENTRIES: Bug = Bug {
     name: "acknowledges-log-end",
     about: "A follower acknowledges its whole log instead of only the prefix that AppendEntries verified.",
     section: "figure 2",
@@ -30,7 +30,7 @@ pub(super) const ACKNOWLEDGES_LOG_END: Bug = Bug {
     plant: BugInjection::Driver(Driver::AcknowledgesLogEnd),
 };
 
-pub(super) const APPENDS_BLINDLY: Bug = Bug {
+pub(super) const APPENDS_DUPLICATE_ENTRIES: Bug = Bug {
     name: "appends-blindly",
     about: "A follower appends received entries to the end of its log, even those it already has.",
     section: "§5.3",
@@ -50,7 +50,7 @@ pub(super) const COMMIT_INDEX_DECREASES: Bug = Bug {
     plant: BugInjection::Rule(|rules| rules.follower_commit = commit_allowing_decrease),
 };
 
-pub(super) const COMMITS_OLDER_TERM: Bug = Bug {
+pub(super) const COMMITS_ENTRY_FROM_OLDER_TERM: Bug = Bug {
     name: "commits-older-term",
     about: "A leader commits an entry from an earlier term by counting replicas (figure 8).",
     section: "§5.4.2",
@@ -66,7 +66,7 @@ pub(super) const COMMITS_OLDER_TERM: Bug = Bug {
     plant: BugInjection::Rule(|rules| rules.commits_by_counting = |_, _| true),
 };
 
-pub(super) const COMMITS_PAST_NEW_ENTRIES: Bug = Bug {
+pub(super) const FOLLOWER_COMMITS_UNVERIFIED_ENTRIES: Bug = Bug {
     name: "commits-past-new-entries",
     about: "A follower advances commitIndex past the last entry that AppendEntries verified.",
     section: "figure 2",
@@ -76,7 +76,7 @@ pub(super) const COMMITS_PAST_NEW_ENTRIES: Bug = Bug {
     plant: BugInjection::Rule(|rules| rules.follower_commit = commit_up_to_log_end),
 };
 
-pub(super) const COUNTS_ENTRIES_IN_A_BYTE: Bug = Bug {
+pub(super) const ENTRY_COUNT_OVERFLOWS_U8: Bug = Bug {
     name: "counts-entries-in-a-byte",
     about: "A follower's 8-bit entry count overflows: it appends 44 of 300 entries but acknowledges all.",
     section: "§5.3",
@@ -91,7 +91,7 @@ pub(super) const COUNTS_ENTRIES_IN_A_BYTE: Bug = Bug {
     plant: BugInjection::Driver(Driver::CountsEntriesInAByte),
 };
 
-pub(super) const COUNTS_OLD_ACKNOWLEDGEMENTS: Bug = Bug {
+pub(super) const COUNTS_ACKS_FROM_EARLIER_TERM: Bug = Bug {
     name: "counts-old-acknowledgements",
     about: "A leader counts AppendEntries replies from an earlier term in which it was also leader.",
     section: "§5.1",
@@ -106,7 +106,7 @@ pub(super) const COUNTS_OLD_ACKNOWLEDGEMENTS: Bug = Bug {
     plant: BugInjection::Rule(|rules| rules.heeds_answer = |_| true),
 };
 
-pub(super) const COUNTS_AT_MOST_SEVEN_REPLICAS: Bug = Bug {
+pub(super) const COMMIT_QUORUM_CAPPED_AT_FOUR: Bug = Bug {
     name: "counts-seven-copies-at-most",
     about: "The commit quorum is capped at four replicas, too few for more than seven nodes.",
     section: "§5.3",
@@ -118,10 +118,10 @@ pub(super) const COUNTS_AT_MOST_SEVEN_REPLICAS: Bug = Bug {
     ],
     seen: &[],
     hunted_in: BugCampaign::Sizes,
-    plant: BugInjection::Rule(|rules| rules.commit_quorum = |voters| majority(voters.min(7))),
+    plant: BugInjection::Rule(|rules| rules.commit_quorum = |voter_count| majority(voter_count.min(7))),
 };
 
-pub(super) const HALF_IS_A_MAJORITY_OF_COPIES: Bug = Bug {
+pub(super) const COMMIT_QUORUM_ROUNDS_HALF_DOWN: Bug = Bug {
     name: "half-is-a-majority-of-copies",
     about: "The commit quorum is floor(n/2) instead of a majority.",
     section: "§5.3",
@@ -133,17 +133,17 @@ pub(super) const HALF_IS_A_MAJORITY_OF_COPIES: Bug = Bug {
     ],
     seen: &["wenweihu86/raft-java#21"],
     hunted_in: BugCampaign::Small,
-    plant: BugInjection::Rule(|rules| rules.commit_quorum = |voters| voters / 2),
+    plant: BugInjection::Rule(|rules| rules.commit_quorum = |voter_count| voter_count / 2),
 };
 
-pub(super) const HALF_OF_AN_EVEN_CLUSTER_COMMITS: Bug = Bug {
+pub(super) const COMMIT_QUORUM_ACCEPTS_EXACT_HALF: Bug = Bug {
     name: "half-of-an-even-cluster-commits",
     about: "The commit quorum is ceil(n/2), so two of four nodes can commit an entry.",
     section: "§5.3",
     properties: &[Property::CommitDurability],
     seen: &["andrewjstone/rafter#16", "wenweihu86/raft-java#12"],
     hunted_in: BugCampaign::Sizes,
-    plant: BugInjection::Rule(|rules| rules.commit_quorum = |voters| voters.div_ceil(2)),
+    plant: BugInjection::Rule(|rules| rules.commit_quorum = |voter_count| voter_count.div_ceil(2)),
 };
 
 pub(super) const HEARTBEATS_SKIP_PREV_LOG_CHECK: Bug = Bug {
@@ -158,7 +158,7 @@ pub(super) const HEARTBEATS_SKIP_PREV_LOG_CHECK: Bug = Bug {
     }),
 };
 
-pub(super) const HEARTBEATS_TRUNCATE: Bug = Bug {
+pub(super) const HEARTBEAT_TRUNCATES_LOG: Bug = Bug {
     name: "heartbeats-truncate",
     about: "A follower truncates its log after prevLogIndex when AppendEntries has no entries.",
     section: "§5.3",
@@ -220,7 +220,7 @@ pub(super) const KEEPS_CONFLICTING_TAIL: Bug = Bug {
     seen: &["mofa-org/mofa#1151"],
     hunted_in: BugCampaign::Small,
     plant: BugInjection::Rule(|rules| {
-        rules.splice = |view| splice(view).map(|splice| Splice { keep_tail: true, ..splice });
+        rules.splice = |view| splice(view).map(|log_update| Splice { keep_tail: true, ..log_update });
     }),
 };
 
@@ -233,13 +233,13 @@ pub(super) const LEADER_TRUNCATES_OWN_LOG: Bug = Bug {
     hunted_in: BugCampaign::Small,
     plant: BugInjection::Rule(|rules| {
         rules.back_up = |view| {
-            let back_up = back_up(view);
-            BackUp { cut_log_to: Some(back_up.next_index - 1), ..back_up }
+            let backtrack = back_up(view);
+            BackUp { cut_log_to: Some(backtrack.next_index - 1), ..backtrack }
         };
     }),
 };
 
-pub(super) const MATCH_FROM_LOG_END: Bug = Bug {
+pub(super) const MATCH_INDEX_SET_TO_LEADER_LAST_INDEX: Bug = Bug {
     name: "match-from-log-end",
     about: "A leader sets matchIndex to its own last index instead of the acknowledged index.",
     section: "figure 2",
@@ -261,10 +261,10 @@ pub(super) const NEXT_INDEX_BELOW_MATCH_INDEX: Bug = Bug {
     properties: &[Property::Monotonicity],
     seen: &["tikv/raft-rs#557", "microsoft/CCF#5630"],
     hunted_in: BugCampaign::Small,
-    plant: BugInjection::Rule(|rules| rules.back_up = back_up_ignoring_match_index),
+    plant: BugInjection::Rule(|rules| rules.back_up = backtrack_ignoring_match_index),
 };
 
-pub(super) const RESTAMPS_ENTRIES: Bug = Bug {
+pub(super) const SENDS_ENTRIES_WITH_CURRENT_TERM: Bug = Bug {
     name: "restamps-entries",
     about: "A leader sends entries with its current term instead of their original terms.",
     section: "§5.3",
@@ -299,7 +299,7 @@ pub(super) const DROPS_ENTRIES_OVER_BATCH_LIMIT: Bug = Bug {
     plant: BugInjection::Driver(Driver::TakesAsManyAsItSends),
 };
 
-pub(super) const TRUNCATES_MATCHING: Bug = Bug {
+pub(super) const TRUNCATES_MATCHING_ENTRIES: Bug = Bug {
     name: "truncates-matching",
     about: "A follower always truncates after prevLogIndex, so a stale request deletes matching entries.",
     section: "§5.3",
@@ -333,9 +333,9 @@ fn commit_up_to_log_end(view: &View<'_, Command>) -> Index {
 fn truncate_after_prev_index(view: &View<'_, Command>) -> Option<Splice> {
     let Body::AppendEntries { prev_log_index, entries, .. } = view.message.body else { return None };
     // Entries that a snapshot covers cannot be replaced.
-    let compacted = view.state.log.snapshot().last_index.saturating_sub(prev_log_index);
-    let skip = usize::try_from(compacted).unwrap_or(usize::MAX).min(entries.len());
-    Some(Splice { from: prev_log_index + compacted + 1, skip, keep_tail: false })
+    let compacted_count = view.state.log.snapshot().last_index.saturating_sub(prev_log_index);
+    let skip_count = usize::try_from(compacted_count).unwrap_or(usize::MAX).min(entries.len());
+    Some(Splice { from: prev_log_index + compacted_count + 1, skip: skip_count, keep_tail: false })
 }
 
 fn append_at_log_end(view: &View<'_, Command>) -> Option<Splice> {
@@ -346,11 +346,15 @@ fn append_at_log_end(view: &View<'_, Command>) -> Option<Splice> {
 fn append_without_overwriting(view: &View<'_, Command>) -> Option<Splice> {
     let Body::AppendEntries { prev_log_index, entries, .. } = view.message.body else { return None };
     let last_index = view.state.log.last_index();
-    let skip = last_index.saturating_sub(prev_log_index) as usize;
-    (skip < entries.len()).then_some(Splice { from: last_index + 1, skip, keep_tail: false })
+    let skip_count = last_index.saturating_sub(prev_log_index) as usize;
+    (skip_count < entries.len()).then_some(Splice {
+        from: last_index + 1,
+        skip: skip_count,
+        keep_tail: false,
+    })
 }
 
-fn back_up_ignoring_match_index(view: &View<'_, Command>) -> BackUp {
+fn backtrack_ignoring_match_index(view: &View<'_, Command>) -> BackUp {
     let Body::AppendEntriesReply(Verdict::Rejected { prev_log_index, conflict_index, .. }) =
         view.message.body
     else {

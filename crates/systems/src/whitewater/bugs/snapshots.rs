@@ -1,5 +1,5 @@
-//! Snapshot bugs (§7): which entries a snapshot covers, which state it contains, when it is durable,
-//! and how it affects the log.
+//! Snapshot bugs (§7): which entries a snapshot covers, which state it contains, when it is
+//! durable, and how it affects the log.
 //!
 //! Snapshot installation and the snapshot's last index are decided by rules in the node's rule table.
 //! The driver captures, writes and restores the state.
@@ -11,9 +11,9 @@ use whitewater_check::types::Command;
 use whitewater_raft::message::Body;
 use whitewater_raft::rules::{Install, Splice, View, install, splice};
 
-/// This bug violates no safety property: the entries in the snapshot were committed without this
-/// node, and the fsync of the next entries covers the snapshot too. A node that has lost its snapshot
-/// sometimes has to wait for a new leader.
+/// This bug loses no committed data. The snapshot's entries were committed without this follower,
+/// and the follower's next fsync makes the snapshot durable too. However, a follower that loses
+/// the acknowledged snapshot in a crash may not catch up until a new leader is elected.
 pub(super) const ACKNOWLEDGES_SNAPSHOT_BEFORE_SYNC: Bug = Bug {
     name: "acknowledges-snapshot-before-sync",
     about: "A follower acknowledges InstallSnapshot before the snapshot is durable.",
@@ -24,7 +24,7 @@ pub(super) const ACKNOWLEDGES_SNAPSHOT_BEFORE_SYNC: Bug = Bug {
     plant: BugInjection::Driver(Driver::SnapshotsBeforeSync),
 };
 
-pub(super) const COMPACTS_BEFORE_SNAPSHOT: Bug = Bug {
+pub(super) const COMPACTS_LOG_BEFORE_SNAPSHOT_IS_DURABLE: Bug = Bug {
     name: "compacts-before-snapshot",
     about: "A node deletes entries from disk before the snapshot that covers them is durable.",
     section: "§7",
@@ -54,7 +54,7 @@ pub(super) const FORGETS_SNAPSHOT_TERM: Bug = Bug {
     plant: BugInjection::Rule(|rules| rules.log_up_to_date = up_to_date_ignoring_snapshot),
 };
 
-pub(super) const INSTALL_DROPS_TAIL: Bug = Bug {
+pub(super) const SNAPSHOT_DISCARDS_MATCHING_SUFFIX: Bug = Bug {
     name: "install-drops-tail",
     about: "InstallSnapshot discards the entries after the snapshot even when the log matches it.",
     section: "§7",
@@ -71,7 +71,7 @@ pub(super) const INSTALL_DROPS_TAIL: Bug = Bug {
     }),
 };
 
-pub(super) const INSTALL_KEEPS_CONFLICTING_TAIL: Bug = Bug {
+pub(super) const SNAPSHOT_KEEPS_CONFLICTING_SUFFIX: Bug = Bug {
     name: "install-keeps-conflicting-tail",
     about: "InstallSnapshot keeps the entries after the snapshot even when the log conflicts with it.",
     section: "§7",
@@ -99,7 +99,7 @@ pub(super) const INSTALLS_OLD_SNAPSHOT: Bug = Bug {
     plant: BugInjection::Rule(|rules| rules.install = install_any_snapshot),
 };
 
-pub(super) const MISPLACES_COVERED_ENTRIES: Bug = Bug {
+pub(super) const REAPPENDS_COMPACTED_ENTRIES: Bug = Bug {
     name: "misplaces-covered-entries",
     about: "A follower appends entries that its snapshot already covers after it, at the wrong indexes.",
     section: "§5.3",
@@ -111,7 +111,7 @@ pub(super) const MISPLACES_COVERED_ENTRIES: Bug = Bug {
     }),
 };
 
-pub(super) const MIXES_SNAPSHOTS: Bug = Bug {
+pub(super) const MIXES_CHUNKS_OF_TWO_SNAPSHOTS: Bug = Bug {
     name: "mixes-snapshots",
     about: "A follower combines chunks from two different snapshots.",
     section: "figure 13",
@@ -119,12 +119,14 @@ pub(super) const MIXES_SNAPSHOTS: Bug = Bug {
     seen: &["smg-project/smg#837"],
     hunted_in: BugCampaign::Snapshots,
     plant: BugInjection::Rule(|rules| {
-        rules.arrived = |_, partial| partial.map_or(0, |partial| partial.arrived)
+        rules.arrived =
+            |_, partial_snapshot| partial_snapshot.map_or(0, |partial_snapshot| partial_snapshot.arrived)
     }),
 };
 
-/// The leader keeps resending a chunk that the follower cannot use, until the term changes.
-pub(super) const NEVER_RESENDS_CHUNKS: Bug = Bug {
+/// With this bug, the leader keeps resending a later chunk, which the follower cannot use without
+/// the earlier ones, until the term changes.
+pub(super) const NEVER_RESENDS_SNAPSHOT_CHUNKS: Bug = Bug {
     name: "never-sends-a-piece-again",
     about: "A leader never resends earlier snapshot chunks, even if the follower lost them in a restart.",
     section: "figure 13",
@@ -144,7 +146,7 @@ pub(super) const RESTORES_ONLY_OWN_SNAPSHOTS: Bug = Bug {
     plant: BugInjection::Driver(Driver::RestoresOnlyItsOwn),
 };
 
-pub(super) const RESTORES_NOTHING_AT_START: Bug = Bug {
+pub(super) const SKIPS_SNAPSHOT_RESTORE_ON_RESTART: Bug = Bug {
     name: "restores-nothing-at-start",
     about: "A restarted node skips its snapshot and applies later entries to an empty state machine.",
     section: "§7",
@@ -154,7 +156,7 @@ pub(super) const RESTORES_NOTHING_AT_START: Bug = Bug {
     plant: BugInjection::Driver(Driver::RestoresNothingAtStart),
 };
 
-pub(super) const SENDS_NEWER_STATE: Bug = Bug {
+pub(super) const SNAPSHOT_STATE_NEWER_THAN_ITS_INDEX: Bug = Bug {
     name: "sends-newer-state",
     about: "InstallSnapshot carries the leader's current state but the index of its last snapshot.",
     section: "§7",
@@ -164,7 +166,7 @@ pub(super) const SENDS_NEWER_STATE: Bug = Bug {
     plant: BugInjection::Driver(Driver::SendsNewerState),
 };
 
-pub(super) const SNAPSHOT_COVERS_UNAPPLIED: Bug = Bug {
+pub(super) const COMPACTS_UNAPPLIED_ENTRIES: Bug = Bug {
     name: "snapshot-covers-unapplied",
     about: "Taking a snapshot compacts the whole log, including entries that have not been applied.",
     section: "§7",
@@ -174,7 +176,7 @@ pub(super) const SNAPSHOT_COVERS_UNAPPLIED: Bug = Bug {
     plant: BugInjection::Rule(|rules| rules.snapshot_up_to = |state| state.log.last_index()),
 };
 
-pub(super) const SNAPSHOT_WITHOUT_SESSIONS: Bug = Bug {
+pub(super) const SNAPSHOT_OMITS_CLIENT_SESSIONS: Bug = Bug {
     name: "snapshot-without-sessions",
     about: "Snapshots omit client sessions, so a retry after a restore is applied again.",
     section: "§8",

@@ -1,8 +1,8 @@
 //! Persistence bugs (figure 2, "persistent state"): what is durable when a message is sent, and what
 //! a node recovers after a restart.
 //!
-//! All but one are driver bugs: the node requests the right effects, but the driver executes them
-//! incorrectly. They show up only if a node crashes at the right moment.
+//! In all but one of these bugs, the Raft node requests the right disk operations, but the driver
+//! executes them incorrectly. The bugs show up only if a node crashes at the wrong time.
 
 use crate::whitewater::Driver;
 use crate::whitewater::bugs::{Bug, BugCampaign, BugInjection};
@@ -18,7 +18,7 @@ pub(super) const ACCEPTS_TORN_RECORD: Bug = Bug {
     plant: BugInjection::Driver(Driver::AcceptsTornRecords),
 };
 
-pub(super) const APPLIES_LOG_AT_START: Bug = Bug {
+pub(super) const APPLIES_UNCOMMITTED_LOG_ON_RESTART: Bug = Bug {
     name: "applies-log-at-start",
     about: "A restarted node applies its whole log, including uncommitted entries.",
     section: "figure 2",
@@ -28,7 +28,7 @@ pub(super) const APPLIES_LOG_AT_START: Bug = Bug {
     plant: BugInjection::Driver(Driver::AppliesLogAtStart),
 };
 
-pub(super) const COUNTS_UNSYNCED_SELF: Bug = Bug {
+pub(super) const LEADER_COUNTS_OWN_UNSYNCED_ENTRY: Bug = Bug {
     name: "counts-unsynced-self",
     about: "A leader counts its own copy of an entry toward the quorum before that copy is durable.",
     section: "thesis §10.2.1",
@@ -38,7 +38,7 @@ pub(super) const COUNTS_UNSYNCED_SELF: Bug = Bug {
     plant: BugInjection::Rule(|rules| rules.own_match_index = |state, _| state.log.last_index()),
 };
 
-pub(super) const FORGETS_LOG: Bug = Bug {
+pub(super) const ACKNOWLEDGES_ENTRIES_BEFORE_FSYNC: Bug = Bug {
     name: "forgets-log",
     about: "A node sends messages before fsync, so it acknowledges entries that are not yet durable.",
     section: "figure 2",
@@ -54,7 +54,7 @@ pub(super) const FORGETS_LOG: Bug = Bug {
     plant: BugInjection::Driver(Driver::EntriesBeforeSync),
 };
 
-pub(super) const FORGETS_VOTE: Bug = Bug {
+pub(super) const REPLIES_BEFORE_PERSISTING_VOTE: Bug = Bug {
     name: "forgets-vote",
     about: "A node replies before it persists currentTerm and votedFor.",
     section: "figure 2",
@@ -84,7 +84,7 @@ pub(super) const NEVER_STORES_VOTE: Bug = Bug {
     plant: BugInjection::Driver(Driver::NeverStoresVote),
 };
 
-pub(super) const RESURRECTS_TRUNCATED: Bug = Bug {
+pub(super) const TRUNCATION_NOT_PERSISTED: Bug = Bug {
     name: "resurrects-truncated",
     about: "Log truncation is not persisted, so deleted entries reappear after a restart.",
     section: "§5.3",
@@ -94,7 +94,7 @@ pub(super) const RESURRECTS_TRUNCATED: Bug = Bug {
     plant: BugInjection::Driver(Driver::ResurrectsTruncated),
 };
 
-pub(super) const SKIPS_REPLAY: Bug = Bug {
+pub(super) const SKIPS_LOG_REPLAY_ON_RESTART: Bug = Bug {
     name: "skips-replay",
     about: "A restarted node treats its whole log as applied and never replays it.",
     section: "figure 2",
@@ -104,7 +104,7 @@ pub(super) const SKIPS_REPLAY: Bug = Bug {
     plant: BugInjection::Driver(Driver::SkipsReplay),
 };
 
-pub(super) const SYNC_COVERS_LATER_WRITES: Bug = Bug {
+pub(super) const ASSUMES_FSYNC_COVERS_LATER_WRITES: Bug = Bug {
     name: "sync-covers-later-writes",
     about: "When an fsync completes, a node also treats writes issued after it began as durable.",
     section: "thesis §10.2.1",

@@ -1,14 +1,15 @@
-//! Adapter for [`whitewater_raft::service`], the API for applications. It uses only public methods and
-//! the API's own timers, and snapshot data is really split into chunks and reassembled.
+//! Adapter for [`whitewater_raft::service`], the API for applications. The adapter uses only the
+//! API's public methods and its own timers. Snapshots contain dummy data, which the API splits
+//! into chunks and reassembles as it would in production.
 
-mod journal;
+mod recorded_calls;
 
 use crate::whitewater::members::{to_membership, to_node_set};
 use crate::whitewater::options::Options;
-use crate::whitewater::service::journal::{
-    CallLog, RecordedCall, RecordingStateMachine, RecordingStorage, SNAPSHOT_WORDS, snapshot_attachment,
+use crate::whitewater::service::recorded_calls::{
+    CallLog, RecordedCall, RecordingStateMachine, RecordingStorage, SNAPSHOT_SIZE_IN_WORDS, encode_snapshot,
 };
-use crate::whitewater::{observe, wire};
+use crate::whitewater::{observe_node, wire};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use whitewater_check::membership::Membership;
@@ -23,22 +24,23 @@ use whitewater_sim::contract_types::{NotLeader, Snapshot, StateName, Timer, Tran
 use whitewater_sim::effects::Effects;
 use whitewater_sim::replica::{Ability, ElectionTimer, Event, Replica, StartState, System, Unsupported};
 
-/// The timer that ends a batch of proposals, and its delay.
-const BATCH_TIMER: u8 = 1;
-const BATCH_DELAY: Nanos = 200_000;
+/// The ID of the timer that polls the node after a batch of proposals.
+const PROPOSAL_BATCH_TIMER_ID: u8 = 1;
+const PROPOSAL_BATCH_DELAY: Nanos = 200_000;
 
 /// The built-in Raft behind its service API.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Service(Options);
+pub(crate) struct ServiceApiSystem(Options);
 
-impl System for Service {
+impl System for ServiceApiSystem {
     type Replica = Server;
 
     fn configure(config: &SystemConfig) -> Result<Self, Unsupported> {
-        let is_core_only = |name: &&String| {
+        let is_unsupported_option = |name: &&String| {
             ["single_changes", "recover_wiped"].contains(&name.as_str()) || name.starts_with("honest_")
         };
-        if let Some((name, _)) = config.options.iter().find(|(name, value)| is_core_only(name) && **value > 0)
+        if let Some((name, _)) =
+            config.options.iter().find(|(name, value)| is_unsupported_option(name) && **value > 0)
         {
             return Err(Unsupported(format!("whitewater-service has no option `{name}`")));
         }
@@ -49,36 +51,39 @@ impl System for Service {
     }
 
     fn start(&self, start_state: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
-        let (options, calls) = (&self.0, CallLog::default());
+        let (options, recorded_calls) = (&self.0, CallLog::default());
         let has_snapshot = start_state.snapshot.last_index > 0;
-        let attached = has_snapshot.then(|| effects.attached(start_state.snapshot.state));
-        let saved = journal::recover(
+        let encoded_snapshot = has_snapshot.then(|| effects.attached(start_state.snapshot.state));
+        let recovered_state = recorded_calls::recover_from_disk(
             &start_state,
-            attached,
+            encoded_snapshot,
             raft::Members::of(&options.initial_voters(&start_state)),
         );
-        let machine = RecordingStateMachine {
-            calls: CallLog::clone(&calls),
-            salt: mix(start_state.luck, effects.step().into()),
+        let state_machine = RecordingStateMachine {
+            calls: CallLog::clone(&recorded_calls),
+            snapshot_data_seed: mix(start_state.luck, effects.step().into()),
         };
         let raft = self.builder(&start_state).start(
-            now(effects),
-            RecordingStorage { calls: CallLog::clone(&calls), saved },
-            machine,
+            node_clock(effects),
+            RecordingStorage { calls: CallLog::clone(&recorded_calls), recovered_state },
+            state_machine,
         );
         let mut server = Server {
             raft: raft.unwrap_or_else(|error| panic!("{error}")),
-            calls,
+            recorded_calls,
             options: *options,
             step_down_timeout: start_state.election_timeout.1 + 2 * start_state.heartbeat,
             snapshot: start_state.snapshot,
-            snapshot_states: BTreeMap::from([(start_state.snapshot.last_index, start_state.snapshot.state)]),
-            received_state: None,
-            is_capturing: false,
-            applied: 0,
-            changed_from: None,
-            pending: BTreeMap::new(),
-            deadline: None,
+            state_ids_by_snapshot_index: BTreeMap::from([(
+                start_state.snapshot.last_index,
+                start_state.snapshot.state,
+            )]),
+            received_state_id: None,
+            is_local_snapshot_pending: false,
+            last_applied: 0,
+            first_changed_index: None,
+            pending_requests: BTreeMap::new(),
+            timer_deadline: None,
         };
         server.run_until_idle(effects);
         server
@@ -88,49 +93,55 @@ impl System for Service {
         self.0.abilities()
     }
 
-    /// With CheckQuorum, a timeout starts no election while a leader is active. Only scenarios that set
-    /// the option expect that.
+    /// The service API always enables CheckQuorum, so a forced timeout starts no election while a
+    /// leader is active. Only scenarios that enable CheckQuorum expect this behavior, so the others
+    /// may not force timeouts.
     fn election_timer(&self) -> ElectionTimer {
         if self.0.check_quorum { ElectionTimer::Own } else { ElectionTimer::Unforceable }
     }
 }
 
-impl Service {
+impl ServiceApiSystem {
     fn builder(&self, start_state: &StartState<'_>) -> Builder {
-        let (options, id, nanos) = (&self.0, raft::NodeId(start_state.node.0), Duration::from_nanos);
+        let (options, id, to_duration) = (&self.0, raft::NodeId(start_state.node.0), Duration::from_nanos);
         let voters = options.initial_voters(start_state);
         let mut builder = if voters.is_empty() { Builder::joining(id) } else { Builder::new(id, voters) };
         if options.lease_reads {
-            builder = builder.lease_reads(options.lease_drift);
+            builder = builder.lease_reads(options.lease_drift_percent);
         }
-        if options.max_in_flight > 0 {
-            builder = builder.entries_in_flight(options.max_in_flight);
+        if options.max_entries_in_flight > 0 {
+            builder = builder.entries_in_flight(options.max_entries_in_flight);
         }
-        // The builder rejects timings that some scenarios have on purpose, so these get the nearest valid one.
-        let (min, max) = start_state.election_timeout;
+        // Some scenarios deliberately use timings that the builder rejects. Use the nearest valid
+        // heartbeat interval and election timeout range instead.
+        let (min_timeout, max_timeout) = start_state.election_timeout;
         builder
             .seed(start_state.luck)
-            .heartbeat(nanos(start_state.heartbeat.min(min / 2)))
-            .election_timeout(nanos(min)..=nanos(max.max(min + 1)))
+            .heartbeat(to_duration(start_state.heartbeat.min(min_timeout / 2)))
+            .election_timeout(to_duration(min_timeout)..=to_duration(max_timeout.max(min_timeout + 1)))
             .pre_vote(options.pre_vote)
             .entries_per_message(options.entries_per_append)
             .snapshot_every(options.snapshot_every)
-            .snapshot_chunk_bytes((8 * SNAPSHOT_WORDS as usize).div_ceil(options.snapshot_chunks as usize))
+            .snapshot_chunk_bytes(
+                (8 * SNAPSHOT_SIZE_IN_WORDS as usize).div_ceil(options.chunks_per_snapshot as usize),
+            )
     }
 }
 
-fn now(effects: &Effects<'_, Server>) -> Duration {
+fn node_clock(effects: &Effects<'_, Server>) -> Duration {
     Duration::from_nanos(effects.clock())
 }
 
-/// An envelope, and the simulator's name for the state of the snapshot in it.
+/// A message of the service API. For InstallSnapshot, the second field is the ID of the state
+/// machine copy that the simulator holds for the snapshot.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Packet(Option<Envelope<Command>>, Option<StateName>);
+pub(crate) struct ServiceMessage(Option<Envelope<Command>>, Option<StateName>);
 
 #[derive(Clone, Copy, Debug)]
 enum PendingRequest {
     Client(Command),
-    /// `None` for the first stage, which adds the new voters as learners.
+    /// A membership change and its target. The target is `None` for the preliminary change that adds
+    /// the new voters as learners.
     MembershipChange(Option<Membership>),
     Transfer(NodeId),
 }
@@ -138,37 +149,37 @@ enum PendingRequest {
 #[derive(Debug)]
 pub(crate) struct Server {
     raft: Raft<RecordingStateMachine, RecordingStorage>,
-    calls: CallLog,
+    recorded_calls: CallLog,
     options: Options,
     step_down_timeout: Nanos,
-    /// The latest snapshot. `states` maps the last index of every snapshot so far to its state.
+    /// The latest snapshot.
     snapshot: Snapshot,
-    snapshot_states: BTreeMap<Index, StateName>,
-    /// The state of the snapshot in the latest message.
-    received_state: Option<StateName>,
+    state_ids_by_snapshot_index: BTreeMap<Index, StateName>,
+    /// The ID of the simulator's state machine copy, if the last message received was a snapshot chunk.
+    received_state_id: Option<StateName>,
     /// Whether the next snapshot to be written was taken locally rather than received.
-    is_capturing: bool,
+    is_local_snapshot_pending: bool,
     /// The last index that the simulator's state machine has applied.
-    applied: Index,
-    changed_from: Option<Index>,
-    pending: BTreeMap<RequestId, PendingRequest>,
+    last_applied: Index,
+    first_changed_index: Option<Index>,
+    pending_requests: BTreeMap<RequestId, PendingRequest>,
     /// The deadline for which the interval timer is set.
-    deadline: Option<Duration>,
+    timer_deadline: Option<Duration>,
 }
 
 impl Replica for Server {
-    type Message = Packet;
+    type Message = ServiceMessage;
 
-    fn handle(&mut self, event: Event<'_, Packet>, effects: &mut Effects<'_, Self>) {
-        let now = now(effects);
+    fn handle(&mut self, event: Event<'_, ServiceMessage>, effects: &mut Effects<'_, Self>) {
+        let now = node_clock(effects);
         let result = match event {
             Event::Timer(Timer::Election) => self.raft.campaign(now),
             Event::Timer(Timer::Interval) => {
-                self.deadline = None;
+                self.timer_deadline = None;
                 self.raft.tick(now)
             }
-            Event::Message { message: Packet(Some(envelope), state), .. } => {
-                self.received_state = *state;
+            Event::Message { message: ServiceMessage(Some(envelope), state_id), .. } => {
+                self.received_state_id = *state_id;
                 self.raft.receive(now, envelope.clone())
             }
             Event::Request { command, read_only } => return self.handle_request(command, read_only, effects),
@@ -184,8 +195,8 @@ impl Replica for Server {
     }
 
     fn transfer(&mut self, to: NodeId, effects: &mut Effects<'_, Self>) {
-        match self.raft.transfer(now(effects), raft::NodeId(to.0)) {
-            Ok(id) => _ = self.pending.insert(id, PendingRequest::Transfer(to)),
+        match self.raft.transfer(node_clock(effects), raft::NodeId(to.0)) {
+            Ok(request_id) => _ = self.pending_requests.insert(request_id, PendingRequest::Transfer(to)),
             Err(_) => effects.transferred(to, Transferred::Refused),
         }
         self.run_until_idle(effects);
@@ -193,22 +204,23 @@ impl Replica for Server {
 
     fn change_members(&mut self, target: Membership, effects: &mut Effects<'_, Self>) {
         // New voters are added as learners first. The simulator then repeats the request.
-        let current = to_membership(self.raft.members());
-        let new_voters = target.voters & !current.all_nodes();
-        let next = if new_voters == 0 {
+        let current_members = to_membership(self.raft.members());
+        let new_voter_mask = target.voters & !current_members.all_nodes();
+        let next_members = if new_voter_mask == 0 {
             target
         } else {
-            Membership { learners: current.learners | new_voters, outgoing: 0, ..current }
+            Membership { learners: current_members.learners | new_voter_mask, outgoing: 0, ..current_members }
         };
         match self.raft.change_members(
-            now(effects),
-            to_node_set(next.voters).iter(),
-            to_node_set(next.learners).iter(),
+            node_clock(effects),
+            to_node_set(next_members.voters).iter(),
+            to_node_set(next_members.learners).iter(),
         ) {
-            Ok(id) => {
-                _ = self
-                    .pending
-                    .insert(id, PendingRequest::MembershipChange((new_voters == 0).then_some(target)))
+            Ok(request_id) => {
+                _ = self.pending_requests.insert(
+                    request_id,
+                    PendingRequest::MembershipChange((new_voter_mask == 0).then_some(target)),
+                )
             }
             Err(_) => effects.change_refused(),
         }
@@ -216,26 +228,30 @@ impl Replica for Server {
     }
 
     fn take_snapshot(&mut self, effects: &mut Effects<'_, Self>) {
-        self.raft.compact(now(effects)).unwrap_or_else(|error| panic!("{error}"));
+        self.raft.compact(node_clock(effects)).unwrap_or_else(|error| panic!("{error}"));
         self.run_until_idle(effects);
     }
 
-    fn describe(Packet(envelope, _): &Packet) -> MessageInfo {
+    fn describe(ServiceMessage(envelope, _): &ServiceMessage) -> MessageInfo {
         envelope.as_ref().map(|envelope| wire::message_info(&envelope.message())).unwrap_or_default()
     }
 }
 
 impl Server {
     fn handle_request(&mut self, command: Command, read_only: bool, effects: &mut Effects<'_, Self>) {
-        let (now, is_read) = (now(effects), read_only && self.options.read_index);
-        match if is_read { self.raft.read(now) } else { self.raft.propose(now, command) } {
-            Ok(id) => _ = self.pending.insert(id, PendingRequest::Client(command)),
-            Err(error) => refuse(command, &error, effects),
+        let (now, is_read_index_request) = (node_clock(effects), read_only && self.options.read_index);
+        match if is_read_index_request { self.raft.read(now) } else { self.raft.propose(now, command) } {
+            Ok(request_id) => _ = self.pending_requests.insert(request_id, PendingRequest::Client(command)),
+            Err(error) => report_request_error(command, &error, effects),
         }
-        // A service polls once per batch of calls, so some proposals wait for the next event.
-        if !is_read && self.raft.node().role() == raft::Role::Leader && command.client().is_multiple_of(2) {
-            self.replay_calls(effects);
-            return effects.set_timer(BATCH_TIMER, BATCH_DELAY);
+        // A real service polls once per batch of calls. To imitate batching, delay the poll after
+        // a proposal from every second client.
+        if !is_read_index_request
+            && self.raft.node().role() == raft::Role::Leader
+            && command.client().is_multiple_of(2)
+        {
+            self.replay_recorded_calls(effects);
+            return effects.set_timer(PROPOSAL_BATCH_TIMER_ID, PROPOSAL_BATCH_DELAY);
         }
         self.run_until_idle(effects);
     }
@@ -244,30 +260,31 @@ impl Server {
     fn run_until_idle(&mut self, effects: &mut Effects<'_, Self>) {
         loop {
             let output = self.raft.poll().unwrap_or_else(|error| panic!("{error}"));
-            self.replay_calls(effects);
+            self.replay_recorded_calls(effects);
             let Some(output) = output else { break };
             self.handle_output(output, effects);
         }
         let deadline = self.raft.deadline();
-        if self.deadline.replace(deadline) != Some(deadline) {
-            effects.set_interval_timer(deadline.saturating_sub(now(effects)).as_nanos() as Nanos);
+        if self.timer_deadline.replace(deadline) != Some(deadline) {
+            effects.set_interval_timer(deadline.saturating_sub(node_clock(effects)).as_nanos() as Nanos);
         }
     }
 
     fn handle_output(&mut self, output: Output<Command, Command>, effects: &mut Effects<'_, Self>) {
-        let (id, index, error) = match output {
+        let (request_id, index, error) = match output {
             Output::Send(envelope) => {
                 let (to, info) = (NodeId(envelope.to().0), wire::message_info(&envelope.message()));
-                let state = self
-                    .snapshot_states
+                let state_id = self
+                    .state_ids_by_snapshot_index
                     .get(&info.prev_log_index)
                     .filter(|_| info.kind == Kind::InstallSnapshot);
-                return effects
-                    .send_with(to, &info, |packet| *packet = Packet(Some(envelope), state.copied()));
+                return effects.send_with(to, &info, |packet| {
+                    *packet = ServiceMessage(Some(envelope), state_id.copied())
+                });
             }
             Output::Applied { request, index, result } => {
                 assert!(
-                    matches!(self.pending.get(&request), Some(PendingRequest::Client(command)) if *command == result),
+                    matches!(self.pending_requests.get(&request), Some(PendingRequest::Client(command)) if *command == result),
                     "{request:?} got the result of {result:?}"
                 );
                 (request, Some(index), None)
@@ -276,10 +293,12 @@ impl Server {
             Output::Failed { request, error } => (request, None, Some(error)),
             _ => return,
         };
-        match (self.pending.remove(&id).expect("a request ends only once"), index, error) {
+        match (self.pending_requests.remove(&request_id).expect("a request ends only once"), index, error) {
             (PendingRequest::Client(command), Some(index), _) => effects.reply(command, index),
             (PendingRequest::Client(command), None, None) => effects.answer(command),
-            (PendingRequest::Client(command), None, Some(error)) => refuse(command, &error, effects),
+            (PendingRequest::Client(command), None, Some(error)) => {
+                report_request_error(command, &error, effects)
+            }
             (PendingRequest::MembershipChange(Some(members)), _, None) => effects.members_changed(members),
             (PendingRequest::MembershipChange(_), ..) => {}
             (PendingRequest::Transfer(to), _, None) => effects.transfer_completed(to),
@@ -287,32 +306,32 @@ impl Server {
         }
     }
 
-    /// Passes the recorded calls to the simulator.
-    fn replay_calls(&mut self, effects: &mut Effects<'_, Self>) {
-        for call in self.calls.take() {
+    /// Executes the recorded storage and state machine calls against the simulator.
+    fn replay_recorded_calls(&mut self, effects: &mut Effects<'_, Self>) {
+        for call in self.recorded_calls.take() {
             match call {
                 RecordedCall::Sync => effects.sync(),
-                RecordedCall::Capture => self.is_capturing = true,
+                RecordedCall::TakeSnapshot => self.is_local_snapshot_pending = true,
                 RecordedCall::Apply(index, command) => {
                     self.apply_no_ops_up_to(index - 1, effects);
                     effects.apply(index, Some(command));
-                    self.applied = index;
+                    self.last_applied = index;
                 }
-                RecordedCall::Restore(data) => {
+                RecordedCall::RestoreSnapshot(data) => {
                     assert!(
                         effects.attached(self.snapshot.state).starts_with(&data),
                         "restored other data than it stored"
                     );
                     effects.restore(self.snapshot);
-                    self.applied = self.snapshot.last_index;
+                    self.last_applied = self.snapshot.last_index;
                 }
                 RecordedCall::Write { hard_state, snapshot, suffix } => {
                     let suffix = suffix.as_ref().map(|(from, entries)| (*from, &entries[..]));
-                    self.changed_from =
-                        self.changed_from.into_iter().chain(suffix.map(|(from, _)| from)).min();
+                    self.first_changed_index =
+                        self.first_changed_index.into_iter().chain(suffix.map(|(from, _)| from)).min();
                     match snapshot.filter(|snapshot| snapshot.last_index > 0) {
-                        Some(saved) => {
-                            self.record_snapshot(&saved, effects);
+                        Some(saved_snapshot) => {
+                            self.record_snapshot(&saved_snapshot, effects);
                             effects.write_snapshot(hard_state, self.snapshot, suffix);
                         }
                         None if hard_state.is_none() && suffix.is_none() => {}
@@ -324,30 +343,40 @@ impl Server {
         self.apply_no_ops_up_to(self.raft.node().last_applied(), effects);
     }
 
-    /// Applies the no-ops and configurations up to `index`, which the state machine does not see.
+    /// Applies the no-op and configuration entries up to `index`. The service API does not pass such
+    /// entries to the state machine.
     fn apply_no_ops_up_to(&mut self, index: Index, effects: &mut Effects<'_, Self>) {
-        (self.applied + 1..=index).for_each(|index| effects.apply(index, None));
-        self.applied = self.applied.max(index);
+        (self.last_applied + 1..=index).for_each(|index| effects.apply(index, None));
+        self.last_applied = self.last_applied.max(index);
     }
 
-    /// Makes `saved` the latest snapshot, and finds the simulator's state that corresponds to it.
-    fn record_snapshot(&mut self, saved: &SavedSnapshot, effects: &mut Effects<'_, Self>) {
-        let state = if std::mem::take(&mut self.is_capturing) {
-            self.apply_no_ops_up_to(saved.last_index, effects);
-            let state = effects.capture();
-            effects.attach(state, &snapshot_attachment(saved));
-            state
+    /// Makes `saved_snapshot` the latest snapshot, and pairs it with a state machine copy in the simulator: a
+    /// new copy for a local snapshot, or the leader's copy for a received snapshot.
+    fn record_snapshot(&mut self, saved_snapshot: &SavedSnapshot, effects: &mut Effects<'_, Self>) {
+        let state_id = if std::mem::take(&mut self.is_local_snapshot_pending) {
+            self.apply_no_ops_up_to(saved_snapshot.last_index, effects);
+            let state_id = effects.capture();
+            effects.attach(state_id, &encode_snapshot(saved_snapshot));
+            state_id
         } else {
-            let is_intact = |state: &StateName| effects.attached(*state) == snapshot_attachment(saved);
-            self.received_state.filter(is_intact).expect("the chunks add up to the leader's snapshot")
+            let matches_received_data =
+                |state_id: &StateName| effects.attached(*state_id) == encode_snapshot(saved_snapshot);
+            self.received_state_id
+                .filter(matches_received_data)
+                .expect("the chunks add up to the leader's snapshot")
         };
-        self.snapshot = Snapshot { last_index: saved.last_index, last_term: saved.last_term, state };
-        self.snapshot_states.insert(saved.last_index, state);
+        self.snapshot = Snapshot {
+            last_index: saved_snapshot.last_index,
+            last_term: saved_snapshot.last_term,
+            state: state_id,
+        };
+        self.state_ids_by_snapshot_index.insert(saved_snapshot.last_index, state_id);
     }
 }
 
-/// A client whose request has an unknown outcome gets no reply, and retries.
-fn refuse(command: Command, error: &Error, effects: &mut Effects<'_, Server>) {
+/// Redirects the client if the request failed because this node is not the leader. If the
+/// request's outcome is unknown, the client gets no reply, and retries.
+fn report_request_error(command: Command, error: &Error, effects: &mut Effects<'_, Server>) {
     if let Error::NotLeader { hint } = error {
         effects.refuse(command, NotLeader { hint: hint.map(|node| NodeId(node.0)) });
     } else {
@@ -357,12 +386,12 @@ fn refuse(command: Command, error: &Error, effects: &mut Effects<'_, Server>) {
 
 impl Observe for Server {
     fn look(&self) -> Observation {
-        let changed_from = self.changed_from.map(|from| from.max(self.snapshot.last_index + 1));
-        Observation { changed_from, ..observe(self.raft.node()) }
+        let first_changed_index = self.first_changed_index.map(|from| from.max(self.snapshot.last_index + 1));
+        Observation { changed_from: first_changed_index, ..observe_node(self.raft.node()) }
     }
 
     fn entry(&self, index: Index) -> Entry {
-        journal::to_sim_entry(
+        recorded_calls::to_sim_entry(
             self.raft.node().log().get(index).expect("the checks ask only for entries of the log"),
         )
     }
@@ -372,7 +401,7 @@ impl Observe for Server {
     }
 
     fn seen(&mut self) {
-        self.changed_from = None;
+        self.first_changed_index = None;
     }
 
     fn progress(&self, peer: NodeId) -> Option<Progress> {
@@ -389,6 +418,6 @@ impl Observe for Server {
     }
 
     fn membership(&self) -> Option<Membership> {
-        (self.options.initial_members > 0).then(|| to_membership(self.raft.members()))
+        (self.options.initial_voter_count > 0).then(|| to_membership(self.raft.members()))
     }
 }

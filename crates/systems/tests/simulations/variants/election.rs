@@ -1,33 +1,34 @@
 //! Pre-votes, elections and changes of role.
 
 use super::catalog::Variant;
-use super::message::{Body, Message, Position, SendTime};
-use super::node::{Io, LeaderState, Node, PeerProgress};
+use super::message::{Body, LogPosition, Message, SendTime};
+use super::node::{LeaderState, Node, NodeEffects, PeerProgress};
 use whitewater_check::observe::Role;
 use whitewater_check::types::{NodeId, Term};
 use whitewater_sim::contract_types::Timer;
 
 impl Node {
-    pub(super) fn has_active_leader(&self, io: &Io<'_>) -> bool {
+    pub(super) fn has_active_leader(&self, io: &NodeEffects<'_>) -> bool {
         self.is_leader()
             || self
                 .last_leader_contact
                 .is_some_and(|contact_time| io.clock() <= contact_time + self.election_timeout.0)
     }
 
-    pub(super) fn on_election_timeout(&mut self, io: &mut Io<'_>) {
+    pub(super) fn on_election_timeout(&mut self, io: &mut NodeEffects<'_>) {
         if self.is_leader() {
             return;
         }
         io.set_election_timer();
-        if self.options.lease_drift.is_some() && self.has_active_leader(io) {
+        if self.options.lease_drift_percent.is_some() && self.has_active_leader(io) {
             return;
         }
         (self.leader, self.last_leader_contact) = (None, None);
-        self.end_transfer(None, io);
+        self.end_leader_transfer(None, io);
         self.update_configuration();
-        // Until its removal is committed, a node may be the only one that can win (thesis §4.2.2).
-        let may_be_needed_to_win = self.log.configuration(self.commit).1 != self.members
+        // A removed node keeps starting elections until its removal is committed, because it may be the
+        // only node that can win (thesis §4.2.2).
+        let may_be_needed_to_win = self.log.configuration_at(self.commit_index).1 != self.members
             && self
                 .log
                 .configurations
@@ -41,12 +42,12 @@ impl Node {
         if !self.options.pre_vote {
             return self.start_election(false, io);
         }
-        (self.role, self.pre_vote_step, self.votes) = (Role::Follower, Some(io.step()), self.id.bit());
-        let term = self.term + Term::from(self.has(Variant::FutureTermPreVote));
-        let stamp = SendTime { step: io.step(), clock: 0 };
+        (self.role, self.pre_vote_step, self.votes_mask) = (Role::Follower, Some(io.step()), self.id.bit());
+        let term = self.term + Term::from(self.has_variant(Variant::FutureTermPreVote));
+        let sent_at = SendTime { step: io.step(), clock: 0 };
         for peer in self.peers() {
-            self.announce_commit(peer, self.log.configuration(self.commit).0, io);
-            io.send(peer, &Message { term, sent_at: stamp, body: Body::PreVote(self.log.last()) });
+            self.announce_commit_index(peer, self.log.configuration_at(self.commit_index).0, io);
+            io.send(peer, &Message { term, sent_at, body: Body::PreVote(self.log.last_position()) });
         }
     }
 
@@ -54,30 +55,31 @@ impl Node {
         &self,
         from: NodeId,
         request: &Message,
-        candidate_last: Position,
-        io: &mut Io<'_>,
+        candidate_last_entry: LogPosition,
+        io: &mut NodeEffects<'_>,
     ) {
-        let uses_next_term = self.has(Variant::FutureTermPreVote);
+        let uses_next_term = self.has_variant(Variant::FutureTermPreVote);
         let granted = request.term >= self.term + Term::from(uses_next_term)
-            && candidate_last >= self.log.last()
+            && candidate_last_entry >= self.log.last_position()
             && !self.has_active_leader(io);
         let term = if granted && uses_next_term { request.term } else { self.term };
         Variant::FutureTermPreVote.record_deviation_if(term > self.term);
         io.send(from, &Message { term, sent_at: request.sent_at, body: Body::PreVoteReply(granted) });
     }
 
-    pub(super) fn start_election(&mut self, forced: bool, io: &mut Io<'_>) {
+    pub(super) fn start_election(&mut self, is_transfer: bool, io: &mut NodeEffects<'_>) {
         self.update_configuration();
-        let sends_before_sync = self.has(Variant::EarlyVoteRequest) && self.storage.pending_syncs.is_empty();
-        (self.role, self.leader, self.pre_vote_step, self.votes) =
+        let sends_before_sync =
+            self.has_variant(Variant::EarlyVoteRequest) && self.storage.pending_syncs.is_empty();
+        (self.role, self.leader, self.pre_vote_step, self.votes_mask) =
             (Role::Candidate, None, None, self.id.bit());
         self.persist_vote(self.term + 1, Some(self.id), io);
         io.set_election_timer();
         for peer in self.peers() {
-            self.announce_commit(peer, self.log.configuration(self.commit).0, io);
-            let body = Body::Vote { last: self.log.last(), forced };
+            self.announce_commit_index(peer, self.log.configuration_at(self.commit_index).0, io);
+            let body = Body::RequestVote { last_entry: self.log.last_position(), is_transfer };
             if sends_before_sync {
-                Variant::EarlyVoteRequest.record_deviation_if(self.storage.dirty);
+                Variant::EarlyVoteRequest.record_deviation_if(self.storage.has_unsynced_writes);
                 io.send(peer, &Message { term: self.term, sent_at: SendTime::default(), body });
             } else {
                 self.send(peer, body, io);
@@ -89,10 +91,11 @@ impl Node {
     pub(super) fn grant_vote(
         &mut self,
         candidate: NodeId,
-        candidate_last: Position,
-        io: &mut Io<'_>,
+        candidate_last_entry: LogPosition,
+        io: &mut NodeEffects<'_>,
     ) -> bool {
-        let granted = self.vote.is_none_or(|vote| vote == candidate) && candidate_last >= self.log.last();
+        let granted = self.voted_for.is_none_or(|vote| vote == candidate)
+            && candidate_last_entry >= self.log.last_position();
         if granted {
             self.persist_vote(self.term, Some(candidate), io);
             io.set_election_timer();
@@ -101,57 +104,64 @@ impl Node {
     }
 
     pub(super) fn add_vote(&mut self, voter: NodeId) {
-        self.votes |= voter.bit();
+        self.votes_mask |= voter.bit();
     }
 
-    pub(super) fn count_votes(&mut self, io: &mut Io<'_>) {
-        if self.pre_vote_step.is_some() && self.members.has_quorum(self.votes) {
+    pub(super) fn count_votes(&mut self, io: &mut NodeEffects<'_>) {
+        if self.pre_vote_step.is_some() && self.members.has_quorum(self.votes_mask) {
             self.start_election(false, io);
         }
         if self.role == Role::Candidate
-            && self.storage.durable.0 == self.term
-            && self.members.has_quorum(self.votes)
+            && self.storage.durable_position.0 == self.term
+            && self.members.has_quorum(self.votes_mask)
         {
             self.become_leader(io);
         }
     }
 
-    pub(super) fn become_leader(&mut self, io: &mut Io<'_>) {
-        self.end_transfer(None, io);
-        let first_index = self.log.last_index() + 1;
-        let peers =
-            vec![PeerProgress { next_index: first_index, ..PeerProgress::default() }; self.node_count.into()];
-        self.leader_state =
-            LeaderState { peers, first_index, checked_at: io.clock(), ..LeaderState::default() };
+    pub(super) fn become_leader(&mut self, io: &mut NodeEffects<'_>) {
+        self.end_leader_transfer(None, io);
+        let term_start_index = self.log.last_index() + 1;
+        let peer_progress = vec![
+            PeerProgress { next_index: term_start_index, ..PeerProgress::default() };
+            self.node_count.into()
+        ];
+        self.leader_state = LeaderState {
+            peer_progress,
+            term_start_index,
+            last_quorum_check: io.clock(),
+            ..LeaderState::default()
+        };
         (self.role, self.leader) = (Role::Leader, None);
         io.cancel_timer(Timer::Election);
-        io.set_interval_timer(self.heartbeat);
-        if self.has(Variant::ResumesLeadership) {
+        io.set_interval_timer(self.heartbeat_interval);
+        if self.has_variant(Variant::ResumesLeadership) {
             io.keep(&self.term.to_le_bytes());
         }
-        let skips_no_op = self.has(Variant::NoInitialEntry) || self.has(Variant::CommitsWhenAllStore);
-        if skips_no_op && !self.is_changing() {
-            Variant::NoInitialEntry.record_deviation_if(self.commit + 1 < first_index);
-            self.broadcast(io);
+        let skips_no_op =
+            self.has_variant(Variant::NoInitialEntry) || self.has_variant(Variant::CommitsWhenAllStore);
+        if skips_no_op && !self.is_changing_membership() {
+            Variant::NoInitialEntry.record_deviation_if(self.commit_index + 1 < term_start_index);
+            self.broadcast_heartbeat(io);
         } else {
-            self.append(None, io);
+            self.append_entry(None, io);
         }
     }
 
-    pub(super) fn step_down(&mut self, io: &mut Io<'_>) {
+    pub(super) fn step_down(&mut self, io: &mut NodeEffects<'_>) {
         if self.is_leader() {
             io.set_election_timer();
         }
         (self.role, self.leader, self.pre_vote_step) = (Role::Follower, None, None);
     }
 
-    pub(super) fn become_follower(&mut self, leader: NodeId, io: &mut Io<'_>) {
+    pub(super) fn become_follower(&mut self, leader: NodeId, io: &mut NodeEffects<'_>) {
         self.step_down(io);
         (self.leader, self.last_leader_contact) = (Some(leader), Some(io.clock()));
         io.set_election_timer();
-        self.end_transfer(self.leader, io);
-        if self.has(Variant::VoteRecordsLeader) && self.vote != self.leader {
-            Variant::VoteRecordsLeader.record_deviation_if(self.vote.is_some());
+        self.end_leader_transfer(self.leader, io);
+        if self.has_variant(Variant::VoteRecordsLeader) && self.voted_for != self.leader {
+            Variant::VoteRecordsLeader.record_deviation_if(self.voted_for.is_some());
             self.persist_vote(self.term, self.leader, io);
         }
     }

@@ -1,13 +1,16 @@
-//! The variant node's messages, and their summaries for the checkers.
+//! The messages of the Raft node with optional variants, and their summaries for the simulator's
+//! checkers.
 
 use whitewater_check::observe::{Kind, MessageInfo};
 use whitewater_check::types::{Command, Entry, Index, Nanos, Term};
 use whitewater_sim::contract_types::Snapshot;
 
-/// The term and index of an entry, ordered by which log is more up to date.
-pub(super) type Position = (Term, Index);
+/// The term and index of a log entry. Comparing the last positions of two logs tells which log is more up
+/// to date (§5.4.1).
+pub(super) type LogPosition = (Term, Index);
 
-/// When a request was sent. The reply echoes it.
+/// The simulation step and the sender's clock reading at which a request was sent. A reply carries the
+/// `SendTime` of the request that it answers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct SendTime {
     pub(super) step: u32,
@@ -23,32 +26,32 @@ pub(super) struct Message {
 
 #[derive(Clone, Debug, Default)]
 pub(super) enum Body {
-    PreVote(Position),
+    PreVote(LogPosition),
     PreVoteReply(bool),
-    Vote {
-        last: Position,
-        forced: bool,
+    RequestVote {
+        last_entry: LogPosition,
+        is_transfer: bool,
     },
     VoteReply(bool),
-    Append {
-        previous: Position,
+    AppendEntries {
+        prev_entry: LogPosition,
         entries: Vec<Entry>,
-        commit: Index,
+        commit_index: Index,
     },
     InstallSnapshot(Snapshot),
-    Accepted {
-        index: Index,
-        commit: Index,
+    AppendAccepted {
+        match_index: Index,
+        commit_index: Index,
     },
-    Rejected {
-        next: Index,
+    AppendRejected {
+        next_index: Index,
     },
     Heartbeat {
-        commit: Index,
+        commit_index: Index,
     },
     #[default]
     HeartbeatReply,
-    Committed(Position),
+    CommitNotice(LogPosition),
     Propose(Command),
     ReadIndex(Command),
     ReadIndexReply(Command, Index),
@@ -56,37 +59,52 @@ pub(super) enum Body {
 }
 
 impl Message {
-    /// The message's description, and its name if the paper does not define it.
+    /// Returns the message's summary for the checkers, and a custom name if the Raft paper does not define
+    /// this kind of message.
     pub(super) fn describe(&self) -> (MessageInfo, Option<&'static str>) {
-        let info = |kind, granted| MessageInfo { kind, granted, term: self.term, ..MessageInfo::default() };
-        let named = |name| (info(Kind::Other, None), Some(name));
+        let message_info =
+            |kind, granted| MessageInfo { kind, granted, term: self.term, ..MessageInfo::default() };
+        let custom_kind = |name| (message_info(Kind::Other, None), Some(name));
         match self.body {
-            Body::PreVote(_) => named("PreVote"),
-            Body::PreVoteReply(granted) => (info(Kind::Other, Some(granted)), Some("PreVoteReply")),
-            Body::Vote { .. } => (info(Kind::RequestVote, None), None),
-            Body::VoteReply(granted) => (info(Kind::RequestVoteReply, Some(granted)), None),
-            Body::Append { previous: (_, prev_log_index), ref entries, commit } => {
-                let (entries, commit_index) = (entries.len() as u32, Some(commit));
+            Body::PreVote(_) => custom_kind("PreVote"),
+            Body::PreVoteReply(granted) => (message_info(Kind::Other, Some(granted)), Some("PreVoteReply")),
+            Body::RequestVote { .. } => (message_info(Kind::RequestVote, None), None),
+            Body::VoteReply(granted) => (message_info(Kind::RequestVoteReply, Some(granted)), None),
+            Body::AppendEntries {
+                prev_entry: (_, prev_log_index),
+                ref entries,
+                commit_index: leader_commit,
+            } => {
+                let (entry_count, commit_index) = (entries.len() as u32, Some(leader_commit));
                 (
-                    MessageInfo { commit_index, prev_log_index, entries, ..info(Kind::AppendEntries, None) },
+                    MessageInfo {
+                        commit_index,
+                        prev_log_index,
+                        entries: entry_count,
+                        ..message_info(Kind::AppendEntries, None)
+                    },
                     None,
                 )
             }
-            Body::InstallSnapshot(Snapshot { last_index, .. }) => {
-                (MessageInfo { prev_log_index: last_index, ..info(Kind::InstallSnapshot, None) }, None)
-            }
-            Body::Accepted { index, .. } => (
-                MessageInfo { acknowledged: Some(index), ..info(Kind::AppendEntriesReply, Some(true)) },
+            Body::InstallSnapshot(Snapshot { last_index, .. }) => (
+                MessageInfo { prev_log_index: last_index, ..message_info(Kind::InstallSnapshot, None) },
                 None,
             ),
-            Body::Rejected { .. } => (info(Kind::AppendEntriesReply, Some(false)), None),
-            Body::Heartbeat { .. } => named("Heartbeat"),
-            Body::HeartbeatReply => named("HeartbeatReply"),
-            Body::Committed(_) => named("Committed"),
-            Body::Propose(_) => named("Propose"),
-            Body::ReadIndex(_) => named("ReadIndex"),
-            Body::ReadIndexReply(..) => named("ReadIndexReply"),
-            Body::TimeoutNow => named("TimeoutNow"),
+            Body::AppendAccepted { match_index, .. } => (
+                MessageInfo {
+                    acknowledged: Some(match_index),
+                    ..message_info(Kind::AppendEntriesReply, Some(true))
+                },
+                None,
+            ),
+            Body::AppendRejected { .. } => (message_info(Kind::AppendEntriesReply, Some(false)), None),
+            Body::Heartbeat { .. } => custom_kind("Heartbeat"),
+            Body::HeartbeatReply => custom_kind("HeartbeatReply"),
+            Body::CommitNotice(_) => custom_kind("Committed"),
+            Body::Propose(_) => custom_kind("Propose"),
+            Body::ReadIndex(_) => custom_kind("ReadIndex"),
+            Body::ReadIndexReply(..) => custom_kind("ReadIndexReply"),
+            Body::TimeoutNow => custom_kind("TimeoutNow"),
         }
     }
 }

@@ -1,7 +1,9 @@
-//! The counterpart of the bug zoo: correct variants of Raft, which must pass the campaigns without a waiver.
+//! Tests that the checkers raise no false alarms: safe variants of the Raft algorithm must pass the
+//! random-fault campaigns with every check enabled. This is the counterpart of the planted-bug tests.
 //!
-//! They are switches in an implementation that shares no code with the built-in node. `VARIANT_SEEDS` sets
-//! the min number of seeds for each variant. By default, each runs `combined` until it has deviated.
+//! Each variant is a switch in a Raft implementation that shares no code with the built-in node. The
+//! environment variable `VARIANT_SEEDS` sets the minimum number of seeds per variant. By default, a
+//! variant runs `campaign/combined.json` until it has made a node behave differently from the paper.
 
 mod admin;
 mod catalog;
@@ -13,19 +15,19 @@ mod node;
 mod replication;
 mod storage;
 
-use crate::runs::load;
-use catalog::{ALL, DEVIATED, Variant};
-use node::Options;
+use crate::runs::load_scenario;
+use catalog::{ALL, EXERCISED_VARIANTS, Variant};
+use node::VariantSystem;
 use whitewater_scenario::plan::Plan;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::{Runner, Settings, Simulation};
 use whitewater_sim::verdict::Outcome;
 
-const CAMPAIGNS: [&str; 5] = ["combined", "small", "snapshots", "membership", "production"];
-const PERMANENT_FAULTS: [&str; 2] = ["campaign/lost-node.json", "campaign/lost-links.json"];
+const CAMPAIGN_NAMES: [&str; 5] = ["combined", "small", "snapshots", "membership", "production"];
+const PERMANENT_FAULT_SCENARIOS: [&str; 2] = ["campaign/lost-node.json", "campaign/lost-links.json"];
 
-/// Variants that occur together, modelled on etcd, hashicorp/raft and openraft.
-const COMBINATIONS: [&[Variant]; 3] = [
+/// Sets of Raft variants that are enabled together, modelled on etcd, hashicorp/raft and openraft.
+const VARIANT_COMBINATIONS: [&[Variant]; 3] = [
     &[
         Variant::AsyncStorage,
         Variant::EarlyVoteRequest,
@@ -53,7 +55,7 @@ const COMBINATIONS: [&[Variant]; 3] = [
     ],
 ];
 
-fn plan(campaign: &Scenario, seed: u64, variants: &[Variant]) -> Plan {
+fn plan_with_variants(campaign: &Scenario, seed: u64, variants: &[Variant]) -> Plan {
     let mut plan = campaign.plan(seed);
     let options = &mut plan.system.options;
     options.insert("variants".into(), variants.iter().map(|variant| variant.bit()).sum());
@@ -64,114 +66,135 @@ fn plan(campaign: &Scenario, seed: u64, variants: &[Variant]) -> Plan {
     plan
 }
 
-fn extra_seeds() -> u64 {
+fn requested_seed_count() -> u64 {
     std::env::var("VARIANT_SEEDS").map_or(0, |text| text.parse().expect("VARIANT_SEEDS is a number"))
 }
 
-/// Runs a plan, and describes its failure if it has one.
+/// Runs a plan. Returns a description of the failure, or `None` if the run passed.
 fn run_for_failure(plan: Plan, variants: &[Variant]) -> Option<String> {
     let verdict =
-        Simulation::<Options>::new().run(plan, &Settings::default()).expect("the plan is supported");
-    let unmet = verdict.expected.iter().find(|expected| !expected.held && !expected.over_seeds);
-    (verdict.outcome() != Outcome::Held || unmet.is_some()).then(|| {
-        let finding = verdict.violations().next().or(verdict.stalled.as_ref());
-        format!("{variants:?}, {} seed {}: {finding:?} {unmet:?}", verdict.scenario, verdict.seed)
+        Simulation::<VariantSystem>::new().run(plan, &Settings::default()).expect("the plan is supported");
+    let unmet_expectation =
+        verdict.expected.iter().find(|expectation| !expectation.held && !expectation.over_seeds);
+    (verdict.outcome() != Outcome::Held || unmet_expectation.is_some()).then(|| {
+        let violation = verdict.violations().next().or(verdict.stalled.as_ref());
+        format!(
+            "{variants:?}, {} seed {}: {violation:?} {unmet_expectation:?}",
+            verdict.scenario, verdict.seed
+        )
     })
 }
 
 #[test]
-fn correct_variants_deviate_and_pass_the_campaigns() {
-    let seeds = extra_seeds();
-    let campaigns = CAMPAIGNS.map(|name| load(&format!("campaign/{name}.json")));
+fn correct_variants_of_raft_cause_no_false_alarms_under_random_faults() {
+    let seed_count = requested_seed_count();
+    let campaigns = CAMPAIGN_NAMES.map(|name| load_scenario(&format!("campaign/{name}.json")));
     let mut failures = vec![];
-    for (variant_number, variants) in (0..).zip(ALL.chunks(1).chain(COMBINATIONS)) {
-        DEVIATED.set(0);
+    for (variant_number, variants) in (0..).zip(ALL.chunks(1).chain(VARIANT_COMBINATIONS)) {
+        EXERCISED_VARIANTS.set(0);
         let first_seed = variant_number * 1_000_000;
-        let mut run = |campaign, seed| {
-            failures.extend(run_for_failure(plan(campaign, first_seed + seed, variants), variants))
+        let mut run_and_record_failure = |campaign, seed| {
+            failures
+                .extend(run_for_failure(plan_with_variants(campaign, first_seed + seed, variants), variants))
         };
-        for seed in 0..seeds {
+        for seed in 0..seed_count {
             let other_campaigns = &campaigns[1..];
-            run(&campaigns[0], seed);
-            run(&other_campaigns[(variant_number + seed) as usize % other_campaigns.len()], seed);
+            run_and_record_failure(&campaigns[0], seed);
+            run_and_record_failure(
+                &other_campaigns[(variant_number + seed) as usize % other_campaigns.len()],
+                seed,
+            );
         }
-        // A pass says nothing about a variant that never deviated, so a rare one gets more seeds.
-        let not_yet_deviated = || variants.iter().find(|variant| DEVIATED.get() & variant.bit() == 0);
-        (seeds..seeds + 200)
-            .take_while(|_| not_yet_deviated().is_some())
-            .for_each(|seed| run(&campaigns[0], seed));
-        failures.extend(not_yet_deviated().map(|variant| format!("{variant:?} never deviated")));
+        // Passing runs prove nothing about a variant that never changed a node's behaviour. Run up to
+        // 200 more seeds, until every enabled variant has taken effect.
+        let find_unexercised_variant =
+            || variants.iter().find(|variant| EXERCISED_VARIANTS.get() & variant.bit() == 0);
+        (seed_count..seed_count + 200)
+            .take_while(|_| find_unexercised_variant().is_some())
+            .for_each(|seed| run_and_record_failure(&campaigns[0], seed));
+        failures.extend(find_unexercised_variant().map(|variant| format!("{variant:?} never deviated")));
     }
     assert!(failures.is_empty(), "{} failures:\n{}", failures.len(), failures.join("\n"));
 }
 
 #[test]
-fn correct_variants_recover_despite_permanent_faults() {
+fn correct_variants_of_raft_pass_liveness_despite_permanent_faults() {
     let mut failures = vec![];
-    for campaign in PERMANENT_FAULTS.map(load) {
-        for (variant_number, variants) in (0..).zip(ALL.chunks(1).chain(COMBINATIONS)) {
-            let seeds = (0..extra_seeds() + 3).map(|seed| variant_number * 1_000_000 + seed);
-            failures
-                .extend(seeds.filter_map(|seed| run_for_failure(plan(&campaign, seed, variants), variants)));
+    for campaign in PERMANENT_FAULT_SCENARIOS.map(load_scenario) {
+        for (variant_number, variants) in (0..).zip(ALL.chunks(1).chain(VARIANT_COMBINATIONS)) {
+            let seeds = (0..requested_seed_count() + 3).map(|seed| variant_number * 1_000_000 + seed);
+            failures.extend(
+                seeds.filter_map(|seed| {
+                    run_for_failure(plan_with_variants(&campaign, seed, variants), variants)
+                }),
+            );
         }
     }
     assert!(failures.is_empty(), "{} failures:\n{}", failures.len(), failures.join("\n"));
 }
 
-/// Only a fault that is still active excuses a stall, and a campaign that is always excused tests nothing.
+/// The liveness check is skipped when permanent faults leave no quorum. A scenario that skipped the check
+/// on every seed would test nothing, so many seeds must keep a quorum.
 #[test]
 fn permanent_faults_leave_a_quorum_in_many_runs_but_not_all() {
-    for name in PERMANENT_FAULTS {
-        let campaign = load(name);
-        let run = |seed| Simulation::<Options>::new().run(plan(&campaign, seed, &[]), &Settings::default());
-        let excused = (1..=60)
-            .filter(|&seed| run(seed).expect("it is supported").liveness_skip_reason().is_some())
+    for scenario_path in PERMANENT_FAULT_SCENARIOS {
+        let campaign = load_scenario(scenario_path);
+        let run_seed = |seed| {
+            Simulation::<VariantSystem>::new()
+                .run(plan_with_variants(&campaign, seed, &[]), &Settings::default())
+        };
+        let liveness_skip_count = (1..=60)
+            .filter(|&seed| run_seed(seed).expect("it is supported").liveness_skip_reason().is_some())
             .count();
-        assert!((1..40).contains(&excused), "{name}: {excused}");
+        assert!((1..40).contains(&liveness_skip_count), "{scenario_path}: {liveness_skip_count}");
     }
 }
 
 #[test]
-fn downtime_does_not_count_against_a_leader_that_resumes() {
-    let text = r#"{ "version": 1, "name": "a", "about": "A test.", "nodes": 3, "run_for": "4s",
+fn downtime_of_a_restarted_leader_does_not_count_towards_check_quorum() {
+    let scenario_json = r#"{ "version": 1, "name": "a", "about": "A test.", "nodes": 3, "run_for": "4s",
         "system": { "whitewater": { "check_quorum": 1 } }, "timeline": [
         { "at": "1ms", "do": { "timeout": { "node": "n1" } } },
         { "at": "100ms", "do": { "crash": { "node": "n1" } }, "for": "2s" },
         { "at": "2s", "do": { "isolate": { "node": "n1" } }, "for": "1s" }] }"#;
-    let (scenario, variants) = (Scenario::parse("a.json", text).unwrap(), [Variant::ResumesLeadership]);
-    DEVIATED.set(0);
-    assert_eq!(run_for_failure(plan(&scenario, 1, &variants), &variants), None);
-    assert_eq!(DEVIATED.get(), Variant::ResumesLeadership.bit());
+    let (scenario, variants) =
+        (Scenario::parse("a.json", scenario_json).unwrap(), [Variant::ResumesLeadership]);
+    EXERCISED_VARIANTS.set(0);
+    assert_eq!(run_for_failure(plan_with_variants(&scenario, 1, &variants), &variants), None);
+    assert_eq!(EXERCISED_VARIANTS.get(), Variant::ResumesLeadership.bit());
 }
 
 #[test]
-fn no_deviation_is_recorded_without_a_variant() {
-    let campaign = load("campaign/combined.json");
-    DEVIATED.set(0);
+fn no_deviation_from_the_raft_paper_is_recorded_with_all_variants_off() {
+    let campaign = load_scenario("campaign/combined.json");
+    EXERCISED_VARIANTS.set(0);
     for seed in 1..=2 {
-        assert_eq!(run_for_failure(plan(&campaign, seed, &[]), &[]), None);
+        assert_eq!(run_for_failure(plan_with_variants(&campaign, seed, &[]), &[]), None);
     }
-    assert_eq!(DEVIATED.get(), 0);
+    assert_eq!(EXERCISED_VARIANTS.get(), 0);
 }
 
 /// Reading at the applied index is safe only if followers never expose newer state to clients.
 #[test]
-fn an_unsafe_combination_of_variants_fails() {
-    let campaign = load("campaign/combined.json");
+fn background_apply_with_follower_reads_and_writes_causes_a_stale_read() {
+    let campaign = load_scenario("campaign/combined.json");
     let variants = [Variant::BackgroundApply, Variant::FollowerReads, Variant::ForwardedWrites];
-    let failure = (1..=100).find_map(|seed| run_for_failure(plan(&campaign, seed, &variants), &variants));
+    let failure =
+        (1..=100).find_map(|seed| run_for_failure(plan_with_variants(&campaign, seed, &variants), &variants));
     let failure = failure.expect("a stale read is found");
     assert!(
-        ["FreshReads", "LogOrder", "Linearizability"].iter().any(|name| failure.contains(name)),
+        ["FreshReads", "LogOrder", "Linearizability"]
+            .iter()
+            .any(|property_name| failure.contains(property_name)),
         "{failure}"
     );
 }
 
 #[test]
-fn manual_lists_every_variant() {
+fn manual_lists_every_safe_raft_variant() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../whitewater/docs/reference/variations.md");
-    let manual = std::fs::read_to_string(path).expect("the page exists");
+    let manual_text = std::fs::read_to_string(path).expect("the page exists");
     for variant in ALL {
-        assert!(manual.contains(&format!("`{variant:?}`")), "{variant:?}");
+        assert!(manual_text.contains(&format!("`{variant:?}`")), "{variant:?}");
     }
 }

@@ -1,9 +1,10 @@
-//! One thread of a campaign: takes seeds and runs them, alone or interleaved.
+//! One worker thread of a fuzzing campaign. It takes seeds from the shared queue and runs them, either
+//! one at a time or interleaved.
 
 mod recording;
 
 use crate::jobs::batch::Batch;
-use crate::jobs::interleaved::{AbortedRuns, Interleaved};
+use crate::jobs::interleaved::{AbortedRuns, InterleavedRuns};
 use crate::runner::determinism::Difference;
 use crate::runner::finished::FinishedRun;
 use crate::runner::fuzz::shared::{SharedState, ThreadState};
@@ -15,213 +16,247 @@ use whitewater_sim::run::Runner;
 /// One in this many runs is repeated to check determinism.
 const DETERMINISM_CHECK_INTERVAL: u64 = 100;
 
-/// A salt that makes the sampling of repeated runs independent of all other random draws.
-const SAMPLING_SALT: u64 = 0x7361_6d70_6c65;
+/// A salt that makes the choice of seeds for the determinism check independent of all other random
+/// values derived from the seed.
+const DETERMINISM_CHECK_SALT: u64 = 0x7361_6d70_6c65;
 
 /// Runs seeds until none is left or the campaign is stopped.
-pub(super) fn run_worker(index: usize, shared: &SharedState) {
-    let state = &shared.threads[index];
-    let worker = Worker::new(shared.options.settings, Arc::clone(&state.monitor), &shared.stopped);
-    let interleaved = new_interleaved(shared);
-    let mut thread = FuzzThread { index, shared, state, worker, interleaved, runs_started: 0 };
-    // Resumed groups count as done, so stopping the campaign does not interrupt this loop.
+pub(super) fn run_worker(thread_index: usize, shared: &SharedState) {
+    let thread_state = &shared.thread_states[thread_index];
+    let worker = Worker::new(shared.options.settings, Arc::clone(&thread_state.monitor), &shared.is_stopped);
+    let interleaved_runs = new_interleaved_runs(shared);
+    let mut thread =
+        FuzzThread { thread_index, shared, thread_state, worker, interleaved_runs, runs_started: 0 };
+    // The runs in resumed failure groups are already counted as finished, so all groups must be
+    // restored even if the campaign is stopped meanwhile.
     let next_resumed_group = || locked(&shared.resumed_groups).pop();
-    while let Some((job, group)) = next_resumed_group() {
-        thread.restore_group(job, group);
+    while let Some((job_index, group)) = next_resumed_group() {
+        thread.restore_failure_group(job_index, group);
     }
     while thread.run_next_seed().is_some() {}
 }
 
-/// Interleaves runs if all jobs use the same system, and it supports that. A thread takes no more than its share of
-/// the seeds at once, so that a short campaign uses all threads.
-fn new_interleaved(shared: &SharedState) -> Interleaved<RunAssignment, FinishedRun> {
+/// Creates a thread's set of interleaved runs. Interleaving is enabled only if all jobs use the same
+/// system and that system supports it. A thread runs at most its equal share of the seeds at once, so
+/// that a short campaign still uses all threads.
+fn new_interleaved_runs(shared: &SharedState) -> InterleavedRuns<RunAssignment, FinishedRun> {
     let mut interleavers = shared.jobs.iter().map(|job| (job.runner)().interleaver());
-    let first = interleavers.next().flatten();
-    let first = first.filter(|first| {
-        interleavers.all(|interleaver| interleaver.is_some_and(|other| std::ptr::addr_eq(other, *first)))
+    let first_interleaver = interleavers.next().flatten();
+    let interleaver_in_common = first_interleaver.filter(|first_interleaver| {
+        interleavers
+            .all(|interleaver| interleaver.is_some_and(|other| std::ptr::addr_eq(other, *first_interleaver)))
     });
-    let share = locked(&shared.queue).total().div_ceil(shared.threads.len() as u128);
-    Interleaved::new(first, usize::try_from(share).unwrap_or(usize::MAX))
+    let runs_per_thread = locked(&shared.seed_queue).total().div_ceil(shared.thread_states.len() as u128);
+    InterleavedRuns::new(interleaver_in_common, usize::try_from(runs_per_thread).unwrap_or(usize::MAX))
 }
 
-/// A run that a thread has taken.
+/// The job and seed of a run that a worker thread has taken from the queue.
 #[derive(Clone, Copy)]
 struct RunAssignment {
     /// The run's position in start order. Only used with fail-fast.
-    ticket: u64,
-    job: usize,
+    sequence_number: u64,
+    job_index: usize,
     seed: u64,
 }
 
 struct FuzzThread<'a> {
-    index: usize,
+    thread_index: usize,
     shared: &'a SharedState,
-    state: &'a ThreadState,
+    thread_state: &'a ThreadState,
     worker: Worker<'a>,
-    interleaved: Interleaved<RunAssignment, FinishedRun>,
+    interleaved_runs: InterleavedRuns<RunAssignment, FinishedRun>,
     runs_started: u64,
 }
 
 impl FuzzThread<'_> {
     /// Completes and records one run. Returns `None` if none is left or the run was cancelled.
     fn run_next_seed(&mut self) -> Option<()> {
-        // Fill every slot before waiting, so that the runs overlap as much as possible.
-        while self.interleaved.has_free_slot()
+        // Start as many interleaved runs as possible before waiting, so that they overlap.
+        while self.interleaved_runs.can_start_run()
             && let Some(assignment) = self.next_assignment()
         {
             self.start_interleaved(assignment);
         }
-        let (assignment, interleaved_run) = match self.interleaved.any_running().copied() {
-            // Nothing is interleaved, so `complete` runs the next seed alone.
+        let (assignment, interleaved_run) = match self.interleaved_runs.any_running_key().copied() {
+            // No interleaved run is in progress, so `obtain_final_result` runs the next seed on its own.
             None => (self.next_assignment()?, None),
-            Some(RunAssignment { job, seed, .. }) => {
-                self.shared.listener.begins(self.index, &self.shared.jobs[job], seed);
-                match self.with_status(job, seed, |thread| thread.interleaved.wait())? {
+            Some(RunAssignment { job_index, seed, .. }) => {
+                self.shared.listener.begins(self.thread_index, &self.shared.jobs[job_index], seed);
+                match self.with_published_seed(job_index, seed, |thread| {
+                    thread.interleaved_runs.wait_for_next_result()
+                })? {
                     Ok((assignment, run)) => (assignment, Some(run)),
-                    Err(aborted) => return self.rerun_aborted(aborted),
+                    Err(aborted_runs) => return self.rerun_aborted(aborted_runs),
                 }
             }
         };
-        let run = self.complete(assignment, interleaved_run)?;
-        self.finish(assignment, run);
+        let run = self.obtain_final_result(assignment, interleaved_run)?;
+        self.submit_run(assignment, run);
         Some(())
     }
 
-    /// Reruns, one at a time, the runs that were aborted by a process failure. If none reproduces it,
-    /// the failure still counts: one aborted run keeps its original result and is reported as
-    /// nondeterministic.
+    /// Reruns, one at a time, the interleaved runs that were aborted when the system's process failed.
+    ///
+    /// If no rerun reproduces the process failure, the failure still counts: the run that hit it keeps its
+    /// original result and is reported as nondeterministic.
     fn rerun_aborted(
         &mut self,
-        AbortedRuns { mut keys, results }: AbortedRuns<RunAssignment, FinishedRun>,
+        AbortedRuns { run_keys: mut assignments, results }: AbortedRuns<RunAssignment, FinishedRun>,
     ) -> Option<()> {
         let mut failed_run = results.into_iter().find(FinishedRun::has_panicked);
-        let is_run_of = |assignment: &RunAssignment, run: &FinishedRun| {
-            (run.job, run.seed) == (assignment.job, assignment.seed)
+        let is_assigned_run = |assignment: &RunAssignment, run: &FinishedRun| {
+            (run.job_index, run.seed) == (assignment.job_index, assignment.seed)
         };
-        // Rerun the failed run last: by then it is known whether another run reproduces the failure.
-        keys.sort_by_key(|assignment| failed_run.as_ref().is_some_and(|run| is_run_of(assignment, run)));
-        for assignment in keys {
-            let solo_run = self.complete(assignment, None)?;
-            // A solo run reproduced a failure, so the interleaved one is no longer needed as evidence.
-            failed_run.take_if(|_| solo_run.has_panicked());
-            self.finish(
+        // Rerun the run that hit the process failure last, so that it is known by then whether one of
+        // the other runs reproduces that failure.
+        assignments.sort_by_key(|assignment| {
+            failed_run.as_ref().is_some_and(|run| is_assigned_run(assignment, run))
+        });
+        for assignment in assignments {
+            let standalone_run = self.obtain_final_result(assignment, None)?;
+            // If this rerun reproduces a process failure, discard the original interleaved failure,
+            // because the reproducible one is reported instead.
+            failed_run.take_if(|_| standalone_run.has_panicked());
+            self.submit_run(
                 assignment,
-                failed_run.take_if(|run| is_run_of(&assignment, run)).unwrap_or(solo_run),
+                failed_run.take_if(|run| is_assigned_run(&assignment, run)).unwrap_or(standalone_run),
             );
         }
         Some(())
     }
 
     /// Records a run. With fail-fast, buffers it and records all runs that are next in start order.
-    fn finish(&mut self, assignment: RunAssignment, run: FinishedRun) {
+    fn submit_run(&mut self, assignment: RunAssignment, run: FinishedRun) {
         let shared = self.shared;
-        match &shared.fail_fast {
-            None => _ = self.record(run),
-            Some(buffer) => buffer.finish(assignment.ticket, run, |run| {
-                let failed = self.record(run);
-                if failed {
-                    // The runs still in progress have later tickets and would be discarded anyway.
+        match &shared.fail_fast_buffer {
+            None => _ = self.record_run(run),
+            Some(fail_fast_buffer) => fail_fast_buffer.finish_run(assignment.sequence_number, run, |run| {
+                let has_failed = self.record_run(run);
+                if has_failed {
+                    // The runs still in progress started after the failed run, so their results
+                    // would be discarded anyway.
                     shared.cancel_runs();
                 }
-                failed
+                has_failed
             }),
         }
     }
 
     fn next_assignment(&self) -> Option<RunAssignment> {
-        let take = || locked(&self.shared.queue).take();
-        let (ticket, (job, seed)) = self.worker.next_run(|| match &self.shared.fail_fast {
-            None => Some((0, take()?)),
-            // Block only if this thread has no run in progress: the window may be waiting for one.
-            Some(buffer) => buffer.start(self.interleaved.any_running().is_none(), take),
-        })?;
-        Some(RunAssignment { ticket, job, seed })
+        let take_seed = || locked(&self.shared.seed_queue).take();
+        let (sequence_number, (job_index, seed)) =
+            self.worker.next_run(|| match &self.shared.fail_fast_buffer {
+                None => Some((0, take_seed()?)),
+                // Block only if this thread has no run in progress. Otherwise the buffer could be waiting
+                // for one of this thread's runs, which would deadlock.
+                Some(fail_fast_buffer) => {
+                    fail_fast_buffer.start_run(self.interleaved_runs.any_running_key().is_none(), take_seed)
+                }
+            })?;
+        Some(RunAssignment { sequence_number, job_index, seed })
     }
 
     /// Starts an interleaved run.
     fn start_interleaved(&mut self, assignment: RunAssignment) {
-        let (RunAssignment { job, seed, .. }, settings) = (assignment, self.shared.options.settings);
-        let batch = self.shared.jobs[job].batch();
+        let (RunAssignment { job_index, seed, .. }, settings) = (assignment, self.shared.options.settings);
+        let batch = self.shared.jobs[job_index].batch();
         let (plan, exemptions) = (batch.plan(seed), batch.scenario.exemptions().clone());
-        let run = move |runner: &mut dyn Runner| {
+        let execute_run = move |runner: &mut dyn Runner| {
             runner.exempt(&exemptions);
             let result = runner.run(plan, &settings).map(|verdict| (verdict, None));
-            FinishedRun::new(job, seed, result, runner)
+            FinishedRun::new(job_index, seed, result, runner)
         };
-        self.interleaved.start(assignment, || self.worker.new_runner(&batch), run);
+        self.interleaved_runs.start(assignment, || self.worker.new_runner(&batch), execute_run);
     }
 
-    /// Returns a seed's interleaved result, or runs the seed alone if there is none or it is selected
-    /// for a determinism check. Returns `None` if the run was cancelled.
-    fn complete(
+    /// Returns the result to record for a seed. That is `interleaved_run`, unless it is `None` or the seed
+    /// is sampled for a determinism check; in those cases the seed is run without interleaving. Returns
+    /// `None` if the run was cancelled.
+    fn obtain_final_result(
         &mut self,
-        RunAssignment { job, seed, .. }: RunAssignment,
+        RunAssignment { job_index, seed, .. }: RunAssignment,
         interleaved_run: Option<FinishedRun>,
     ) -> Option<FinishedRun> {
         if self.worker.is_cancelled() {
             return None;
         }
-        let must_repeat = is_determinism_checked(&self.shared.jobs[job].batch(), seed);
-        if !must_repeat && interleaved_run.is_some() {
+        let needs_determinism_check =
+            is_sampled_for_determinism_check(&self.shared.jobs[job_index].batch(), seed);
+        if !needs_determinism_check && interleaved_run.is_some() {
             return interleaved_run;
         }
-        // Without an interleaved digest to compare with, a determinism check needs two solo runs.
+        // If there is no digest from an interleaved run to compare with, a determinism check has to run
+        // the seed twice.
         let Some(interleaved_digest) = interleaved_run.as_ref().and_then(FinishedRun::digest) else {
-            return self.run_alone(job, seed, must_repeat);
+            return self.run_without_interleaving(job_index, seed, needs_determinism_check);
         };
-        let solo_run = self.run_alone(job, seed, false)?;
-        let Some(solo_digest) = solo_run.digest().filter(|solo_digest| *solo_digest != interleaved_digest)
+        let standalone_run = self.run_without_interleaving(job_index, seed, false)?;
+        let Some(standalone_digest) =
+            standalone_run.digest().filter(|standalone_digest| *standalone_digest != interleaved_digest)
         else {
-            return Some(solo_run);
+            return Some(standalone_run);
         };
-        // Runs that interfere are reported as nondeterministic. Two solo runs may also locate the step.
-        let mut repeated_run = self.run_alone(job, seed, true)?;
+        // The digest changed with interleaving, which is reported as nondeterminism. Run the seed twice
+        // more without interleaving, because comparing those runs may locate the diverging step.
+        let mut repeated_run = self.run_without_interleaving(job_index, seed, true)?;
         if let Ok((_, difference)) = &mut repeated_run.result {
             difference.get_or_insert(Difference {
                 seed,
                 step: None,
-                digests: (interleaved_digest, solo_digest),
+                digests: (interleaved_digest, standalone_digest),
             });
         }
         Some(repeated_run)
     }
 
-    /// Runs a seed alone. Returns `None` if the run was cancelled.
-    fn run_alone(&mut self, job: usize, seed: u64, twice: bool) -> Option<FinishedRun> {
+    /// Runs a seed without interleaving. Returns `None` if the run was cancelled.
+    fn run_without_interleaving(
+        &mut self,
+        job_index: usize,
+        seed: u64,
+        run_twice: bool,
+    ) -> Option<FinishedRun> {
         let shared = self.shared;
-        let batch = shared.jobs[job].batch();
-        // The count is part of the heartbeat, which tells the watchdog that the thread is not stuck.
+        let batch = shared.jobs[job_index].batch();
+        // The caller's watchdog reads this counter to see that the thread is not stuck.
         self.runs_started += 1;
-        let run = self.with_status(job, seed, |thread| {
-            shared.listener.begins(thread.index, &shared.jobs[job], seed);
-            thread.worker.run(job, &batch, seed, twice)
+        let run = self.with_published_seed(job_index, seed, |thread| {
+            shared.listener.begins(thread.thread_index, &shared.jobs[job_index], seed);
+            thread.worker.run(job_index, &batch, seed, run_twice)
         });
         (!self.worker.is_cancelled()).then_some(run)
     }
 
-    /// Publishes the current seed to the caller's watchdog while `work` runs.
-    fn with_status<T>(&mut self, job: usize, seed: u64, work: impl FnOnce(&mut Self) -> T) -> T {
-        *locked(&self.state.current_run) = Some((self.runs_started, job, seed));
-        let result = work(self);
-        *locked(&self.state.current_run) = None;
+    /// Publishes the current seed to the caller's watchdog while `action` runs.
+    fn with_published_seed<T>(
+        &mut self,
+        job_index: usize,
+        seed: u64,
+        action: impl FnOnce(&mut Self) -> T,
+    ) -> T {
+        *locked(&self.thread_state.current_run) = Some((self.runs_started, job_index, seed));
+        let result = action(self);
+        *locked(&self.thread_state.current_run) = None;
         result
     }
 }
 
 impl Drop for FuzzThread<'_> {
     fn drop(&mut self) {
-        // This thread's tickets will never finish, so release the threads that wait for them.
-        if let Some(buffer) = &self.shared.fail_fast
+        // The runs that this thread started will never finish, so close the fail-fast buffer to wake the
+        // threads that wait for those runs.
+        if let Some(fail_fast_buffer) = &self.shared.fail_fast_buffer
             && (self.worker.is_cancelled() || std::thread::panicking())
         {
-            buffer.close();
+            fail_fast_buffer.close();
         }
         self.shared.on_thread_exit();
     }
 }
 
-/// Returns true if this run is done twice: the first run of each scenario, and one in a hundred others, selected by
-/// seed.
-fn is_determinism_checked(batch: &Batch<'_>, seed: u64) -> bool {
-    seed == batch.seeds.first() || mix(seed, SAMPLING_SALT).is_multiple_of(DETERMINISM_CHECK_INTERVAL)
+/// Returns true if this seed is run twice to check determinism. The first seed of each scenario is,
+/// and so is one in a hundred other seeds, chosen by a hash of the seed.
+fn is_sampled_for_determinism_check(batch: &Batch<'_>, seed: u64) -> bool {
+    seed == batch.seeds.first()
+        || mix(seed, DETERMINISM_CHECK_SALT).is_multiple_of(DETERMINISM_CHECK_INTERVAL)
 }

@@ -1,4 +1,5 @@
-//! Adds a finished run to the results, and writes a capsule if it failed.
+//! Adds a finished run to the campaign's results. For a failed run, also writes a capsule (saved
+//! failing run).
 
 use crate::failures::capsule::capsule;
 use crate::failures::finding::primary_finding;
@@ -7,138 +8,168 @@ use crate::jobs::batch::Batch;
 use crate::runner::determinism::Difference;
 use crate::runner::finished::FinishedRun;
 use crate::runner::fuzz::Job;
-use crate::runner::fuzz::thread::{FuzzThread, is_determinism_checked};
+use crate::runner::fuzz::thread::{FuzzThread, is_sampled_for_determinism_check};
 use crate::runner::worker::locked;
 use std::sync::atomic::Ordering;
 use whitewater_check::property::Property;
 use whitewater_scenario::plan::Plan;
 use whitewater_sim::internal::memory;
 use whitewater_sim::run::Settings;
-use whitewater_sim::trace::Keep;
+use whitewater_sim::trace::TraceRetention;
 use whitewater_sim::verdict::{Outcome, Verdict};
 
 impl FuzzThread<'_> {
     /// Adds a run to the results. Returns true if it failed.
-    pub(super) fn record(&mut self, mut run: FinishedRun) -> bool {
-        let (shared, state, job, seed) = (self.shared, self.state, run.job, run.seed);
-        let batch = shared.jobs[job].batch();
+    pub(super) fn record_run(&mut self, mut run: FinishedRun) -> bool {
+        let (shared, thread_state, job_index, seed) =
+            (self.shared, self.thread_state, run.job_index, run.seed);
+        let batch = shared.jobs[job_index].batch();
         // A rejected seed is not a failure. It is counted so that a resumed campaign skips it.
         let Ok((verdict, difference)) = &mut run.result else {
-            locked(&shared.skipped)[job] += 1;
-            return run.add_to(&mut locked(&state.summaries)[job], batch.scenario, &shared.causes);
+            locked(&shared.rejected_counts)[job_index] += 1;
+            return run.add_to_summary(
+                &mut locked(&thread_state.summaries)[job_index],
+                batch.scenario,
+                &shared.cause_log,
+            );
         };
         let outcome = verdict.outcome();
         let needs_rerun = match outcome {
-            // Violations are grouped by causal trail, which needs the full trace of a rerun.
+            // Violations are grouped by the chain of events that caused them. Computing that chain
+            // needs a full trace, which only a rerun records.
             Outcome::Violated => true,
-            // A replay has a higher event limit than a campaign, so it would not end at the same step.
+            // Do not save a run that hit the campaign's event limit. A replay has a higher limit, so
+            // it would not end at the same step.
             Outcome::Unmet if verdict.events >= shared.options.settings.max_events => false,
-            // Nor would it run out of memory at the same step.
+            // Do not save a run that ran out of memory, because a replay would not fail at the same step.
             Outcome::Unmet if memory::ran_out_of_memory(verdict) => false,
-            Outcome::Unmet => !self.count_if_not_smallest(job, verdict),
+            Outcome::Unmet => !self.count_if_shorter_failure_known(job_index, verdict),
             Outcome::Held => false,
         };
         if needs_rerun {
-            let rerun_difference =
-                self.with_status(job, seed, |thread| thread.capture_failure(job, &batch, verdict));
+            let rerun_difference = self.with_published_seed(job_index, seed, |thread| {
+                thread.rerun_and_save_failure(job_index, &batch, verdict)
+            });
             *difference = difference.or(rerun_difference);
         }
-        shared.causes.add_exercised(run.exercised);
-        state.runs_done.fetch_add(1, Ordering::Relaxed);
-        state.virtual_time.fetch_add(verdict.time, Ordering::Relaxed);
-        // A stall is left out here, because progress reports count it under its property.
-        state
+        shared.cause_log.add_exercised_checks(run.exercised_checks);
+        thread_state.runs_done.fetch_add(1, Ordering::Relaxed);
+        thread_state.virtual_time.fetch_add(verdict.time, Ordering::Relaxed);
+        // Stalled runs are excluded here, because the progress display counts them as violations of the
+        // `progress` property.
+        thread_state
             .unmet_runs
             .fetch_add(u64::from(outcome == Outcome::Unmet && verdict.stalled.is_none()), Ordering::Relaxed);
-        let summary = &mut locked(&state.summaries)[job];
-        summary.repeated += u64::from(is_determinism_checked(&batch, seed));
-        let failed = run.add_to(summary, batch.scenario, &shared.causes);
-        if failed {
+        let summary = &mut locked(&thread_state.summaries)[job_index];
+        summary.repeated += u64::from(is_sampled_for_determinism_check(&batch, seed));
+        let has_failed = run.add_to_summary(summary, batch.scenario, &shared.cause_log);
+        if has_failed {
             summary.add_failing(seed, shared.options.named);
         }
-        failed
+        has_failed
     }
 
-    /// Counts a stall or an unmet expectation if its group already has a smaller run. These are grouped
-    /// without a trace, so no rerun is needed. Returns true if the run was counted.
-    fn count_if_not_smallest(&self, job: usize, verdict: &Verdict) -> bool {
-        let Some(group) = FailureGroup::from_verdict(&self.shared.jobs[job].file, verdict) else {
+    /// If the failure group of a stall or an unmet expectation already has a shorter run, only adds this
+    /// run to the group's count and returns true. Such failures are grouped without a trace, so this
+    /// avoids a rerun.
+    fn count_if_shorter_failure_known(&self, job_index: usize, verdict: &Verdict) -> bool {
+        let Some(group) = FailureGroup::from_verdict(&self.shared.jobs[job_index].file, verdict) else {
             return false;
         };
-        let mut groups = locked(&self.shared.groups);
-        let is_counted = groups[job].placement(&group) == Placement::Counted;
+        let mut failure_groups = locked(&self.shared.failure_groups);
+        let is_counted = failure_groups[job_index].placement(&group) == Placement::Counted;
         if is_counted {
             self.shared.listener.failed(&group);
-            groups[job].add(group);
+            failure_groups[job_index].add(group);
         }
         is_counted
     }
 
-    /// Reruns a failing seed to the end of its plan and adds it to its group. Returns the difference if
-    /// the rerun has another digest.
-    fn capture_failure(&self, job: usize, batch: &Batch<'_>, verdict: &Verdict) -> Option<Difference> {
+    /// Reruns a failing seed to the end of its plan and adds the rerun to its failure group. Returns a
+    /// determinism failure if the rerun's digest differs from that of the original run.
+    fn rerun_and_save_failure(
+        &self,
+        job_index: usize,
+        batch: &Batch<'_>,
+        verdict: &Verdict,
+    ) -> Option<Difference> {
         let (plan, rerun) = self.rerun_to_end(batch, verdict.seed, verdict.outcome() == Outcome::Violated)?;
-        self.save_failure(job, batch, &plan, &rerun);
+        self.save_failure(job_index, batch, &plan, &rerun);
         if rerun.failure_of(Property::Panicked).is_none() {
-            self.report_unreproduced_panic(job, verdict);
+            self.report_unreproduced_panic(job_index, verdict);
         }
         let digests = (verdict.digest, rerun.digest);
         // If the first run may have stopped early, the digests are not comparable.
-        let differs = digests.0 != digests.1 && !self.shared.options.settings.stop_early;
-        differs.then_some(Difference { seed: verdict.seed, step: None, digests })
+        let digests_differ = digests.0 != digests.1 && !self.shared.options.settings.stop_early;
+        digests_differ.then_some(Difference { seed: verdict.seed, step: None, digests })
     }
 
-    /// Reports a panic that did not recur. It has no capsule, so its message is the only evidence.
-    fn report_unreproduced_panic(&self, job: usize, verdict: &Verdict) {
-        let group = FailureGroup::from_verdict(&self.shared.jobs[job].file, verdict);
+    /// Reports a panic that did not recur when its seed was rerun. No replayable file can be saved for
+    /// such a panic, so only its message is reported.
+    fn report_unreproduced_panic(&self, job_index: usize, verdict: &Verdict) {
+        let group = FailureGroup::from_verdict(&self.shared.jobs[job_index].file, verdict);
         if let Some(group) = group.filter(|group| group.property == Property::Panicked) {
             self.shared.listener.failed(&group);
-            locked(&self.shared.groups)[job].add(group);
+            locked(&self.shared.failure_groups)[job_index].add(group);
         }
     }
 
-    /// Runs a seed to the end of its plan. The trace is only needed for a violation's causal trail.
+    /// Runs a seed to the end of its plan. `with_trace` keeps the full trace, which is needed only to find
+    /// the chain of events that caused a violation.
     fn rerun_to_end(&self, batch: &Batch<'_>, seed: u64, with_trace: bool) -> Option<(Plan, Verdict)> {
-        let keep = if with_trace { Keep::All } else { Keep::Nothing };
-        let settings = Settings { keep, ladder: true, stop_early: false, ..self.shared.options.settings };
+        let trace_retention = if with_trace { TraceRetention::All } else { TraceRetention::Nothing };
+        let settings = Settings {
+            keep: trace_retention,
+            ladder: true,
+            stop_early: false,
+            ..self.shared.options.settings
+        };
         let plan = batch.plan(seed);
         let verdict = self.worker.new_runner(batch).run(plan.clone(), &settings).ok()?;
-        // A rerun that was cancelled or ran out of memory is incomplete and cannot become a capsule.
+        // A rerun that was cancelled or ran out of memory is incomplete, so it cannot be saved for replay.
         (!self.worker.is_cancelled() && !memory::ran_out_of_memory(&verdict)).then_some((plan, verdict))
     }
 
-    /// Restores a group from the interrupted campaign and rewrites its capsule.
-    pub(super) fn restore_group(&self, job: usize, group: FailureGroup) {
-        let batch = self.shared.jobs[job].batch();
+    /// Restores a failure group of the interrupted campaign, and writes the group's capsule (saved failing
+    /// run) again.
+    pub(super) fn restore_failure_group(&self, job_index: usize, group: FailureGroup) {
+        let batch = self.shared.jobs[job_index].batch();
         let rerun = self.rerun_to_end(&batch, group.seed, !group.is_unmet_expectation());
-        let is_same = |other: FailureGroup| (other.property, other.step) == (group.property, group.step);
-        let reproduced = rerun
-            .filter(|(_, verdict)| FailureGroup::from_verdict(&group.scenario, verdict).is_some_and(is_same));
-        if let Some((plan, verdict)) = &reproduced {
-            self.save_failure(job, &batch, plan, verdict);
+        let is_same_failure = |rerun_group: FailureGroup| {
+            (rerun_group.property, rerun_group.step) == (group.property, group.step)
+        };
+        let reproduced_run = rerun.filter(|(_, verdict)| {
+            FailureGroup::from_verdict(&group.scenario, verdict).is_some_and(is_same_failure)
+        });
+        if let Some((plan, verdict)) = &reproduced_run {
+            self.save_failure(job_index, &batch, plan, verdict);
         }
         // A reproduced run has just been added to the group, so do not count it twice.
-        let runs = group.runs.saturating_sub(reproduced.is_some().into());
-        locked(&self.shared.groups)[job].add(FailureGroup { runs, ..group });
+        let uncounted_runs = group.runs.saturating_sub(reproduced_run.is_some().into());
+        locked(&self.shared.failure_groups)[job_index].add(FailureGroup { runs: uncounted_runs, ..group });
     }
 
-    /// Adds a run to its group, and writes its capsule if it is the smallest of the group.
-    fn save_failure(&self, job: usize, batch: &Batch<'_>, plan: &Plan, verdict: &Verdict) {
+    /// Adds a failed run to its failure group. If the run is the group's shortest, also writes it to a
+    /// capsule (saved failing run).
+    fn save_failure(&self, job_index: usize, batch: &Batch<'_>, plan: &Plan, verdict: &Verdict) {
         let Some(finding) = primary_finding(verdict) else { return };
-        let Job { scenario, file, schema, .. } = &self.shared.jobs[job];
+        let Job { scenario, file, schema, .. } = &self.shared.jobs[job_index];
         let Some(mut group) = FailureGroup::from_verdict(file, verdict) else { return };
-        let name = group.file_name(scenario.name());
-        // Hold the lock while writing, so that a larger run cannot overwrite a smaller one's capsule.
-        let mut groups = locked(&self.shared.groups);
-        if groups[job].placement(&group) == Placement::Smallest {
-            let text = capsule(batch, plan, verdict, &finding, schema.as_deref());
-            match self.shared.listener.capsule(&name, &text) {
+        let file_name = group.file_name(scenario.name());
+        // Hold the lock while writing, so that a longer run cannot overwrite the file of a shorter one.
+        let mut failure_groups = locked(&self.shared.failure_groups);
+        if failure_groups[job_index].placement(&group) == Placement::Smallest {
+            let capsule_text = capsule(batch, plan, verdict, &finding, schema.as_deref());
+            match self.shared.listener.capsule(&file_name, &capsule_text) {
                 Ok(path) => group.capsule = Some(path),
-                // The campaign continues without the capsule, and reports the first such error at the end.
-                Err(error) => _ = locked(&self.shared.capsule_error).get_or_insert_with(|| error.to_string()),
+                // The campaign continues without saving this run, and reports the first write error at
+                // the end.
+                Err(error) => {
+                    _ = locked(&self.shared.first_save_error).get_or_insert_with(|| error.to_string())
+                }
             }
         }
         self.shared.listener.failed(&group);
-        groups[job].add(group);
+        failure_groups[job_index].add(group);
     }
 }

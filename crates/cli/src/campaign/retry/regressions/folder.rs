@@ -1,66 +1,83 @@
 //! Reads the folder of regression tests.
 //!
-//! A test is a scenario file `NAME.json`, usually a capsule. `NAME.original.json` is its run before shrinking.
+//! Each test is a scenario file `NAME.json`, usually a shrunk capsule (saved failing run). An
+//! optional `NAME.original.json` holds the same run before shrinking.
 
 use crate::args::GlobalArgs;
-use crate::files::{find, read};
+use crate::files::{find_scenarios, read};
 use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use whitewater_scenario::scenario::Scenario;
 
-/// The default folder when there is no project file.
-pub(super) const DEFAULT_DIR: &str = "whitewater-regressions";
+/// The folder for regression tests when there is no project file.
+pub(super) const DEFAULT_REGRESSIONS_DIR: &str = "whitewater-regressions";
 
-/// A regression test as it is stored.
-pub(super) struct StoredTest {
-    /// Its path within the folder.
+/// A regression test as read from the regressions folder.
+pub(super) struct StoredRegression {
+    /// The path of the test file, relative to the regressions folder.
     pub(super) name: String,
-    /// The capsule and the original run, or why they cannot be read.
-    pub(super) content: Result<(Scenario, Option<Scenario>), String>,
+    /// The saved failing run and its optional unshrunk original, or the error from reading the files.
+    pub(super) scenarios: Result<(Scenario, Option<Scenario>), String>,
 }
 
-pub(super) fn regressions_dir(common: &GlobalArgs) -> &Path {
-    let default = common.scratch_regressions.as_deref().unwrap_or(Path::new(DEFAULT_DIR));
-    common.project.as_ref().map_or(default, |project| &project.regressions)
+pub(super) fn regressions_dir(global_args: &GlobalArgs) -> &Path {
+    let default_dir =
+        global_args.scratch_regressions.as_deref().unwrap_or(Path::new(DEFAULT_REGRESSIONS_DIR));
+    global_args.project.as_ref().map_or(default_dir, |project| &project.regressions_dir)
 }
 
-/// The file with the original run of a capsule.
-pub(super) fn original_path(capsule: &Path) -> PathBuf {
-    capsule.with_extension("original.json")
+/// Returns the path of the file that holds the unshrunk original of a saved failing run.
+pub(super) fn original_run_path(capsule_path: &Path) -> PathBuf {
+    capsule_path.with_extension("original.json")
 }
 
-/// Loads all tests in and below the folder, sorted by name. Unreadable entries become damaged tests.
-pub(super) fn load(folder: &Path) -> Vec<StoredTest> {
-    let name = |path: &Path| {
-        let relative = path.strip_prefix(folder).ok().filter(|_| path != folder);
-        relative.unwrap_or(path).to_string_lossy().replace('\\', "/")
+/// Loads all regression tests in `folder` and its subfolders, sorted by name. A file or folder
+/// that cannot be read is returned as a test that holds the error.
+pub(super) fn load_regressions(folder: &Path) -> Vec<StoredRegression> {
+    let relative_name = |path: &Path| {
+        let relative_path = path.strip_prefix(folder).ok().filter(|_| path != folder);
+        relative_path.unwrap_or(path).to_string_lossy().replace('\\', "/")
     };
-    let damaged = |path: &Path, reason: String| StoredTest { name: name(path), content: Err(reason) };
+    let unreadable_test =
+        |path: &Path, reason: String| StoredRegression { name: relative_name(path), scenarios: Err(reason) };
     match folder.read_dir() {
         Err(error) if error.kind() == ErrorKind::NotFound && !folder.is_symlink() => return Vec::new(),
-        Err(error) => return vec![damaged(folder, format!("cannot read the folder: {error}"))],
+        Err(error) => return vec![unreadable_test(folder, format!("cannot read the folder: {error}"))],
         Ok(_) => {}
     }
-    let search = find(&[folder.to_owned()]);
-    let files: BTreeSet<PathBuf> = search.sources.into_iter().map(|entry| entry.path).collect();
-    let originals: BTreeSet<PathBuf> = files.iter().map(|file| original_path(file)).collect();
-    let content = |file: &Path| {
-        Ok((parse(file)?, files.get(&original_path(file)).map(|original| parse(original)).transpose()?))
+    let search_result = find_scenarios(&[folder.to_owned()]);
+    let files: BTreeSet<PathBuf> = search_result.sources.into_iter().map(|source| source.path).collect();
+    let original_files: BTreeSet<PathBuf> = files.iter().map(|file| original_run_path(file)).collect();
+    let parse_scenarios = |file: &Path| {
+        Ok((
+            parse_scenario_file(file)?,
+            files
+                .get(&original_run_path(file))
+                .map(|original_file| parse_scenario_file(original_file))
+                .transpose()?,
+        ))
     };
-    let mut tests: Vec<StoredTest> = files
-        .difference(&originals)
-        .map(|file| StoredTest { name: name(file), content: content(file) })
+    let mut tests: Vec<StoredRegression> = files
+        .difference(&original_files)
+        .map(|file| StoredRegression { name: relative_name(file), scenarios: parse_scenarios(file) })
         .collect();
-    tests.extend(search.errors.iter().map(|error| damaged(error.summary.file.as_ref(), error.to_string())));
-    let unsearched = search.skipped.iter().filter(|path| path.is_dir());
-    tests
-        .extend(unsearched.map(|path| damaged(path, "report and build folders are not searched".to_owned())));
+    tests.extend(
+        search_result
+            .errors
+            .iter()
+            .map(|error| unreadable_test(error.diagnostic.file.as_ref(), error.to_string())),
+    );
+    let skipped_dirs = search_result.skipped_paths.iter().filter(|path| path.is_dir());
+    tests.extend(
+        skipped_dirs
+            .map(|path| unreadable_test(path, "report and build folders are not searched".to_owned())),
+    );
     tests.sort_by(|a, b| a.name.cmp(&b.name));
     tests
 }
 
-fn parse(path: &Path) -> Result<Scenario, String> {
+fn parse_scenario_file(path: &Path) -> Result<Scenario, String> {
     let (file, text) = (path.display().to_string(), read(path).map_err(|error| error.to_string())?);
     Scenario::parse(&file, &text)
         .map_err(|errors| format!("{file}:{}:{}: {}", errors[0].line, errors[0].column, errors[0].message))

@@ -1,10 +1,13 @@
-//! Runs the regression tests on the current system, whatever system they were recorded with.
+//! Runs the regression tests on the current system under test, even if they were recorded with
+//! another.
 
 use crate::args::{GlobalArgs, OverrideArgs};
 use crate::campaign::retry::attempts::{
-    Attempt, Outcome, SavedFailure, attempt_all, default_plan, original_plan,
+    RetryOutcome, RetryStrategy, SavedFailure, default_plan, plan_for_original_seed, retry_failures,
 };
-use crate::campaign::retry::regressions::folder::{DEFAULT_DIR, StoredTest, load, regressions_dir};
+use crate::campaign::retry::regressions::folder::{
+    DEFAULT_REGRESSIONS_DIR, StoredRegression, load_regressions, regressions_dir,
+};
 use crate::campaign::retry::rerun::RerunResult;
 use crate::output::eprint;
 use crate::output::report_folder::ReportFolder;
@@ -17,22 +20,28 @@ use whitewater_check::exemptions::{Cause, Exemptions};
 use whitewater_report::format::pluralize;
 use whitewater_report::subject::CommandOptions;
 use whitewater_report::test_report::{Regression, RegressionStatus, Regressions, TestReport};
-use whitewater_scenario::plan::{Expect, FEATURES, Plan};
+use whitewater_scenario::plan::{Expect, FEATURE_OPTIONS, Plan};
 use whitewater_scenario::scenario::Scenario;
 use whitewater_scenario::scenario::capsule::RecordedFailure;
 use whitewater_systems::SystemEntry;
 
-const ATTEMPTS: [Attempt; 4] = [Attempt::Recorded, Attempt::Extended, Attempt::OriginalSeed, Attempt::Nearby];
+const RETRY_STRATEGIES: [RetryStrategy; 4] = [
+    RetryStrategy::AsRecorded,
+    RetryStrategy::ExtendedDuration,
+    RetryStrategy::OriginalSeed,
+    RetryStrategy::NearbySchedules,
+];
 
 /// The system and settings that the regression tests run against.
 pub(crate) struct RegressionTarget<'a> {
     pub(crate) command_options: &'a CommandOptions,
     pub(crate) system: &'a SystemEntry,
-    pub(crate) common: &'a GlobalArgs,
+    pub(crate) global_args: &'a GlobalArgs,
     pub(crate) overrides: &'a OverrideArgs,
-    /// The current scenarios. A capsule without a saved original run looks up its scenario here.
+    /// The jobs of the current scenarios. A regression test that has no saved unshrunk run is rebuilt
+    /// from the scenario of the same name.
     pub(crate) jobs: &'a [Job],
-    /// The report folder, for the runs that fail.
+    /// The report folder, where the runs of failing regression tests are saved.
     pub(crate) report_dir: &'a Path,
 }
 
@@ -48,7 +57,7 @@ impl RegressionResults {
         self.regressions.results.iter().any(Regression::has_failed)
     }
 
-    pub(crate) fn add_to(self, report: &mut TestReport) {
+    pub(crate) fn add_to_report(self, report: &mut TestReport) {
         self.causes.into_iter().for_each(|cause| report.causes.add_saved(cause));
         report.exemptions = self.exemptions;
         report.regressions = Some(self.regressions);
@@ -60,38 +69,42 @@ pub(crate) fn run_regressions(
     target: &RegressionTarget<'_>,
     regressions_only: bool,
     options: FuzzOptions,
-    stop: &AtomicBool,
+    stop_flag: &AtomicBool,
 ) -> RegressionResults {
-    let folder = regressions_dir(target.common);
-    let tests = load(folder);
+    let folder = regressions_dir(target.global_args);
+    let tests = load_regressions(folder);
     // A folder configured in the project file may not exist yet, or may be misspelt.
-    let is_configured = target.common.project.is_some() && !folder.ends_with(DEFAULT_DIR);
-    if tests.is_empty() && (regressions_only || is_configured) {
+    let has_custom_folder =
+        target.global_args.project.is_some() && !folder.ends_with(DEFAULT_REGRESSIONS_DIR);
+    if tests.is_empty() && (regressions_only || has_custom_folder) {
         let (folder, program) = (folder.display(), &target.command_options.program);
         eprint(format_args!(
             "note: no regression tests in {folder}; `{program} test` saves its failures there"
         ));
-    } else if !tests.is_empty() && !target.common.quiet {
+    } else if !tests.is_empty() && !target.global_args.quiet {
         eprint(format_args!("Found {} in {}", pluralize(tests.len() as u64, "regression"), folder.display()));
     }
     let (mut regressions, mut causes) = (
-        Regressions::new(target.system.name, target.common.program.as_deref(), target.command_options),
+        Regressions::new(target.system.name, target.global_args.program.as_deref(), target.command_options),
         Vec::new(),
     );
     (regressions.only, regressions.total) = (regressions_only, tests.len());
     let mut checksum = crc32fast::Hasher::new();
-    for (index, StoredTest { name, content }) in (0..).zip(tests) {
-        let saved = content.map(|(capsule, original)| target.load_failure(&capsule, original.as_ref()));
+    for (index, StoredRegression { name, scenarios }) in (0..).zip(tests) {
+        let saved_failure =
+            scenarios.map(|(capsule, original)| target.prepare_saved_failure(&capsule, original.as_ref()));
         checksum.update(name.as_bytes());
-        if let Ok(saved) = &saved {
-            for plan in saved.original.iter().chain([&saved.recorded]) {
+        if let Ok(saved_failure) = &saved_failure {
+            for plan in saved_failure.original_plan.iter().chain([&saved_failure.recorded_plan]) {
                 checksum.update(Scenario::format_plan(plan, None, "").as_bytes());
             }
         }
-        if index % options.shard.total() + 1 == options.shard.number() && !stop.load(Ordering::Relaxed) {
-            regressions.results.extend(match saved {
-                Ok(saved) => target.run(&name, &saved, options, stop, &mut causes),
-                Err(reason) => Some(cannot_run(&name, &reason)),
+        if index % options.shard.total() + 1 == options.shard.number() && !stop_flag.load(Ordering::Relaxed) {
+            regressions.results.extend(match saved_failure {
+                Ok(saved_failure) => {
+                    target.run_regression(&name, &saved_failure, options, stop_flag, &mut causes)
+                }
+                Err(reason) => Some(unrunnable_regression(&name, &reason)),
             });
         }
     }
@@ -99,103 +112,117 @@ pub(crate) fn run_regressions(
     RegressionResults { regressions, causes, exemptions: target.exemptions() }
 }
 
-fn cannot_run(name: &str, reason: &str) -> Regression {
-    let evidence = format!("cannot run: {reason}; edit or delete the regression");
-    Regression::new(name, RegressionStatus::CannotRun, evidence)
+fn unrunnable_regression(name: &str, reason: &str) -> Regression {
+    let explanation = format!("cannot run: {reason}; edit or delete the regression");
+    Regression::new(name, RegressionStatus::CannotRun, explanation)
 }
 
 impl RegressionTarget<'_> {
-    /// The current waivers and known failures, without those of any scenario.
+    /// Returns the waivers and known failures of the command line, the project file and the system
+    /// under test. Those declared in scenario files are not included.
     fn exemptions(&self) -> Exemptions {
         let system_waivers = self.jobs.first().map(|job| job.batch().system_waivers());
-        self.overrides.exemptions.effective().union(&system_waivers.unwrap_or_default())
+        self.overrides.exemptions.effective_exemptions().union(&system_waivers.unwrap_or_default())
     }
 
-    fn load_failure(&self, capsule: &Scenario, original: Option<&Scenario>) -> SavedFailure {
+    fn prepare_saved_failure(&self, capsule: &Scenario, original: Option<&Scenario>) -> SavedFailure {
         let (failure, plan) = (capsule.recorded_failure(), default_plan(capsule));
         let find_job = |name: &str| self.jobs.iter().find(|job| job.scenario.name() == name);
-        let origin = failure.and(find_job(capsule.name()));
+        let origin_job = failure.and(find_job(capsule.name()));
         let keeps_expectations = failure.is_none_or(RecordedFailure::is_unmet_expectation);
         let is_unshrunk = failure.is_some_and(|failure| failure.shrunk_from.is_none());
         let original = match original {
-            _ if keeps_expectations => origin.map(|job| original_plan(capsule, job)),
+            _ if keeps_expectations => origin_job.map(|job| plan_for_original_seed(capsule, job)),
             Some(original) => Some(default_plan(original)),
             // A plan with random faults is valid for any seed.
             None if is_unshrunk => Some(Plan { free: !plan.chaos.is_empty(), ..plan.clone() }),
-            None => origin.or_else(|| find_job(&format!("suite-{}", capsule.name()))).map(|job| {
-                let mut original = original_plan(capsule, job);
-                let recorded = self.retarget(plan.clone(), false).system.options;
-                original.system.options.extend(recorded.into_iter().filter(|(name, _)| !is_feature(name)));
+            None => origin_job.or_else(|| find_job(&format!("suite-{}", capsule.name()))).map(|job| {
+                let mut original = plan_for_original_seed(capsule, job);
+                let recorded_options = self.adapt_plan_to_system(plan.clone(), false).system.options;
+                original
+                    .system
+                    .options
+                    .extend(recorded_options.into_iter().filter(|(name, _)| !is_feature_option(name)));
                 original
             }),
         };
-        let exemptions = match origin {
+        let exemptions = match origin_job {
             Some(job) => job.scenario.exemptions().clone(),
             None if failure.is_some() => self.exemptions(),
-            None => self.overrides.exemptions.apply(capsule.clone()).exemptions().clone(),
+            None => self.overrides.exemptions.apply_to_scenario(capsule.clone()).exemptions().clone(),
         };
         SavedFailure {
             failure: failure.cloned(),
-            recorded: self.retarget(plan, keeps_expectations),
-            original: original.map(|plan| self.retarget(plan, keeps_expectations)),
-            runner: self.system.runner,
+            recorded_plan: self.adapt_plan_to_system(plan, keeps_expectations),
+            original_plan: original.map(|plan| self.adapt_plan_to_system(plan, keeps_expectations)),
+            runner_factory: self.system.runner,
             exemptions,
         }
     }
 
-    /// Adapts a plan to the current system, planted bug and project assumptions.
-    fn retarget(&self, mut plan: Plan, keeps_expectations: bool) -> Plan {
+    /// Adapts a recorded plan to the current system under test, its planted bug and the constraints in
+    /// the project file.
+    fn adapt_plan_to_system(&self, mut plan: Plan, keeps_expectations: bool) -> Plan {
         if !keeps_expectations {
             plan = plan.without_expectations();
         }
-        plan.expect.retain(|expect| !matches!(expect, Expect::Violates(_)));
+        plan.expect.retain(|expectation| !matches!(expectation, Expect::Violates(_)));
         plan.system.bug.clone_from(&self.command_options.overrides.bug);
         if plan.system.name != self.system.name {
-            // Another system need not have the same tuning options, but the failure may depend on those it has.
+            // The failure may depend on the recorded tuning options, so keep each one that the new system
+            // accepts.
             let (system_options, mut runner) = (plan.system.options.clone(), (self.system.runner)());
             plan.system = plan.system.for_system(self.system.name);
             for (name, value) in system_options {
-                let mut tuned = plan.clone();
-                tuned.system.options.insert(name, value);
-                if runner.refusal(&tuned).is_none() {
-                    plan = tuned;
+                let mut tuned_plan = plan.clone();
+                tuned_plan.system.options.insert(name, value);
+                if runner.refusal(&tuned_plan).is_none() {
+                    plan = tuned_plan;
                 }
             }
         }
-        if let Some(project) = &self.common.project {
-            // The recorded options stay, because other values could hide the bug.
-            let recorded = plan.system.options.clone();
-            project.constrain(&mut plan);
-            plan.system.options.extend(recorded);
+        if let Some(project) = &self.global_args.project {
+            // Recorded system options take precedence over the project's, because other values could hide the
+            // bug.
+            let recorded_options = plan.system.options.clone();
+            project.constrain_plan(&mut plan);
+            plan.system.options.extend(recorded_options);
         }
         plan
     }
 
-    /// Runs one test. Returns `None` if it was interrupted.
-    fn run(
+    /// Runs one regression test. Returns `None` if the user interrupted the run.
+    fn run_regression(
         &self,
         name: &str,
-        saved: &SavedFailure,
+        saved_failure: &SavedFailure,
         options: FuzzOptions,
-        stop: &AtomicBool,
+        stop_flag: &AtomicBool,
         causes: &mut Vec<Cause>,
     ) -> Option<Regression> {
-        let results = attempt_all(slice::from_ref(saved), &ATTEMPTS, options, stop).pop()?;
+        let results =
+            retry_failures(slice::from_ref(saved_failure), &RETRY_STRATEGIES, options, stop_flag).pop()?;
         let mut result = match &results.outcome {
-            Outcome::Interrupted if stop.load(Ordering::Relaxed) => return None,
-            Outcome::Interrupted => cannot_run(name, "a run did not finish"),
-            Outcome::Rejected(reason) => cannot_run(name, reason),
-            Outcome::Failed(attempt, failed) => self.report_failure(name, saved, *attempt, failed),
-            Outcome::Passed => match (saved.exemption_reason(&results), results.inconclusive_reason()) {
-                (Some(reason), _) => Regression::new(name, RegressionStatus::Skipped, reason),
-                (None, Some(reason)) => Regression::new(name, RegressionStatus::Inconclusive, reason),
-                (None, None) => {
-                    Regression::new(name, RegressionStatus::Passed, saved.pass_evidence(&results))
+            RetryOutcome::Interrupted if stop_flag.load(Ordering::Relaxed) => return None,
+            RetryOutcome::Interrupted => unrunnable_regression(name, "a run did not finish"),
+            RetryOutcome::Rejected(reason) => unrunnable_regression(name, reason),
+            RetryOutcome::Failed(strategy, failed_run) => {
+                self.report_failure(name, saved_failure, *strategy, failed_run)
+            }
+            RetryOutcome::Passed => {
+                match (saved_failure.exemption_reason(&results), results.inconclusive_reason()) {
+                    (Some(reason), _) => Regression::new(name, RegressionStatus::Skipped, reason),
+                    (None, Some(reason)) => Regression::new(name, RegressionStatus::Inconclusive, reason),
+                    (None, None) => Regression::new(
+                        name,
+                        RegressionStatus::Passed,
+                        saved_failure.describe_passed_retries(&results),
+                    ),
                 }
-            },
+            }
         };
-        result.runs = results.runs();
-        result.recorded = saved.property().map(|property| property.name().to_owned());
+        result.runs = results.total_runs();
+        result.recorded = saved_failure.property().map(|property| property.name().to_owned());
         causes.extend(results.into_causes());
         Some(result)
     }
@@ -204,8 +231,8 @@ impl RegressionTarget<'_> {
     fn report_failure(
         &self,
         name: &str,
-        saved: &SavedFailure,
-        attempt: Attempt,
+        saved_failure: &SavedFailure,
+        strategy: RetryStrategy,
         (job, run): &(Job, RerunResult),
     ) -> Regression {
         let divergent_seed = run.summary.difference.map(|difference| difference.seed);
@@ -215,23 +242,25 @@ impl RegressionTarget<'_> {
             RegressionStatus::Failed
         };
         let (failure, text) =
-            saved.current_capsule(attempt, run).filter(|_| divergent_seed.is_none()).unzip();
+            saved_failure.capsule_of_failed_run(strategy, run).filter(|_| divergent_seed.is_none()).unzip();
         let property = failure.as_ref().map(|failure| failure.property);
-        let mut result = Regression::new(name, status, saved.failure_evidence(attempt, run, property));
+        let mut result =
+            Regression::new(name, status, saved_failure.describe_failed_retry(strategy, run, property));
         result.property = property.map(|property| property.name().to_owned());
         result.facts = failure.map(|failure| failure.facts).unwrap_or_default();
         let seed = divergent_seed.or(run.hung_seed).unwrap_or(job.seeds.first());
         let text = text.unwrap_or_else(|| resolved_scenario(&job.batch(), seed, None));
         let file = format!("regression-{}", name.replace('/', "+"));
-        let warn = |error| eprint(format_args!("warning: cannot save the current run of {name}: {error}"));
+        let print_warning =
+            |error| eprint(format_args!("warning: cannot save the current run of {name}: {error}"));
         result.file = ReportFolder::open(self.report_dir)
-            .and_then(|folder| folder.save_side_copy(&file, &text))
-            .map_err(warn)
+            .and_then(|folder| folder.save_separate_copy(&file, &text))
+            .map_err(print_warning)
             .ok();
         result
     }
 }
 
-fn is_feature(option: &str) -> bool {
-    FEATURES.iter().any(|feature| option.ends_with(feature))
+fn is_feature_option(option: &str) -> bool {
+    FEATURE_OPTIONS.iter().any(|feature| option.ends_with(feature))
 }

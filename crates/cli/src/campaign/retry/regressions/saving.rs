@@ -6,11 +6,11 @@
 use crate::args::GlobalArgs;
 use crate::atomic_file::{prepare_folder, write};
 use crate::campaign::retry::attempts::default_plan;
-use crate::campaign::retry::regressions::folder::{original_path, regressions_dir};
-use crate::error::Error;
-use crate::files::{find, read};
+use crate::campaign::retry::regressions::folder::{original_run_path, regressions_dir};
+use crate::error::CliError;
+use crate::files::{find_scenarios, read};
 use crate::output::capsule_store::file_name;
-use crate::output::{eprint, report_write_error};
+use crate::output::{eprint, write_error};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::io;
@@ -23,120 +23,152 @@ use whitewater_scenario::plan::Plan;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_scenario::scenario::capsule::RecordedFailure;
 
-/// The largest number of capsules that one command saves.
-const MAX_SAVED: usize = 3;
+/// The max number of shrunk failures that one invocation saves as regression tests.
+const MAX_SAVED_REGRESSIONS: usize = 3;
 
-/// If the worst failure is this many times rarer than another of the same property, both are saved.
-const RARITY_FACTOR: u64 = 4;
+/// A second failure of the same property as the most severe failure is also saved if it occurs
+/// more than this many times as often per simulated step.
+const RARE_FAILURE_FACTOR: u64 = 4;
 
-/// Saves the failures that no failing regression test covers yet. Shards leave that to `merge`, because all of
-/// them must see the same folder.
-pub(crate) fn save_regressions(report: &TestReport, common: &GlobalArgs) -> Result<(), Error> {
-    let (record, folder) = (&report.record, regressions_dir(common));
-    let is_partial = report.interrupted || !record.shards.are_complete();
+/// Saves the failures that no failing regression test covers yet. A single shard saves nothing and
+/// leaves saving to `merge`, because all shards must see the same regressions folder.
+pub(crate) fn save_regressions(report: &TestReport, global_args: &GlobalArgs) -> Result<(), CliError> {
+    let (campaign_record, folder) = (&report.record, regressions_dir(global_args));
+    let is_partial = report.interrupted || !campaign_record.shards.are_complete();
     let Some(regressions) = report.regressions.as_ref().filter(|_| !is_partial) else { return Ok(()) };
-    let is_covered = |property: Option<Property>| {
-        let covers = |regression: &Regression| {
+    let has_failing_regression = |property: Option<Property>| {
+        let matches_property = |regression: &Regression| {
             regression.recorded.as_deref().or(regression.property.as_deref()) == property.map(Property::name)
         };
-        regressions.results.iter().any(|regression| regression.has_failed() && covers(regression))
+        regressions.results.iter().any(|regression| regression.has_failed() && matches_property(regression))
     };
-    let groups = representatives(record).into_iter().filter(|group| !is_covered(Some(group.property)));
+    let groups = select_failures_to_save(campaign_record)
+        .into_iter()
+        .filter(|group| !has_failing_regression(Some(group.property)));
     // `--set` can make progress impossible for a correct Raft, and such a regression would fail forever.
-    let is_experiment = record.subjects.iter().any(|subject| !subject.asked.settings.is_empty());
-    let groups = groups.filter(|group| !is_experiment || group.property != Property::Progress);
-    let hang = record.hung.first().filter(|_| !is_covered(None));
-    let hang = hang
-        .and_then(|hung| Some(NewTest::from_run("hung", &campaign_plan(record, &hung.scenario, hung.seed)?)));
-    for test in groups.filter_map(|group| NewTest::from_group(record, group)).chain(hang) {
-        let saved =
-            test.write(folder).map_err(|error| report_write_error(&folder.display().to_string(), &error))?;
-        if let Some(file) = saved {
+    let has_set_overrides =
+        campaign_record.subjects.iter().any(|scenario_info| !scenario_info.asked.settings.is_empty());
+    let groups = groups.filter(|group| !has_set_overrides || group.property != Property::Progress);
+    let hung_run = campaign_record.hung.first().filter(|_| !has_failing_regression(None));
+    let hang_test = hung_run.and_then(|hung_run| {
+        Some(NewRegression::from_plan(
+            "hung",
+            &campaign_plan(campaign_record, &hung_run.scenario, hung_run.seed)?,
+        ))
+    });
+    for test in
+        groups.filter_map(|group| NewRegression::from_failure_group(campaign_record, group)).chain(hang_test)
+    {
+        let saved_path =
+            test.write(folder).map_err(|error| write_error(&folder.display().to_string(), &error))?;
+        if let Some(file) = saved_path {
             eprint(format_args!("Saved regression {} (commit this folder)", file.display()));
         }
     }
     Ok(())
 }
 
-/// The worst failure, and one group for each of the most frequent properties. Within a property, the scenario
-/// that fails most often per step is preferred, because its other seeds are the most likely to fail again.
-fn representatives(record: &Record) -> Vec<&FailureGroup> {
-    // Unmet expectations are never among the examples.
-    let Some(worst) = record.groups.get(Suite::example_indexes(&record.groups).first().copied().unwrap_or(0))
+/// Selects the most severe failure, plus one failure for each of the most frequently violated
+/// properties. For each property, prefers the scenario with the most failures per step, because
+/// that scenario is the most likely to fail again with other seeds.
+fn select_failures_to_save(campaign_record: &Record) -> Vec<&FailureGroup> {
+    // `example_indexes` omits unmet expectations, so fall back to the first group.
+    let Some(worst_group) = campaign_record
+        .groups
+        .get(Suite::example_indexes(&campaign_record.groups).first().copied().unwrap_or(0))
     else {
         return Vec::new();
     };
     let steps_per_failure = |group: &FailureGroup| {
-        let scenario = record.results().into_iter().find(|(subject, _)| subject.file == group.scenario);
+        let scenario = campaign_record
+            .results()
+            .into_iter()
+            .find(|(scenario_info, _)| scenario_info.file == group.scenario);
         scenario.map_or(u64::MAX, |(_, summary)| summary.totals.steps / group.runs.max(1))
     };
-    let mut groups: Vec<&FailureGroup> = record.groups.iter().collect();
+    let mut groups: Vec<&FailureGroup> = campaign_record.groups.iter().collect();
     groups.sort_by_cached_key(|group| (group.is_unmet_expectation(), steps_per_failure(group)));
-    let mut by_property: BTreeMap<Property, (&FailureGroup, u64)> = BTreeMap::new();
+    let mut groups_by_property: BTreeMap<Property, (&FailureGroup, u64)> = BTreeMap::new();
     for group in groups {
-        let (_, runs) = by_property.entry(group.property).or_insert((group, 0));
+        let (_, runs) = groups_by_property.entry(group.property).or_insert((group, 0));
         *runs = runs.saturating_add(group.runs);
     }
-    let mut chosen: Vec<(&FailureGroup, u64)> = by_property.into_values().collect();
-    chosen.sort_by_key(|(_, runs)| Reverse(*runs));
-    let is_useful = |group: &&FailureGroup| {
-        group.property != worst.property
-            || steps_per_failure(group) < steps_per_failure(worst) / RARITY_FACTOR
+    let mut ranked_groups: Vec<(&FailureGroup, u64)> = groups_by_property.into_values().collect();
+    ranked_groups.sort_by_key(|(_, runs)| Reverse(*runs));
+    let is_worth_saving = |group: &&FailureGroup| {
+        group.property != worst_group.property
+            || steps_per_failure(group) < steps_per_failure(worst_group) / RARE_FAILURE_FACTOR
     };
-    let others = chosen.into_iter().map(|(group, _)| group).filter(is_useful);
-    [worst].into_iter().chain(others).take(MAX_SAVED).collect()
+    let other_groups = ranked_groups.into_iter().map(|(group, _)| group).filter(is_worth_saving);
+    [worst_group].into_iter().chain(other_groups).take(MAX_SAVED_REGRESSIONS).collect()
 }
 
-/// The plan of a run of the campaign, without expectations.
-fn campaign_plan(record: &Record, file: &str, seed: u64) -> Option<Plan> {
-    let subject = record.subjects.iter().find(|subject| subject.file == file)?;
-    let mut plan = Plan { expect: Vec::new(), measures: Vec::new(), ..subject.scenario.plan(seed) };
-    subject.asked.overrides.apply(&mut plan);
+/// Returns the plan for one scenario and seed of the campaign, without expectations and
+/// measurements.
+fn campaign_plan(campaign_record: &Record, file: &str, seed: u64) -> Option<Plan> {
+    let scenario_info = campaign_record.subjects.iter().find(|scenario_info| scenario_info.file == file)?;
+    let mut plan = Plan { expect: Vec::new(), measures: Vec::new(), ..scenario_info.scenario.plan(seed) };
+    scenario_info.asked.overrides.apply(&mut plan);
     Some(plan)
 }
 
-/// The files of a regression test.
-struct NewTest {
-    /// The failure name and a hash of the unshrunk run. Every file name for this run starts with it.
-    prefix: String,
+/// The file name and contents of a regression test that is about to be saved.
+struct NewRegression {
+    /// The start of the test's file name: the failure name and a hash of the unshrunk run.
+    file_name_prefix: String,
     text: String,
-    original: Option<String>,
+    original_text: Option<String>,
 }
 
-impl NewTest {
-    /// Builds a test from a plan, without a capsule.
-    fn from_run(failure: &str, plan: &Plan) -> Self {
-        let description = format!("Seed {} of `{}`, which failed ({failure}).", plan.seed, plan.name);
+impl NewRegression {
+    /// Builds a regression test that holds only a run plan, with no recorded violation.
+    fn from_plan(failure_name: &str, plan: &Plan) -> Self {
+        let description = format!("Seed {} of `{}`, which failed ({failure_name}).", plan.seed, plan.name);
         let text = Scenario::format_plan(plan, None, &description);
-        let prefix = format!("{}-{:08x}", failure.replace('_', "-"), crc32fast::hash(text.as_bytes()));
-        Self { prefix, text, original: None }
+        let file_name_prefix =
+            format!("{}-{:08x}", failure_name.replace('_', "-"), crc32fast::hash(text.as_bytes()));
+        Self { file_name_prefix, text, original_text: None }
     }
 
-    fn from_group(record: &Record, group: &FailureGroup) -> Option<Self> {
-        let run = Self::from_run(group.property.name(), &campaign_plan(record, &group.scenario, group.seed)?);
+    fn from_failure_group(campaign_record: &Record, group: &FailureGroup) -> Option<Self> {
+        let unshrunk_test = Self::from_plan(
+            group.property.name(),
+            &campaign_plan(campaign_record, &group.scenario, group.seed)?,
+        );
         let capsule =
             group.capsule.as_ref().and_then(|file| Scenario::parse(file, &read(file.as_ref()).ok()?).ok());
         let Some((capsule, failure)) =
             capsule.as_ref().and_then(|capsule| Some((capsule, capsule.recorded_failure()?)))
         else {
-            return (!group.is_unmet_expectation()).then_some(run);
+            return (!group.is_unmet_expectation()).then_some(unshrunk_test);
         };
-        // The command of a program and the message of a panic may contain paths of this machine.
-        let facts = if failure.property == Property::Panicked { Vec::new() } else { failure.facts.clone() };
-        let failure = RecordedFailure { system: None, ladder: None, facts, ..failure.clone() };
+        // Omit an external program's command line and any panic message, because they may contain local
+        // paths.
+        let violation_details =
+            if failure.property == Property::Panicked { Vec::new() } else { failure.facts.clone() };
+        let failure =
+            RecordedFailure { system: None, ladder: None, facts: violation_details, ..failure.clone() };
         let text = Scenario::format_plan_with(
             &default_plan(capsule),
             Some(&failure),
             capsule.about(),
             capsule.exemptions(),
         );
-        Some(Self { prefix: run.prefix, text, original: failure.shrunk_from.is_some().then_some(run.text) })
+        Some(Self {
+            file_name_prefix: unshrunk_test.file_name_prefix,
+            text,
+            original_text: failure.shrunk_from.is_some().then_some(unshrunk_test.text),
+        })
     }
 
     /// Returns true if the folder already has a test for this run, regardless of how it was shrunk.
     fn is_saved_in(&self, folder: &Path) -> bool {
-        let is_same_run = |name: &str| name.starts_with(&self.prefix) && !name.ends_with(".original.json");
-        find(&[folder.to_owned()]).sources.iter().any(|entry| is_same_run(&file_name(&entry.path)))
+        let is_same_run =
+            |name: &str| name.starts_with(&self.file_name_prefix) && !name.ends_with(".original.json");
+        find_scenarios(&[folder.to_owned()])
+            .sources
+            .iter()
+            .any(|source| is_same_run(&file_name(&source.path)))
     }
 
     /// Writes the test and returns its path, or `None` if its run is already saved.
@@ -144,12 +176,18 @@ impl NewTest {
         if self.is_saved_in(folder) {
             return Ok(None);
         }
-        // Two branches can shrink one run differently. Git merges their files only if the same name means
-        // the same content.
-        let file = folder.join(format!("{}{:08x}.json", self.prefix, crc32fast::hash(self.text.as_bytes())));
+        // Two Git branches can shrink the same run differently. Hashing the content into the file name
+        // avoids a merge conflict between their files.
+        let file = folder.join(format!(
+            "{}{:08x}.json",
+            self.file_name_prefix,
+            crc32fast::hash(self.text.as_bytes())
+        ));
         prepare_folder(folder)?;
-        if let Some(original) = self.original.as_ref().filter(|_| !original_path(&file).exists()) {
-            write(&original_path(&file), original)?;
+        if let Some(original_text) =
+            self.original_text.as_ref().filter(|_| !original_run_path(&file).exists())
+        {
+            write(&original_run_path(&file), original_text)?;
         }
         write(&file, &self.text)?;
         Ok(Some(file))

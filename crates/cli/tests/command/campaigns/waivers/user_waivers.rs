@@ -1,132 +1,151 @@
-//! Waivers from the project file, the command line and a program's `hello`.
+//! Tests of waivers (disabled property checks) that come from the project file, the command line,
+//! or the handshake reply of an external program.
 
-use super::{assert_exit, assert_has, line_after, run_in_process};
-use crate::common::{CALM_JSON, temp_dir, temp_dir_with};
+use super::{assert_contains, assert_exit, run_in_process, text_after_prefix};
+use crate::common::{FAULT_FREE_JSON, temp_dir, temp_dir_with};
 use std::fs;
-use whitewater_check::exemptions::{Exemptions, Source, Waiver};
+use whitewater_check::exemptions::{ExemptionSource, Exemptions, Waiver};
 use whitewater_check::property::Property;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::Settings;
 use whitewater_systems::SYSTEMS;
 
-const FORGETS_VOTE: &str = "campaign/small --bug forgets-vote";
+const FORGETS_VOTE_ARGS: &str = "campaign/small --bug forgets-vote";
 
 #[test]
 fn suggested_waiver_flag_applies_only_to_its_own_invocation() {
     let folder = temp_dir("waiver-suggested");
-    let line = format!("run {FORGETS_VOTE} --seeds 3 -q");
-    let failed = assert_exit(1, &folder, &line);
-    let waived = format!("{line} {} -o", line_after(&failed, "  If by design: "));
-    for (line, code) in [(waived, 0), (format!("{line} -o"), 1)] {
-        assert_eq!(run_in_process(&Vec::from_iter(line.split(' ')), &[&folder.join("out")]), code);
+    let command_line = format!("run {FORGETS_VOTE_ARGS} --seeds 3 -q");
+    let failure_output = assert_exit(1, &folder, &command_line);
+    let waived_command =
+        format!("{command_line} {} -o", text_after_prefix(&failure_output, "  If by design: "));
+    for (command_line, expected_code) in [(waived_command, 0), (format!("{command_line} -o"), 1)] {
+        assert_eq!(
+            run_in_process(&Vec::from_iter(command_line.split(' ')), &[&folder.join("out")]),
+            expected_code
+        );
     }
-    assert_has(
-        &assert_exit(2, &folder, &format!("{line} --waive log_maching")),
+    assert_contains(
+        &assert_exit(2, &folder, &format!("{command_line} --waive log_maching")),
         "did you mean `log_matching`?",
     );
-    assert_has(&assert_exit(2, &folder, &format!("{line} --waive panicked")), "cannot be waived");
+    assert_contains(
+        &assert_exit(2, &folder, &format!("{command_line} --waive panicked")),
+        "cannot be waived",
+    );
 }
 
 #[test]
-fn waiver_source_and_reason_are_reported_and_shards_must_agree() {
-    let file =
+fn every_report_format_shows_the_source_and_reason_of_a_waiver() {
+    let project_toml =
         "system = 'whitewater'\n[[waiver]]\nproperty = 'persist_before_send'\nreason = 'battery backed'";
-    let folder = temp_dir_with("waiver-formats", &[("whitewater.toml", file), ("calm.json", CALM_JSON)]);
-    let shard = |n: u8, extra: &str| {
+    let folder =
+        temp_dir_with("waiver-formats", &[("whitewater.toml", project_toml), ("calm.json", FAULT_FREE_JSON)]);
+    let run_shard = |shard: u8, extra_args: &str| {
         assert_exit(
             0,
             &folder,
             &format!(
-                "fuzz calm.json --bug forgets-vote --no-shrink --seeds 2 --shard {n}/2 \
-                 --report-dir shards/{n} {extra}"
+                "fuzz calm.json --bug forgets-vote --no-shrink --seeds 2 --shard {shard}/2 \
+                 --report-dir shards/{shard} {extra_args}"
             ),
         )
     };
-    let mut texts = vec![shard(1, ""), shard(2, "--format github")];
-    texts.extend(
-        ["merge shards --no-project", "report reports/latest -o -"].map(|line| assert_exit(0, &folder, line)),
+    let mut outputs = vec![run_shard(1, ""), run_shard(2, "--format github")];
+    outputs.extend(
+        ["merge shards --no-project", "report reports/latest -o -"]
+            .map(|command_line| assert_exit(0, &folder, command_line)),
     );
-    let read = |name| fs::read_to_string(folder.join("reports/latest").join(name)).unwrap();
-    texts.extend(["summary.json", "summary.md", "junit.xml"].map(read));
-    for text in texts {
-        assert_has(
+    let read_report = |name| fs::read_to_string(folder.join("reports/latest").join(name)).unwrap();
+    outputs.extend(["summary.json", "summary.md", "junit.xml"].map(read_report));
+    for text in outputs {
+        assert_contains(
             &text.replace('\\', ""),
             "(waived by whitewater.toml): persist_before_send; reason: battery backed",
         );
     }
-    shard(2, "--waive terms_go_up");
-    assert_has(&assert_exit(2, &folder, "merge shards"), "the waivers differ");
+    run_shard(2, "--waive terms_go_up");
+    assert_contains(&assert_exit(2, &folder, "merge shards"), "the waivers differ");
 }
 
 #[test]
-fn a_run_continues_past_a_waived_safety_property_and_reproduces() {
+fn run_continues_after_violating_a_waived_safety_property() {
     let folder = temp_dir("waiver-harm");
-    let run = "campaign/small --bug skips-previous-check --seed 18";
-    assert_has(line_after(&assert_exit(1, &folder, &format!("run {run}")), "FAIL "), "(log_matching");
-    for command in ["run", "fuzz --no-shrink", "why", "shrink --budget 2000 -o small.json"] {
+    let run_args = "campaign/small --bug skips-previous-check --seed 18";
+    assert_contains(
+        text_after_prefix(&assert_exit(1, &folder, &format!("run {run_args}")), "FAIL "),
+        "(log_matching",
+    );
+    for subcommand in ["run", "fuzz --no-shrink", "why", "shrink --budget 2000 -o small.json"] {
         let text = assert_exit(
-            i32::from(!command.starts_with("shrink")),
+            i32::from(!subcommand.starts_with("shrink")),
             &folder,
-            &format!("{command} {run} --waive log_matching"),
+            &format!("{subcommand} {run_args} --waive log_matching"),
         );
-        assert_has(&text, "SAFETY PROPERTY NOT CHECKED (waived by the command line): log_matching");
-        let replayed = assert_exit(1, &folder, line_after(&text, "  whitewater "));
-        assert_has(&replayed, "(acknowledged_means_kept");
-        assert_has(&replayed, "SAFETY PROPERTY NOT CHECKED");
+        assert_contains(&text, "SAFETY PROPERTY NOT CHECKED (waived by the command line): log_matching");
+        let replay_output = assert_exit(1, &folder, text_after_prefix(&text, "  whitewater "));
+        assert_contains(&replay_output, "(acknowledged_means_kept");
+        assert_contains(&replay_output, "SAFETY PROPERTY NOT CHECKED");
     }
 }
 
-/// Waives each violated property in turn, so the remaining checkers see logs that diverged long
-/// before.
+/// Reruns a seed repeatedly, each time disabling the check that just failed. The remaining checks
+/// must then cope with logs that diverged long before.
 #[test]
-fn waiving_each_violation_in_turn_exposes_client_visible_ones() {
-    let text = fs::read_to_string(super::small_scenario()).unwrap();
+fn waiving_earlier_violations_exposes_client_visible_violations() {
+    let text = fs::read_to_string(super::small_scenario_path()).unwrap();
     let scenario = Scenario::parse("small.json", &text).unwrap();
-    let (mut runner, mut violated) = ((SYSTEMS[0].runner)(), Vec::new());
+    let (mut runner, mut violated_properties) = ((SYSTEMS[0].runner)(), Vec::new());
     for (bug, seed) in ["skips-previous-check", "half-is-a-majority-of-copies"]
         .into_iter()
         .flat_map(|bug| (1..=6).map(move |seed| (bug, seed)))
     {
-        let (mut plan, mut waivers, mut time) = (scenario.plan(seed), Vec::new(), 0);
+        let (mut plan, mut waivers, mut last_violation_time) = (scenario.plan(seed), Vec::new(), 0);
         plan.system.bug = Some(bug.to_owned());
         runner.exempt(&Exemptions::default());
         while let Some(violation) = runner.run(plan.clone(), &Settings::default()).unwrap().violation
-            && let Ok(waiver) = Waiver::new(violation.property.name(), "", Source::CommandLine)
+            && let Ok(waiver) = Waiver::new(violation.property.name(), "", ExemptionSource::CommandLine)
         {
-            assert!(violation.at.time >= time && !waivers.contains(&waiver), "{bug}, seed {seed}");
-            time = violation.at.time;
-            violated.push(violation.property);
+            assert!(
+                violation.at.time >= last_violation_time && !waivers.contains(&waiver),
+                "{bug}, seed {seed}"
+            );
+            last_violation_time = violation.at.time;
+            violated_properties.push(violation.property);
             waivers.push(waiver);
             runner.exempt(&Exemptions::new(waivers.clone(), []));
         }
     }
     for property in [Property::StateMachineSafety, Property::AcknowledgedMeansKept, Property::Linearizability]
     {
-        assert!(violated.contains(&property), "{property} is not in {violated:?}");
+        assert!(violated_properties.contains(&property), "{property} is not in {violated_properties:?}");
     }
 }
 
 #[test]
-fn explore_applies_waivers() {
+fn state_space_exploration_skips_waived_properties() {
     let folder = temp_dir("waiver-explore");
-    let line = "explore --bug votes-twice --requests 0 --crashes 0 --steps 6";
-    assert_has(&assert_exit(1, &folder, line), "election_safety");
-    assert_has(&assert_exit(0, &folder, &format!("{line} --waive election_safety")), "NOT CHECKED");
+    let command_line = "explore --bug votes-twice --requests 0 --crashes 0 --steps 6";
+    assert_contains(&assert_exit(1, &folder, command_line), "election_safety");
+    assert_contains(
+        &assert_exit(0, &folder, &format!("{command_line} --waive election_safety")),
+        "NOT CHECKED",
+    );
 }
 
 #[cfg(unix)]
 #[test]
-fn a_program_can_waive_an_invariant_but_not_safety() {
-    let program = r#"while read -r line; do case "$line" in
+fn external_program_can_waive_invariants_but_not_safety_properties() {
+    let node_script = r#"while read -r line; do case "$line" in
         '{"hello"'*) echo '{"name":"a","waives":{"'$1'":"by design"}}' ;;
         '{"start"'*) echo '{"state":{"role":"follower","term":0,"commit_index":5,"last_applied":0}}' ;;
         *) echo '{}' ;; esac; done"#;
     let scenario = r#"{"version":1, "name":"a", "about":"A.", "nodes":3, "run_for":"1s", "settle":false}"#;
-    let folder = temp_dir_with("waiver-hello", &[("a.sh", program), ("a.json", scenario)]);
-    let run = |code, property: &str| {
-        assert_exit(code, &folder, &format!("run a.json --program 'sh a.sh {property}'"))
+    let folder = temp_dir_with("waiver-hello", &[("a.sh", node_script), ("a.json", scenario)]);
+    let run_waiving = |expected_code, property: &str| {
+        assert_exit(expected_code, &folder, &format!("run a.json --program 'sh a.sh {property}'"))
     };
-    assert_has(&run(1, "log_order"), "--waive monotonicity");
-    assert_has(&run(0, "monotonicity"), "the system): monotonicity; reason: by design");
-    assert_has(&run(2, "election_safety"), "can waive only protocol invariants");
+    assert_contains(&run_waiving(1, "log_order"), "--waive monotonicity");
+    assert_contains(&run_waiving(0, "monotonicity"), "the system): monotonicity; reason: by design");
+    assert_contains(&run_waiving(2, "election_safety"), "can waive only protocol invariants");
 }

@@ -1,43 +1,49 @@
-//! Finds the key of each operation: under `:key`, or in a `[key value]` pair of `jepsen.independent`.
+//! Finds the key of each operation, either in the `:key` field or in a `[key value]` pair as written
+//! by `jepsen.independent`.
 
-use super::{Event, EventType, Function, Operation, mismatch_error};
-use crate::histories::history_import::form::Form;
-use crate::histories::history_import::notes::Notes;
+use super::{Event, EventType, Operation, OperationKind, mismatch_error};
+use crate::histories::history_import::form::ParsedValue;
+use crate::histories::history_import::notes::ImportNotes;
 use crate::histories::history_import::{ParseError, Position};
 
-/// Sets the key of each invocation. Returns the position of the first write if pairs were read as
-/// plain values but could also be `[key value]`.
+/// Sets the key of each invocation. If every written value is a pair that was read as a plain value
+/// but could also mean `[key value]`, returns the file position of the first such write.
 pub(super) fn assign_keys(
     operations: &mut [Operation],
-    independent: Option<bool>,
-    notes: &mut Notes,
+    keys_in_pairs_option: Option<bool>,
+    notes: &mut ImportNotes,
 ) -> Result<Option<Position>, ParseError> {
-    let has_key_field = operations.iter().flat_map(relevant_events).any(|event| event.key.is_some());
-    let in_pairs = independent.unwrap_or_else(|| !has_key_field && operations.iter().any(implies_pairs));
-    if !has_key_field && !in_pairs {
-        let has_pair = |operation| {
-            relevant_events(operation).any(|event| key_value_pair(event, operation.function).is_some())
+    let has_key_field = operations.iter().flat_map(invocation_and_ok_events).any(|event| event.key.is_some());
+    let keys_in_pairs = keys_in_pairs_option
+        .unwrap_or_else(|| !has_key_field && operations.iter().any(implies_key_value_pairs));
+    if !has_key_field && !keys_in_pairs {
+        let has_pair_value = |operation| {
+            invocation_and_ok_events(operation)
+                .any(|event| key_value_pair(event, operation.function).is_some())
         };
-        let mut writes = operations.iter().filter(|op| op.function != Function::Read && affects_verdict(op));
-        let first = writes.clone().next().filter(|_| independent.is_none() && writes.all(has_pair));
-        if first.is_some() {
+        let mut writes =
+            operations.iter().filter(|op| op.function != OperationKind::Read && affects_linearizability(op));
+        let ambiguous_write =
+            writes.clone().next().filter(|_| keys_in_pairs_option.is_none() && writes.all(has_pair_value));
+        if ambiguous_write.is_some() {
             notes.add("pairs are read as values of one register; --independent true reads [key value]");
         }
-        return Ok(first.map(|operation| operation.invocation.position));
+        return Ok(ambiguous_write.map(|operation| operation.invocation.position));
     }
     for operation in operations {
-        let is_relevant = affects_verdict(operation);
+        let can_affect_verdict = affects_linearizability(operation);
         let Operation { function, invocation, completion, .. } = operation;
-        for event in [Some(&mut *invocation), completion.as_mut()].into_iter().flatten().filter(|_| in_pairs)
+        for event in
+            [Some(&mut *invocation), completion.as_mut()].into_iter().flatten().filter(|_| keys_in_pairs)
         {
-            extract_key(event, *function, is_relevant)?;
+            extract_key(event, *function, can_affect_verdict)?;
         }
         if let Some(Event { key: Some(key), position, .. }) = completion
             && invocation.key.get_or_insert_with(|| key.clone()) != key
         {
             return Err(mismatch_error("the key", key, invocation.position, *position));
         }
-        if is_relevant && invocation.key.is_none() {
+        if can_affect_verdict && invocation.key.is_none() {
             let message = "this operation has no key, but others do";
             return Err(ParseError::new(invocation.position, message, "give every operation a key"));
         }
@@ -45,44 +51,50 @@ pub(super) fn assign_keys(
     Ok(None)
 }
 
-fn relevant_events(operation: &Operation) -> impl Iterator<Item = &Event> {
-    std::iter::once(&operation.invocation).chain(operation.completed_as(EventType::Ok))
+fn invocation_and_ok_events(operation: &Operation) -> impl Iterator<Item = &Event> {
+    std::iter::once(&operation.invocation).chain(operation.completion_of_type(EventType::Ok))
 }
 
-/// Returns true if the operation can affect the verdict.
-fn affects_verdict(operation: &Operation) -> bool {
-    match operation.function == Function::Read {
-        true => operation.completed_as(EventType::Ok).is_some(),
-        false => operation.completed_as(EventType::Fail).is_none(),
+/// Returns true if the operation matters to the linearizability check: a read that succeeded, or a
+/// write that did not definitely fail.
+fn affects_linearizability(operation: &Operation) -> bool {
+    match operation.function == OperationKind::Read {
+        true => operation.completion_of_type(EventType::Ok).is_some(),
+        false => operation.completion_of_type(EventType::Fail).is_none(),
     }
 }
 
-/// The key and the value, if the event's value has the shape for them.
-fn key_value_pair(event: &Event, function: Function) -> Option<(&Form, &Form)> {
-    let (key, value) = event.value.as_ref()?.pair()?;
-    (!key.is_nil() && (function != Function::Cas || value.pair().is_some())).then_some((key, value))
+/// Splits the event's value into a key and a value, if the value has the shape `[key value]`.
+fn key_value_pair(event: &Event, function: OperationKind) -> Option<(&ParsedValue, &ParsedValue)> {
+    let (key, value) = event.value.as_ref()?.as_pair()?;
+    (!key.is_nil() && (function != OperationKind::Cas || value.as_pair().is_some())).then_some((key, value))
 }
 
-/// Returns true if the invocation makes sense only with a key: `[k nil]` for a read, `[k [a b]]` for a cas.
-fn implies_pairs(operation: &Operation) -> bool {
+/// Returns true if the invocation's value can only be a `[key value]` pair: `[k nil]` for a read or
+/// delete, or `[k [old new]]` for a compare-and-set.
+fn implies_key_value_pairs(operation: &Operation) -> bool {
     key_value_pair(&operation.invocation, operation.function).is_some_and(|(key, value)| {
         match operation.function {
-            Function::Read | Function::Delete => value.is_nil(),
-            Function::Cas => key.name().is_some(),
-            Function::Write | Function::Append => false,
+            OperationKind::Read | OperationKind::Delete => value.is_nil(),
+            OperationKind::Cas => key.as_name().is_some(),
+            OperationKind::Write | OperationKind::Append => false,
         }
     })
 }
 
-/// Moves the key out of the event's value.
-fn extract_key(event: &mut Event, function: Function, is_relevant: bool) -> Result<(), ParseError> {
+/// Splits an event's `[key value]` pair into the event's `key` and `value` fields.
+fn extract_key(
+    event: &mut Event,
+    function: OperationKind,
+    can_affect_verdict: bool,
+) -> Result<(), ParseError> {
     // `:fail` and `:info` events may carry an error instead of the value.
-    if matches!(event.kind, EventType::Fail | EventType::Info) {
+    if matches!(event.event_type, EventType::Fail | EventType::Info) {
         return Ok(());
     }
     if let Some((key, value)) = key_value_pair(event, function).filter(|_| event.key.is_none()) {
         (event.key, event.value) = (Some(key.clone()), Some(value.clone()));
-    } else if let Some(value) = event.value.as_ref().filter(|value| is_relevant && !value.is_nil()) {
+    } else if let Some(value) = event.value.as_ref().filter(|value| can_affect_verdict && !value.is_nil()) {
         let message = format!("expected a [key value] pair and no `:key`, found {}", value.abbreviated());
         let help = "give every operation a pair, or pass --independent false if pairs are plain values";
         return Err(ParseError::new(event.position, message, help));

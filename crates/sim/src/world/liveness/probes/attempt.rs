@@ -1,4 +1,4 @@
-//! The retries and the deadline of a probe.
+//! Retry and deadline handling shared by all liveness probes.
 
 use crate::replica::{Ability, System};
 use crate::world::World;
@@ -6,78 +6,92 @@ use crate::world::liveness::stall::Stall;
 use whitewater_check::types::{At, Nanos, NodeId};
 use whitewater_scenario::text::format_duration;
 
-/// The time between attempts, in maximum election timeouts. A leader aborts a transfer after one.
-const RETRY_TIMEOUTS: Nanos = 2;
+/// The interval between a probe's attempts, in maximum election timeouts. A leader aborts a
+/// leadership transfer after one election timeout, so the previous attempt has ended by then.
+const RETRY_INTERVAL_ELECTION_TIMEOUTS: Nanos = 2;
 
-/// The result of polling a probe.
+/// The result of polling a liveness probe.
 pub(super) enum ProbeStatus {
     Pending,
     Finished,
     Failed {
-        /// The node concerned.
+        /// The node that the failure is attributed to.
         node: NodeId,
         message: String,
-        /// What identifies the failure across seeds and scenarios.
+        /// A stable description that identifies the failure across seeds and scenarios.
         cause: String,
     },
 }
 
-/// How the system responded to requests, for the cause of a failed probe.
-pub(super) fn describe_responses(refused: u64, requests: u64) -> &'static str {
-    if 2 * refused >= requests { "requests are refused" } else { "requests are accepted" }
+/// Says whether the system mostly refused or accepted a probe's requests. The text becomes part of
+/// the failure cause.
+pub(super) fn describe_responses(refusal_count: u64, request_count: u64) -> &'static str {
+    if 2 * refusal_count >= request_count { "requests are refused" } else { "requests are accepted" }
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Attempts {
-    /// The start of the probe, and the leader at that time.
+pub(super) struct ProbeAttempts {
+    /// The time and step at which the probe started, and the node that was leader then.
     pub start: At,
     timeout: Nanos,
     next_attempt_at: Nanos,
-    pub count: u64,
+    pub attempt_count: u64,
 }
 
-impl Attempts {
+impl ProbeAttempts {
     pub(super) fn has_expired(&self, now: Nanos) -> bool {
         now - self.start.time >= self.timeout
     }
 
-    /// `cause_suffix` is the part of the cause that follows the kind of stall.
-    pub(super) fn failed(&self, stall: Stall, node: NodeId, cause_suffix: &str, detail: &str) -> ProbeStatus {
-        let message = format!("{} within {}: {detail}", stall.title(), format_duration(self.timeout));
-        ProbeStatus::Failed { node, message, cause: format!("{}; {cause_suffix}", stall.title()) }
+    /// Builds the status of a probe that timed out. The failure cause is the title of `stall_kind` followed
+    /// by `cause_suffix`, and `detail` completes the message for the user.
+    pub(super) fn timeout_failure(
+        &self,
+        stall_kind: Stall,
+        node: NodeId,
+        cause_suffix: &str,
+        detail: &str,
+    ) -> ProbeStatus {
+        let message = format!("{} within {}: {detail}", stall_kind.title(), format_duration(self.timeout));
+        ProbeStatus::Failed { node, message, cause: format!("{}; {cause_suffix}", stall_kind.title()) }
     }
 }
 
 impl<S: System> World<S> {
-    pub(super) fn new_attempts(&self, leader: NodeId) -> Attempts {
-        let start = At { time: self.environment.now, step: self.environment.steps, node: leader };
-        // A scenario's limit can only lengthen a probe, which needs time for several attempts.
-        let timeout = self.default_stage_timeout(self.backlog()).max(self.plan.settle_within.unwrap_or(0));
-        Attempts { start, timeout, next_attempt_at: start.time, count: 0 }
+    pub(super) fn new_probe_attempts(&self, leader: NodeId) -> ProbeAttempts {
+        let start = At { time: self.environment.now, step: self.environment.step_count, node: leader };
+        // The scenario's recovery time limit may lengthen the probe's timeout but not shorten it, because
+        // a probe needs time for several attempts.
+        let timeout =
+            self.default_stage_timeout(self.backlog_size()).max(self.plan.settle_within.unwrap_or(0));
+        ProbeAttempts { start, timeout, next_attempt_at: start.time, attempt_count: 0 }
     }
 
     /// If an attempt is due and there is a leader, counts the attempt and returns the leader.
-    pub(super) fn next_attempt(&mut self, attempts: &mut Attempts) -> Option<NodeId> {
+    pub(super) fn start_attempt_if_due(&mut self, attempts: &mut ProbeAttempts) -> Option<NodeId> {
         let now = self.environment.now;
         let (leader, term) = self.leader_and_term().filter(|_| now >= attempts.next_attempt_at)?;
-        // Reads and changes wait for a commit in the leader's term, and not every Raft appends a no-op.
-        if self.lacks_own_entry(leader, term) {
+        // Reads and membership changes wait for a commit in the leader's term. Not every implementation
+        // appends a no-op on election, so send a write if the leader has no entry from its term.
+        if self.lacks_entry_from_own_term(leader, term) {
             self.send_probe_write();
         }
-        attempts.next_attempt_at =
-            now.saturating_add(self.plan.timing.election_timeout_max.saturating_mul(RETRY_TIMEOUTS));
-        attempts.count += 1;
+        attempts.next_attempt_at = now.saturating_add(
+            self.plan.timing.election_timeout_max.saturating_mul(RETRY_INTERVAL_ELECTION_TIMEOUTS),
+        );
+        attempts.attempt_count += 1;
         Some(leader)
     }
 
-    /// The nodes that a probe may depend on: up, healthy, and not missing entries after a wipe.
+    /// Returns a bitmask of the nodes that a liveness probe may rely on: nodes that are up, have no
+    /// injected fault, and are not missing entries after a disk wipe.
     pub(super) fn available_nodes(&self) -> u64 {
-        self.live_nodes() & self.healthy_nodes() & !self.wiped_since(0)
+        self.live_nodes() & self.healthy_nodes() & !self.nodes_wiped_since_term(0)
     }
 
     /// The available nodes that support `ability`.
-    pub(super) fn available_with(&self, ability: Ability) -> u64 {
+    pub(super) fn available_nodes_with(&self, ability: Ability) -> u64 {
         self.available_nodes()
-            & self.node_set(|node| self.systems.for_node(node).abilities().contains(&ability))
+            & self.nodes_where(|node| self.systems.for_node(node).abilities().contains(&ability))
     }
 }

@@ -1,10 +1,10 @@
-//! Checks that client load does not starve a lagging follower, as when each new snapshot restarts the
-//! transfer of the previous one.
+//! A liveness probe that checks that client load does not starve a lagging follower. For example,
+//! each new snapshot might restart the transfer of the previous snapshot.
 //!
-//! A slow system is not a stalled one. The probe fails only if the follower makes no progress at all under
-//! load, and then catches up in a fraction of that time once the load stops.
+//! Slowness alone is not a violation. The probe fails only if the follower makes no progress at all
+//! under load, and then catches up in a fraction of that time once the load stops.
 
-use super::attempt::{Attempts, ProbeStatus};
+use super::attempt::{ProbeAttempts, ProbeStatus};
 use crate::queue::event::ScheduledEvent;
 use crate::replica::System;
 use crate::world::World;
@@ -14,108 +14,128 @@ use whitewater_check::types::{Index, Nanos, NodeId, Term};
 use whitewater_scenario::plan::{Action, Target};
 use whitewater_scenario::text::format_duration;
 
-/// A follower is suspect after this many maximum election timeouts without progress.
-const SUSPECT_AFTER: u32 = 10;
-/// The same, for a follower that needs a snapshot.
-const SUSPECT_AFTER_COMPACTION: u32 = 3;
+/// A follower is probed for starvation if it makes no progress for this many maximum election
+/// timeouts.
+const STUCK_FOLLOWER_TIMEOUTS: u32 = 10;
+/// A follower that needs a snapshot is probed for starvation if it makes no progress for this many
+/// maximum election timeouts.
+const STUCK_BEHIND_SNAPSHOT_TIMEOUTS: u32 = 3;
 /// A follower is starved after this many maximum election timeouts without progress.
-const STARVED_AFTER: Nanos = 40;
-/// How many times faster a starved follower must catch up without load for the load to be the cause.
-const MIN_SPEEDUP: Nanos = 4;
+const STARVATION_ELECTION_TIMEOUTS: Nanos = 40;
+/// Client load counts as the cause of starvation only if, once the load stops, the follower catches
+/// up this many times faster than the starvation limit.
+const MIN_SPEEDUP_WITHOUT_LOAD: Nanos = 4;
 
 /// A node's last log index and last applied index.
-type Position = (Index, Index);
+type LogProgress = (Index, Index);
 
-/// Samples the followers once per maximum election timeout while the scenario's clients run.
+/// Detects stuck followers by sampling their log progress once per maximum election timeout while
+/// the scenario's clients run.
 #[derive(Debug)]
 pub(super) struct LagMonitor {
-    next_sample: Nanos,
+    next_sample_at: Nanos,
     /// The leader's term and commit index at the last sample.
-    leader: (Term, Index),
-    /// Each node's position, and for how many samples it has been stuck there.
-    nodes: [(Position, u32); NodeId::MAX],
-    /// The latest suspect, and how many entries it was behind.
-    suspect: Option<(NodeId, Index)>,
+    last_term_and_commit: (Term, Index),
+    /// Each node's log progress, and the number of consecutive samples in which the node was stuck.
+    progress_by_node: [(LogProgress, u32); NodeId::MAX],
+    /// The follower most recently found stuck, and how many entries it was behind the commit index.
+    stuck_follower: Option<(NodeId, Index)>,
 }
 
 impl Default for LagMonitor {
     fn default() -> Self {
-        Self { next_sample: 0, leader: (0, 0), nodes: [((0, 0), 0); NodeId::MAX], suspect: None }
+        Self {
+            next_sample_at: 0,
+            last_term_and_commit: (0, 0),
+            progress_by_node: [((0, 0), 0); NodeId::MAX],
+            stuck_follower: None,
+        }
     }
 }
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct CatchUpProbe {
     node: NodeId,
-    /// The index that the cluster reaches while the node is down, and that the node must then apply.
-    target: Index,
-    phase: Phase,
+    /// The log index that the cluster must reach while the follower is down, and that the follower must
+    /// apply after its restart.
+    target_index: Index,
+    phase: CatchUpPhase,
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Phase {
-    Down,
-    Loaded(Standstill),
-    /// The load stopped at this time, after the cluster had applied this many entries without the node.
-    Unloaded(Standstill, Nanos, Index),
+enum CatchUpPhase {
+    FollowerDown,
+    UnderLoad(StuckPeriod),
+    /// The clients have stopped. The fields are the follower's stuck period, the time at which the
+    /// clients stopped, and the number of entries that other nodes applied during that period.
+    LoadStopped(StuckPeriod, Nanos, Index),
 }
 
-/// The start of a period in which neither the node's position nor the leader changed.
+/// The state at the start of a period in which the follower made no progress and the leader did not
+/// change.
 #[derive(Clone, Copy, Debug)]
-struct Standstill {
-    since: Nanos,
-    position: Position,
+struct StuckPeriod {
+    started_at: Nanos,
+    log_progress: LogProgress,
     leader: Option<(NodeId, Term)>,
-    /// The highest index that any node had applied.
-    applied: Index,
+    /// The highest index that any node had applied when the period began.
+    max_applied: Index,
 }
 
 impl<S: System> World<S> {
-    /// Called whenever a client starts a request.
+    /// Samples the followers' progress if a sample is due. Called whenever a client starts a request.
     #[inline]
-    pub(crate) fn monitor_lag(&mut self) {
-        if self.environment.now >= self.probes.lag.next_sample {
-            self.sample_lag();
+    pub(crate) fn sample_follower_lag_if_due(&mut self) {
+        if self.environment.now >= self.probes.lag_monitor.next_sample_at {
+            self.sample_follower_lag();
         }
     }
 
     #[cold]
-    fn sample_lag(&mut self) {
-        self.probes.lag.next_sample =
+    fn sample_follower_lag(&mut self) {
+        self.probes.lag_monitor.next_sample_at =
             self.environment.now.saturating_add(self.plan.timing.election_timeout_max);
         let Some((leader, term)) = self.leader_and_term().filter(|_| self.recovery.is_none()) else { return };
-        let commit = self.environment.observations[leader.slot()].commit_index;
-        let compacted = self.replicas[leader.slot()].as_ref().map_or(0, |replica| replica.snapshot().0);
-        let (last_term, last_commit) = std::mem::replace(&mut self.probes.lag.leader, (term, commit));
+        let commit_index = self.environment.observations[leader.slot()].commit_index;
+        let leader_snapshot_index =
+            self.replicas[leader.slot()].as_ref().map_or(0, |replica| replica.snapshot().0);
+        let (last_term, last_commit) =
+            std::mem::replace(&mut self.probes.lag_monitor.last_term_and_commit, (term, commit_index));
         for node in self.nodes() {
-            let (position, (before, samples)) = (self.log_position(node), self.probes.lag.nodes[node.slot()]);
-            // Stuck means no progress while one leader kept committing entries that the node could receive.
-            let is_stuck = position == before
+            let (progress, (last_progress, stuck_samples)) =
+                (self.log_progress_of(node), self.probes.lag_monitor.progress_by_node[node.slot()]);
+            // A node is stuck if it made no progress while the same leader kept committing entries that
+            // the node could have received.
+            let is_stuck = progress == last_progress
                 && term == last_term
-                && (position.1 + 1..commit).contains(&last_commit)
+                && (progress.1 + 1..commit_index).contains(&last_commit)
                 && self.required_followers(leader) & node.bit() != 0;
-            let samples = if is_stuck { samples + 1 } else { 0 };
-            self.probes.lag.nodes[node.slot()] = (position, samples);
-            if samples == SUSPECT_AFTER || samples == SUSPECT_AFTER_COMPACTION && position.0 < compacted {
-                self.probes.lag.suspect = Some((node, commit - position.1));
+            let stuck_samples = if is_stuck { stuck_samples + 1 } else { 0 };
+            self.probes.lag_monitor.progress_by_node[node.slot()] = (progress, stuck_samples);
+            if stuck_samples == STUCK_FOLLOWER_TIMEOUTS
+                || stuck_samples == STUCK_BEHIND_SNAPSHOT_TIMEOUTS && progress.0 < leader_snapshot_index
+            {
+                self.probes.lag_monitor.stuck_follower = Some((node, commit_index - progress.1));
             }
         }
     }
 
-    fn log_position(&self, node: NodeId) -> Position {
+    fn log_progress_of(&self, node: NodeId) -> LogProgress {
         let observation = &self.environment.observations[node.slot()];
         (observation.last_index, observation.last_applied)
     }
 
-    /// If there is a suspect, crashes it and restarts the clients, so that it falls as far behind again.
-    pub(super) fn catch_up_probe(&mut self) -> Option<CatchUpProbe> {
-        let (node, lag) = self.probes.lag.suspect.take()?;
-        let is_follower = self.required_followers(self.leader()?) & self.available_nodes() & node.bit() != 0;
+    /// Starts the probe if a follower was found stuck earlier in the run. Crashes the follower and
+    /// restarts the clients, so that the follower falls as far behind as it was then.
+    pub(super) fn start_catch_up_probe(&mut self) -> Option<CatchUpProbe> {
+        let (node, lag_entries) = self.probes.lag_monitor.stuck_follower.take()?;
+        let is_required_follower =
+            self.required_followers(self.leader()?) & self.available_nodes() & node.bit() != 0;
         // The probe crashes the node, so the others must be able to commit without it.
-        if !is_follower || !self.would_have_quorum(self.available_nodes() & !node.bit()) {
-            // A node that has left the cluster need not catch up, so nothing is left unchecked.
-            if self.membership.committed.members().all_nodes() & node.bit() != 0 {
-                self.probes.omit(Stall::CatchUp);
+        if !is_required_follower || !self.would_have_quorum(self.available_nodes() & !node.bit()) {
+            // Report the probe as omitted only for a member. A removed node need not catch up.
+            if self.membership.committed_configs.members().all_nodes() & node.bit() != 0 {
+                self.probes.record_omitted_probe(Stall::CatchUp);
             }
             return None;
         }
@@ -123,69 +143,92 @@ impl<S: System> World<S> {
         self.crash(node);
         self.after_event();
         let environment = &mut self.environment;
-        for client in environment.clients.open(&environment.keys) {
-            environment.schedule(environment.clients.first_tick(client), ScheduledEvent::ClientTick(client));
+        for client in environment.clients.open_workload_clients(&environment.keys) {
+            environment.schedule(
+                environment.clients.first_request_delay(client),
+                ScheduledEvent::NextClientRequest(client),
+            );
         }
-        Some(CatchUpProbe { node, target: environment.counters.max_applied + lag, phase: Phase::Down })
+        Some(CatchUpProbe {
+            node,
+            target_index: environment.counters.max_applied + lag_entries,
+            phase: CatchUpPhase::FollowerDown,
+        })
     }
 
-    pub(super) fn poll_catch_up(&mut self, probe: &mut CatchUpProbe, attempts: &Attempts) -> ProbeStatus {
-        let (node, now, applied) = (probe.node, self.environment.now, self.environment.counters.max_applied);
-        let window = self.plan.timing.election_timeout_max.saturating_mul(STARVED_AFTER);
+    pub(super) fn poll_catch_up(
+        &mut self,
+        probe: &mut CatchUpProbe,
+        attempts: &ProbeAttempts,
+    ) -> ProbeStatus {
+        let (node, now, max_applied) =
+            (probe.node, self.environment.now, self.environment.counters.max_applied);
+        let starvation_window =
+            self.plan.timing.election_timeout_max.saturating_mul(STARVATION_ELECTION_TIMEOUTS);
         let elapsed = now - attempts.start.time;
-        let current = Standstill {
-            since: now,
-            position: self.log_position(node),
+        let new_period = StuckPeriod {
+            started_at: now,
+            log_progress: self.log_progress_of(node),
             leader: self.leader_and_term(),
-            applied,
+            max_applied,
         };
-        let has_caught_up = current.position.1 >= probe.target;
+        let has_caught_up = new_period.log_progress.1 >= probe.target_index;
         match probe.phase {
-            Phase::Down if applied >= probe.target || elapsed >= window => {
+            CatchUpPhase::FollowerDown
+                if max_applied >= probe.target_index || elapsed >= starvation_window =>
+            {
                 self.log_action(Action::Restart(Target::node(node)), None);
                 self.restart(node.bit());
                 self.after_event();
-                // The window may have ended first, so the target is what the cluster has actually applied.
-                (probe.target, probe.phase) = (applied, Phase::Loaded(current));
+                // The time limit may have expired before the cluster reached the target index, so use the
+                // index that the cluster has actually applied.
+                (probe.target_index, probe.phase) = (max_applied, CatchUpPhase::UnderLoad(new_period));
             }
-            Phase::Loaded(_) if has_caught_up || elapsed >= window.saturating_mul(3) => {
-                // A node that was never stuck for a whole window is slow at worst, not starved.
+            CatchUpPhase::UnderLoad(_) if has_caught_up || elapsed >= starvation_window.saturating_mul(3) => {
+                // The follower was never stuck for a whole starvation window, so it is at worst slow.
                 self.environment.clients.close();
                 return ProbeStatus::Finished;
             }
-            Phase::Loaded(standstill)
-                if (standstill.position, standstill.leader) != (current.position, current.leader) =>
+            CatchUpPhase::UnderLoad(stuck_period)
+                if (stuck_period.log_progress, stuck_period.leader)
+                    != (new_period.log_progress, new_period.leader) =>
             {
-                // Progress or a new leader starts the window again.
-                probe.phase = Phase::Loaded(current);
+                // The follower made progress or the leader changed, so restart the starvation window.
+                probe.phase = CatchUpPhase::UnderLoad(new_period);
             }
-            Phase::Loaded(standstill) if now - standstill.since >= window => {
-                // Stop the load, to find out whether it is the cause.
+            CatchUpPhase::UnderLoad(stuck_period) if now - stuck_period.started_at >= starvation_window => {
+                // Stop the clients, to find out whether their load keeps the follower from catching up.
                 self.environment.clients.close();
-                probe.phase = Phase::Unloaded(standstill, now, applied - standstill.applied);
+                probe.phase =
+                    CatchUpPhase::LoadStopped(stuck_period, now, max_applied - stuck_period.max_applied);
             }
-            // The node is slow regardless of load. The stage that follows decides whether it ever catches up.
-            Phase::Unloaded(_, stopped, _) if now - stopped > window / MIN_SPEEDUP => {
+            // The follower is slow even without load, so it was not starved. The next recovery stage checks
+            // that the follower eventually catches up.
+            CatchUpPhase::LoadStopped(_, load_stopped_at, _)
+                if now - load_stopped_at > starvation_window / MIN_SPEEDUP_WITHOUT_LOAD =>
+            {
                 return ProbeStatus::Finished;
             }
-            Phase::Unloaded(standstill, stopped, entries) if has_caught_up => {
-                let is_linked = |(leader, _): &(NodeId, Term)| self.linked_to(*leader) & node.bit() != 0;
-                // It is starvation only if a leader that could reach the node kept committing.
-                let Some((leader, _)) = standstill.leader.filter(|leader| entries > 0 && is_linked(leader))
+            CatchUpPhase::LoadStopped(stuck_period, load_stopped_at, entries_applied) if has_caught_up => {
+                let can_reach_node =
+                    |(leader, _): &(NodeId, Term)| self.nodes_connected_to_leader(*leader) & node.bit() != 0;
+                // Report starvation only if a leader that could reach the follower kept committing.
+                let Some((leader, _)) =
+                    stuck_period.leader.filter(|leader| entries_applied > 0 && can_reach_node(leader))
                 else {
                     return ProbeStatus::Finished;
                 };
                 let message = format!(
-                    "{}: {node} stayed at applied index {} for {} while leader {leader} committed {entries} \
+                    "{}: {node} stayed at applied index {} for {} while leader {leader} committed {entries_applied} \
                      entries; it advanced within {} after the clients stopped",
                     Stall::CatchUp.title(),
-                    standstill.position.1,
-                    format_duration(stopped - standstill.since),
-                    format_duration(now - stopped)
+                    stuck_period.log_progress.1,
+                    format_duration(load_stopped_at - stuck_period.started_at),
+                    format_duration(now - load_stopped_at)
                 );
                 return ProbeStatus::Failed { node, message, cause: Stall::CatchUp.title().to_owned() };
             }
-            Phase::Down | Phase::Loaded(_) | Phase::Unloaded(..) => {}
+            CatchUpPhase::FollowerDown | CatchUpPhase::UnderLoad(_) | CatchUpPhase::LoadStopped(..) => {}
         }
         ProbeStatus::Pending
     }

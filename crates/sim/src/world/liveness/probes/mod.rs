@@ -1,11 +1,13 @@
-//! Probes: extra recovery stages that retry, on a healthy cluster, what the run left unfinished.
+//! Liveness probes: extra recovery stages that retry a run's unfinished requests on a healthy
+//! cluster.
 //!
-//! A fault may legitimately lose a read, a transfer or a membership change, so an unfinished request is only
-//! a reason to probe. A run that leaves nothing unfinished has no probes.
+//! A fault may legitimately lose a read, a leadership transfer or a membership change, so an
+//! unfinished request is not a violation until the retry also fails. A run without unfinished
+//! requests needs no probes.
 
 mod attempt;
 mod catch_up;
-mod change;
+mod membership_change;
 mod read;
 mod transfer;
 
@@ -16,9 +18,9 @@ use crate::verdict::ExpectationResult;
 use crate::world::World;
 use crate::world::faults::PermanentFaults;
 use crate::world::liveness::stall::Stall;
-use attempt::{Attempts, ProbeStatus};
+use attempt::{ProbeAttempts, ProbeStatus};
 use catch_up::{CatchUpProbe, LagMonitor};
-use change::ChangeProbe;
+use membership_change::MembershipChangeProbe;
 use read::ReadProbe;
 use transfer::TransferProbe;
 use whitewater_check::finding::{Fact, Finding};
@@ -27,150 +29,160 @@ use whitewater_check::types::{At, Nanos, Term};
 use whitewater_scenario::plan::Quantifier;
 use whitewater_scenario::predicate::Predicate;
 
-/// How often a probe is polled within the maximum election timeout.
-const POLLS_PER_TIMEOUT: Nanos = 8;
+/// The number of times that the active probe is polled per maximum election timeout.
+const POLLS_PER_ELECTION_TIMEOUT: Nanos = 8;
 
 #[derive(Clone, Copy, Debug)]
-enum Probe {
-    Change(ChangeProbe),
+enum LivenessProbe {
+    MembershipChange(MembershipChangeProbe),
     Read(ReadProbe),
     Transfer(TransferProbe),
     CatchUp(CatchUpProbe),
 }
 
-/// The probes of a run. At most one is active.
+/// The state of a run's liveness probes. At most one probe is active at a time.
 #[derive(Debug, Default)]
-pub(crate) struct Probes {
-    active: Option<(Probe, Attempts)>,
-    next_poll: Nanos,
-    lag: LagMonitor,
-    /// The counts of admin requests before the first probe.
-    admin_counts: Option<AdminCounts>,
-    /// The results of `finally` before the probes of the last stage, by the number of the expectation.
-    finally_results: Vec<(usize, ExpectationResult)>,
+pub(crate) struct LivenessProbeState {
+    active_probe: Option<(LivenessProbe, ProbeAttempts)>,
+    next_poll_at: Nanos,
+    lag_monitor: LagMonitor,
+    /// The admin request counters, saved before the first probe sent any request.
+    saved_admin_counts: Option<AdminCounts>,
+    /// The results of the end-of-run (`finally`) expectations, by expectation index. They are saved
+    /// before the probes of the last recovery stage change the cluster.
+    saved_end_of_run_results: Vec<(usize, ExpectationResult)>,
     pub failure: Option<ProbeFailure>,
-    /// What was left unchecked by the first probe or stage that was needed but could not run.
-    pub omitted: Option<&'static str>,
+    /// Describes the first liveness probe or recovery stage that was needed but could not run.
+    pub omitted_reason: Option<&'static str>,
 }
 
-/// A probe that failed.
+/// The liveness violation that a failed probe found, and its stable failure cause.
 #[derive(Debug)]
 pub(crate) struct ProbeFailure {
     pub finding: Finding,
     pub cause: String,
 }
 
-impl Probes {
-    /// The result of an expectation, if it was measured before the probes.
-    pub(crate) fn result_before_probes(&self, index: usize) -> Option<&ExpectationResult> {
-        self.finally_results.iter().find(|(result_index, _)| *result_index == index).map(|(_, result)| result)
+impl LivenessProbeState {
+    /// Returns the result of an expectation, if the result was saved before the probes ran.
+    pub(crate) fn result_before_probes(&self, expectation_index: usize) -> Option<&ExpectationResult> {
+        self.saved_end_of_run_results
+            .iter()
+            .find(|(result_index, _)| *result_index == expectation_index)
+            .map(|(_, result)| result)
     }
 
     pub(crate) fn is_active(&self) -> bool {
-        self.active.is_some()
+        self.active_probe.is_some()
     }
 
-    fn omit(&mut self, kind: Stall) {
-        self.omitted.get_or_insert(kind.title());
+    fn record_omitted_probe(&mut self, stall_kind: Stall) {
+        self.omitted_reason.get_or_insert(stall_kind.title());
     }
 }
 
 impl<S: System> World<S> {
-    /// Starts the next probe. Returns false if none is needed.
+    /// Starts the next liveness probe. Returns false if no probe is needed.
     ///
-    /// Before the last stage, it considers only requests of the current term: a leader that is stuck would
-    /// be repaired by the crash in stage 4.
+    /// Before the last recovery stage, only requests from the current term are retried. Those must be
+    /// retried early, because stage 4 crashes the leader and would hide a leader that is stuck.
     pub(crate) fn start_probe(&mut self, is_last_stage: bool) -> bool {
         let Some((leader, term)) = self.leader_and_term() else { return false };
-        let mut final_checks = self
-            .watch
+        let mut end_of_run_expectations = self
+            .expectation_watcher
             .expectations
             .iter()
             .filter(|expectation| expectation.quantifier == Quantifier::Finally);
-        // Probes change the leader, the members and the log, which `finally` conditions must not see.
+        // Probes change the leader, the membership and the log, which must not affect end-of-run
+        // (`finally`) expectations. Save their results first, or postpone the probes to the last stage.
         if is_last_stage {
-            self.probes.finally_results = final_checks
-                .map(|expectation| (expectation.index, self.condition_result(expectation)))
+            self.probes.saved_end_of_run_results = end_of_run_expectations
+                .map(|expectation| (expectation.expectation_index, self.condition_result(expectation)))
                 .collect();
-        } else if final_checks
+        } else if end_of_run_expectations
             .any(|expectation| !matches!(expectation.condition.as_predicate(), Some(Predicate::LogsEqual)))
         {
             return false;
         }
-        let since = if is_last_stage { 0 } else { term };
+        let min_term = if is_last_stage { 0 } else { term };
         let mut probe = None;
         if self.can_probe_requests() {
             probe = self
-                .joint_probe()
-                .map(Probe::Change)
-                .or_else(|| self.read_probe(since, term).map(Probe::Read))
-                .or_else(|| self.change_probe(since).map(Probe::Change))
-                .or_else(|| self.transfer_probe(since, leader).map(Probe::Transfer));
+                .joint_config_probe()
+                .map(LivenessProbe::MembershipChange)
+                .or_else(|| self.read_probe(min_term, term).map(LivenessProbe::Read))
+                .or_else(|| self.membership_change_probe(min_term).map(LivenessProbe::MembershipChange))
+                .or_else(|| self.transfer_probe(min_term, leader).map(LivenessProbe::Transfer));
         }
-        // This probe crashes a node, which could hide a stall from a later stage.
+        // The catch-up probe crashes a node, which could hide a stall from a later stage, so it runs last.
         if is_last_stage {
-            probe = probe.or_else(|| self.catch_up_probe().map(Probe::CatchUp));
+            probe = probe.or_else(|| self.start_catch_up_probe().map(LivenessProbe::CatchUp));
         }
         let Some(probe) = probe else {
-            // Report what was left unchecked, so that the run does not silently pass.
-            if is_last_stage && let Some(kind) = self.unprobed_request(term) {
-                self.probes.omit(kind);
+            // Report any unfinished request that could not be retried, so that the gap is visible.
+            if is_last_stage && let Some(stall_kind) = self.unfinished_request_kind(term) {
+                self.probes.record_omitted_probe(stall_kind);
             }
             return false;
         };
-        // Saved so that the probes' own requests do not appear in the scenario's counts.
-        self.probes.admin_counts.get_or_insert(self.environment.counters.admin_counts);
-        self.probes.active = Some((probe, self.new_attempts(leader)));
-        self.poll_after(0);
+        // Save the admin request counters, so that the final counts can exclude the probes' requests.
+        self.probes.saved_admin_counts.get_or_insert(self.environment.counters.admin_request_counts);
+        self.probes.active_probe = Some((probe, self.new_probe_attempts(leader)));
+        self.poll_probe_after(0);
         true
     }
 
-    /// The kind of a request that is still unfinished when no further probe can start.
-    fn unprobed_request(&self, term: Term) -> Option<Stall> {
-        let committed = self.membership.committed.members();
-        let mut desired =
-            self.requests.unfinished_changes(0).map(|request| request.change.apply_to(committed));
+    /// Returns the kind of a request that is still unfinished although no further probe can start.
+    fn unfinished_request_kind(&self, term: Term) -> Option<Stall> {
+        let committed_config = self.membership.committed_configs.members();
+        let mut target_configs = self
+            .admin_requests
+            .unfinished_changes(0)
+            .map(|request| request.change.apply_to(committed_config));
         [
-            (Stall::Joint, committed.is_joint()),
+            (Stall::Joint, committed_config.is_joint()),
             (Stall::Read, self.read_probe(0, term).is_some()),
-            (Stall::Change, desired.any(|desired| desired.voters != 0 && desired != committed)),
+            (Stall::Change, target_configs.any(|config| config.voters != 0 && config != committed_config)),
             (
                 Stall::Transfer,
-                self.requests.unfinished_transfer.is_some() && committed.voters.count_ones() > 1,
+                self.admin_requests.unfinished_transfer.is_some() && committed_config.voters.count_ones() > 1,
             ),
         ]
         .into_iter()
-        .find_map(|(kind, is_unfinished)| is_unfinished.then_some(kind))
+        .find_map(|(stall_kind, is_unfinished)| is_unfinished.then_some(stall_kind))
     }
 
-    /// Returns false if a link or clock has a permanent fault. Requests may use messages that only the
-    /// system knows, so any such fault might block them.
+    /// Returns false if any link or clock has a permanent fault. The simulator cannot tell which
+    /// messages a system needs to serve a request, so any such fault might block the request.
     fn can_probe_requests(&self) -> bool {
-        let PermanentFaults { cuts, interceptions, drifting, .. } =
-            PermanentFaults::from_follow_ups(&self.timeline.permanent);
-        cuts.is_empty() && interceptions.is_empty() && drifting == 0
+        let PermanentFaults { cut_ids, interception_ids, drifting_clocks, .. } =
+            PermanentFaults::from_follow_ups(&self.timeline.permanent_faults);
+        cut_ids.is_empty() && interception_ids.is_empty() && drifting_clocks == 0
     }
 
-    fn poll_after(&mut self, delay: Nanos) {
-        self.probes.next_poll = self.environment.now.saturating_add(delay);
+    fn poll_probe_after(&mut self, delay: Nanos) {
+        self.probes.next_poll_at = self.environment.now.saturating_add(delay);
         self.environment.schedule(delay, ScheduledEvent::PhaseEnd);
     }
 
-    /// Advances the active probe, if that is due.
+    /// Polls the active liveness probe, if its next poll is due.
     pub(crate) fn poll_probe(&mut self) {
-        // Earlier stages may have left `PhaseEnd` events in the queue, which are not polls of this probe.
-        let is_due = self.environment.now >= self.probes.next_poll;
-        let Some((mut probe, mut attempts)) = self.probes.active.take_if(|_| is_due) else { return };
+        // Ignore `PhaseEnd` events that earlier stages left in the queue, which arrive before the poll is
+        // due.
+        let is_due = self.environment.now >= self.probes.next_poll_at;
+        let Some((mut probe, mut attempts)) = self.probes.active_probe.take_if(|_| is_due) else { return };
         let status = match &mut probe {
-            Probe::Change(probe) => self.poll_change(probe, &mut attempts),
-            Probe::Read(probe) => self.poll_read(probe, &mut attempts),
-            Probe::Transfer(probe) => self.poll_transfer(probe, &mut attempts),
-            Probe::CatchUp(probe) => self.poll_catch_up(probe, &attempts),
+            LivenessProbe::MembershipChange(probe) => self.poll_membership_change_probe(probe, &mut attempts),
+            LivenessProbe::Read(probe) => self.poll_read_probe(probe, &mut attempts),
+            LivenessProbe::Transfer(probe) => self.poll_transfer_probe(probe, &mut attempts),
+            LivenessProbe::CatchUp(probe) => self.poll_catch_up(probe, &attempts),
         };
         match status {
             ProbeStatus::Pending => {
-                self.probes.active = Some((probe, attempts));
-                self.poll_after((self.plan.timing.election_timeout_max / POLLS_PER_TIMEOUT).max(1));
+                self.probes.active_probe = Some((probe, attempts));
+                self.poll_probe_after(
+                    (self.plan.timing.election_timeout_max / POLLS_PER_ELECTION_TIMEOUT).max(1),
+                );
             }
             ProbeStatus::Finished => self.repeat_stage(),
             ProbeStatus::Failed { node, message, cause } => {
@@ -183,10 +195,11 @@ impl<S: System> World<S> {
         }
     }
 
-    /// Restores the counts of admin requests to those of the scenario.
+    /// Resets the admin request counters to their values before the probes, so that they count only the
+    /// scenario's requests.
     pub(crate) fn restore_admin_counts(&mut self) {
-        if let Some(admin_counts) = self.probes.admin_counts {
-            self.environment.counters.admin_counts = admin_counts;
+        if let Some(admin_counts) = self.probes.saved_admin_counts {
+            self.environment.counters.admin_request_counts = admin_counts;
         }
     }
 }

@@ -1,6 +1,7 @@
-//! Checks that a leader answers a read, and that a follower or learner answers or rejects one.
+//! A liveness probe that checks that a leader answers a read, and that a follower or learner either
+//! answers or rejects a read.
 
-use super::attempt::{Attempts, ProbeStatus};
+use super::attempt::{ProbeAttempts, ProbeStatus};
 use crate::clients::Request;
 use crate::record::trace::RecordKind;
 use crate::replica::System;
@@ -16,47 +17,57 @@ pub(super) struct ReadProbe {
 }
 
 impl<S: System> World<S> {
-    /// A probe for a member that left its last read unanswered in the term `since` or later.
-    pub(super) fn read_probe(&self, since: Term, current: Term) -> Option<ReadProbe> {
-        let members = self.membership.committed.members().all_nodes() & self.available_nodes();
-        let reads = &self.environment.clients.reads;
-        // Deposed leaders routinely drop their pending reads.
-        let is_suspect = |node: &NodeId| {
-            reads
-                .unanswered(*node)
-                .is_some_and(|read| read.term >= if read.at_leader { current } else { since })
+    /// Returns a probe for a member that left its last read unanswered in term `min_term` or later.
+    pub(super) fn read_probe(&self, min_term: Term, current_term: Term) -> Option<ReadProbe> {
+        let available_members =
+            self.membership.committed_configs.members().all_nodes() & self.available_nodes();
+        let read_tracker = &self.environment.clients.read_tracker;
+        // Deposed leaders routinely drop pending reads, so a leader's read counts only in the current term.
+        let has_unanswered_read = |node: &NodeId| {
+            read_tracker.unanswered_read(*node).is_some_and(|read| {
+                read.term >= if read.received_as_leader { current_term } else { min_term }
+            })
         };
-        Some(ReadProbe { node: nodes_in_mask(members).find(is_suspect)?, request: None })
+        Some(ReadProbe { node: nodes_in_mask(available_members).find(has_unanswered_read)?, request: None })
     }
 
-    pub(super) fn poll_read(&mut self, probe: &mut ReadProbe, attempts: &mut Attempts) -> ProbeStatus {
+    pub(super) fn poll_read_probe(
+        &mut self,
+        probe: &mut ReadProbe,
+        attempts: &mut ProbeAttempts,
+    ) -> ProbeStatus {
         let node = probe.node;
-        let members = self.membership.committed.members();
+        let members = self.membership.committed_configs.members();
         let is_member = members.all_nodes() & node.bit() != 0;
-        // A node that has been removed from the cluster owes no response.
-        if !is_member || self.environment.clients.reads.unanswered(node).is_none() {
+        // The probe passes if the node has responded, or was removed from the cluster and need not respond.
+        if !is_member || self.environment.clients.read_tracker.unanswered_read(node).is_none() {
             return ProbeStatus::Finished;
         }
         if attempts.has_expired(self.environment.now) {
             let role = if members.learners & node.bit() == 0 { "follower" } else { "learner" };
-            let failure = match self.leader() == Some(node) {
+            let failure_text = match self.leader() == Some(node) {
                 true => format!("leader {node} is connected to a healthy quorum, but did not answer"),
                 false => format!("{role} {node} is up and connected, but neither answered nor rejected"),
             };
-            let detail = format!("{failure} the read in {} attempts", attempts.count);
-            let silent_role = if self.leader() == Some(node) { "leader" } else { role };
-            return attempts.failed(Stall::Read, node, &format!("{silent_role} is silent"), &detail);
+            let detail = format!("{failure_text} the read in {} attempts", attempts.attempt_count);
+            let unresponsive_role = if self.leader() == Some(node) { "leader" } else { role };
+            return attempts.timeout_failure(
+                Stall::Read,
+                node,
+                &format!("{unresponsive_role} is silent"),
+                &detail,
+            );
         }
-        if self.next_attempt(attempts).is_some() {
+        if self.start_attempt_if_due(attempts).is_some() {
             let environment = &mut self.environment;
             if let Some(request) = probe.request {
-                environment.record_client(RecordKind::AskedAgain, node, request.command);
+                environment.trace_client_event(RecordKind::AskedAgain, node, request.command);
             }
-            // Every attempt resends the same read, so a late response to an earlier one counts too.
+            // Every attempt resends the same read, so a late response to an earlier attempt also counts.
             let request = *probe.request.get_or_insert_with(|| {
                 let operation =
                     environment.clients.start_read_probe(node, environment.now, &environment.keys);
-                environment.invoke(&operation);
+                environment.record_invocation(&operation);
                 operation.request
             });
             environment.send_request(request);

@@ -1,0 +1,108 @@
+//! Measures the CPU cost of each simulator feature, and of third-party Raft libraries in the simulator.
+
+use crate::plans::{DEFAULT_WORKLOAD, Workload};
+use crate::table::{Table, format_number};
+use crate::timing::{
+    BenchCase, DEFAULT_SETTINGS, Measurement, TRACING_SETTINGS, UNCHECKED_SETTINGS, measure_interleaved,
+    run_and_assert_safe, runner_for,
+};
+
+/// Cost per event with and without checks, tracing, requests and faults.
+pub(crate) fn simulator_overhead_table() -> Table {
+    let faulty_workload = Workload { inject_faults: true, seconds: 30, ..DEFAULT_WORKLOAD };
+    let mut bench_cases = [
+        BenchCase::simulating("all checks enabled", DEFAULT_WORKLOAD, DEFAULT_SETTINGS),
+        BenchCase::simulating("without checks", DEFAULT_WORKLOAD, UNCHECKED_SETTINGS),
+        BenchCase::simulating("with a trace", DEFAULT_WORKLOAD, TRACING_SETTINGS),
+        BenchCase::simulating(
+            "without requests",
+            Workload { request_rate: 0, seconds: 600, ..DEFAULT_WORKLOAD },
+            DEFAULT_SETTINGS,
+        ),
+        BenchCase::simulating("with crashes and partitions", faulty_workload, DEFAULT_SETTINGS),
+    ];
+    let measurements = measure_interleaved(&mut bench_cases, 7);
+    let description = "Five nodes, 500 requests/s, best of 7 rounds. The digest is always computed.";
+    let mut table =
+        Table::new("Cost per event", description, &["configuration", "events/s", "ns/event", "relative"]);
+    for (bench_case, measurement) in bench_cases.iter().zip(&measurements) {
+        let relative_cost = measurement.nanos_per_event() / measurements[0].nanos_per_event();
+        let cells = [
+            format_number(measurement.events_per_second()),
+            format_number(measurement.nanos_per_event()),
+            format!("{relative_cost:.2}"),
+        ];
+        table.add_row([bench_case.name.clone()].into_iter().chain(cells));
+    }
+    table
+}
+
+/// CPU time per committed client command, for each system in the same scenario.
+pub(crate) fn compare_libraries() -> Table {
+    let systems: &[&str] = if cfg!(feature = "raft-rs") {
+        &["whitewater", "noraft", "raft-rs"]
+    } else {
+        &["whitewater", "noraft"]
+    };
+    let workload_for = |system| Workload { system, request_rate: 50, seconds: 120, ..DEFAULT_WORKLOAD };
+    let bench_case_for = |&system: &&'static str| {
+        let (mut runner, plan) = (runner_for(system), workload_for(system).plan(1));
+        BenchCase::new(system, move || {
+            run_and_assert_safe(runner.as_mut(), plan.clone(), &DEFAULT_SETTINGS).commits
+        })
+    };
+    let mut bench_cases: Vec<BenchCase> = systems.iter().map(bench_case_for).collect();
+    let measurements = measure_interleaved(&mut bench_cases, 5);
+    let description = "CPU time per committed client command, including the simulated network, disks and \
+                 checks. Five nodes, 50 requests/s, best of 5 rounds.";
+    let mut table = Table::new("Rust libraries", description, &["system", "µs/commit", "relative"]);
+    let relative_cost =
+        |measurement: &Measurement| measurement.nanos_per_event() / measurements[0].nanos_per_event();
+    for (bench_case, measurement) in bench_cases.iter().zip(&measurements) {
+        table.add_row([
+            bench_case.name.clone(),
+            format_number(measurement.nanos_per_event() / 1e3),
+            format!("{:.2}", relative_cost(measurement)),
+        ]);
+    }
+    table
+}
+
+/// CPU time per committed entry, for noraft on this simulator and on turmoil.
+#[cfg(feature = "bench-turmoil")]
+pub(crate) fn compare_simulators() -> Table {
+    const SIMULATED_SECONDS: u64 = 60;
+    let mut bench_cases = Vec::new();
+    for request_rate in [50, 500] {
+        let plan = Workload {
+            system: "noraft",
+            request_rate: request_rate.into(),
+            seconds: SIMULATED_SECONDS,
+            ..DEFAULT_WORKLOAD
+        }
+        .plan(1);
+        let mut runner = runner_for("noraft");
+        let run_on_whitewater =
+            move || run_and_assert_safe(runner.as_mut(), plan.clone(), &DEFAULT_SETTINGS).commits;
+        bench_cases.push(BenchCase::new(format!("Whitewater, {request_rate} requests/s"), run_on_whitewater));
+        let run_on_turmoil = move || crate::turmoil_cluster::count_commits(SIMULATED_SECONDS, request_rate);
+        bench_cases.push(BenchCase::new(format!("turmoil, {request_rate} requests/s"), run_on_turmoil));
+    }
+    let measurements = measure_interleaved(&mut bench_cases, 3);
+    let description = "Five noraft nodes for 60 simulated seconds, best of 3 rounds. The work differs. Whitewater also \
+                 simulates disks, message loss, client sessions and a state machine, and checks every step. \
+                 turmoil 0.7 runs a tokio runtime per host and advances each in ticks of 1 ms, so its cost \
+                 depends mostly on simulated time. In return it can run any tokio program, not only a Raft.";
+    let mut table =
+        Table::new("Compared with turmoil", description, &["simulator", "commits", "µs/commit", "relative"]);
+    for (i, (bench_case, measurement)) in bench_cases.iter().zip(&measurements).enumerate() {
+        let relative_cost = measurement.nanos_per_event() / measurements[i / 2 * 2].nanos_per_event();
+        let cells = [
+            measurement.event_count.to_string(),
+            format_number(measurement.nanos_per_event() / 1e3),
+            format!("{relative_cost:.2}"),
+        ];
+        table.add_row([bench_case.name.clone()].into_iter().chain(cells));
+    }
+    table
+}

@@ -1,0 +1,341 @@
+//! Explains why a node applied an entry (§5.3, figure 2). The entry must be committed, and the node
+//! must have applied every earlier entry since it last started.
+
+use crate::recording::Moment;
+use crate::recording::node_history::NodeState;
+use crate::why::append_entries::ReceivedAppend;
+use crate::why::explainer::{ExplainTask, Explainer, Topic};
+use crate::why::format::{
+    format_entry, format_entry_range, format_entry_with_command, format_trigger, join_list,
+};
+use crate::why::priority::Priority;
+use whitewater_check::types::{Index, NodeId};
+use whitewater_sim::decoded::TraceEvent;
+use whitewater_sim::trace::{DiskState, Record, RecordKind};
+
+impl Explainer<'_> {
+    /// Blames a node that leaves a committed entry unapplied for longer than an election timeout,
+    /// although no fault blocks the node. Figure 2 requires a node to apply the entries that it knows
+    /// to be committed.
+    pub(super) fn check_apply_stall(&mut self, node: NodeId, last_moment: Moment) {
+        let recording = self.recording;
+        let last_applied = recording.state(node, last_moment).last_applied;
+        let has_unapplied_commits = |state: &NodeState| {
+            state.up && state.last_applied == last_applied && state.commit_index > last_applied
+        };
+        let Some(behind_since) =
+            recording.history(node).state_matches_since(last_moment, has_unapplied_commits)
+        else {
+            return;
+        };
+        let is_blocked = recording
+            .final_faults(node)
+            .is_some_and(|faults| faults.paused || faults.disk == DiskState::Stalled);
+        // A node may delay an apply until the entry is durable, and until the node has worked through its
+        // inbox.
+        let Some(disk_log_change) = recording.history(node).disk.last_change(last_applied + 1, last_moment)
+        else {
+            return;
+        };
+        let could_apply =
+            !is_blocked && recording.stored_entry(node, last_applied + 1, last_moment).is_some();
+        if could_apply
+            && self.inbox_idle_time(node, behind_since.max(disk_log_change.moment), last_moment)
+                > recording.election_timeout_max
+        {
+            let text = format!(
+                "{node} advances commitIndex to {} but never applies entry {}",
+                recording.state(node, behind_since).commit_index,
+                last_applied + 1
+            );
+            self.blame_step(node, behind_since, "figure 2", text);
+        }
+    }
+
+    /// Blames a node whose lastApplied at the end of the run includes entries that never reached its
+    /// state machine.
+    pub(super) fn check_skipped_applies_at_end(&mut self, node: NodeId, last_moment: Moment) {
+        let (state, trace_len) =
+            (self.recording.state(node, last_moment), self.recording.trace().records().len());
+        let (last_update_pos, applied_index) = self.last_state_machine_update(node, trace_len);
+        let Some(step_pos) = self
+            .find_apply_skipping_step(node, applied_index, (last_update_pos, trace_len))
+            .filter(|_| state.up)
+        else {
+            return;
+        };
+        // Some systems advance lastApplied when entries are handed to the state machine, shortly before the
+        // entries are applied, so allow an election timeout of idle time.
+        if self.inbox_idle_time(node, self.recording.moment_after(step_pos), last_moment)
+            > self.recording.election_timeout_max
+        {
+            self.blame_skipped_apply(step_pos, applied_index);
+        }
+    }
+
+    pub(super) fn explain_apply(&mut self, node: NodeId, index: Index, until_moment: Moment) {
+        let recording = self.recording;
+        let is_apply = |record: &Record| {
+            record.node == node && record.what == RecordKind::Applied && record.event().log_index() == index
+        };
+        let last_apply = self
+            .records(0, recording.trace_len(until_moment).max(self.min_search_end(until_moment)))
+            .rfind(|(_, record)| is_apply(record));
+        let Some((pos, record)) = last_apply else { return };
+        let moment = recording.step_end(record.step, node);
+        let entry_text = recording
+            .entry(node, index, moment)
+            .map_or(format!("entry {index}"), |entry| format_entry_with_command(index, entry));
+        let start_step = self
+            .last_record_pos(node, RecordKind::Started, 0, pos)
+            .map_or(0, |start_pos| self.record_at(start_pos).step);
+        let step_ended = recording.moments()[moment].ended == Some((record.step, node));
+        if let Some(out_of_order_pos) = self.find_out_of_order_apply(node, pos) {
+            self.explain_out_of_order_apply(out_of_order_pos);
+        } else if record.step == start_step {
+            let text = (
+                Topic::Apply,
+                format!(
+                    "{node} applies {entry_text} at startup, before it knows that the entry is committed"
+                ),
+            );
+            self.blame_at(pos, "figure 2", text);
+        } else if !step_ended && self.check_conflicting_apply(index, record) {
+            self.add_line(
+                Priority::ENTRY_APPLIED,
+                pos,
+                "§5.3",
+                (Topic::Apply, format!("{node} applies {entry_text}")),
+            );
+        } else if step_ended
+            && recording.state(node, moment).up
+            && recording.state(node, moment).commit_index < index
+        {
+            let text = (
+                Topic::Apply,
+                format!(
+                    "{node} applies {entry_text}, beyond its commitIndex {}",
+                    recording.state(node, moment).commit_index
+                ),
+            );
+            self.blame_at(pos, "figure 2", text);
+        } else {
+            self.add_line(
+                Priority::ENTRY_APPLIED,
+                pos,
+                "§5.3",
+                (Topic::Apply, format!("{node} applies {entry_text}")),
+            );
+        }
+        self.enqueue(ExplainTask::Commit(node, index, moment));
+    }
+
+    /// Checks an apply in a step that was cut short by the end of the run, so that only the step's
+    /// trace records are known. If the node mishandled the AppendEntries that triggered the step, and
+    /// so applied an entry that may differ from the leader's, blames the step and returns true.
+    fn check_conflicting_apply(&mut self, index: Index, apply_record: &Record) -> bool {
+        let Some((event_pos, _)) = self.recording.trace().step_start(apply_record.step) else { return false };
+        let Some(append) = self.append_received_at(event_pos) else { return false };
+        if self.check_unfinished_append(&append) {
+            return true;
+        }
+        let ReceivedAppend { node, leader, prev_index, last_index, send_moment, pre_arrival_moment, .. } =
+            append;
+        let Some(local_entry) = self.recording.entry(node, index, pre_arrival_moment) else { return false };
+        let leader_entry = self.recording.entry(leader, index, send_moment);
+        let apply_event = apply_record.event();
+        let applied_local_entry = local_entry
+            .command
+            .map_or(apply_event.request().is_none(), |command| apply_event.concerns_command(command));
+        let is_entry_verified =
+            index <= prev_index || index <= self.recording.state(node, pre_arrival_moment).commit_index;
+        if !applied_local_entry
+            || is_entry_verified
+            || leader_entry.is_some_and(|leader_entry| leader_entry.command == local_entry.command)
+        {
+            return false;
+        }
+        let (paper_section, text) = match leader_entry.filter(|_| index <= last_index) {
+            Some(leader_entry) => {
+                let text = (
+                    Topic::Log,
+                    format!(
+                        "{node} accepts {} from {leader} but keeps its conflicting {}",
+                        format_entry(index, leader_entry),
+                        format_entry(index, local_entry)
+                    ),
+                );
+                ("§5.3", text)
+            }
+            None => {
+                let text = (
+                    Topic::Commit,
+                    format!(
+                        "{node} commits its own {}{}, which only verifies the log up to index {last_index}",
+                        format_entry(index, local_entry),
+                        format_trigger(self.record_at(event_pos))
+                    ),
+                );
+                ("figure 2", text)
+            }
+        };
+        self.blame_at(event_pos, paper_section, text);
+        true
+    }
+
+    /// Finds the last apply, snapshot restore or startup of `node` before trace position `pos`. Returns
+    /// that record's position and the resulting applied index.
+    fn last_state_machine_update(&self, node: NodeId, pos: usize) -> (usize, Index) {
+        let updates_state_machine =
+            |kind| matches!(kind, RecordKind::Applied | RecordKind::Restored | RecordKind::Started);
+        match self
+            .records(0, pos)
+            .rfind(|(_, record)| record.node == node && updates_state_machine(record.what))
+        {
+            Some((pos, record)) if record.what != RecordKind::Started => (pos, record.event().log_index()),
+            start_record => (start_record.map_or(0, |(pos, _)| pos), 0),
+        }
+    }
+
+    /// Returns the trace position of the first apply that skipped or repeated an index, between
+    /// `node`'s last startup and position `pos`.
+    fn find_out_of_order_apply(&self, node: NodeId, pos: usize) -> Option<usize> {
+        let start_pos = self.last_record_pos(node, RecordKind::Started, 0, pos).unwrap_or(0);
+        let mut applied_index = 0;
+        for (pos, record) in self.records(start_pos, pos + 1).filter(|(_, record)| record.node == node) {
+            if record.what == RecordKind::Applied && record.event().log_index() != applied_index + 1 {
+                return Some(pos);
+            } else if matches!(record.what, RecordKind::Applied | RecordKind::Restored) {
+                applied_index = record.event().log_index();
+            }
+        }
+        None
+    }
+
+    /// Explains why the apply at trace position `pos` skipped or repeated a log index.
+    fn explain_out_of_order_apply(&mut self, pos: usize) {
+        let Record { node, step, .. } = *self.record_at(pos);
+        let index = self.record_at(pos).event().log_index();
+        let (last_update_pos, applied_index) = self.last_state_machine_update(node, pos);
+        if index <= applied_index {
+            return self.explain_reapply(pos, last_update_pos, applied_index);
+        }
+        let skipped_entries_text = format_entry_range(applied_index + 1, index - 1);
+        let text = (
+            Topic::Apply,
+            format!("{node} applies entry {index} to a state machine that lacks {skipped_entries_text}"),
+        );
+        if let TraceEvent::Started { snapshot_index: snapshot_index @ 1.., .. } =
+            self.record_at(last_update_pos).event()
+        {
+            self.add_line(Priority::OUT_OF_ORDER_APPLY, pos, "", text);
+            self.enqueue(ExplainTask::SnapshotWrite(
+                node,
+                snapshot_index.into(),
+                self.recording.moment_before(last_update_pos),
+            ));
+            let text = format!(
+                "{} but does not restore its snapshot at index {snapshot_index}",
+                self.describe_startup(last_update_pos)
+            );
+            return self.blame_at(last_update_pos, "§7", (Topic::StepStart, text));
+        }
+        if self.record_at(last_update_pos).what != RecordKind::Applied {
+            self.add_restart_line(node, pos);
+        }
+        match self
+            .find_apply_skipping_step(node, applied_index, (last_update_pos, pos))
+            .filter(|skip_pos| self.record_at(*skip_pos).step != step)
+        {
+            Some(skip_pos) => {
+                self.add_line(Priority::OUT_OF_ORDER_APPLY, pos, "", text);
+                self.blame_skipped_apply(skip_pos, applied_index);
+            }
+            None => self.blame_at(pos, "figure 2", text),
+        }
+    }
+
+    /// Finds the step in which `node`'s lastApplied first exceeded `applied_index`. Returns the step's
+    /// trace position, if the step lies within the given range of positions.
+    fn find_apply_skipping_step(
+        &self,
+        node: NodeId,
+        applied_index: Index,
+        (start_pos, end_pos): (usize, usize),
+    ) -> Option<usize> {
+        let recording = self.recording;
+        let step_end = recording.step_end(self.record_at(start_pos).step, node);
+        let moment = recording
+            .history(node)
+            .first_moment_where(step_end, |state| state.up && state.last_applied > applied_index)?;
+        recording.step_event(node, moment).map(|(pos, _)| pos).filter(|pos| *pos < end_pos)
+    }
+
+    /// Blames the step at trace position `pos` for advancing lastApplied beyond `applied_index` without
+    /// applying the entries in between.
+    fn blame_skipped_apply(&mut self, pos: usize, applied_index: Index) {
+        let event = self.record_at(pos);
+        let (node, moment) = (event.node, self.recording.step_end(event.step, event.node));
+        let last_applied = self.recording.state(node, moment).last_applied;
+        let skipped_entries_text = match self
+            .recording
+            .entry(node, last_applied, moment)
+            .filter(|_| last_applied == applied_index + 1)
+        {
+            Some(entry) => format_entry_with_command(last_applied, entry),
+            None => format_entry_range(applied_index + 1, last_applied),
+        };
+        let text = format!(
+            "{node} advances lastApplied to {last_applied}{} without applying {skipped_entries_text}",
+            format_trigger(event)
+        );
+        self.blame_at(pos, "figure 2", (Topic::StepStart, text));
+    }
+
+    /// Explains why a node applied an entry (at trace position `pos`) that its state machine had
+    /// already contained since position `last_update_pos`.
+    fn explain_reapply(&mut self, pos: usize, last_update_pos: usize, applied_index: Index) {
+        let (recording, record) = (self.recording, self.record_at(pos));
+        let (node, index) = (record.node, record.event().log_index());
+        let text = format!(
+            "{node} applies entry {index} to a state machine that already has entries up to {applied_index}"
+        );
+        let step_end = recording.step_end(self.record_at(last_update_pos).step, node);
+        let regression_moment =
+            recording.history(node).first_moment_where(step_end, |state| state.last_applied < applied_index);
+        // If an earlier step left lastApplied below the index of the state machine, blame that step instead
+        // of the repeated apply.
+        match regression_moment.filter(|moment| {
+            recording.step_event(node, *moment).is_some_and(|(_, event)| event.step < record.step)
+        }) {
+            Some(moment) if recording.state(node, moment).last_applied + 1 == index => {
+                self.add_line(Priority::OUT_OF_ORDER_APPLY, pos, "", (Topic::Apply, text));
+                let text = format!(
+                    "{node} has lastApplied {}{}, although its state machine is at index {applied_index}",
+                    index - 1,
+                    self.describe_trigger(node, moment)
+                );
+                self.blame_step(node, moment, "figure 2", text);
+            }
+            _ => self.blame_at(pos, "figure 2", (Topic::Apply, text)),
+        }
+    }
+
+    /// Returns the trace position that a search up to `until_moment` must at least reach. At the last moment
+    /// of the run this is `usize::MAX`, because an unfinished final step writes records after that
+    /// moment. Otherwise it is 0.
+    pub(super) fn min_search_end(&self, until_moment: Moment) -> usize {
+        let last_moment = self.recording.moments().len().saturating_sub(1);
+        if until_moment >= last_moment { usize::MAX } else { 0 }
+    }
+
+    /// Lists the entry that each node holds at `index`. The explanation falls back on this list when no
+    /// cause was found.
+    pub(super) fn describe_entries_at(&self, index: Index, moment: Moment) -> String {
+        let describe_node_entry = |node: NodeId| {
+            let entry = self.recording.entry(node, index, moment);
+            entry.map(|entry| format!("{} on {node}", format_entry_with_command(index, entry)))
+        };
+        join_list(self.node_ids().filter_map(describe_node_entry))
+    }
+}

@@ -1,0 +1,536 @@
+//! Explains why a node considered an index committed (§5.3, §5.4.2). A leader commits by counting
+//! replicas, and a follower learns the commit index from the leader. For each replica that the
+//! leader counted, this module checks that the replica held the entry durably.
+
+use crate::recording::Moment;
+use crate::recording::node_history::NodeState;
+use crate::why::explainer::{ExplainTask, Explainer, Topic};
+use crate::why::format::{
+    format_entry, format_message, format_node_list, format_optional_entry, format_trigger, nodes_in_mask,
+};
+use crate::why::priority::Priority;
+use crate::why::quorums::QuorumKind;
+use whitewater_check::observe::{Kind, Role};
+use whitewater_check::property::Property;
+use whitewater_check::types::{Entry, Index, NodeId, Term};
+use whitewater_sim::admin_requests::AdminEvent;
+use whitewater_sim::trace::{Record, RecordKind};
+
+/// A successful AppendEntries reply that a leader has received.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Ack {
+    pub(super) peer: NodeId,
+    pub(super) index: Index,
+    /// The trace position at which the reply reached the leader.
+    arrival_pos: usize,
+}
+
+impl Explainer<'_> {
+    pub(super) fn explain_commit(&mut self, node: NodeId, index: Index, until_moment: Moment) {
+        let recording = self.recording;
+        let has_committed = |state: &NodeState| state.up && state.commit_index >= index;
+        let Some(moment) = recording.history(node).state_matches_since(until_moment, has_committed) else {
+            return;
+        };
+        let state = recording.state(node, moment);
+        let Some(entry) = recording.entry(node, index, moment) else { return };
+        let Some((pos, event)) = recording.step_event(node, moment) else { return };
+        let state_before = recording.state(node, recording.moment_before(pos));
+        match (state.role, event.what) {
+            (Role::Leader, _) => self.explain_leader_commit(node, index, entry, moment, pos),
+            // A leader that commits its own removal steps down in the same step, so the node may no longer be
+            // leader at the end of the committing step.
+            _ if state_before.up && (state_before.role, state_before.term) == (Role::Leader, state.term) => {
+                self.explain_leader_commit(node, index, entry, moment, pos);
+            }
+            (Role::Follower | Role::Candidate, RecordKind::Received(kind))
+                if AdminEvent::from_record(event).is_none() =>
+            {
+                self.explain_follower_commit(node, index, entry, pos, kind);
+            }
+            (Role::Follower | Role::Candidate, RecordKind::Started)
+                if self.was_committed_before_restart(node, index, entry, moment) => {}
+            (Role::Follower | Role::Candidate, _) => {
+                let text = (
+                    Topic::Commit,
+                    format!(
+                        "{node} marks {} committed{}, without hearing from a leader",
+                        format_entry(index, entry),
+                        format_trigger(event)
+                    ),
+                );
+                self.blame_step(node, moment, "§5.3", text);
+            }
+        }
+        self.enqueue(ExplainTask::EntryOrigin(node, index, moment));
+    }
+
+    /// Returns true if a node that has just started may consider `index` committed: either the node's
+    /// snapshot covers the index, or the node had committed the same entry before the restart.
+    fn was_committed_before_restart(
+        &mut self,
+        node: NodeId,
+        index: Index,
+        entry: Entry,
+        moment: Moment,
+    ) -> bool {
+        let recording = self.recording;
+        let earlier_states = recording
+            .history(node)
+            .frames
+            .iter()
+            .rev()
+            .skip_while(|(state_moment, _)| *state_moment >= moment);
+        let has_committed = |state: &NodeState| state.up && state.commit_index >= index;
+        let prior_commit = earlier_states
+            .map(|(state_moment, state)| (*state_moment, *state))
+            .find(|(_, state)| has_committed(state));
+        let prior_commit = prior_commit
+            .filter(|(state_moment, _)| recording.entry(node, index, *state_moment) == Some(entry));
+        prior_commit
+            .into_iter()
+            .for_each(|(state_moment, _)| self.enqueue(ExplainTask::Commit(node, index, state_moment)));
+        prior_commit.is_some() || recording.state(node, moment).covered >= index
+    }
+
+    /// Explains a commit that a leader decided by counting replicas.
+    fn explain_leader_commit(
+        &mut self,
+        node: NodeId,
+        index: Index,
+        entry: Entry,
+        moment: Moment,
+        pos: usize,
+    ) {
+        let state = self.recording.state(node, moment);
+        let (term, commit_index) = (state.term, state.commit_index);
+        let acks = self.acks_at(node, term, moment);
+        let covering_acks: Vec<Ack> = acks.iter().copied().filter(|ack| ack.index >= index).collect();
+        let replica_mask = covering_acks.iter().fold(node.bit(), |node_mask, ack| node_mask | ack.peer.bit());
+        let commit_entry = self.recording.entry(node, commit_index, moment);
+        let commits_old_term = commit_entry.is_some_and(|commit_entry| commit_entry.term != term)
+            && !self.is_old_term_commit_safe(node, moment, pos);
+        let entry_text = format_entry(index, entry);
+        let members = self.config_for_commit(node, index, moment, replica_mask);
+        let tally_noun = if covering_acks.iter().any(|ack| self.acked_without_entry(*ack, index, entry)) {
+            "acks"
+        } else {
+            "replicas"
+        };
+        let tally_text =
+            self.describe_quorum_tally(QuorumKind::Commit, tally_noun, (node, moment), members, replica_mask);
+        self.explain_quorum_config(QuorumKind::Commit, node, moment, members, replica_mask);
+        let are_acks_known = self.are_acks_observable() || !self.may_have_received_ack(node, moment);
+        if !are_acks_known {
+            self.add_line(
+                Priority::COMMIT_WITH_UNKNOWN_ACKS,
+                pos,
+                "§5.3",
+                (Topic::Commit, format!("{node} commits {entry_text}")),
+            );
+        } else if !self.is_quorum(QuorumKind::Commit, members, replica_mask) {
+            self.report_stale_ack(node, index, replica_mask, moment);
+            self.report_ack_below_index(node, index, &acks, pos);
+            let trigger_text = self.describe_trigger(node, moment);
+            let text = (Topic::Commit, format!("{node} commits {entry_text} {tally_text}{trigger_text}"));
+            self.blame_at(pos, "§5.3", text);
+        } else if commits_old_term {
+            let text = (
+                Topic::Commit,
+                format!(
+                    "{node} commits {entry_text} in term {term} by counting {tally_noun} ({})",
+                    format_node_list(replica_mask)
+                ),
+            );
+            self.blame_at(pos, "§5.4.2", text);
+        } else {
+            let text = (Topic::Commit, format!("{node} commits entry {index} in term {term} {tally_text}"));
+            self.add_line(Priority::COMMIT_WITH_KNOWN_ACKS, pos, "§5.3", text);
+        }
+        let leader_log = self.recording.history(node).memory.entries_at(moment);
+        covering_acks.iter().for_each(|ack| self.check_acked_entries(node, index, &leader_log, *ack));
+        if are_acks_known {
+            self.check_leader_durability(node, index, entry, (pos, moment), replica_mask);
+        }
+        if self.investigated_entry.is_some_and(|investigated| investigated == (index, entry)) {
+            let ack_send_moment =
+                |ack: &Ack| Some((ack.peer, self.sender_and_send_moment(ack.arrival_pos)?.1));
+            let replicas: Vec<_> =
+                covering_acks.iter().filter_map(ack_send_moment).chain([(node, moment)]).collect();
+            replicas.iter().for_each(|(peer, ack_moment)| {
+                self.enqueue(ExplainTask::EntryLoss(*peer, index, *ack_moment))
+            });
+            if commits_old_term {
+                replicas.iter().for_each(|(peer, ack_moment)| {
+                    self.enqueue(ExplainTask::EntryOrigin(*peer, index, *ack_moment))
+                });
+            }
+        }
+        self.enqueue(ExplainTask::Election(node, term));
+    }
+
+    /// Returns true if the follower that sent `ack` did not hold `entry` at `index` at the time of
+    /// sending.
+    fn acked_without_entry(&self, ack: Ack, index: Index, entry: Entry) -> bool {
+        self.sender_and_send_moment(ack.arrival_pos).is_some_and(|(peer, moment)| {
+            self.recording.state(peer, moment).up
+                && self.recording.entry(peer, index, moment) != Some(entry)
+                && !self.is_entry_unrecorded(peer, index, moment)
+        })
+    }
+
+    /// Adds an explanation line for the leader's latest received ack that stops short of `index`, if
+    /// the leader's own log already extended to `index` then. A buggy leader may have counted that
+    /// follower as a replica of the entry.
+    fn report_ack_below_index(&mut self, node: NodeId, index: Index, acks: &[Ack], pos: usize) {
+        let lower_ack = self.records(0, pos + 1).rfind(|(_, record)| {
+            let is_below_index = acks.iter().any(|ack| ack.peer == record.peer && ack.index < index);
+            record.node == node
+                && record.what == RecordKind::Received(Kind::AppendEntriesReply)
+                && is_below_index
+                && record.granted() == Some(true)
+        });
+        let Some((arrival_pos, ack)) = lower_ack else { return };
+        let last_index = self.recording.state(node, self.recording.moment_before(arrival_pos)).last_index;
+        if last_index >= index {
+            let text = format!(
+                "{node} receives {}'s {}, which does not cover entry {index}; its own last index is {last_index}",
+                ack.peer,
+                format_message(ack)
+            );
+            self.add_line(Priority::ACK_WITHOUT_DURABLE_ENTRY, arrival_pos, "", (Topic::StepStart, text));
+        }
+    }
+
+    /// Adds an explanation line for the last stale ack that the leader may have counted: an ack from an
+    /// earlier term that covers `index` and comes from a follower outside `replica_mask`.
+    fn report_stale_ack(&mut self, node: NodeId, index: Index, replica_mask: u64, moment: Moment) {
+        let (recording, term) = (self.recording, self.recording.state(node, moment).term);
+        let elected_pos =
+            self.last_record_pos(node, RecordKind::Became(Role::Leader), 0, recording.trace_len(moment));
+        let Some((since_pos, (commit_pos, _))) = elected_pos.zip(recording.step_event(node, moment)) else {
+            return;
+        };
+        let stale_ack = self.records(since_pos, commit_pos).rfind(|(_, record)| {
+            let is_ack = record.what == RecordKind::Received(Kind::AppendEntriesReply)
+                && record.granted() == Some(true);
+            let would_add_replica =
+                replica_mask & record.peer.bit() == 0 && record.event().log_index() >= index;
+            record.node == node && is_ack && would_add_replica && Term::from(record.term) < term
+        });
+        if let Some((pos, record)) = stale_ack {
+            self.add_line(
+                Priority::STALE_ACK,
+                pos,
+                "",
+                format!("{node} receives {}'s stale {}", record.peer, format_message(record)),
+            );
+        }
+    }
+
+    /// Returns each peer's highest ack that `node`, as leader of `term`, had received by `moment`.
+    fn acks_at(&self, node: NodeId, term: Term, moment: Moment) -> Vec<Ack> {
+        self.acks_before(node, term, self.recording.trace_len(moment))
+    }
+
+    /// Returns each peer's highest ack that `node`, as leader of `term`, had received before trace
+    /// position `end_pos`.
+    pub(super) fn acks_before(&self, node: NodeId, term: Term, end_pos: usize) -> Vec<Ack> {
+        let mut highest_acks: Vec<Ack> = Vec::new();
+        for (pos, record) in self.records(0, end_pos) {
+            let is_ack = record.what == RecordKind::Received(Kind::AppendEntriesReply)
+                && record.granted() == Some(true);
+            // An ack beyond the leader's own last index cannot be valid, and is ignored below.
+            let last_index = || self.recording.state(node, self.recording.moment_before(pos)).last_index;
+            if record.node != node || !is_ack || Term::from(record.term) != term {
+                continue;
+            }
+            let new_ack = Ack { peer: record.peer, index: self.acked_index(pos), arrival_pos: pos };
+            if new_ack.index > last_index() {
+                continue;
+            }
+            match highest_acks.iter_mut().find(|ack| ack.peer == new_ack.peer) {
+                Some(ack) if new_ack.index > ack.index => *ack = new_ack,
+                Some(_) => {}
+                None => highest_acks.push(new_ack),
+            }
+        }
+        highest_acks
+    }
+
+    /// Returns, for each peer, the highest index that the peer had acknowledged to `leader` in `term`
+    /// by `moment`.
+    pub(super) fn acked_indexes(&self, leader: NodeId, term: Term, moment: Moment) -> Vec<(NodeId, Index)> {
+        self.acks_at(leader, term, moment).into_iter().map(|ack| (ack.peer, ack.index)).collect()
+    }
+
+    /// Returns true if the trace shows which AppendEntries replies succeeded and which index they
+    /// acknowledged, or if the cluster has a single node. Otherwise there is no way to tell which
+    /// replicas a leader counted.
+    pub(super) fn are_acks_observable(&self) -> bool {
+        self.recording.nodes() == 1 || self.trace_has_ack_fields()
+    }
+
+    /// Returns true if, by `moment`, `node` had received an AppendEntries reply or a custom message
+    /// that could be an acknowledgement.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "only messages can be acknowledgements")]
+    pub(super) fn may_have_received_ack(&self, node: NodeId, moment: Moment) -> bool {
+        let may_be_ack = |record: &Record| match record.what {
+            RecordKind::Received(Kind::AppendEntriesReply | Kind::Other) => true,
+            RecordKind::Received(Kind::Named(_)) => AdminEvent::from_record(record).is_none(),
+            _ => false,
+        };
+        self.records(0, self.recording.trace_len(moment))
+            .any(|(_, record)| record.node == node && may_be_ack(record))
+    }
+
+    /// Blames the follower that sent `ack` if it did not hold the leader's entries up to `index` on
+    /// disk at the time of sending (figure 2).
+    pub(super) fn check_acked_entries(
+        &mut self,
+        leader: NodeId,
+        index: Index,
+        leader_log: &[Entry],
+        ack: Ack,
+    ) {
+        let recording = self.recording;
+        let Some(send_pos) = recording.trace().send_pos(ack.arrival_pos) else { return };
+        let Some((peer, moment)) = self.sender_and_send_moment(ack.arrival_pos) else { return };
+        let step = recording.trace().records()[send_pos].step;
+        let step_ended = recording.moments()[moment].ended == Some((step, peer));
+        if let Some(mismatch_index) =
+            first_mismatch_index(leader_log, &recording.history(peer).memory.entries_at(moment), index)
+                .filter(|_| step_ended)
+        {
+            self.mismatched_acks.extend(self.describe_mismatched_ack(leader, send_pos, moment));
+            return self.explain_log_divergence(leader, peer, mismatch_index, (step, moment));
+        }
+        let disk_moment = self.disk_state_moment(peer, send_pos);
+        if self.is_fsync_required()
+            && first_mismatch_index(leader_log, &recording.history(peer).disk.entries_at(disk_moment), index)
+                .is_some()
+        {
+            let event_pos = recording.trace().step_start(step).map_or(send_pos, |(pos, _)| pos);
+            let text = (Topic::Log, self.describe_premature_ack(event_pos, ack.index, leader));
+            match self.check_ignored_disk_error(peer, send_pos) {
+                true => self.add_line(Priority::ACK_WITHOUT_DURABLE_ENTRY, send_pos, "figure 2", text),
+                false => self.blame_at(send_pos, "figure 2", text),
+            }
+        }
+    }
+
+    /// Describes the ack sent at trace position `send_pos`, if the follower could have known that its
+    /// log differs from the leader's. A follower cannot know this if the terms of the entries match, or
+    /// if it has already committed the index.
+    fn describe_mismatched_ack(
+        &self,
+        leader: NodeId,
+        send_pos: usize,
+        moment: Moment,
+    ) -> Option<(usize, String)> {
+        let (recording, ack) = (self.recording, self.record_at(send_pos));
+        let (peer, index, term) = (ack.node, ack.event().log_index(), Term::from(ack.term));
+        let (pos, event) = recording.trace().step_start(ack.step)?;
+        let (local_entry, leader_entry) =
+            (recording.entry(peer, index, moment), recording.entry(leader, index, moment)?);
+        let is_same_term = [peer, leader].into_iter().all(|node| recording.state(node, moment).term == term);
+        let is_committed_or_compacted = index <= recording.state(peer, moment).commit_index
+            || self.is_entry_unrecorded(peer, index, moment);
+        let text = format!(
+            "{peer} acks index {index}{}; it has {} where {leader} has {}",
+            format_trigger(event),
+            format_optional_entry(index, local_entry),
+            format_entry(index, leader_entry)
+        );
+        (is_same_term
+            && !is_committed_or_compacted
+            && local_entry.is_none_or(|local_entry| local_entry.term != leader_entry.term))
+        .then_some((pos, text))
+    }
+
+    /// Blames the earliest step in which a follower acknowledged entries that differ from the leader's,
+    /// unless that step or an earlier step is already blamed.
+    pub(super) fn blame_first_mismatched_ack(&mut self) {
+        let Some((pos, text)) = std::mem::take(&mut self.mismatched_acks).into_iter().min() else { return };
+        if !self.lines.iter().any(|ranked_line| ranked_line.line.broken && ranked_line.trace_pos <= pos) {
+            self.blame_at(pos, "figure 2", (Topic::Log, text));
+        }
+    }
+
+    /// Returns true if skipping an fsync counts as a bug in this run: either a crash can lose unsynced
+    /// writes, or the checker found a durability violation.
+    fn is_fsync_required(&self) -> bool {
+        let durability_properties = [Property::PersistBeforeSend, Property::CommitDurability];
+        !self.recording.unsynced_writes_survive
+            || self.verdict.violations().any(|finding| durability_properties.contains(&finding.property))
+    }
+
+    /// Returns true if a leader may commit an entry from an earlier term (§5.4.2): either every voter
+    /// has the entry on disk, or some node had already committed the entry.
+    fn is_old_term_commit_safe(&self, node: NodeId, moment: Moment, pos: usize) -> bool {
+        let NodeState { commit_index: index, members: config, .. } = self.recording.state(node, moment);
+        let has_entry = |voter| {
+            self.recording.stored_entry(voter, index, moment) == self.recording.entry(node, index, moment)
+        };
+        // If the checker flagged this commit as a violation, the leader cannot have known that every voter
+        // had the entry.
+        let checker_flagged_commit = self.verdict.violations().any(|finding| {
+            finding.property == Property::CommittedByTheRule
+                && self.recording.step_end(finding.at.step, node) == moment
+        });
+        !checker_flagged_commit && nodes_in_mask(config.voters | config.outgoing).all(has_entry)
+            || self.node_ids().any(|other_node| {
+                has_entry(other_node) && self.highest_commit_index(other_node, pos) >= index
+            })
+    }
+
+    /// Explains a step in which a node acknowledged an entry that differs from the leader's.
+    fn explain_log_divergence(
+        &mut self,
+        leader: NodeId,
+        peer: NodeId,
+        mismatch_index: Index,
+        (step, moment): (u32, Moment),
+    ) {
+        let recording = self.recording;
+        let last_write_moment = |node: NodeId| {
+            recording
+                .history(node)
+                .memory
+                .last_change(mismatch_index, moment)
+                .map(|log_change| log_change.moment)
+        };
+        let first_write_moment =
+            last_write_moment(peer).into_iter().chain(last_write_moment(leader)).min().unwrap_or(0);
+        let append_request =
+            recording.trace().step_start(step).and_then(|(pos, _)| self.append_received_at(pos));
+        let is_blamed = append_request.is_some_and(|append| self.check_append_rules(&append));
+        if !is_blamed && !self.check_appends_between(peer, mismatch_index, (first_write_moment, moment)) {
+            self.enqueue(ExplainTask::EntryOrigin(peer, mismatch_index, moment));
+            self.enqueue(ExplainTask::EntryOrigin(leader, mismatch_index, moment));
+        }
+    }
+
+    /// Explains a follower that acknowledged entries that differ from the leader's. The leader trusts
+    /// the ack, and so never sends the correct entries.
+    pub(super) fn explain_mismatched_ack(&mut self, leader: NodeId, peer: NodeId, last_moment: Moment) {
+        let recording = self.recording;
+        let term = recording.state(leader, last_moment).term;
+        let Some(ack) = self.acks_at(leader, term, last_moment).into_iter().find(|ack| ack.peer == peer)
+        else {
+            return;
+        };
+        let (Some(send_pos), Some((_, moment))) =
+            (recording.trace().send_pos(ack.arrival_pos), self.sender_and_send_moment(ack.arrival_pos))
+        else {
+            return;
+        };
+        let log_of = |node: NodeId| recording.history(node).memory.entries_at(moment);
+        if let Some(mismatch_index) = first_mismatch_index(&log_of(leader), &log_of(peer), ack.index) {
+            let text = (Topic::Log, format!("{peer} acks index {} to {leader}", ack.index));
+            self.add_line(Priority::MISMATCHED_ACK, send_pos, "§5.3", text);
+            self.explain_log_divergence(
+                leader,
+                peer,
+                mismatch_index,
+                (recording.trace().records()[send_pos].step, moment),
+            );
+        }
+    }
+
+    /// Returns the recorded moment that best represents `node`'s disk at trace position `pos`. If an
+    /// fsync completed between the previous moment and `pos`, returns the next moment. That may count
+    /// too many writes as durable, but never blames a correct node.
+    pub(super) fn disk_state_moment(&self, node: NodeId, pos: usize) -> Moment {
+        let (before_record, after_record) =
+            (self.recording.moment_before(pos), self.recording.moment_after(pos));
+        let mut records_between = self.records(self.recording.trace_len(before_record), pos);
+        let has_synced =
+            records_between.any(|(_, record)| record.node == node && record.what == RecordKind::Synced);
+        if has_synced { after_record } else { before_record }
+    }
+
+    /// Blames a leader that needed its own copy of the entry to reach a commit quorum, while that copy
+    /// was not yet durable (thesis §10.2.1).
+    fn check_leader_durability(
+        &mut self,
+        node: NodeId,
+        index: Index,
+        entry: Entry,
+        (pos, moment): (usize, Moment),
+        replica_mask: u64,
+    ) {
+        let members = self.config_for_commit(node, index, moment, replica_mask);
+        let needs_own_copy = self.is_quorum(QuorumKind::Commit, members, replica_mask)
+            && !self.is_quorum(QuorumKind::Commit, members, replica_mask & !node.bit());
+        if needs_own_copy
+            && self.is_fsync_required()
+            && self.recording.stored_entry(node, index, moment) != Some(entry)
+        {
+            let text = (
+                Topic::Commit,
+                format!(
+                    "{node} commits {} before its own copy is durable, {}",
+                    format_entry(index, entry),
+                    self.describe_quorum_tally(
+                        QuorumKind::Commit,
+                        "replicas",
+                        (node, moment),
+                        members,
+                        replica_mask & !node.bit()
+                    )
+                ),
+            );
+            self.report_write_during_fsync(pos, index);
+            self.blame_at(pos, "thesis §10.2.1", text);
+        }
+    }
+
+    /// Explains a commit index that a follower learned from a leader's message.
+    fn explain_follower_commit(&mut self, node: NodeId, index: Index, entry: Entry, pos: usize, kind: Kind) {
+        let record = &self.recording.trace().records()[pos];
+        let leader = record.peer;
+        let append = self.append_received_at(pos);
+        let is_blamed = append.is_some_and(|append| self.check_append_rules(&append));
+        let Some((_, send_moment)) = self.sender_and_send_moment(pos) else { return };
+        let last_index = record.event().log_index();
+        let leader_entry = self.recording.entry(leader, index, send_moment);
+        let is_leader_up = self.recording.state(leader, send_moment).up;
+        let differs_from_leader = is_leader_up && leader_entry != Some(entry);
+        if kind == Kind::AppendEntries && differs_from_leader && index > last_index && !is_blamed {
+            let text = (
+                Topic::Commit,
+                format!(
+                    "{node} commits its own {}{}, which only verifies the log up to index \
+                 {last_index}; {leader} has {}",
+                    format_entry(index, entry),
+                    format_trigger(record),
+                    format_optional_entry(index, leader_entry)
+                ),
+            );
+            self.blame_at(pos, "figure 2", text);
+        } else if kind == Kind::InstallSnapshot && differs_from_leader && leader_entry.is_some() && !is_blamed
+        {
+            let (local_entry, leader_entry) =
+                (format_entry(index, entry), format_optional_entry(index, leader_entry));
+            let text = format!(
+                "{node} commits its own {local_entry}{} without verifying it; {leader} has {leader_entry}",
+                format_trigger(record)
+            );
+            self.blame_at(pos, "§7", (Topic::Commit, text));
+        } else {
+            let text =
+                (Topic::Commit, format!("{node} learns from {leader} that index {index} is committed"));
+            self.add_line(Priority::FOLLOWER_COMMIT, pos, "§5.3", text);
+        }
+        self.enqueue(ExplainTask::Commit(leader, index, send_moment));
+    }
+}
+
+/// The lowest index, up to `max_index`, at which two logs differ.
+fn first_mismatch_index(log: &[Entry], other_log: &[Entry], max_index: Index) -> Option<Index> {
+    (1..=max_index).find(|i| {
+        let offset = *i as usize - 1;
+        log.get(offset) != other_log.get(offset)
+    })
+}

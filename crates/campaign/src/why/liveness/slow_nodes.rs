@@ -1,0 +1,162 @@
+//! Explains delays caused by nodes that are correct but slow: events that queue up behind fsyncs,
+//! and followers that receive entries more slowly than the leader appends them. Neither case breaks
+//! a rule, so no step is blamed.
+
+use crate::recording::Moment;
+use crate::why::explainer::Explainer;
+use crate::why::format::{format_millis, pluralize};
+use crate::why::priority::Priority;
+use whitewater_check::types::{Nanos, NodeId};
+use whitewater_sim::decoded::Payload;
+use whitewater_sim::trace::RecordKind;
+
+/// A slow follower is described as "falling back" only if the leader kept appending. The leader may
+/// have been idle for at most the last 1/`LEADER_IDLE_FRACTION_DIVISOR` of the examined period.
+const LEADER_IDLE_FRACTION_DIVISOR: u64 = 4;
+
+impl Explainer<'_> {
+    /// If `node`'s inbox has been non-empty for longer than the minimum election timeout, returns the
+    /// moment at which the inbox last became non-empty.
+    pub(in crate::why) fn backlogged_since(&self, node: NodeId, moment: Moment) -> Option<Moment> {
+        let inbox_lengths = self.recording.inbox_length_changes(node, moment);
+        let (backlog_start, _) =
+            inbox_lengths.iter().rev().take_while(|(_, inbox_len)| *inbox_len > 0).last()?;
+        (self.time_between(*backlog_start, moment) > self.recording.election_timeout_min())
+            .then_some(*backlog_start)
+    }
+
+    /// Returns the total time between two moments during which `node`'s inbox was empty.
+    pub(in crate::why) fn inbox_idle_time(
+        &self,
+        node: NodeId,
+        from_moment: Moment,
+        to_moment: Moment,
+    ) -> Nanos {
+        let inbox_lengths = self.recording.inbox_length_changes(node, to_moment);
+        let interval_ends = inbox_lengths.iter().skip(1).map(|(moment, _)| *moment).chain([to_moment]);
+        let busy_intervals = inbox_lengths
+            .iter()
+            .zip(interval_ends)
+            .filter(|((_, inbox_len), interval_end)| *inbox_len > 0 && *interval_end > from_moment);
+        let busy_time: Nanos = busy_intervals
+            .map(|((interval_start, _), interval_end)| {
+                self.time_between(from_moment.max(*interval_start), interval_end)
+            })
+            .sum();
+        self.time_between(from_moment, to_moment).saturating_sub(busy_time)
+    }
+
+    pub(in crate::why) fn time_between(&self, from_moment: Moment, to_moment: Moment) -> Nanos {
+        self.recording.moments()[to_moment].time.saturating_sub(self.recording.moments()[from_moment].time)
+    }
+
+    /// Adds an explanation line if events have been queuing in `node`'s inbox behind fsyncs for longer
+    /// than an election timeout.
+    pub(in crate::why) fn report_inbox_backlog(&mut self, node: NodeId, moment: Moment) {
+        let Some(backlog_start) = self.backlogged_since(node, moment) else { return };
+        let Some(&(_, queued_count)) = self.recording.inbox_length_changes(node, moment).last() else {
+            return;
+        };
+        let end_pos = self.recording.trace_len(moment);
+        // Events also queue up while a node is paused. The explanation shows the pause separately, so do
+        // not attribute that backlog to an fsync.
+        let is_paused = self.last_record_pos(node, RecordKind::Paused, 0, end_pos)
+            > self.last_record_pos(node, RecordKind::Resumed, 0, end_pos);
+        if let Some(fsync_pos) =
+            self.last_record_pos(node, RecordKind::Syncing, 0, end_pos).filter(|_| !is_paused)
+        {
+            let text = format!(
+                "{node} waits for an fsync, with {} queued behind it {} later; its queue has not been empty for {}",
+                pluralize(queued_count as u64, "event", "events"),
+                format_millis(self.recording.moments()[moment].time - self.record_at(fsync_pos).time),
+                format_millis(self.time_between(backlog_start, moment))
+            );
+            let state = self.recording.state(node, moment);
+            let text =
+                format!("{text} (commitIndex {}, lastApplied {})", state.commit_index, state.last_applied);
+            self.add_line(Priority::SLOW_NODE, fsync_pos, "", text);
+        }
+    }
+
+    /// Adds an explanation line if `follower`'s log grew between two moments, but more slowly than
+    /// `leader`'s log.
+    pub(in crate::why) fn report_slow_follower(
+        &mut self,
+        leader: NodeId,
+        follower: NodeId,
+        start: Moment,
+        end: Moment,
+    ) {
+        let recording = self.recording;
+        let up_since = |node| {
+            recording
+                .history(node)
+                .state_matches_since(end, |state| state.up && state.life == recording.state(node, end).life)
+        };
+        let Some((leader_up_since, follower_up_since)) = up_since(leader).zip(up_since(follower)) else {
+            return;
+        };
+        let term_start = recording
+            .history(leader)
+            .state_matches_since(end, |state| state.term == recording.state(leader, end).term)
+            .unwrap_or(end);
+        let earliest = start.max(leader_up_since).max(follower_up_since).max(term_start);
+        // A node's log is recorded only when a step ends, so measure between the ends of the follower's
+        // steps.
+        let Some(start) = self.step_end_moments(follower).find(|moment| (earliest..end).contains(moment))
+        else {
+            return;
+        };
+        let Some(end) = self.step_end_moments(follower).rev().find(|moment| *moment <= end) else { return };
+        let last_index = |node, moment| recording.state(node, moment).last_index;
+        let log_growth = |node| last_index(node, end).saturating_sub(last_index(node, start));
+        let arrivals =
+            self.records(recording.trace_len(start), recording.trace_len(end)).filter(|(_, record)| {
+                (record.node, record.peer) == (follower, leader)
+                    && matches!(record.what, RecordKind::Received(_))
+            });
+        let batch_sizes = arrivals.filter_map(|(_, record)| {
+            let Payload::AppendEntries { entries: entry_count @ 1.., .. } = record.event().payload()? else {
+                return None;
+            };
+            Some(u64::from(entry_count))
+        });
+        let (batch_count, max_batch_size) = batch_sizes
+            .fold((0, 0), |(batch_count, max_batch_size), batch_size| {
+                (batch_count + 1, batch_size.max(max_batch_size))
+            });
+        let entry_lag = last_index(leader, end).saturating_sub(last_index(follower, end));
+        // Even a healthy follower lags by the entries in flight, so report only a lag of more than two
+        // batches.
+        if batch_count == 0
+            || log_growth(follower) == 0
+            || log_growth(follower) >= log_growth(leader)
+            || entry_lag <= 2 * max_batch_size
+        {
+            return;
+        }
+        // Once the leader stops appending, even a slow follower catches up, so the follower is no longer
+        // "falling back".
+        let idle_since = recording
+            .history(leader)
+            .state_matches_since(end, |state| state.last_index == last_index(leader, end))
+            .unwrap_or(end);
+        let trend_clause = if self.time_between(idle_since, end)
+            > self.time_between(start, end) / LEADER_IDLE_FRACTION_DIVISOR
+        {
+            ""
+        } else {
+            " and falling back"
+        };
+        let text = format!(
+            "{follower} is {} behind {leader}{trend_clause}: in {} it gained {} from {batch_count} AppendEntries \
+             of at most {}, while {leader} appended {}",
+            pluralize(entry_lag, "entry", "entries"),
+            format_millis(self.time_between(start, end)),
+            log_growth(follower),
+            pluralize(max_batch_size, "entry", "entries"),
+            log_growth(leader)
+        );
+        self.add_step_line(Priority::SLOW_NODE, follower, end, "", text);
+    }
+}

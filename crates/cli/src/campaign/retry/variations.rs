@@ -1,0 +1,177 @@
+//! Generates timing variations of a saved schedule.
+//!
+//! An unrelated code change can perturb a recorded run: an extra fsync delays later events, an
+//! extra message changes which message a scripted fault hits, and an extra random draw changes
+//! which node times out first. Each variation compensates for some of these perturbations.
+//! Variations add no new kinds of fault, and Raft's safety does not depend on timing (§5.6), so a
+//! correct Raft passes them all.
+
+use whitewater_check::types::Nanos;
+use whitewater_scenario::distribution::Distribution;
+use whitewater_scenario::draws::mix;
+use whitewater_scenario::internal::{chaos_actions, timeline_actions};
+use whitewater_scenario::plan::{Action, CrashMode, Nth, Plan, TrafficAction, Trigger};
+
+const MILLION: u64 = 1_000_000;
+
+/// The factors by which the timeline is stretched, in percent.
+const TIMELINE_STRETCH_PERCENTS: [u64; 6] = [100, 100, 125, 150, 200, 80];
+
+/// Returns false if the plan injects faults that Raft is not designed to tolerate, such as a wiped
+/// disk, or a clock jump while lease reads are enabled.
+pub(crate) fn is_within_fault_model(plan: &Plan) -> bool {
+    let random_actions =
+        chaos_actions(plan).filter(|(chaos_choice, _)| chaos_choice.weight > 0).map(|(_, action)| action);
+    let actions = timeline_actions(plan).map(|timed_action| timed_action.action).chain(random_actions);
+    let option_values = |name: &'static str| {
+        plan.system.options.iter().filter(move |(key, _)| key.ends_with(name)).map(|(_, value)| *value)
+    };
+    let has_lease_reads = option_values("lease_reads").any(|value| value > 0);
+    let drift_ppm = u64::from(plan.clock.drift_ppm);
+    let (mut slowest_clock_rate, mut fastest_clock_rate) =
+        (MILLION.saturating_sub(drift_ppm), MILLION + drift_ppm);
+    for action in actions {
+        if matches!(action, Action::Wipe(_)) || has_lease_reads && matches!(action, Action::Jump(..)) {
+            return false;
+        }
+        if let Action::Drift(_, rate) = *action {
+            (slowest_clock_rate, fastest_clock_rate) =
+                (slowest_clock_rate.min(rate.into()), fastest_clock_rate.max(rate.into()));
+        }
+    }
+    let max_rate_ratio_percent = option_values("lease_drift").min().unwrap_or(0).saturating_add(100);
+    plan.disk.crash_leaves != CrashMode::Any
+        && (!has_lease_reads
+            || fastest_clock_rate * 100 <= slowest_clock_rate.saturating_mul(max_rate_ratio_percent))
+}
+
+/// Returns the timing variation number `variation_index` of a plan. The result is deterministic.
+pub(crate) fn vary_plan(recorded_plan: &Plan, variation_index: u64) -> Plan {
+    let mut rng = Rng(mix(recorded_plan.seed, variation_index));
+    let mut plan = Plan { seed: rng.next_below(1 << 32), ..recorded_plan.clone() };
+    let (cycle, stretch_percent) = (
+        variation_index / TIMELINE_STRETCH_PERCENTS.len() as u64,
+        TIMELINE_STRETCH_PERCENTS[variation_index as usize % TIMELINE_STRETCH_PERCENTS.len()],
+    );
+    let jitter_percent = if cycle % 2 == 1 { 30 } else { 0 };
+    rescale_timeline(&mut plan, |time| {
+        scale_by_percent(
+            scale_by_percent(time, stretch_percent),
+            100 - jitter_percent + rng.next_below(2 * jitter_percent + 1),
+        )
+    });
+    plan.run_for =
+        plan.run_for.saturating_add(plan.run_for / 2).saturating_add(plan.timing.heartbeat.min(plan.run_for));
+    if let Distribution::Constant(fsync_latency) = &mut plan.disk.sync {
+        *fsync_latency /= [1, 1, 2, 10][rng.next_below(4) as usize];
+    }
+    if cycle % 4 >= 2 {
+        plan.timeline
+            .iter_mut()
+            .for_each(|timeline_entry| shift_trigger_count(&mut timeline_entry.act, &mut rng));
+        if let Distribution::Constant(latency) = plan.network.all.latency {
+            plan.network.all.latency =
+                Distribution::uniform(scale_by_percent(latency, 75), scale_by_percent(latency, 125));
+        }
+    }
+    plan
+}
+
+/// Applies `rescale` to every time interval of the plan's timeline. Actions keep their order.
+fn rescale_timeline(plan: &mut Plan, mut rescale: impl FnMut(Nanos) -> Nanos) {
+    let mut times = vec![&mut plan.run_for];
+    for timeline_entry in &mut plan.timeline {
+        timeline_entry.lasts =
+            timeline_entry.lasts.map(|duration| rescale(duration).max(duration.min(MILLION)));
+        match &mut timeline_entry.due {
+            Trigger::At(time) => times.push(time),
+            Trigger::When(_, delay) | Trigger::Whenever(_, delay) => *delay = rescale(*delay),
+        }
+    }
+    times.sort();
+    let (mut old_time, mut new_time): (Nanos, Nanos) = (0, 0);
+    for time in times {
+        new_time = new_time.saturating_add(rescale(*time - old_time));
+        old_time = std::mem::replace(time, new_time);
+    }
+}
+
+/// For an action that triggers on the nth output effect or message, changes n by a small random
+/// amount.
+fn shift_trigger_count(action: &mut Action, rng: &mut Rng) {
+    let shift = [0, 0, 1, 1, 2, -1][rng.next_below(6) as usize];
+    if let Action::CrashAfterEffects(_, effect_count) = action {
+        *effect_count = effect_count.saturating_add_signed(shift);
+    } else if let Action::Intercept(message_filter, _) = action {
+        message_filter.nth = message_filter.nth.map(|nth| nth.saturating_add_signed(shift).max(1));
+    } else if let Action::Traffic(TrafficAction::Intercept(messages, _)) = action
+        && let Nth::Only(nth) | Nth::From(nth) = &mut messages.nth
+    {
+        *nth = nth.saturating_add_signed(shift).max(1);
+    }
+}
+
+fn scale_by_percent(time: Nanos, percent: u64) -> Nanos {
+    time.saturating_mul(percent) / 100
+}
+
+/// A deterministic sequence of random numbers.
+struct Rng(u64);
+
+impl Rng {
+    fn next_below(&mut self, bound: u64) -> u64 {
+        self.0 = mix(self.0, 1);
+        self.0 % bound
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use whitewater_scenario::internal::from_plan;
+    use whitewater_scenario::scenario::Scenario;
+
+    fn plan_with_action(options: &str, action: &str) -> Plan {
+        let text = format!(
+            r#"{{ "version": 1, "name": "a", "about": "A.", "nodes": 3, "run_for": "9ms", "beyond_raft": true,
+            "system": {{ "whitewater": {{ {options} }} }}, "timeline": [
+            {{ "at": "3ms", "do": {{ "pause": {{ "node": "n2" }} }}, "for": "1ms" }},
+            {{ "at": "4ms", "do": {{ {action} }} }}] }}"#
+        );
+        Scenario::parse("a", &text).unwrap().plan(1)
+    }
+
+    #[test]
+    fn schedule_variations_are_valid_and_keep_timeline_order() {
+        let recorded_plan = plan_with_action("", r#""crash": { "node": "n1", "after_effects": 0 }"#);
+        for varied_plan in (0..48).map(|variation_index| vary_plan(&recorded_plan, variation_index)) {
+            let parsed_scenario = from_plan(&varied_plan, "A.").unwrap();
+            assert_eq!(parsed_scenario.plan(varied_plan.seed), varied_plan);
+            let triggers = (&varied_plan.timeline[0].due, &varied_plan.timeline[1].due);
+            assert!(
+                matches!(triggers, (Trigger::At(a), Trigger::At(b)) if a < b && *b < varied_plan.run_for),
+                "{triggers:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn faults_outside_the_fault_model_are_detected() {
+        let (jump_action, drift_action) =
+            (r#""jump": { "node": "n1", "by": "1s" }"#, r#""drift": { "node": "n1", "rate": 0.5 }"#);
+        for (options, action, is_within_model) in [
+            ("", r#""wipe": { "node": "n1" }"#, false),
+            ("", jump_action, true),
+            ("", drift_action, true),
+            (r#""lease_reads": 1"#, jump_action, false),
+            (r#""lease_reads": 1, "lease_drift": 99"#, drift_action, false),
+            (r#""lease_reads": 1, "lease_drift": 100"#, drift_action, true),
+        ] {
+            assert_eq!(
+                is_within_fault_model(&plan_with_action(options, action)),
+                is_within_model,
+                "{options} {action}"
+            );
+        }
+    }
+}

@@ -1,0 +1,210 @@
+//! `test --record-known-failures`: writes a suite's failure causes and their frequencies to the project file.
+
+use crate::error::CliError;
+use crate::files::read;
+use crate::output::{eprint, write_error};
+use crate::project::Project;
+use std::collections::{BTreeMap, BTreeSet};
+use toml_edit::{ArrayOfTables, DocumentMut, Item, Table, TableLike, Value};
+use whitewater_campaign::atomic_file;
+use whitewater_campaign::fuzz::CauseCounts;
+use whitewater_check::exemptions::Cause;
+use whitewater_report::format::{pluralize, printable};
+use whitewater_report::test_report::TestReport;
+
+const KNOWN_FAILURE_KEY: &str = "known_failure";
+
+/// The `reason` given to a newly recorded `[[known_failure]]` table.
+const DEFAULT_REASON: &str = "not fixed yet";
+
+/// Records the report's failure causes as known failures in the project file, and prints each
+/// change.
+pub(super) fn record_known_failures(
+    report: &TestReport,
+    project: &Project,
+    step_budget: u64,
+) -> Result<(), CliError> {
+    let file = project.file.display().to_string();
+    // Do not record failure counts from an incomplete test run, because they would be too low.
+    if report.interrupted || !report.record.hung.is_empty() {
+        eprint(format_args!("{file} is unchanged, because not every run finished"));
+        return Ok(());
+    }
+    // Read the project file again: it may have been edited while the suite ran, which can take hours.
+    let text = read(&project.file).map_err(|error| CliError::diagnostics([error]))?;
+    let (text, change_lines) = update_known_failure_tables(&text, &report.causes, step_budget)
+        .map_err(|error| CliError::usage(format!("cannot update {file}: {error}")))?;
+    // If the project file is a symbolic link, write to its target, so that the link is not replaced.
+    let resolved_path = project.file.canonicalize().unwrap_or_else(|_| project.file.clone());
+    atomic_file::write(&resolved_path, text).map_err(|error| write_error(&file, &error))?;
+    change_lines.iter().for_each(|change_line| eprint(printable(change_line)));
+    eprint(format_args!("Recorded the known failures in {file}; review the change, and give each a reason"));
+    Ok(())
+}
+
+/// Adds or updates a `[[known_failure]]` table for each failure cause. Returns the new TOML text
+/// and one line describing each change. Comments and other keys are preserved.
+fn update_known_failure_tables(
+    text: &str,
+    cause_counts: &CauseCounts,
+    step_budget: u64,
+) -> Result<(String, Vec<String>), String> {
+    let text_without_bom = text.trim_start_matches('\u{feff}');
+    let mut document: DocumentMut =
+        text_without_bom.parse().map_err(|error: toml_edit::TomlError| error.message().to_owned())?;
+    let inline_comments = inline_list_comments(&document);
+    let mut tables = match document.remove(KNOWN_FAILURE_KEY).map(Item::into_array_of_tables) {
+        Some(Ok(tables)) => tables,
+        None => ArrayOfTables::new(),
+        Some(Err(item)) if item.as_array().is_some_and(toml_edit::Array::is_empty) => ArrayOfTables::new(),
+        Some(Err(_)) => return Err(format!("write each known failure as a table `[[{KNOWN_FAILURE_KEY}]]`")),
+    };
+    let mut unlisted_causes: BTreeMap<&Cause, u64> = cause_counts
+        .new
+        .iter()
+        .chain(&cause_counts.known)
+        .map(|(cause, count)| (cause, count.runs))
+        .collect();
+    let superseded_causes: BTreeSet<&Cause> = cause_counts.replaces.values().flatten().collect();
+    let (mut superseded_reasons, mut change_lines) = (BTreeMap::new(), Vec::new());
+    let runs_by_cause = unlisted_causes.clone();
+    let is_appended_at_end = tables.iter().all(|table| table.position().is_none());
+    for table in tables.iter_mut() {
+        let Some(cause) = parse_cause(table) else { continue };
+        unlisted_causes.remove(&cause);
+        let runs = runs_by_cause.get(&cause).copied();
+        if superseded_causes.contains(&cause) {
+            change_lines.push(format!("replaced {cause}"));
+            superseded_reasons.insert(
+                cause,
+                table.get("reason").and_then(Item::as_str).unwrap_or(DEFAULT_REASON).to_owned(),
+            );
+            continue;
+        }
+        // Keep a known failure that did not occur this time, because it may just be rare.
+        let removal_hint = if runs.is_none() { "; remove the entry if the bug is fixed" } else { "" };
+        change_lines.push(format!("updated {cause} ({}{removal_hint})", pluralize(runs.unwrap_or(0), "run")));
+        set_frequency(table, runs.unwrap_or(0), step_budget);
+    }
+    tables.retain(|table| parse_cause(table).is_none_or(|cause| !superseded_causes.contains(&cause)));
+    for (cause, runs) in unlisted_causes.into_iter().filter(|(cause, _)| !superseded_causes.contains(cause)) {
+        let old_reasons = cause_counts
+            .replaces
+            .get(cause)
+            .into_iter()
+            .flatten()
+            .filter_map(|old_cause| superseded_reasons.get(old_cause));
+        let reason = Vec::from_iter(BTreeSet::from_iter(old_reasons.map(String::as_str))).join("; ");
+        let mut table = Table::new();
+        table["property"] = cause.property().name().into();
+        table["cause"] = cause.text().into();
+        table["reason"] = if reason.is_empty() { DEFAULT_REASON } else { &reason }.into();
+        set_frequency(&mut table, runs, step_budget);
+        tables.push(table);
+        change_lines.push(format!("added {cause} ({})", pluralize(runs, "run")));
+    }
+    // Comments at the end of the file belong to the table above them, so keep them above the appended
+    // tables.
+    if let Some(first_table) = tables.get_mut(0).filter(|_| is_appended_at_end) {
+        let trailing_comments = document.trailing().as_str().unwrap_or_default();
+        first_table.decor_mut().set_prefix(format!("{trailing_comments}\n{inline_comments}"));
+        document.set_trailing("");
+    }
+    document.insert(KNOWN_FAILURE_KEY, Item::ArrayOfTables(tables));
+    let new_text = document.to_string().replace("\r\n", "\n");
+    let new_text = if text_without_bom.contains("\r\n") { new_text.replace('\n', "\r\n") } else { new_text };
+    Ok((format!("{}{new_text}", &text[..text.len() - text_without_bom.len()]), change_lines))
+}
+
+/// Collects the comments in and around an inline `known_failure = [...]` list, which would be lost
+/// when it is converted to tables.
+fn inline_list_comments(document: &DocumentMut) -> String {
+    let Some((key, Item::Value(Value::Array(list)))) = document.get_key_value(KNOWN_FAILURE_KEY) else {
+        return String::new();
+    };
+    let element_comments =
+        list.iter().flat_map(|element| [element.decor().prefix(), element.decor().suffix()]);
+    let texts = [key.leaf_decor().prefix()]
+        .into_iter()
+        .chain(element_comments)
+        .chain([Some(list.trailing()), list.decor().suffix()]);
+    let lines = texts.filter_map(|text| text?.as_str()).flat_map(str::lines).map(str::trim);
+    lines.filter(|line| !line.is_empty()).flat_map(|line| [line, "\n"]).collect()
+}
+
+fn parse_cause(table: &Table) -> Option<Cause> {
+    Cause::parse(table.get("property")?.as_str()?, table.get("cause")?.as_str()?).ok()
+}
+
+fn set_frequency(table: &mut dyn TableLike, runs: u64, step_budget: u64) {
+    for (key, number) in [("runs", runs), ("budget", step_budget)] {
+        let mut value = Value::from(i64::try_from(number).unwrap_or(i64::MAX));
+        match table.get_mut(key).and_then(Item::as_value_mut) {
+            // Update the value in place, to preserve its trailing comment and the formatting of an unchanged
+            // number.
+            Some(old_value) if old_value.as_integer() == value.as_integer() => {}
+            Some(old_value) => {
+                value.decor_mut().clone_from(old_value.decor());
+                *old_value = value;
+            }
+            None => _ = table.insert(key, value.into()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use whitewater_campaign::fuzz::CauseOccurrences;
+
+    fn cause_counts(runs_by_cause: &[(&str, u64)]) -> CauseCounts {
+        let mut counts = CauseCounts::default();
+        for (text, runs) in runs_by_cause {
+            counts.known.insert(Cause::parse("progress", text).unwrap(), CauseOccurrences::new(*runs, None));
+        }
+        counts
+    }
+
+    #[test]
+    fn recording_known_failures_preserves_the_rest_of_the_project_file() {
+        let text = "\u{feff}# top\nprogram = 'x'\n\n# first\n[[known_failure]]\nproperty = 'progress'\ncause = 'a'\n\
+                    reason = 'mine'\nruns = 1 # rare\nbudget = 5_000\n\n[options]\npre_vote = true\n";
+        let (new_text, change_lines) = update_known_failure_tables(
+            &text.replace('\n', "\r\n"),
+            &cause_counts(&[("a", 4), ("say \"b\"", 2)]),
+            5_000,
+        )
+        .unwrap();
+        let added_table = "\n[[known_failure]]\nproperty = \"progress\"\ncause = 'say \"b\"'\nreason = \"not fixed yet\"\n\
+                     runs = 2\nbudget = 5000\n\n[options]";
+        assert_eq!(
+            new_text,
+            text.replace("runs = 1", "runs = 4").replace("\n[options]", added_table).replace('\n', "\r\n")
+        );
+        assert_eq!(change_lines, ["updated progress: a (4 runs)", "added progress: say \"b\" (2 runs)"]);
+    }
+
+    #[test]
+    fn converting_inline_known_failure_list_to_tables_keeps_its_comments() {
+        let text = "# one\nknown_failure = [\n  # two\n  { property = 'progress', cause = 'a', reason = 'r' }, # three\n]\n\
+                    [options]\n# pre_vote = 1\n";
+        let (new_text, _) = update_known_failure_tables(text, &cause_counts(&[]), 7).unwrap();
+        assert!(
+            new_text.contains("[options]\n# pre_vote = 1\n\n# one\n# two\n# three\n[[known_failure]]\n"),
+            "{new_text}"
+        );
+    }
+
+    #[test]
+    fn known_failure_that_did_not_occur_is_kept_with_zero_runs() {
+        let text =
+            "known_failure = [{ property = 'progress', cause = 'a', reason = 'mine' }]\nprogram = 'x'\n";
+        let (new_text, change_lines) = update_known_failure_tables(text, &cause_counts(&[]), 7).unwrap();
+        let document: DocumentMut = new_text.parse().unwrap();
+        assert_eq!(
+            (document["program"].as_str(), document[KNOWN_FAILURE_KEY][0]["runs"].as_integer()),
+            (Some("x"), Some(0))
+        );
+        assert!(change_lines[0].ends_with("remove the entry if the bug is fixed)"), "{change_lines:?}");
+    }
+}

@@ -1,0 +1,171 @@
+//! A liveness probe that checks that the cluster leaves a joint configuration and can commit a
+//! membership change.
+//!
+//! A system may refuse changes that it does not support, such as adding a learner or removing the
+//! leader. The system must then accept the addition or removal of some other single voter.
+
+use super::attempt::{ProbeAttempts, ProbeStatus, describe_responses};
+use crate::replica::{Ability, System};
+use crate::world::World;
+use crate::world::liveness::stall::Stall;
+use whitewater_check::membership::Membership;
+use whitewater_check::types::{NodeId, Term};
+use whitewater_scenario::plan::MembershipChange;
+use whitewater_scenario::text::nodes_in_mask;
+
+/// A membership change counts as unsupported after this many refusals with no accepted request.
+const MAX_REFUSALS_PER_CHANGE: u64 = 3;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum ChangeProbeKind {
+    LeaveJointConfig,
+    /// The probe retries a membership change that the scenario requested.
+    RequestedChange,
+    /// The probe adds or removes any single voter, because the system refuses the scenario's change.
+    SubstituteChange,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct MembershipChangeProbe {
+    probe_kind: ChangeProbeKind,
+    target_config: Membership,
+    /// The number of membership changes that were refused in the run before the probe started.
+    refusals_at_start: u64,
+    requests: ChangeRequestSeries,
+}
+
+/// Counts the probe's requests since the target configuration or the committed configuration last
+/// changed.
+#[derive(Clone, Copy, Debug)]
+struct ChangeRequestSeries {
+    committed_config: Membership,
+    request_count: u64,
+    refusals_at_start: u64,
+}
+
+impl<S: System> World<S> {
+    /// Returns a probe if the committed configuration is joint. The probe requests the new
+    /// configuration again, because after a leader change a system may wait for the administrator to do
+    /// so.
+    pub(super) fn joint_config_probe(&self) -> Option<MembershipChangeProbe> {
+        let committed_config =
+            Some(self.membership.committed_configs.members()).filter(|members| members.is_joint())?;
+        Some(self.new_change_probe(
+            ChangeProbeKind::LeaveJointConfig,
+            Membership { outgoing: 0, ..committed_config },
+        ))
+    }
+
+    /// Returns a probe for the latest unfinished membership change requested in term `min_term` or later.
+    pub(super) fn membership_change_probe(&mut self, min_term: Term) -> Option<MembershipChangeProbe> {
+        let (committed_config, capable_nodes) =
+            (self.membership.committed_configs.members(), self.available_nodes_with(Ability::Members));
+        let target_config = self.admin_requests.unfinished_changes(min_term).find_map(|request| {
+            let target_config = request.change.apply_to(committed_config);
+            // Require every node involved to be available, so that a probe failure must be a system bug.
+            let is_feasible = target_config.voters != 0
+                && (target_config.all_nodes() | committed_config.all_nodes()) & !capable_nodes == 0;
+            (is_feasible && target_config != committed_config).then_some(target_config)
+        })?;
+        // Probe at most one membership change per run.
+        self.admin_requests.has_probed_membership_change = true;
+        Some(self.new_change_probe(ChangeProbeKind::RequestedChange, target_config))
+    }
+
+    fn new_change_probe(
+        &self,
+        probe_kind: ChangeProbeKind,
+        target_config: Membership,
+    ) -> MembershipChangeProbe {
+        let request_series = self.new_request_series();
+        MembershipChangeProbe {
+            probe_kind,
+            target_config,
+            refusals_at_start: request_series.refusals_at_start,
+            requests: request_series,
+        }
+    }
+
+    fn new_request_series(&self) -> ChangeRequestSeries {
+        let refusals_at_start = self.environment.counters.admin_request_counts.changes.refused;
+        ChangeRequestSeries {
+            committed_config: self.membership.committed_configs.members(),
+            request_count: 0,
+            refusals_at_start,
+        }
+    }
+
+    pub(super) fn poll_membership_change_probe(
+        &mut self,
+        probe: &mut MembershipChangeProbe,
+        attempts: &mut ProbeAttempts,
+    ) -> ProbeStatus {
+        let committed = self.membership.committed_configs.members();
+        let has_new_config = !committed.is_joint() && committed != probe.requests.committed_config;
+        // A probe that retries the scenario's change must reach that exact configuration. Other probes
+        // pass once any new configuration that is not joint commits.
+        if committed == probe.target_config
+            || has_new_config && probe.probe_kind != ChangeProbeKind::RequestedChange
+        {
+            return ProbeStatus::Finished;
+        }
+        // A system that changes one node at a time (thesis §4.1) has committed an intermediate
+        // configuration, so start counting requests and refusals again.
+        if has_new_config {
+            probe.requests = self.new_request_series();
+        }
+        let refusal_count = self.environment.counters.admin_request_counts.changes.refused;
+        if attempts.has_expired(self.environment.now) {
+            let stall_kind = if committed.is_joint() { Stall::Joint } else { Stall::Change };
+            let detail = format!(
+                "the committed configuration is still {committed} after {} requests ({} refused); the last \
+                 was for {}",
+                attempts.attempt_count,
+                refusal_count - probe.refusals_at_start,
+                probe.target_config
+            );
+            let response_summary =
+                describe_responses(refusal_count - probe.refusals_at_start, attempts.attempt_count);
+            return attempts.timeout_failure(
+                stall_kind,
+                self.leader().unwrap_or(attempts.start.node),
+                response_summary,
+                &detail,
+            );
+        }
+        let Some(leader) = self.start_attempt_if_due(attempts) else { return ProbeStatus::Pending };
+        let ChangeRequestSeries { request_count, refusals_at_start, .. } = probe.requests;
+        // If every request was refused, the system may not support this membership change, so try
+        // another. A system may never refuse to leave a joint configuration.
+        if request_count >= MAX_REFUSALS_PER_CHANGE
+            && refusal_count - refusals_at_start >= request_count
+            && !committed.is_joint()
+        {
+            let Some(target_config) =
+                self.substitute_config(leader, attempts.attempt_count / MAX_REFUSALS_PER_CHANGE)
+            else {
+                self.probes.record_omitted_probe(Stall::Change);
+                return ProbeStatus::Finished;
+            };
+            (probe.probe_kind, probe.target_config, probe.requests) =
+                (ChangeProbeKind::SubstituteChange, target_config, self.new_request_series());
+        }
+        probe.requests.request_count += 1;
+        self.request_membership_change(
+            leader,
+            MembershipChange::Set(probe.target_config.voters, probe.target_config.learners),
+        );
+        ProbeStatus::Pending
+    }
+
+    /// Returns the committed configuration with one voter added or removed. Successive values of
+    /// `round` select successive nodes.
+    fn substitute_config(&self, leader: NodeId, round: u64) -> Option<Membership> {
+        let Membership { voters, learners, .. } = self.membership.committed_configs.members();
+        // Do not remove the leader, because a system may refuse that, and do not remove the only voter.
+        let nodes = self.available_nodes_with(Ability::Members)
+            & self.nodes_where(|node| node != leader && node.bit() != voters);
+        let node = nodes_in_mask(nodes).nth(round.checked_rem(u64::from(nodes.count_ones()))? as usize)?;
+        Some(Membership { voters: voters ^ node.bit(), outgoing: 0, learners: learners & !node.bit() })
+    }
+}

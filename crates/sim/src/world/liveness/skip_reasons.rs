@@ -1,0 +1,170 @@
+//! Decides whether an injected fault explains why the cluster did not recover. If so, the liveness
+//! check is skipped instead of failed.
+//!
+//! The reason for skipping must name a fault that is still active and that explains the stall.
+
+use crate::replica::System;
+use crate::world::World;
+use crate::world::faults::nemesis::DiskWipe;
+use crate::world::liveness::health::format_node_set;
+use whitewater_check::membership::Membership;
+use whitewater_check::observe::Observe;
+use whitewater_check::types::{NodeId, Term};
+use whitewater_scenario::text::nodes_in_mask;
+
+impl<S: System> World<S> {
+    /// Returns the reason why Raft does not guarantee recovery in the current state, or `None` if Raft
+    /// does guarantee it.
+    pub(crate) fn find_liveness_skip_reason(&self) -> Option<String> {
+        let faults_text = self.describe_remaining_faults().join(", ");
+        // No fault is active, but an earlier disk wipe may still prevent recovery.
+        if faults_text.is_empty() {
+            return self.explain_lost_data();
+        }
+        self.explain_no_quorum(&faults_text)
+            .or_else(|| self.explain_leader_blocking_elections(&faults_text))
+            .or_else(|| self.explain_lost_data())
+    }
+
+    fn explain_no_quorum(&self, faults_text: &str) -> Option<String> {
+        let healthy_nodes = self.healthy_nodes();
+        // An established leader can commit even if its followers cannot reach each other. With such a
+        // leader, the lack of a fully connected quorum does not explain a stall.
+        if self.largest_connected_quorum(healthy_nodes) != 0 || self.stable_leader_with_quorum().is_some() {
+            return None;
+        }
+        let committed_config = self.membership.committed_configs.members();
+        let mut voter_sets = vec![format_voters(committed_config)];
+        for voter_set in nodes_in_mask(healthy_nodes)
+            .filter_map(|node| self.quorum_configs_for(node))
+            .flatten()
+            .map(format_voters)
+        {
+            if !voter_sets.contains(&voter_set) {
+                voter_sets.push(voter_set);
+            }
+        }
+        Some(match &voter_sets[..] {
+            [voter_set] => format!("no quorum of {voter_set} is healthy and fully connected: {faults_text}"),
+            voter_sets => format!(
+                "no node with an up-to-date log has a healthy, fully connected quorum during the membership \
+                 change ({}): {faults_text}",
+                voter_sets.join(", ")
+            ),
+        })
+    }
+
+    /// Returns the leader if it is healthy, has led throughout the current recovery stage, and is
+    /// connected to a healthy quorum. Such a leader needs no election and no links between its
+    /// followers.
+    pub(crate) fn stable_leader_with_quorum(&self) -> Option<NodeId> {
+        let (leader, _) = self
+            .recovery?
+            .leader_at_stage_start
+            .filter(|initial_leader| Some(*initial_leader) == self.leader_and_term())?;
+        (self.describe_node_fault(leader).is_none() && self.can_commit_with(leader, self.healthy_nodes()))
+            .then_some(leader)
+    }
+
+    /// Explains a stall in which a fault keeps the leader from committing, while the leader's
+    /// heartbeats keep the other nodes from electing a new one.
+    fn explain_leader_blocking_elections(&self, faults_text: &str) -> Option<String> {
+        let leader = self.leader().filter(|leader| self.suppresses_elections(*leader))?;
+        let consequence_text = "its heartbeats keep the others from electing a new leader";
+        if self.can_commit_with(leader, self.healthy_nodes() | leader.bit()) {
+            // The leader is connected to a quorum, so only a fault on the leader itself explains the stall.
+            let fault = self.describe_node_fault(leader).filter(|_| !self.has_met_commit_requirement())?;
+            return Some(format!("leader {leader} {fault}, and {consequence_text}"));
+        }
+        // A leader with CheckQuorum must step down when it loses its quorum, so its stall is a bug.
+        (!self.has_check_quorum(leader)).then(|| {
+            format!(
+                "leader {leader} is not connected to a healthy quorum ({faults_text}), and {consequence_text}; only a \
+                 leader with CheckQuorum steps down then (thesis §6.2)"
+            )
+        })
+    }
+
+    /// Returns true if every quorum that could replace `leader` includes a node that still hears from
+    /// `leader`. Such a node starts no election, and may ignore candidates (thesis §4.2.3).
+    fn suppresses_elections(&self, leader: NodeId) -> bool {
+        let (environment, healthy_nodes) = (&self.environment, self.healthy_nodes());
+        let term_of = |node: NodeId| environment.observations[node.slot()].term;
+        let follows_leader = |node: NodeId| {
+            let timeout = environment.processes[node.slot()]
+                .clock
+                .to_virtual_duration(self.plan.timing.election_timeout_max);
+            let last_heard_at = self.delivery_times.last_delivery_time(leader, node);
+            // A node in a later term rejects the leader's heartbeats, so its election timer is not reset.
+            last_heard_at.is_some_and(|time| environment.now - time <= timeout)
+                && term_of(node) <= term_of(leader)
+        };
+        let active_followers = healthy_nodes & self.nodes_where(follows_leader);
+        active_followers != 0
+            && self.largest_connected_quorum(healthy_nodes & !active_followers & !leader.bit()) == 0
+    }
+
+    fn is_option_enabled(&self, node: NodeId, option: &str) -> bool {
+        self.plan.system.for_node(node).options.get(option).is_some_and(|value| *value != 0)
+    }
+
+    fn has_check_quorum(&self, node: NodeId) -> bool {
+        self.is_option_enabled(node, "check_quorum")
+            || self.replicas[node.slot()].as_ref().and_then(Observe::leads_unheard).is_some()
+    }
+
+    /// Attributes a stall to a disk wipe, but only if the cluster needs the erased log to make
+    /// progress.
+    fn explain_lost_data(&self) -> Option<String> {
+        let healthy_nodes = self.healthy_nodes();
+        let Some((leader, term)) = self.leader_and_term() else {
+            // A wiped node can vote, but has forgotten any configuration that it learned from its log.
+            let wiped_nodes = self.nodes_wiped_since_term(0);
+            let quorum_needs_wiped_node = self.membership.initial_members.is_some()
+                && self.largest_connected_quorum(healthy_nodes & !wiped_nodes) == 0;
+            return (wiped_nodes != 0 && quorum_needs_wiped_node).then(|| {
+                format!(
+                    "a wipe erased the log and configuration of {}, and the others do not form a quorum",
+                    format_node_set(wiped_nodes)
+                )
+            });
+        };
+        // A system that enables `recover_wiped` must bring wiped followers up to date.
+        if self.is_option_enabled(leader, "recover_wiped") {
+            return None;
+        }
+        // A leader never decreases matchIndex (figure 2), so it need not resend entries to a follower that
+        // was wiped during its term. Earlier wipes do not count, because matchIndex starts at 0 each term.
+        let wiped_nodes = self.nodes_wiped_since_term(term);
+        // Require the wipe to explain the whole stall, so that the wipe cannot hide a bug on another node.
+        let wipe_explains_stall = match self.has_met_commit_requirement() {
+            true => self.lagging_nodes(leader) != 0 && self.lagging_nodes(leader) & !wiped_nodes == 0,
+            false => {
+                self.can_commit_with(leader, healthy_nodes)
+                    && !self.can_commit_with(leader, healthy_nodes & !wiped_nodes)
+            }
+        };
+        wipe_explains_stall.then(|| {
+            let (wiped_text, stall_text) = (format_node_set(wiped_nodes), self.describe_stall());
+            format!(
+                "a wipe erased the log of {wiped_text}, and a leader need not resend acknowledged entries; \
+                 {stall_text}"
+            )
+        })
+    }
+
+    /// Returns a bitmask of the healthy nodes whose disks were wiped in `term` or later, and whose logs
+    /// are still shorter than before the wipe.
+    pub(super) fn nodes_wiped_since_term(&self, term: Term) -> u64 {
+        let is_unrecovered = |wipe: &&DiskWipe| {
+            wipe.term >= term
+                && self.environment.processes[wipe.node.slot()].disk.last_index() < wipe.last_index
+        };
+        self.nemesis.wipes.iter().filter(is_unrecovered).fold(0, |mask, wipe| mask | wipe.node.bit())
+            & self.healthy_nodes()
+    }
+}
+
+fn format_voters(members: Membership) -> String {
+    Membership { learners: 0, ..members }.to_string()
+}
