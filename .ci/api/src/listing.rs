@@ -266,8 +266,9 @@ mod tests {
             pub mod b { pub struct How { pub n: u8 } impl crate::a::Look for How {} }
             pub fn run(_: a::How, _: b::How) -> a::Act { loop {} }";
         let renamed = "
+            mod private { pub enum Action { Cut { from: u8 } } }
             pub mod a {
-                pub struct Run(pub u8); pub enum Action { Cut { from: u8 } } pub trait Observe {}
+                pub struct Run(pub u8); pub use crate::private::Action; pub trait Observe {}
                 #[doc(hidden)] pub use Run as How; pub use Action as Act; pub use Observe as Look;
             }
             pub mod b { pub struct Fuzz { pub n: u8 } impl crate::a::Observe for Fuzz {} pub use Fuzz as How; }
