@@ -49,7 +49,6 @@ pub struct Features {
 }
 
 /// A quorum-confirmed heartbeat round, from which a leader derives its lease (thesis §6.4.1).
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Lease {
     /// When the leader sent the heartbeat round.

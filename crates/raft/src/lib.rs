@@ -214,8 +214,6 @@ mod election;
 pub mod features;
 mod follower;
 mod hash;
-#[cfg(debug_assertions)]
-mod invariants;
 mod leader;
 pub mod log;
 pub mod members;

@@ -112,7 +112,6 @@ impl Members {
 }
 
 /// A configuration with its log index.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct IndexedMembers {
     /// The log index of the configuration entry, or the last index of the snapshot that holds the

@@ -145,7 +145,6 @@ impl Progress {
 }
 
 /// A snapshot whose chunks have not all been received.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct PartialSnapshot {
     /// The snapshot, with the data identifier that came with the first chunk.

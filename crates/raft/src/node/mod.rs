@@ -5,6 +5,9 @@
 //! Every decision goes through the `Rules` table, and the code must work with any table, because
 //! one may contain a planted bug.
 
+#[cfg(debug_assertions)]
+mod invariants;
+
 use alloc::vec;
 use alloc::vec::Vec;
 use core::slice;
@@ -13,11 +16,11 @@ use crate::catch_up::SnapshotTransfers;
 use crate::disk::DiskState;
 use crate::effects::{Effects, Reason, Record, Suffix, Timer};
 use crate::features::{Features, LastContact, LeadershipTransfer, PromotionRound, ReadState, Time};
-#[cfg(debug_assertions)]
-use crate::invariants::InvariantChecker;
 use crate::log::Log;
 use crate::members::{ConfigHistory, Members};
 use crate::message::{Body, Extension, Message};
+#[cfg(debug_assertions)]
+use crate::node::invariants::InvariantChecker;
 use crate::progress::{Progress, SendWindow};
 use crate::rules::{FeatureRules, Rules, View};
 use crate::state::State;
