@@ -50,7 +50,7 @@ use whitewater_sim::verdict::ExpectationResult;
 use whitewater_sim::verdict::Verdict;
 
 pub(crate) mod root {
-    /// A deprecated alias of [`batch`].
+    /// A deprecated alias of [`batch`](crate::batch).
     #[deprecated(note = "use `batch`")]
     pub mod leg {
         pub use crate::jobs::batch::*;

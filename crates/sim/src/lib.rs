@@ -15,11 +15,11 @@
 //! | Other task | Module |
 //! |---|---|
 //! | Scripted and random fault injection | `world::faults` |
-//! | Administrative requests | `world::admin_requests`, [`decode_admin_event`] |
+//! | Administrative requests | `world::admin_requests`, [`admin_requests`] |
 //! | Recovery and the liveness check | `world::liveness` |
 //! | Scenario conditions and expectations | `world::watch`, [`expectations`] |
 //! | Exhaustive schedule exploration | [`explore`] |
-//! | Cluster views for explanations and the debugger | [`scene`], [`story`], [`contents`] |
+//! | Cluster views for explanations and the debugger | [`scene`], [`actions`], [`contents`] |
 //! | Ending a run that memory cannot hold | `memory` |
 //! | Typed trace events | [`decoded`] |
 //!
