@@ -279,7 +279,7 @@ fn failed_build_or_invalid_file_invalidates_the_passing_report() {
     for (project_toml, message) in
         [("build = 'echo broken && false'", "the build failed"), ("bild = 1", "unknown key")]
     {
-        let folder = create_project("stale", "build = 'false'");
+        let folder = create_project("stale-result", "build = 'false'");
         assert_exit(&folder, "fuzz brief --seed 1 --no-build", 0);
         fs::write(folder.join("whitewater.toml"), project_toml).unwrap();
         assert_contains_all(&assert_exit(&folder.join("sub"), "test", 2), &[message]);

@@ -47,7 +47,7 @@ fn folder_scan_ignores_files_that_are_not_scenarios() {
         ("node_modules/x/package.json", "{"),
         ("target/x.json", "{"),
     ];
-    let folder = temp_dir_with("mixed", &files);
+    let folder = temp_dir_with("mixed-files", &files);
     fs::write(folder.join("b.jsonc"), FAULT_FREE_JSON.replace("calm", "b")).unwrap();
     fs::write(
         folder.join("C.JSON5"),
