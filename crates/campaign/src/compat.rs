@@ -14,9 +14,9 @@ use crate::explore::SearchIdentity;
 use crate::fuzz::Fuzz;
 use crate::fuzz::Results;
 use crate::fuzz::WorkerStatus;
+use crate::group::ExampleDecision;
 use crate::group::FailureGroup;
 use crate::group::FailureGroups;
-use crate::group::Placement;
 use crate::recording::Moment;
 use crate::recording::Recording;
 use crate::recording::indexed_trace::IndexedTrace;
@@ -80,7 +80,7 @@ pub(crate) mod blame_check {
 
 pub(crate) mod capsule {
     pub use crate::capsule::single_run_plan as single_run;
-    pub use crate::capsule::{fact_texts as facts, resolved_scenario as written_out};
+    pub use crate::capsule::{resolved_scenario as written_out, violation_messages as facts};
 }
 
 pub(crate) mod debug {
@@ -135,7 +135,7 @@ pub(crate) mod fuzz {
 
 pub(crate) mod group {
     pub use crate::group::{
-        FailureGroup as Group, FailureGroups as Groups, Placement as Place, ShrinkSummary as Smaller,
+        ExampleDecision as Place, FailureGroup as Group, FailureGroups as Groups, ShrinkSummary as Smaller,
     };
 }
 
@@ -176,7 +176,7 @@ pub(crate) mod shard {
 
 pub(crate) mod shrink {
     pub use crate::shrink::{
-        FailingCase as Case, RunSize as Size, ShrinkOptions as How, ShrinkResult as Shrunk,
+        FailingCase as Case, FailingRunSize as Size, ShrinkOptions as How, ShrinkResult as Shrunk,
         count_faults as faults, needed_faults as needs, needed_faults_of_capsule as needs_of_capsule,
         needed_faults_with as needs_with,
     };
@@ -304,8 +304,8 @@ impl FailureGroup {
 
 #[doc(hidden)]
 impl FailureGroups {
-    pub fn place(&self, group: &FailureGroup) -> Placement {
-        self.placement(group)
+    pub fn place(&self, group: &FailureGroup) -> ExampleDecision {
+        self.decide_example(group)
     }
 }
 

@@ -209,7 +209,7 @@ impl std::error::Error for InvalidExemption {}
 pub struct Exemptions {
     waivers: Vec<Waiver>,
     known_failures: Vec<KnownFailure>,
-    is_strict: bool,
+    known_failures_disabled: bool,
     accepts_all_causes: bool,
 }
 
@@ -226,7 +226,7 @@ impl Exemptions {
         waivers.dedup_by_key(|waiver| waiver.property);
         known_failures.sort();
         known_failures.dedup_by(|a, b| a.cause == b.cause);
-        Self { waivers, known_failures, is_strict: false, accepts_all_causes: false }
+        Self { waivers, known_failures, known_failures_disabled: false, accepts_all_causes: false }
     }
 
     /// The union of two sets.
@@ -237,7 +237,7 @@ impl Exemptions {
             self.known_failures.iter().chain(&other.known_failures).cloned(),
         );
         let accepts_all_causes = self.accepts_all_causes || other.accepts_all_causes;
-        if self.is_strict || other.is_strict {
+        if self.known_failures_disabled || other.known_failures_disabled {
             merged.without_known_failures()
         } else {
             Self { accepts_all_causes, ..merged }
@@ -249,7 +249,7 @@ impl Exemptions {
     #[doc(hidden)]
     #[must_use]
     pub fn accepting_all_causes(self) -> Self {
-        Self { accepts_all_causes: !self.is_strict, ..self }
+        Self { accepts_all_causes: !self.known_failures_disabled, ..self }
     }
 
     /// Returns true if every failure is treated as a known failure.
@@ -263,13 +263,13 @@ impl Exemptions {
     /// union with the result.
     #[must_use]
     pub fn without_known_failures(&self) -> Self {
-        Self { is_strict: true, ..Self::new(self.waivers.clone(), []) }
+        Self { known_failures_disabled: true, ..Self::new(self.waivers.clone(), []) }
     }
 
     /// Returns true if known failures are turned off.
     #[must_use]
     pub fn is_strict(&self) -> bool {
-        self.is_strict
+        self.known_failures_disabled
     }
 
     /// The waivers, sorted by property.

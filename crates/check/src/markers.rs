@@ -161,7 +161,7 @@ impl fmt::Display for Marker {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Markers {
     counts: [u64; Marker::COUNT],
-    nonzero_mask: u32,
+    occurred_marker_mask: u32,
 }
 
 impl Markers {
@@ -175,7 +175,7 @@ impl Markers {
     #[inline]
     pub fn add_many(&mut self, marker: Marker, increment: u64) {
         self.counts[marker as usize] += increment;
-        self.nonzero_mask |= u32::from(increment > 0) << marker as u32;
+        self.occurred_marker_mask |= u32::from(increment > 0) << marker as u32;
     }
 
     /// How often a coverage marker occurred.
@@ -188,7 +188,7 @@ impl Markers {
     /// [`Marker::ALL`].
     #[must_use]
     pub fn nonzero_mask(&self) -> u32 {
-        self.nonzero_mask
+        self.occurred_marker_mask
     }
 
     /// Adds the coverage counts of another run.
@@ -196,7 +196,7 @@ impl Markers {
         for (count, other_count) in self.counts.iter_mut().zip(other.counts) {
             *count += other_count;
         }
-        self.nonzero_mask |= other.nonzero_mask;
+        self.occurred_marker_mask |= other.occurred_marker_mask;
     }
 
     /// Each coverage marker with its count, in the order of [`Marker::ALL`].

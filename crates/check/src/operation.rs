@@ -141,10 +141,10 @@ impl fmt::Display for DisplayValue {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         // The result of an append may also decode as a command, but usually with a huge client or serial
         // number.
-        let is_plausible = |command: &Command| {
+        let is_plausible_command = |command: &Command| {
             command.client() < MAX_PLAUSIBLE_CLIENTS && command.serial() < MAX_PLAUSIBLE_SERIALS
         };
-        match Command::from_word(self.0).filter(is_plausible) {
+        match Command::from_word(self.0).filter(is_plausible_command) {
             Some(command) => command.fmt(f),
             None if self.0 == 0 => f.write_str("0"),
             None => write!(f, "{:016x}", self.0),

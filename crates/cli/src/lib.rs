@@ -191,7 +191,7 @@ fn getting_started_help(program: &str, systems: &[SystemEntry]) -> String {
         ("--help", "see all commands"),
     ];
     // The planted bugs are in the built-in Raft, which a user's own executable may not include.
-    let has_planted_bugs = input::overrides::custom_binary_system(systems).is_none();
+    let has_planted_bugs = input::overrides::custom_default_system(systems).is_none();
     let suggestions =
         suggestions.iter().filter(|(command, _)| has_planted_bugs || !command.contains("--bug"));
     let suggestions =

@@ -12,12 +12,12 @@ const DEFAULT_RUST_STEP_TIMEOUT: Duration = Duration::from_secs(10);
 /// The max number of round trips to an external program before the watchdog can see a run make
 /// progress: two for the handshake, one to start each of up to 64 nodes, and one for the first
 /// event.
-const MAX_STEPS_WITHOUT_PROGRESS: u32 = 2 + 64 + 1;
+const MAX_STARTUP_ROUND_TRIPS: u32 = 2 + 64 + 1;
 
 thread_local! {
     /// The timeouts of the running command. Thread-local, because `cargo test` can run several
     /// commands in one process.
-    static CURRENT: Cell<Timeouts> =
+    static CURRENT_TIMEOUTS: Cell<Timeouts> =
         const { Cell::new(Timeouts { start_timeout: None, step_timeout: None }) };
 }
 
@@ -34,11 +34,11 @@ pub(crate) struct Timeouts {
 impl Timeouts {
     /// The timeouts of the command that runs on this thread.
     pub(crate) fn current() -> Self {
-        CURRENT.get()
+        CURRENT_TIMEOUTS.get()
     }
 
     pub(crate) fn make_current(self) {
-        CURRENT.set(self);
+        CURRENT_TIMEOUTS.set(self);
     }
 
     /// Fills in each timeout that is not set with the value from `defaults`.
@@ -71,7 +71,7 @@ impl Timeouts {
     pub(crate) fn watchdog_timeout(self, has_external_program: bool) -> Duration {
         if has_external_program {
             self.program_start_timeout()
-                + self.program_step_timeout() * MAX_STEPS_WITHOUT_PROGRESS
+                + self.program_step_timeout() * MAX_STARTUP_ROUND_TRIPS
                 + DEFAULT_RUST_STEP_TIMEOUT
         } else {
             self.step_timeout.unwrap_or(DEFAULT_RUST_STEP_TIMEOUT)

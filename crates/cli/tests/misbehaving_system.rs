@@ -341,7 +341,7 @@ impl Replica for CorruptingNode {
     }
 }
 
-/// Writes a scenario for the lying system with `options` into a new folder, and returns its path.
+/// Writes a scenario for `CorruptingSystem` with `options` into a new folder, and returns its path.
 fn write_scenario(name: &str, options: &str) -> String {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("liar").join(name);
     _ = fs::remove_dir_all(&folder);

@@ -10,9 +10,9 @@ use whitewater_scenario::scenario::Seeds;
 use whitewater_scenario::scenario::capsule::ShrunkFrom;
 use whitewater_sim::verdict::Outcome;
 
-/// The work limit for shrinking. It is a quarter of what the CLI spends on its worst failure, because
-/// WebAssembly is slower and single-threaded.
-const SHRINK_BUDGET: u64 = 1_000_000;
+/// The max number of simulated steps to spend on shrinking. It is a quarter of what the CLI spends
+/// on its worst failure, because WebAssembly is slower and single-threaded.
+const SHRINK_STEP_BUDGET: u64 = 1_000_000;
 
 /// Runs `seed_count` seeds starting at `first_seed`, and returns those that fail.
 pub(crate) fn fuzz(setup: &RunSetup, first_seed: u32, seed_count: u32) -> Result<Value, String> {
@@ -46,7 +46,7 @@ pub(crate) fn shrink(setup: &RunSetup) -> Result<Value, String> {
         },
         loaded_setup.scenario.exemptions(),
     );
-    let options = ShrinkOptions { budget: SHRINK_BUDGET, threads: 1 };
+    let options = ShrinkOptions { budget: SHRINK_STEP_BUDGET, threads: 1 };
     let Some(shrunk_run) =
         shrink_with(&failing_case, exemptions, &options, &AtomicBool::new(false), &mut |_| ())
     else {

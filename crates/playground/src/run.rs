@@ -58,7 +58,7 @@ pub(crate) fn run(setup: &RunSetup) -> Result<Value, String> {
     if !recorded_run.is_reproduced() {
         warnings += "\nThis run differs from the one that the capsule records: the capsule was edited, or is from another version.";
     }
-    let run_view = recorded_run.with_aftermath();
+    let run_view = recorded_run.view_past_violation();
     Ok(json!({
         "page": run_page(&run_view),
         "file": file_text,

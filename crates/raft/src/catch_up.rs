@@ -30,7 +30,7 @@ struct SnapshotReceiver {
     /// index of the snapshot.
     target_index: Index,
     /// The number of applied entries that the follower lacked when the round began.
-    lag: u64,
+    lag_entries: u64,
 }
 
 impl SnapshotTransfers {
@@ -82,13 +82,13 @@ impl SnapshotTransfers {
     }
 
     /// Records that a chunk of this snapshot was sent.
-    pub(crate) fn record_sent(&mut self, node: NodeId, partial_snapshot: PartialSnapshot) {
+    pub(crate) fn record_chunk_sent(&mut self, node: NodeId, partial_snapshot: PartialSnapshot) {
         let new_receiver = SnapshotReceiver {
             node,
             partial_snapshot,
             heartbeats_until_timeout: 0,
             target_index: partial_snapshot.snapshot.last_index,
-            lag: u64::MAX,
+            lag_entries: u64::MAX,
         };
         match self.receivers.iter_mut().find(|receiver| receiver.node == node) {
             // Only a reply extends the timeout. Otherwise resending to a dead follower would block
@@ -105,7 +105,7 @@ impl SnapshotTransfers {
 
     /// Records a follower's reply to a snapshot chunk, which restarts the follower's timeout. Returns
     /// the snapshot that is being sent to the follower, which may differ from the one in the reply.
-    pub(crate) fn record_reply(
+    pub(crate) fn record_chunk_reply(
         &mut self,
         from: NodeId,
         timeout_heartbeats: u32,
@@ -146,10 +146,10 @@ impl SnapshotReceiver {
         if match_index < self.target_index {
             return true;
         }
-        let lag = last_applied.saturating_sub(match_index);
+        let lag_entries = last_applied.saturating_sub(match_index);
         // A lag of 0 means that the follower has caught up, so compaction need not wait any longer.
-        let is_lag_shrinking = (1..self.lag).contains(&lag);
-        (self.target_index, self.lag) = (last_applied, lag);
+        let is_lag_shrinking = (1..self.lag_entries).contains(&lag_entries);
+        (self.target_index, self.lag_entries) = (last_applied, lag_entries);
         is_lag_shrinking
     }
 }

@@ -100,7 +100,7 @@ pub(crate) struct LeadershipTransfer {
 /// A catch-up round (thesis §4.2.1), which starts when the leader refuses to promote a learner. Under
 /// load, a distant learner always lags a little; finishing a round in time shows that it keeps up.
 #[derive(Clone, Copy, Debug, Hash)]
-pub(crate) struct PromotionRound {
+pub(crate) struct LearnerCatchUpRound {
     pub(crate) started_at: Time,
     /// The commit index when the round started.
     pub(crate) target_index: Index,

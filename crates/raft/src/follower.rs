@@ -135,7 +135,7 @@ impl<C: Clone> Node<C> {
         // A heartbeat or a duplicate request changes nothing, and must not truncate the log (§5.3).
         let log_change = (self.rules.splice)(&self.rule_view(from, message))?;
         #[cfg(debug_assertions)]
-        self.invariants.on_entries_written(log_change.from, self.state.commit_index);
+        self.invariant_checker.on_entries_written(log_change.from, self.state.commit_index);
         self.state.log.splice(log_change.from, &entries[log_change.skip..], log_change.keep_tail);
         Some(log_change.from)
     }
@@ -147,8 +147,8 @@ impl<C: Clone> Node<C> {
         self.persist(None, out);
         let log = &self.state.log;
         let conflict_term = log.term_at(prev_log_index);
-        let first_of_term = conflict_term.and_then(|term| log.first_index_of(term));
-        let conflict_index = first_of_term.unwrap_or(log.last_index() + 1);
+        let conflict_term_first_index = conflict_term.and_then(|term| log.first_index_of(term));
+        let conflict_index = conflict_term_first_index.unwrap_or(log.last_index() + 1);
         self.send_append_reply(
             from,
             Verdict::Rejected { prev_log_index, conflict_term, conflict_index },

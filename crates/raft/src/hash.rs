@@ -13,9 +13,9 @@ impl<C: Hash> Hash for Node<C> {
             state,
             disk,
             last_contact,
-            pre_votes,
+            granted_pre_votes: pre_votes,
             transfer,
-            promotion_round: promotion,
+            learner_catch_up_round: promotion,
             reads,
             snapshot_transfers,
             config_history,
@@ -31,7 +31,7 @@ impl<C: Hash> Hash for Node<C> {
             features: _,
             // The invariant checker does not affect the node's behaviour, so it is not hashed.
             #[cfg(debug_assertions)]
-                invariants: _,
+                invariant_checker: _,
         } = self;
         (
             state,

@@ -51,14 +51,14 @@ impl<C: Clone> Node<C> {
     pub(crate) fn propose(&mut self, command: C, out: &mut impl Effects<C>) -> Index {
         let index = self.append(Some(command), out);
         let window = self.send_window;
-        let limit_if_ready = |progress: &Progress| {
+        let max_entries_if_ready = |progress: &Progress| {
             let capacity = window.capacity(progress);
             progress.is_ready(index, capacity).then_some(capacity)
         };
         // Heartbeats are only needed when idle (§5.2), so postpone the next one if every follower was
         // sent entries. Do not postpone it while reads are pending, because the heartbeat timer also
         // resends the ReadIndex confirmation request.
-        if self.send_to_all(limit_if_ready, out) && !self.reads.has_pending() {
+        if self.send_to_all(max_entries_if_ready, out) && !self.reads.has_pending() {
             out.set_timer(Timer::Heartbeat, Reason::Leading);
         }
         index
@@ -79,24 +79,24 @@ impl<C: Clone> Node<C> {
         self.disk.start_async_sync();
     }
 
-    /// Sends each follower at most as many entries as the callback returns for its progress, or no
-    /// message for `None`. Returns true if every follower was sent a message.
+    /// Sends each follower at most `max_entries_for(progress)` entries, or no message if that is
+    /// `None`. Returns true if every follower was sent a message.
     fn send_to_all(
         &mut self,
         max_entries_for: impl Fn(&Progress) -> Option<usize>,
         out: &mut impl Effects<C>,
     ) -> bool {
-        let mut skipped_any = false;
+        let mut skipped_any_follower = false;
         for peer_slot in 0..self.state.voters.len() {
             if peer_slot == self.own_member_slot {
                 continue;
             }
             match max_entries_for(&self.state.progress[peer_slot]) {
                 Some(max_entries) => self.send_entries(peer_slot, max_entries, out),
-                None => skipped_any = true,
+                None => skipped_any_follower = true,
             }
         }
-        !skipped_any
+        !skipped_any_follower
     }
 
     /// Sends at most `max_entries` entries from nextIndex on. Sends the snapshot if the log no longer has the entry before

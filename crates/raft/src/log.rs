@@ -80,8 +80,8 @@ impl<C> Log<C> {
         &suffix[..limit.min(suffix.len())]
     }
 
-    /// The first index after the snapshot with `term`; `None` if there is none. Terms never decrease along
-    /// a log, so this is a binary search.
+    /// The index of the first entry of `term` that follows the snapshot; `None` if there is none. Terms
+    /// never decrease along a log, so this is a binary search.
     #[must_use]
     pub fn first_index_of(&self, term: Term) -> Option<Index> {
         let earlier_entry_count = self.entries.partition_point(|entry| entry.term < term) as Index;
@@ -92,8 +92,8 @@ impl<C> Log<C> {
     /// The last index with `term`, including the last entry of the snapshot; `None` if there is none.
     #[must_use]
     pub fn last_index_of(&self, term: Term) -> Option<Index> {
-        let entries_up_to_term = self.entries.partition_point(|entry| entry.term <= term) as Index;
-        let last_index = self.snapshot.last_index + entries_up_to_term;
+        let entry_count_through_term = self.entries.partition_point(|entry| entry.term <= term) as Index;
+        let last_index = self.snapshot.last_index + entry_count_through_term;
         // Index 0 has term 0, but is not an entry.
         (last_index > 0 && self.term_at(last_index) == Some(term)).then_some(last_index)
     }

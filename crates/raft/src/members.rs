@@ -117,7 +117,7 @@ pub struct IndexedMembers {
     /// The log index of the configuration entry, or the last index of the snapshot that holds the
     /// configuration. 0 for the initial configuration.
     pub index: Index,
-    /// The configuration.
+    /// The voters and learners of the configuration.
     pub members: Members,
 }
 

@@ -15,8 +15,8 @@ impl<C: Clone> Node<C> {
         // only while this node knows no leader.
         self.become_follower(self.state.current_term, None, out);
         out.set_timer(Timer::Election, Reason::Campaigning);
-        self.pre_votes.clear();
-        self.pre_votes.push(self.state.id);
+        self.granted_pre_votes.clear();
+        self.granted_pre_votes.push(self.state.id);
         let log = &self.state.log;
         let (last_log_index, last_log_term) = (log.last_index(), log.last_term());
         self.send_to_voting_peers(Extension::PreVote { last_log_index, last_log_term }, out);
@@ -42,21 +42,21 @@ impl<C: Clone> Node<C> {
         message: &Message<'_, C>,
         out: &mut impl Effects<C>,
     ) {
-        let has_requested_pre_votes = !self.pre_votes.is_empty();
+        let has_requested_pre_votes = !self.granted_pre_votes.is_empty();
         let is_awaiting_pre_votes =
             has_requested_pre_votes && (self.feature_rules.awaits_pre_votes)(&self.state);
         if is_awaiting_pre_votes
-            && (self.rules.admit_pre_vote)(&self.rule_view(from, message), &self.pre_votes)
+            && (self.rules.admit_pre_vote)(&self.rule_view(from, message), &self.granted_pre_votes)
         {
-            self.pre_votes.push(from);
+            self.granted_pre_votes.push(from);
             self.campaign_if_pre_vote_won(out);
         }
     }
 
     fn campaign_if_pre_vote_won(&mut self, out: &mut impl Effects<C>) {
-        if self.is_quorum(&self.pre_votes, self.rules.election_quorum) {
+        if self.is_quorum(&self.granted_pre_votes, self.rules.election_quorum) {
             // End the pre-vote, so that late replies cannot start a second election.
-            self.pre_votes.clear();
+            self.granted_pre_votes.clear();
             self.campaign(false, out);
         }
     }

@@ -11,8 +11,8 @@ use crate::types::{Index, Snapshot};
 #[doc(hidden)]
 pub use crate::compat::progress::*;
 
-/// While entries are in flight, a message must carry at least this many entries. If a message cannot hold that many, it
-/// must be full.
+/// The smallest batch that a leader sends while earlier entries are in flight. If the limit per
+/// message is lower, that limit applies instead.
 const MIN_BATCH_ENTRIES: u64 = 4;
 
 /// A batch is held back while the entries in flight number at least this multiple of the batch
@@ -29,7 +29,7 @@ pub(crate) struct SendWindow {
 }
 
 impl SendWindow {
-    /// The largest number of entries that the leader may send to this node now.
+    /// The max number of entries that the leader may send now to the follower with this `progress`.
     #[inline]
     pub(crate) fn capacity(self, progress: &Progress) -> usize {
         if self.max_in_flight == 0 {
@@ -40,8 +40,8 @@ impl SendWindow {
             Mode::Probe => 0,
             Mode::Replicate => progress.prev_log_index().saturating_sub(progress.match_index),
         };
-        let available_capacity = self.max_in_flight.saturating_sub(in_flight);
-        self.entries_per_append.min(usize::try_from(available_capacity).unwrap_or(usize::MAX))
+        let remaining_window = self.max_in_flight.saturating_sub(in_flight);
+        self.entries_per_append.min(usize::try_from(remaining_window).unwrap_or(usize::MAX))
     }
 }
 

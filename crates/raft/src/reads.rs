@@ -73,7 +73,7 @@ impl<C: Clone> Node<C> {
 
     /// Called on each heartbeat timeout. Resends the unconfirmed heartbeat round if reads are waiting
     /// for it. Otherwise starts a new round to renew the lease, if leases are enabled.
-    pub(crate) fn resend_read_round(&mut self, out: &mut impl Effects<C>) {
+    pub(crate) fn resend_or_renew_round(&mut self, out: &mut impl Effects<C>) {
         if self.reads.has_pending() && !self.reads.confirmed_by.is_empty() {
             self.reads.sent_at = (self.feature_rules.round_start)(self.reads.sent_at, self.now);
             self.send_read_round(out);

@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 use core::iter;
 
 use crate::effects::Effects;
-use crate::features::{PromotionRound, Time};
+use crate::features::{LearnerCatchUpRound, Time};
 use crate::members::{IndexedMembers, Members, NodeSet};
 use crate::node::Node;
 use crate::progress::Progress;
@@ -74,10 +74,13 @@ impl<C: Clone> Node<C> {
             .find(|node| self.is_lagging(*node))
         {
             // Start a catch-up round, so that a later retry can succeed even under constant load.
-            if self.recent_promotion_round(1).is_none() {
+            if self.recent_catch_up_round(1).is_none() {
                 let (started_at, target_index) = (self.now, self.state.commit_index);
-                self.promotion_round =
-                    Some(PromotionRound { started_at, target_index, caught_up_learners: NodeSet::default() });
+                self.learner_catch_up_round = Some(LearnerCatchUpRound {
+                    started_at,
+                    target_index,
+                    caught_up_learners: NodeSet::default(),
+                });
             }
             return Err(MembershipError::Behind(node));
         }
@@ -104,7 +107,7 @@ impl<C: Clone> Node<C> {
         // Under load, the commit index keeps moving. A learner that has finished a recent catch-up
         // round only needs to have reached that round's target (thesis §4.2.1).
         let round = self
-            .recent_promotion_round(CATCH_UP_VALID_ELECTION_TIMEOUTS)
+            .recent_catch_up_round(CATCH_UP_VALID_ELECTION_TIMEOUTS)
             .filter(|round| round.caught_up_learners.contains(learner));
         let target_index = round.map_or(self.state.commit_index, |round| round.target_index);
         // A learner that has caught up may have failed since, so it must also be responsive.
@@ -112,23 +115,23 @@ impl<C: Clone> Node<C> {
             || !(self.rules.is_in_touch)(self.last_contact.voter_reply_times[member_slot], self.now, timeout)
     }
 
-    /// The latest catch-up round, if it started within this many election timeouts.
-    fn recent_promotion_round(&self, election_timeouts: Time) -> Option<PromotionRound> {
-        let max_age = self.features.election_timeout_max.saturating_mul(election_timeouts);
-        self.promotion_round.filter(|round| self.now.saturating_sub(round.started_at) < max_age)
+    /// The latest catch-up round, if it started less than `max_age_in_timeouts` max election timeouts ago.
+    fn recent_catch_up_round(&self, max_age_in_timeouts: Time) -> Option<LearnerCatchUpRound> {
+        let max_age = self.features.election_timeout_max.saturating_mul(max_age_in_timeouts);
+        self.learner_catch_up_round.filter(|round| self.now.saturating_sub(round.started_at) < max_age)
     }
 
     /// Records which learners have reached the target index of the current catch-up round.
-    fn update_promotion_round(&mut self) {
+    fn update_catch_up_round(&mut self) {
         // A round only counts if it is finished within one election timeout (thesis §4.2.1).
-        let Some(round) = self.recent_promotion_round(1) else { return };
+        let Some(round) = self.recent_catch_up_round(1) else { return };
         let has_reached_target = |learner: &NodeId| {
             self.state
                 .progress(*learner)
                 .is_some_and(|progress| (self.rules.has_caught_up)(progress, round.target_index))
         };
         let caught_up_learners = self.state.members.learners.iter().filter(has_reached_target).collect();
-        self.promotion_round = Some(PromotionRound { caught_up_learners, ..round });
+        self.learner_catch_up_round = Some(LearnerCatchUpRound { caught_up_learners, ..round });
     }
 
     /// Appends a configuration to the leader's log, activates it, and replicates it.
@@ -142,7 +145,7 @@ impl<C: Clone> Node<C> {
         // The configuration takes effect when it is appended, not when it is committed (§6).
         self.config_history.push(IndexedMembers { index, members });
         self.update_active_members();
-        self.promotion_round = None;
+        self.learner_catch_up_round = None;
         self.broadcast_append(out);
         self.restart_read_round(out);
         Some(index)
@@ -151,12 +154,13 @@ impl<C: Clone> Node<C> {
     /// Takes the next step of a membership change as soon as it is allowed: the leader leaves the joint
     /// configuration, or steps down if it is no longer a voter.
     pub(crate) fn advance_membership_change(&mut self, out: &mut impl Effects<C>) {
-        // A planted bug may select the active configuration by more than the log, so select it again.
+        // With a planted bug, the active configuration can change without a log write (for example on
+        // commit), so select it again.
         self.update_active_members();
         if self.state.role != Role::Leader {
             return;
         }
-        self.update_promotion_round();
+        self.update_catch_up_round();
         let members = self.state.members;
         // Leave the joint configuration only if no later configuration is in the log. Otherwise the final
         // configuration could be appended twice.

@@ -27,7 +27,7 @@ impl<C: Clone> Node<C> {
         }
         // Stop pipelining: the follower cannot accept entries until the snapshot is complete.
         progress.mode = Mode::Probe;
-        self.snapshot_transfers.record_sent(to, partial_snapshot);
+        self.snapshot_transfers.record_chunk_sent(to, partial_snapshot);
         let chunk_index = received_chunks.min(chunk_count - 1);
         self.send_extension(to, Extension::Piece { snapshot, piece: chunk_index, pieces: chunk_count }, out);
     }
@@ -93,7 +93,7 @@ impl<C: Clone> Node<C> {
         let needs_snapshot = |peer_slot: &usize| self.state.progress[*peer_slot].match_index < last_index;
         let Some(peer_slot) = self.state.slot(from).filter(needs_snapshot) else { return };
         let partial_snapshot =
-            self.snapshot_transfers.record_reply(from, self.feature_rules.snapshot_patience);
+            self.snapshot_transfers.record_chunk_reply(from, self.feature_rules.snapshot_patience);
         // A reply about a different snapshot shows that the follower is alive, but its chunk count does
         // not apply to the snapshot being sent.
         let Some(partial_snapshot) =

@@ -60,8 +60,8 @@ pub struct Config {
     pub voters: Vec<NodeId>,
     /// The largest number of entries in one AppendEntries; at least 1.
     pub entries_per_append: usize,
-    /// The number of applied entries in the log at which a snapshot replaces them (§7); at least 1. Use `u64::MAX` to
-    /// keep the whole log.
+    /// A node takes a snapshot when its log holds this many applied entries (§7); at least 1. Use
+    /// `u64::MAX` to keep the whole log.
     pub snapshot_every: u64,
 }
 

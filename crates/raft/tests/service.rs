@@ -141,9 +141,9 @@ fn pending_requests_fail_when_leader_loses_contact_with_quorum() {
     (0..25).for_each(|_| cluster.advance_and_heartbeat(0, |_| false));
     assert!(
         matches!(cluster.client_outputs[..], [
-        Output::Failed { request: first_failed, error: Error::NotLeader { .. } },
-        Output::Failed { request: second_failed, error: Error::OutcomeUnknown },
-    ] if (first_failed, second_failed) == (read_id, write_id)),
+        Output::Failed { request: first_failed_id, error: Error::NotLeader { .. } },
+        Output::Failed { request: second_failed_id, error: Error::OutcomeUnknown },
+    ] if (first_failed_id, second_failed_id) == (read_id, write_id)),
         "{:?}",
         cluster.client_outputs
     );

@@ -36,6 +36,7 @@ use whitewater_campaign::seeds::SeedRange;
 use whitewater_campaign::shard::Shard;
 use whitewater_check::exemptions::Exemptions;
 use whitewater_check::finding::Finding;
+use whitewater_check::property::Property;
 use whitewater_scenario::plan::TimelineEntry;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::trace::Record;
@@ -137,6 +138,7 @@ pub(crate) mod html {
 }
 
 pub(crate) mod html_campaign {
+    pub use crate::html::campaign::campaign_page_with_runs as campaign_page_with;
     pub use crate::html::campaign::{CampaignFiles as Left, EmbeddedRuns as Runs};
 }
 
@@ -278,6 +280,10 @@ impl<'a> FullReport<'a> {
 
 #[doc(hidden)]
 impl Identity {
+    pub fn with_behaviour(self, digest: Option<u64>) -> Self {
+        self.with_behaviour_digest(digest)
+    }
+
     pub fn doubt(&self, other: &Self) -> Option<&'static str> {
         self.unverified_reason(other)
     }
@@ -310,6 +316,10 @@ impl crate::record::Record {
 
 #[doc(hidden)]
 impl RecordedRun {
+    pub fn with_aftermath(&self) -> RunView<'_> {
+        self.view_past_violation()
+    }
+
     pub fn shown(&self) -> RunView<'_> {
         self.view()
     }
@@ -380,6 +390,10 @@ impl Subject {
 
 #[doc(hidden)]
 impl Suite {
+    pub fn omit(&mut self, feature: impl Into<String>, remedy: impl Into<String>) {
+        self.add_coverage_gap(feature, remedy)
+    }
+
     pub fn examples(groups: &[FailureGroup]) -> Vec<usize> {
         Self::example_indexes(groups)
     }
@@ -422,5 +436,12 @@ impl Verbosity {
 impl Shards {
     pub fn one(shard: Shard) -> Self {
         Self::from_shard(shard)
+    }
+}
+
+#[doc(hidden)]
+impl crate::record::Record {
+    pub fn still_violated(&self) -> impl Iterator<Item = Property> {
+        self.still_violated_properties()
     }
 }

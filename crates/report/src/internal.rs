@@ -2,4 +2,4 @@
 
 pub use crate::outcome::test_report::conclusion::TestReportExt;
 pub use crate::outcome::test_report::suite::SuiteExt;
-pub use crate::sections::checks::unexercised_basic_checks;
+pub use crate::sections::checks::unexercised_core_check_messages;

@@ -48,8 +48,8 @@ pub struct CommandOptions {
 /// The option that names an external program, as it appears in [`CommandOptions::program`].
 const PROGRAM_FLAG: &str = " --program ";
 
-/// Appends `--program` and the quoted `external_command` to the command prefix `program`. Any `--program`
-/// flag that the prefix already has is replaced.
+/// Appends `--program` and the quoted `external_command` to `command_prefix`. Any `--program` flag
+/// that the prefix already has is replaced.
 #[must_use]
 pub fn with_external_program(command_prefix: &str, external_command: &str) -> String {
     let executable =
@@ -71,8 +71,7 @@ fn split_project_flags(command_prefix: &str) -> (&str, &str) {
     before_program_flag.split_at(first_flag_offset.unwrap_or(before_program_flag.len()))
 }
 
-/// Returns the command prefix `program` with its project flags replaced by `flags`, unless `flags` is
-/// empty.
+/// Returns `command_prefix` with its project flags replaced by `flags`, unless `flags` is empty.
 pub(crate) fn with_project_flags(command_prefix: &str, flags: &[String]) -> String {
     let base_command = if flags.is_empty() { command_prefix } else { split_project_flags(command_prefix).0 };
     flags.iter().fold(base_command.to_owned(), |line, flag| format!("{line} {}", shell_quote(flag)))
@@ -103,7 +102,7 @@ pub(crate) struct SystemUnderTest {
 impl SystemUnderTest {
     /// Returns the distinct systems that these scenarios test. A system's `bug` is set only if all of
     /// that system's scenarios plant the same bug.
-    pub(crate) fn distinct<'a>(subjects: impl Iterator<Item = &'a Subject>) -> Vec<Self> {
+    pub(crate) fn distinct_systems<'a>(subjects: impl Iterator<Item = &'a Subject>) -> Vec<Self> {
         let mut systems: Vec<Self> = Vec::new();
         for system in subjects.map(Subject::tested_system) {
             match systems.iter_mut().find(|existing| existing.system == system.system) {
@@ -119,8 +118,10 @@ impl SystemUnderTest {
 /// Returns the start of the line that is printed before testing: `Testing <systems> on <scenarios>`.
 #[must_use]
 pub fn start_message(subjects: &[&Subject]) -> String {
-    let systems: Vec<String> =
-        SystemUnderTest::distinct(subjects.iter().copied()).iter().map(SystemUnderTest::to_string).collect();
+    let systems: Vec<String> = SystemUnderTest::distinct_systems(subjects.iter().copied())
+        .iter()
+        .map(SystemUnderTest::to_string)
+        .collect();
     let scenarios_text = match subjects {
         [subject] => printable(&subject.file),
         _ => format!("{} scenarios", subjects.len()),

@@ -6,7 +6,7 @@ use crate::draws::Chance;
 use crate::draws::Key;
 use crate::draws::KeyGenerator;
 use crate::family::Family;
-use crate::ladder::DigestLadder;
+use crate::ladder::DigestCheckpoints;
 use crate::ladder::Divergence;
 use crate::ladder::StepDigest;
 use crate::measure::Histogram;
@@ -49,7 +49,7 @@ pub(crate) mod duration {
 }
 
 pub(crate) mod ladder {
-    pub use crate::ladder::{DigestLadder as Ladder, Divergence as Parting, StepDigest as Rung};
+    pub use crate::ladder::{DigestCheckpoints as Ladder, Divergence as Parting, StepDigest as Rung};
 }
 
 pub(crate) mod per_node {
@@ -116,7 +116,7 @@ impl Action {
     }
 
     pub fn bare(&self) -> &Self {
-        self.unannotated()
+        self.without_annotations()
     }
 
     pub fn does_harm(&self) -> bool {
@@ -162,7 +162,7 @@ impl ConfigPart {
 }
 
 #[doc(hidden)]
-impl DigestLadder {
+impl DigestCheckpoints {
     pub fn parting(&self, replay: &[StepDigest], final_digests_match: bool) -> Option<Divergence> {
         self.find_divergence(replay, final_digests_match)
     }

@@ -28,10 +28,10 @@ const MAX_CHECKPOINTS: usize = 1 << 16;
 
 /// The digest checkpoints of a recorded run.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct DigestLadder {
+pub struct DigestCheckpoints {
     /// The number of steps in the run.
     step_count: usize,
-    /// The low 16 bits of the run's digest, recorded at regular step intervals (see `spacing`).
+    /// The low 16 bits of the run's digest, recorded every `checkpoint_spacing` steps.
     checkpoints: Vec<u16>,
 }
 
@@ -69,23 +69,23 @@ pub fn encode(digests: &[StepDigest]) -> String {
 
 /// Decodes the output of [`encode`]. Returns `None` if the text is malformed.
 #[must_use]
-pub fn decode(text: &str) -> Option<DigestLadder> {
+pub fn decode(text: &str) -> Option<DigestCheckpoints> {
     let bytes = BASE64_STANDARD.decode(text).ok()?;
     let (step_count_bytes, checkpoint_bytes) = bytes.split_first_chunk()?;
     let step_count = usize::try_from(u32::from_le_bytes(*step_count_bytes)).ok()?;
     let (checkpoints, remainder) = checkpoint_bytes.as_chunks();
     let is_complete =
         remainder.is_empty() && checkpoints.len() == step_count / checkpoint_spacing(step_count);
-    is_complete.then(|| DigestLadder {
+    is_complete.then(|| DigestCheckpoints {
         step_count,
         checkpoints: checkpoints.iter().copied().map(u16::from_le_bytes).collect(),
     })
 }
 
-impl DigestLadder {
+impl DigestCheckpoints {
     /// Finds where a replay diverges from the recorded run. Returns `None` if the checkpoints show no
-    /// divergence. `replay` has one digest per step of the replay. If `final_digests_match` is false but
-    /// every checkpoint matches, the steps after the last checkpoint are reported.
+    /// divergence. `replay_digests` has one digest per step of the replay. If `final_digests_match` is
+    /// false but every checkpoint matches, the steps after the last checkpoint are reported.
     #[must_use]
     pub fn find_divergence(
         &self,
@@ -100,12 +100,12 @@ impl DigestLadder {
                 .is_none_or(|digest| truncated_digest(digest) != *checkpoint)
                 .then_some((end - spacing, end))
         };
-        let tail_interval = (self.checkpoints.len() * spacing, self.step_count + 1);
+        let steps_after_last_checkpoint = (self.checkpoints.len() * spacing, self.step_count + 1);
         let diverged_interval = self.checkpoints.iter().enumerate().find_map(mismatched_interval);
         if diverged_interval.is_none() && replay_digests.len() == self.step_count && final_digests_match {
             return None;
         }
-        let (interval_start, interval_end) = diverged_interval.unwrap_or(tail_interval);
+        let (interval_start, interval_end) = diverged_interval.unwrap_or(steps_after_last_checkpoint);
         let candidate_steps = replay_digests
             [interval_start.min(replay_digests.len())..interval_end.min(replay_digests.len())]
             .iter()
@@ -149,7 +149,7 @@ mod tests {
         sample_digests(step_count).into_iter().map(alter_digest).collect()
     }
 
-    fn recorded_checkpoints(step_count: u32) -> DigestLadder {
+    fn recorded_checkpoints(step_count: u32) -> DigestCheckpoints {
         decode(&encode(&sample_digests(step_count))).unwrap()
     }
 

@@ -113,7 +113,7 @@ impl fmt::Display for Measure {
 
 /// The histogram's precision: a bucket's width is at most 1/64 of its value.
 const PRECISION_BITS: u32 = 6;
-const BUCKETS_PER_OCTAVE: u64 = 1 << PRECISION_BITS;
+const BUCKETS_PER_DOUBLING: u64 = 1 << PRECISION_BITS;
 
 /// A log-linear histogram with a relative error of at most 1/64. The min, max, sum and count are
 /// exact.
@@ -241,15 +241,15 @@ impl Histogram {
 /// The index of the bucket that holds `value`. Each value below 128 has its own bucket. Above that,
 /// each power of two is split into 64 buckets.
 fn bucket_index(value: u64) -> usize {
-    let shift = (u64::BITS - (value | BUCKETS_PER_OCTAVE).leading_zeros()) - (PRECISION_BITS + 1);
-    (u64::from(shift) * BUCKETS_PER_OCTAVE + (value >> shift)) as usize
+    let shift = (u64::BITS - (value | BUCKETS_PER_DOUBLING).leading_zeros()) - (PRECISION_BITS + 1);
+    (u64::from(shift) * BUCKETS_PER_DOUBLING + (value >> shift)) as usize
 }
 
 /// The largest value that falls into a bucket.
 fn bucket_upper_bound(bucket: usize) -> u64 {
     let bucket = bucket as u64;
-    let shift = (bucket / BUCKETS_PER_OCTAVE).saturating_sub(1);
-    let mantissa = bucket - shift * BUCKETS_PER_OCTAVE;
+    let shift = (bucket / BUCKETS_PER_DOUBLING).saturating_sub(1);
+    let mantissa = bucket - shift * BUCKETS_PER_DOUBLING;
     (((u128::from(mantissa) + 1) << shift) - 1) as u64
 }
 

@@ -36,7 +36,7 @@ pub(crate) struct MemoryGuard {
     next_check_event_count: u64,
     /// The size of the latest test allocation. No new test is needed until the estimated memory use
     /// exceeds this size.
-    verified_bytes: u64,
+    last_test_allocation_bytes: u64,
     bytes_per_trace_record: u64,
 }
 
@@ -49,7 +49,7 @@ impl MemoryGuard {
             if trace_may_be_rendered { BYTES_PER_RENDERED_RECORD } else { BYTES_PER_INDEXED_RECORD };
         Self {
             next_check_event_count: EVENTS_PER_MEMORY_CHECK,
-            verified_bytes: MEMORY_CHECK_THRESHOLD_BYTES,
+            last_test_allocation_bytes: MEMORY_CHECK_THRESHOLD_BYTES,
             bytes_per_trace_record,
         }
     }
@@ -68,14 +68,14 @@ impl MemoryGuard {
         let estimated_bytes = operation_count(environment) * BYTES_PER_OPERATION
             + environment.stored_entry_count * BYTES_PER_LOG_ENTRY
             + trace_record_count * self.bytes_per_trace_record;
-        if estimated_bytes <= self.verified_bytes {
+        if estimated_bytes <= self.last_test_allocation_bytes {
             return true;
         }
         // Add a margin of one eighth, so that the next check does not need another test allocation.
-        self.verified_bytes = estimated_bytes + estimated_bytes / 8;
+        self.last_test_allocation_bytes = estimated_bytes + estimated_bytes / 8;
         // Any of the run's vectors may double before the next check, so test that the whole estimate can be
         // allocated a second time.
-        can_allocate(self.verified_bytes)
+        can_allocate(self.last_test_allocation_bytes)
     }
 }
 

@@ -17,7 +17,8 @@ pub(crate) fn scale_ceil(time: Nanos, numerator: u32, denominator: u32) -> Nanos
     mul_div(time, numerator, denominator, denominator - 1)
 }
 
-/// Computes `(time * numerator + bias) / denominator`, rounding down and saturating on overflow.
+/// Computes `(time * numerator + rounding_offset) / denominator`, rounding down and saturating on
+/// overflow.
 #[inline(always)]
 fn mul_div(time: Nanos, numerator: u32, denominator: u32, rounding_offset: u32) -> Nanos {
     match time

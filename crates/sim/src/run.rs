@@ -12,7 +12,7 @@ use crate::replica::{Message, System, Unsupported};
 use crate::verdict::{RecoveryOutcome, Verdict};
 use crate::world::World;
 use crate::world::expectations::unmet_termination_expectation;
-use crate::world::failures::{Failures, expects_violation};
+use crate::world::failures::{ReportableFailures, expects_violation};
 use crate::world::liveness::message_storm::{are_most_entries_in_messages, describe_message_storm};
 use crate::world::scene::RunObserver;
 use crate::world::systems::NodeSystems;
@@ -334,8 +334,8 @@ impl<S: System> Simulation<S> {
     ) -> Result<Verdict, Unsupported> {
         self.failure_causes.clear();
         // If the scenario expects a violation, report the violation even if it is a known failure.
-        let strict_exemptions = expects_violation(&plan).then(|| self.exemptions.without_known_failures());
-        let exemptions = strict_exemptions.as_ref().unwrap_or(&self.exemptions);
+        let waivers_only = expects_violation(&plan).then(|| self.exemptions.without_known_failures());
+        let exemptions = waivers_only.as_ref().unwrap_or(&self.exemptions);
         let systems = NodeSystems::<S>::configure(&plan)?;
         self.monitor.iter().for_each(|monitor| _ = monitor.runs_started.fetch_add(1, Ordering::Relaxed));
         let needs_coverage_markers = plan.waits_for_coverage_marker();
@@ -442,7 +442,7 @@ impl<S: System> World<S> {
             || counters.event_count >= self.event_budget()
             || messages.used_slot_count() > MAX_MESSAGES_IN_FLIGHT
             || *stored_entries > MAX_STORED_LOG_ENTRIES
-            || self.environment.clients.pending_count() > MAX_PENDING_CLIENT_OPERATIONS
+            || self.environment.clients.pending_operation_count() > MAX_PENDING_CLIENT_OPERATIONS
     }
 
     /// The maximum number of events at the current virtual time.
@@ -462,9 +462,9 @@ impl<S: System> World<S> {
                     format!("{} events within {} ms", counters.event_count, self.environment.now / 1_000_000);
                 // Either timers or messages can exhaust the event budget. A high message sequence number
                 // on some link shows that messages did.
-                let busy_link_threshold = counters.event_count / u64::from(self.plan.nodes).pow(2) / 2;
-                (description, messages.used_values().any(|message| u64::from(message.sequence) > busy_link_threshold))
-            } else if self.environment.clients.pending_count() > MAX_PENDING_CLIENT_OPERATIONS {
+                let storm_sequence_threshold = counters.event_count / u64::from(self.plan.nodes).pow(2) / 2;
+                (description, messages.used_values().any(|message| u64::from(message.sequence) > storm_sequence_threshold))
+            } else if self.environment.clients.pending_operation_count() > MAX_PENDING_CLIENT_OPERATIONS {
                 (format!("more than {MAX_PENDING_CLIENT_OPERATIONS} client operations are pending; reduce the load"), false)
             } else if messages.used_slot_count() > MAX_MESSAGES_IN_FLIGHT {
                 (format!("more than {MAX_MESSAGES_IN_FLIGHT} messages in flight"), true)
@@ -509,7 +509,7 @@ impl<S: System> World<S> {
         let linearizability_result =
             if needs_linearizability_search { self.check_linearizability() } else { None };
         let exceeded_limit = self.describe_exceeded_limit(settings);
-        let Failures { violation, stall_violation: stalled, mut expectations, causes } =
+        let ReportableFailures { violation, stall_violation: stalled, mut expectations, causes } =
             self.collect_failures(panic_finding, exceeded_limit.is_none(), exemptions);
         // Report an inconclusive linearizability search only if the run has not failed otherwise, and
         // the search was not caused by a Log Order violation that is a known failure.

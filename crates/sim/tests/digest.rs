@@ -62,13 +62,21 @@ impl System for ConfigurableFieldSystem {
                 Some((1, &[NO_OP_ENTRY; 8])),
             );
             effects.send(NodeId(1), &self.0);
-            let [last_index, last_term, state_choice, term, vote_option, suffix_offset, suffix_length] =
-                self.0[7..]
+            let [
+                last_index,
+                last_term,
+                snapshot_state_index,
+                term,
+                vote_option,
+                suffix_offset,
+                suffix_length,
+            ] = self.0[7..]
             else {
                 unreachable!()
             };
             let captured_states = [(); 4].map(|()| effects.capture());
-            let snapshot = Snapshot { last_index, last_term, state: captured_states[state_choice as usize] };
+            let snapshot =
+                Snapshot { last_index, last_term, state: captured_states[snapshot_state_index as usize] };
             let suffix = (3 + suffix_offset, &[NO_OP_ENTRY; 3][..suffix_length as usize]);
             effects.write_snapshot(
                 Some(HardState { term, vote: decode_vote(vote_option) }),

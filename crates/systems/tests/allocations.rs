@@ -37,12 +37,17 @@ fn steady_state_events_do_not_allocate() {
         (allocation_count, verdict.events)
     };
     count_allocations(32);
-    let (short_counts, long_counts) = (count_allocations(17), count_allocations(32));
-    assert!(long_counts.1 > short_counts.1 + 40_000, "{} events after {}", long_counts.1, short_counts.1);
-    let extra_allocations = long_counts.0.saturating_sub(short_counts.0);
+    let (short_run_counts, long_run_counts) = (count_allocations(17), count_allocations(32));
+    assert!(
+        long_run_counts.1 > short_run_counts.1 + 40_000,
+        "{} events after {}",
+        long_run_counts.1,
+        short_run_counts.1
+    );
+    let extra_allocations = long_run_counts.0.saturating_sub(short_run_counts.0);
     assert!(
         extra_allocations <= MAX_EXTRA_ALLOCATIONS,
         "{} further events allocate {extra_allocations} times",
-        long_counts.1 - short_counts.1
+        long_run_counts.1 - short_run_counts.1
     );
 }

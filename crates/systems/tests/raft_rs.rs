@@ -209,7 +209,7 @@ const MEMBERSHIP_PROPERTIES: [Property; 4] = [
 ];
 
 #[test]
-fn only_new_violation_with_check_quorum_and_pre_vote_is_a_late_step_down() {
+fn only_extra_violation_with_check_quorum_and_pre_vote_is_a_late_step_down() {
     let scenario = load_scenario("campaign/production.json");
     let (mut late_step_downs, mut unchecked_properties) = (0, Property::ALL.to_vec());
     unchecked_properties
@@ -229,8 +229,8 @@ fn only_new_violation_with_check_quorum_and_pre_vote_is_a_late_step_down() {
     assert!(late_step_downs > 0);
 }
 
-/// The two scenarios catch mistakes that the raft-rs adapter could make when it restores the cluster
-/// configuration after a restart.
+/// The two scenarios catch bugs in how the raft-rs adapter restores the cluster configuration after
+/// a restart.
 #[test]
 fn restart_preserves_membership() {
     for name in ["restart-without-snapshot", "crash-during-replay"] {

@@ -58,8 +58,8 @@ fn main() -> ExitCode {
         }
         out_of_tolerance |=
             relative_change.is_some_and(|relative_change| relative_change.abs() > BASELINE_TOLERANCE);
-        let change_text = relative_change
-            .map_or("no baseline".into(), |change_text| format!("{:+.1} %", change_text * 100.0));
+        let change_text =
+            relative_change.map_or("no baseline".into(), |change| format!("{:+.1} %", change * 100.0));
         println!(
             "{workload_name:<10} {instruction_count:>8.0} instructions per event ({change_text}, {toolchain})"
         );
@@ -95,9 +95,9 @@ fn run_workload(workload_name: &str, workload_size: u64) -> u64 {
 
 /// Measures a workload's instructions per simulated event. Returns `None` if valgrind is not installed.
 fn instructions_per_event((workload_name, short_size, long_size): (&str, u64, u64)) -> Option<f64> {
-    let (short_counts, long_counts) =
+    let (short_run_counts, long_run_counts) =
         (run_under_valgrind(workload_name, short_size)?, run_under_valgrind(workload_name, long_size)?);
-    Some((long_counts.0 - short_counts.0) as f64 / (long_counts.1 - short_counts.1) as f64)
+    Some((long_run_counts.0 - short_run_counts.0) as f64 / (long_run_counts.1 - short_run_counts.1) as f64)
 }
 
 /// Returns the instruction count and the event count of one run of a workload.

@@ -37,11 +37,11 @@ fn allocations_per_event() -> f64 {
         (allocation_count, event_count)
     };
     count_allocations(LONG_RUN_SECONDS);
-    let (short_counts, long_counts) =
+    let (short_run_counts, long_run_counts) =
         (count_allocations(SHORT_RUN_SECONDS), count_allocations(LONG_RUN_SECONDS));
-    let extra_per_event =
-        long_counts.0.saturating_sub(short_counts.0) as f64 / (long_counts.1 - short_counts.1) as f64;
-    (extra_per_event * 1e3).round() / 1e3
+    let allocations_per_extra_event = long_run_counts.0.saturating_sub(short_run_counts.0) as f64
+        / (long_run_counts.1 - short_run_counts.1) as f64;
+    (allocations_per_extra_event * 1e3).round() / 1e3
 }
 
 /// The lengths of the two compared runs. Both runs end with 2^12 to 2^13 log entries, so no log vector

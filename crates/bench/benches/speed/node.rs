@@ -101,7 +101,7 @@ fn run_whitewater_raft(batch_size: u64) -> u64 {
         }
         Ok(nodes[0].state_machine().0)
     };
-    checked_entry_count(commit_entries())
+    assert_all_entries_applied(commit_entries())
 }
 
 fn run_raft_rs(batch_size: u64) -> u64 {
@@ -141,7 +141,7 @@ fn run_raft_rs(batch_size: u64) -> u64 {
         }
         Ok(applied_bytes[0])
     };
-    checked_entry_count(commit_entries())
+    assert_all_entries_applied(commit_entries())
 }
 
 /// Handles one raft-rs `Ready`. Returns the number of bytes applied.
@@ -170,7 +170,8 @@ fn handle_ready(node: &mut RawNode<MemStorage>, in_flight: &mut VecDeque<Message
     Ok(applied_bytes)
 }
 
-fn checked_entry_count(applied_bytes: Result<u64, BoxError>) -> u64 {
+/// Asserts that `applied_bytes` is the size of `ENTRIES_TO_COMMIT` commands, and returns that count.
+fn assert_all_entries_applied(applied_bytes: Result<u64, BoxError>) -> u64 {
     let entry_count = applied_bytes.expect("nothing fails in memory") / COMMAND_PAYLOAD.len() as u64;
     assert_eq!(entry_count, ENTRIES_TO_COMMIT);
     entry_count

@@ -3,7 +3,7 @@
 use crate::plans::{DEFAULT_WORKLOAD, Workload};
 use crate::table::{Table, format_number};
 use crate::timing::{
-    BenchCase, DEFAULT_SETTINGS, Measurement, TRACING_SETTINGS, UNCHECKED_SETTINGS, measure_interleaved,
+    BenchCase, DEFAULT_SETTINGS, Measurement, NO_CHECKS_SETTINGS, TRACING_SETTINGS, measure_interleaved,
     run_and_assert_safe, runner_for,
 };
 
@@ -11,15 +11,15 @@ use crate::timing::{
 pub(crate) fn simulator_overhead_table() -> Table {
     let faulty_workload = Workload { inject_faults: true, seconds: 30, ..DEFAULT_WORKLOAD };
     let mut bench_cases = [
-        BenchCase::simulating("all checks enabled", DEFAULT_WORKLOAD, DEFAULT_SETTINGS),
-        BenchCase::simulating("without checks", DEFAULT_WORKLOAD, UNCHECKED_SETTINGS),
-        BenchCase::simulating("with a trace", DEFAULT_WORKLOAD, TRACING_SETTINGS),
-        BenchCase::simulating(
+        BenchCase::for_workload("all checks enabled", DEFAULT_WORKLOAD, DEFAULT_SETTINGS),
+        BenchCase::for_workload("without checks", DEFAULT_WORKLOAD, NO_CHECKS_SETTINGS),
+        BenchCase::for_workload("with a trace", DEFAULT_WORKLOAD, TRACING_SETTINGS),
+        BenchCase::for_workload(
             "without requests",
             Workload { request_rate: 0, seconds: 600, ..DEFAULT_WORKLOAD },
             DEFAULT_SETTINGS,
         ),
-        BenchCase::simulating("with crashes and partitions", faulty_workload, DEFAULT_SETTINGS),
+        BenchCase::for_workload("with crashes and partitions", faulty_workload, DEFAULT_SETTINGS),
     ];
     let measurements = measure_interleaved(&mut bench_cases, 7);
     let description = "Five nodes, 500 requests/s, best of 7 rounds. The digest is always computed.";

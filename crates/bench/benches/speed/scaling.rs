@@ -11,7 +11,7 @@ const TIMING_ROUNDS: usize = 3;
 
 /// The number of timing rounds when the result is the difference between two run times. Each run time
 /// is several times that difference, so its noise matters more and more rounds are needed.
-const SUBTRACTED_TIMING_ROUNDS: usize = 12;
+const MARGINAL_COST_TIMING_ROUNDS: usize = 12;
 
 /// A parameter sweep: the cost per event in nanoseconds for each parameter value.
 pub(crate) struct ParameterSweep {
@@ -80,22 +80,29 @@ pub(crate) fn sweep_log_length() -> ParameterSweep {
                  whole log, so it is excluded by subtracting a 5 s run from a 65 s run.";
     let log_lengths = [("10^3", 1_000), ("10^4", 10_000), ("10^5", 100_000), ("10^6", 1_000_000)];
     let bench_case_for = |initial_entries, seconds| {
-        BenchCase::simulating("", Workload { initial_entries, seconds, ..DEFAULT_WORKLOAD }, DEFAULT_SETTINGS)
+        BenchCase::for_workload(
+            "",
+            Workload { initial_entries, seconds, ..DEFAULT_WORKLOAD },
+            DEFAULT_SETTINGS,
+        )
     };
     let mut bench_cases: Vec<BenchCase> = log_lengths
         .iter()
         .flat_map(|&(_, log_length)| [bench_case_for(log_length, 5), bench_case_for(log_length, 65)])
         .collect();
-    let measurements = measure_interleaved(&mut bench_cases, SUBTRACTED_TIMING_ROUNDS);
-    let marginal_cost = |short_and_long: &[Measurement]| {
-        let elapsed = short_and_long[1].elapsed.saturating_sub(short_and_long[0].elapsed);
-        Measurement { event_count: short_and_long[1].event_count - short_and_long[0].event_count, elapsed }
-            .nanos_per_event()
+    let measurements = measure_interleaved(&mut bench_cases, MARGINAL_COST_TIMING_ROUNDS);
+    let marginal_cost = |short_and_long_runs: &[Measurement]| {
+        let elapsed = short_and_long_runs[1].elapsed.saturating_sub(short_and_long_runs[0].elapsed);
+        Measurement {
+            event_count: short_and_long_runs[1].event_count - short_and_long_runs[0].event_count,
+            elapsed,
+        }
+        .nanos_per_event()
     };
-    let sweep_costs = log_lengths
-        .iter()
-        .zip(measurements.chunks(2))
-        .map(|((value_label, _), short_and_long)| ((*value_label).into(), marginal_cost(short_and_long)));
+    let sweep_costs =
+        log_lengths.iter().zip(measurements.chunks(2)).map(|((value_label, _), short_and_long_runs)| {
+            ((*value_label).into(), marginal_cost(short_and_long_runs))
+        });
     ParameterSweep {
         title: "Cost by log length",
         description,
@@ -111,7 +118,7 @@ fn measure_sweep(
     let mut bench_cases: Vec<BenchCase> = workloads
         .iter()
         .map(|(value_label, workload)| {
-            BenchCase::simulating(value_label.clone(), *workload, DEFAULT_SETTINGS)
+            BenchCase::for_workload(value_label.clone(), *workload, DEFAULT_SETTINGS)
         })
         .collect();
     let measurements = measure_interleaved(&mut bench_cases, TIMING_ROUNDS);

@@ -45,14 +45,14 @@ impl BenchCase {
     }
 
     /// Creates a benchmark case that simulates `workload` with seed 1.
-    pub(crate) fn simulating(name: impl Into<String>, workload: Workload, settings: Settings) -> Self {
+    pub(crate) fn for_workload(name: impl Into<String>, workload: Workload, settings: Settings) -> Self {
         let (mut runner, plan) = (runner_for(workload.system), workload.plan(1));
         Self::new(name, move || run_and_assert_safe(runner.as_mut(), plan.clone(), &settings).events)
     }
 }
 
 /// Settings with the checkers disabled.
-pub(crate) const UNCHECKED_SETTINGS: Settings = Settings { checks: false, ..DEFAULT_SETTINGS };
+pub(crate) const NO_CHECKS_SETTINGS: Settings = Settings { checks: false, ..DEFAULT_SETTINGS };
 
 /// Settings that record a full trace.
 pub(crate) const TRACING_SETTINGS: Settings = Settings { keep: TraceRetention::All, ..DEFAULT_SETTINGS };

@@ -37,7 +37,7 @@ const REPORT_DIR: &str = "reports/paper";
 const PLOTTED_MEASURE: Measure = Measure::ReplacementTime;
 
 /// No overrides. In the scenario files, a message takes 0.1 to 0.5 ms and a disk write 1 to 7 ms.
-const BASELINE_SETTINGS: &[&str] = &[];
+const BASELINE_OVERRIDES: &[&str] = &[];
 
 /// Slows disk writes so that the paper's broadcast time of 15 ms is the mean, not the maximum.
 const SLOW_BROADCAST: &[&str] = &[r#"disk.sync={ "uniform": ["1ms", "10500us"] }"#];
@@ -71,30 +71,30 @@ fn main() -> ExitCode {
 fn generate_figures() -> AnyResult<()> {
     let published =
         PublishedStatistics::parse_csv(&fs::read_to_string(Path::new(REPORT_DIR).join("published.csv"))?)?;
-    let narrow_ranges = &published[..3];
-    let wide_ranges = &published[3..];
-    let baseline = run_trials(&published, BASELINE_SETTINGS, true)?;
-    let [low_jitter, min_jitter] =
-        [LOW_WRITE_JITTER, MIN_WRITE_JITTER].map(|settings| run_trials(narrow_ranges, settings, false));
-    let [slow_broadcast, fast_broadcast, nine_nodes] =
-        [SLOW_BROADCAST, FAST_BROADCAST, NINE_NODES].map(|settings| run_trials(wide_ranges, settings, false));
+    let narrow_timeout_ranges = &published[..3];
+    let wide_timeout_ranges = &published[3..];
+    let baseline = run_trials(&published, BASELINE_OVERRIDES, true)?;
+    let [low_jitter, min_jitter] = [LOW_WRITE_JITTER, MIN_WRITE_JITTER]
+        .map(|settings| run_trials(narrow_timeout_ranges, settings, false));
+    let [slow_broadcast, fast_broadcast, nine_nodes] = [SLOW_BROADCAST, FAST_BROADCAST, NINE_NODES]
+        .map(|settings| run_trials(wide_timeout_ranges, settings, false));
     let (low_jitter, min_jitter, slow_broadcast, fast_broadcast, nine_nodes) =
         (low_jitter?, min_jitter?, slow_broadcast?, fast_broadcast?, nine_nodes?);
-    let lines = figure_lines(&published, &baseline);
+    let lines = pair_with_published(&published, &baseline);
     let make_row =
-        |name, published, samples| ConfigurationRow { name, lines: figure_lines(published, samples) };
+        |name, published, samples| ConfigurationRow { name, lines: pair_with_published(published, samples) };
     let page = ComparisonPage {
         lines: &lines,
         narrow_range_rows: vec![
-            make_row("writes of 1 to 7 ms, baseline", narrow_ranges, &baseline[..3]),
-            make_row("writes of 3 to 5 ms", narrow_ranges, &low_jitter),
-            make_row("writes of 3.75 to 4.25 ms", narrow_ranges, &min_jitter),
+            make_row("writes of 1 to 7 ms, baseline", narrow_timeout_ranges, &baseline[..3]),
+            make_row("writes of 3 to 5 ms", narrow_timeout_ranges, &low_jitter),
+            make_row("writes of 3.75 to 4.25 ms", narrow_timeout_ranges, &min_jitter),
         ],
         wide_range_rows: vec![
-            make_row("simulated", wide_ranges, &baseline[3..]),
-            make_row("mean broadcast time of 15 ms", wide_ranges, &slow_broadcast),
-            make_row("broadcast time halved", wide_ranges, &fast_broadcast),
-            make_row("nine nodes", wide_ranges, &nine_nodes),
+            make_row("simulated", wide_timeout_ranges, &baseline[3..]),
+            make_row("mean broadcast time of 15 ms", wide_timeout_ranges, &slow_broadcast),
+            make_row("broadcast time halved", wide_timeout_ranges, &fast_broadcast),
+            make_row("nine nodes", wide_timeout_ranges, &nine_nodes),
         ],
     };
     write_report_file("figure-16.md", &page.to_markdown())?;
@@ -113,7 +113,10 @@ fn trial_count(timeout_range: &str) -> u64 {
     if timeout_range == "150-150" { 100 } else { 1_000 }
 }
 
-fn figure_lines<'a>(published: &'a [PublishedStatistics], samples: &'a [Samples]) -> Vec<FigureCurve<'a>> {
+fn pair_with_published<'a>(
+    published: &'a [PublishedStatistics],
+    samples: &'a [Samples],
+) -> Vec<FigureCurve<'a>> {
     published
         .iter()
         .zip(samples)
@@ -174,7 +177,7 @@ fn seed_and_measurement(batch: &Batch<'_>, summary: &Summary, must_pass: bool) -
         .ok_or_else(|| format!("{name}, seed {seed}: expected exactly one {PLOTTED_MEASURE}"))
 }
 
-fn to_curve<'a>(line: &FigureCurve<'a>, colour: usize, dash: LineStyle) -> Curve<'a> {
+fn to_plot_curve<'a>(line: &FigureCurve<'a>, colour: usize, dash: LineStyle) -> Curve<'a> {
     Curve {
         label: &line.published.line,
         colour,
@@ -187,10 +190,10 @@ fn to_curve<'a>(line: &FigureCurve<'a>, colour: usize, dash: LineStyle) -> Curve
 const AXIS_LABEL: &str = "time without a leader, from the crash until all survivors hear from the new leader";
 const DASH_STYLES: [LineStyle; 3] = [LineStyle::Solid, LineStyle::Dashed, LineStyle::Dotted];
 
-fn to_curves<'a>(lines: &[&FigureCurve<'a>]) -> Vec<Curve<'a>> {
+fn to_plot_curves<'a>(lines: &[&FigureCurve<'a>]) -> Vec<Curve<'a>> {
     (0..)
         .zip(lines)
-        .map(|(index, line)| to_curve(line, index, DASH_STYLES[index % DASH_STYLES.len()]))
+        .map(|(index, line)| to_plot_curve(line, index, DASH_STYLES[index % DASH_STYLES.len()]))
         .collect()
 }
 
@@ -200,7 +203,7 @@ fn timeout_randomness_plot(lines: &[FigureCurve<'_>]) -> String {
         title: "Figure 16, top: randomness in election timeouts",
         label: AXIS_LABEL,
         range_ms: (50.0, 600_000.0),
-        curves: to_curves(&lines[..6].iter().collect::<Vec<_>>()),
+        curves: to_plot_curves(&lines[..6].iter().collect::<Vec<_>>()),
     })
 }
 
@@ -210,7 +213,7 @@ fn timeout_length_plot(lines: &[FigureCurve<'_>]) -> String {
         title: "Figure 16, bottom: scaled election timeouts",
         label: AXIS_LABEL,
         range_ms: (10.0, 1_000.0),
-        curves: to_curves(&lines[5..].iter().rev().collect::<Vec<_>>()),
+        curves: to_plot_curves(&lines[5..].iter().rev().collect::<Vec<_>>()),
     })
 }
 
@@ -223,7 +226,7 @@ fn narrow_ranges_plot(page: &ComparisonPage<'_>) -> String {
         row.lines.iter().zip(labels).enumerate().map(move |(colour, (line, label))| Curve {
             label,
             published: line.published.quantiles().filter(|_| dash == LineStyle::Solid).collect(),
-            ..to_curve(line, colour * 2, dash)
+            ..to_plot_curve(line, colour * 2, dash)
         })
     });
     svg(&Plot {

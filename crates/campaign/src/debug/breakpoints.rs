@@ -65,7 +65,7 @@ const FIELD_NAMES: [(&str, NodeField); 4] = [
 const CHANGES_KEYWORD: &str = "changes";
 
 impl Breakpoint {
-    /// Parses a breakpoint for a cluster with `nodes` nodes.
+    /// Parses a breakpoint for a cluster with `node_count` nodes.
     ///
     /// # Errors
     ///
@@ -93,7 +93,7 @@ pub(super) fn parse_condition(text: &str, node_count: u8) -> Result<Condition, S
 }
 
 impl WatchedValue {
-    /// Parses the name of a watched value, such as `n3.commit`, for a cluster with `nodes` nodes.
+    /// Parses the name of a watched value, such as `n3.commit`, for a cluster with `node_count` nodes.
     ///
     /// # Errors
     ///

@@ -99,16 +99,16 @@ pub struct InFlightMessage {
 
 /// Numbers the given in-flight messages and returns them in send order.
 pub(crate) fn in_flight_messages(trace: &[Record], in_flight: &[MessageInFlight]) -> Vec<InFlightMessage> {
-    let mut sent_per_link: BTreeMap<(NodeId, NodeId), u32> = BTreeMap::new();
-    let mut sends_by_link_seq = BTreeMap::new();
+    let mut send_counts_by_link: BTreeMap<(NodeId, NodeId), u32> = BTreeMap::new();
+    let mut sends_by_link_sequence = BTreeMap::new();
     for (message_number, position) in (1..).zip(send_positions(trace)) {
         let Record { node: from, peer: to, .. } = trace[position];
-        let link_send_count = sent_per_link.entry((from, to)).or_default();
+        let link_send_count = send_counts_by_link.entry((from, to)).or_default();
         *link_send_count += 1;
-        sends_by_link_seq.insert((from, to, *link_send_count), (message_number, position));
+        sends_by_link_sequence.insert((from, to, *link_send_count), (message_number, position));
     }
     let to_numbered_message = |in_flight_message: &MessageInFlight| {
-        let (message_number, position) = *sends_by_link_seq.get(&(
+        let (message_number, position) = *sends_by_link_sequence.get(&(
             in_flight_message.from,
             in_flight_message.to,
             in_flight_message.number,

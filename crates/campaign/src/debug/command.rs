@@ -126,7 +126,7 @@ pub const COMMANDS: [CommandSpec; 34] = [
         |_| Ok(Command::ReverseContinue),
     ),
     define_command(&["g", "goto"], "STEP|TIME|violation|start|end", "jump within the run", |args| {
-        args.goto_target().map(Command::Go)
+        args.parse_goto_target().map(Command::Go)
     }),
     define_command(&["where"], "", "show the current step", |_| Ok(Command::Where)),
     define_command(
@@ -136,7 +136,7 @@ pub const COMMANDS: [CommandSpec; 34] = [
         |args| args.breakpoint().map(Command::Break),
     ),
     define_command(&["w", "watch"], "leader|n3.commit|term", "stop when a value changes", |args| {
-        args.watched_value().map(|value| Command::Break(Breakpoint::Changes(value)))
+        args.parse_watched_value().map(|value| Command::Break(Breakpoint::Changes(value)))
     }),
     define_command(&["breaks"], "", "list breakpoints", |_| Ok(Command::Breaks)),
     define_command(&["delete"], "[N]", "delete breakpoint N, or all breakpoints", |args| {
@@ -167,39 +167,45 @@ pub const COMMANDS: [CommandSpec; 34] = [
     ),
     define_command(&["why"], "", "explain the violation and name the broken rule", |_| Ok(Command::Why)),
     define_command(&["crash"], "NODE.. [for TIME]", "crash nodes, modifying the run", |args| {
-        args.node_action(Action::Crash)
+        args.parse_node_action(Action::Crash)
     }),
-    define_command(&["restart"], "NODE..", "restart crashed nodes", |args| args.node_action(Action::Restart)),
-    define_command(&["pause"], "NODE.. [for TIME]", "pause nodes", |args| args.node_action(Action::Pause)),
-    define_command(&["resume"], "NODE..", "resume paused nodes", |args| args.node_action(Action::Resume)),
+    define_command(&["restart"], "NODE..", "restart crashed nodes", |args| {
+        args.parse_node_action(Action::Restart)
+    }),
+    define_command(&["pause"], "NODE.. [for TIME]", "pause nodes", |args| {
+        args.parse_node_action(Action::Pause)
+    }),
+    define_command(&["resume"], "NODE..", "resume paused nodes", |args| {
+        args.parse_node_action(Action::Resume)
+    }),
     define_command(&["isolate"], "NODE.. [for TIME]", "cut nodes off from the cluster", |args| {
-        args.node_action(|target| Action::Isolate(target, Direction::Both))
+        args.parse_node_action(|target| Action::Isolate(target, Direction::Both))
     }),
     define_command(&["partition"], "NODE.. | NODE.. [for TIME]", "partition the network", |args| {
-        args.partition_action()
+        args.parse_partition_action()
     }),
     define_command(&["heal"], "", "heal all partitions", |_| Ok(Command::Act(Action::Heal, None))),
     define_command(&["timeout"], "NODE..", "trigger an election timeout", |args| {
-        args.node_action(Action::Timeout)
+        args.parse_node_action(Action::Timeout)
     }),
     define_command(&["request"], "NODE..", "send a client write", |args| {
-        args.node_action(|target| Action::Request(target, 1))
+        args.parse_node_action(|target| Action::Request(target, 1))
     }),
     define_command(&["drop"], "MESSAGE", "drop a message, by its number in `net`", |args| {
-        args.message_edit(MessageEdit::Drop)
+        args.parse_message_edit(MessageEdit::Drop)
     }),
     define_command(&["hold"], "MESSAGE", "hold a message until the settle phase", |args| {
-        args.message_edit(MessageEdit::Hold)
+        args.parse_message_edit(MessageEdit::Hold)
     }),
     define_command(&["deliver"], "MESSAGE", "deliver a message now", |args| {
-        args.message_edit(MessageEdit::Deliver)
+        args.parse_message_edit(MessageEdit::Deliver)
     }),
     define_command(&["undo"], "", "undo the last change", |_| Ok(Command::Undo)),
     define_command(&["save"], "FILE", "save this run as a scenario", |args| {
         args.file_name().map(Command::Save)
     }),
     define_command(&["h", "help", "?"], "[COMMAND]", "list the commands, or explain one", |args| {
-        args.help_topic().map(Command::Help)
+        args.parse_help_topic().map(Command::Help)
     }),
     define_command(&["q", "quit", "exit"], "", "exit the debugger", |_| Ok(Command::Quit)),
 ];
@@ -214,7 +220,7 @@ const fn define_command(
 }
 
 impl Command {
-    /// Parses a line for a cluster with `nodes` nodes. Returns `None` if the line is empty.
+    /// Parses a line for a cluster with `node_count` nodes. Returns `None` if the line is empty.
     ///
     /// # Errors
     ///
@@ -262,7 +268,7 @@ impl CommandSpec {
 
 impl std::fmt::Debug for CommandSpec {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_tuple("Verb").field(&self.names[0]).finish()
+        f.debug_tuple("CommandSpec").field(&self.names[0]).finish()
     }
 }
 
@@ -336,7 +342,7 @@ impl<'a> ArgParser<'a> {
         if self.peek_rest().1.is_empty() { Ok(None) } else { self.parse_node_arg().map(Some) }
     }
 
-    fn goto_target(&mut self) -> Result<GotoTarget, SyntaxError> {
+    fn parse_goto_target(&mut self) -> Result<GotoTarget, SyntaxError> {
         let (offset, word) =
             self.expect_word("a step, a time such as 2.318s, `violation`, `start` or `end`")?;
         let keywords =
@@ -364,7 +370,7 @@ impl<'a> ArgParser<'a> {
             .map_err(|error| SyntaxError { at: offset + error.at, ..error })
     }
 
-    fn watched_value(&mut self) -> Result<WatchedValue, SyntaxError> {
+    fn parse_watched_value(&mut self) -> Result<WatchedValue, SyntaxError> {
         let (offset, text) = self.expect_word("a value to watch, such as `leader`, `term` or `n3.commit`")?;
         WatchedValue::parse(text, self.node_count)
             .map_err(|error| SyntaxError { at: offset + error.at, ..error })
@@ -379,12 +385,12 @@ impl<'a> ArgParser<'a> {
         }
     }
 
-    fn help_topic(&mut self) -> Result<Option<&'static CommandSpec>, SyntaxError> {
+    fn parse_help_topic(&mut self) -> Result<Option<&'static CommandSpec>, SyntaxError> {
         let Some((offset, word)) = self.next_word() else { return Ok(None) };
         CommandSpec::find(word).map(Some).ok_or_else(|| unknown_command_error(offset, word))
     }
 
-    fn message_edit(&mut self, edit: MessageEdit) -> Result<Command, SyntaxError> {
+    fn parse_message_edit(&mut self, edit: MessageEdit) -> Result<Command, SyntaxError> {
         let expected_description = "a message number from `net`";
         let (offset, word) = self.expect_word(expected_description)?;
         let number = parse_number(word.trim_start_matches('#'));
@@ -399,14 +405,17 @@ impl<'a> ArgParser<'a> {
     }
 
     /// Parses a list of nodes and an optional `for DURATION`, and builds the action on those nodes.
-    fn node_action(&mut self, make_action: impl Fn(Target) -> Action) -> Result<Command, SyntaxError> {
+    fn parse_node_action(&mut self, make_action: impl Fn(Target) -> Action) -> Result<Command, SyntaxError> {
         let mut node_mask = self.parse_node_arg()?.bit();
         loop {
             match self.next_word() {
                 None => return Ok(Command::Act(make_action(Target::Nodes(node_mask)), None)),
                 Some((offset, "for")) => {
                     let action = make_action(Target::Nodes(node_mask));
-                    return Ok(Command::Act(action.clone(), Some(self.action_duration(&action, offset)?)));
+                    return Ok(Command::Act(
+                        action.clone(),
+                        Some(self.parse_action_duration(&action, offset)?),
+                    ));
                 }
                 Some((offset, name)) => node_mask |= parse_node(name, offset, self.node_count)?.bit(),
             }
@@ -414,7 +423,7 @@ impl<'a> ArgParser<'a> {
     }
 
     /// Parses the duration after `for`. Returns an error if the action cannot have a duration.
-    fn action_duration(&mut self, action: &Action, offset: usize) -> Result<Nanos, SyntaxError> {
+    fn parse_action_duration(&mut self, action: &Action, offset: usize) -> Result<Nanos, SyntaxError> {
         let allows_duration = matches!(
             action,
             Action::Crash(_) | Action::Pause(_) | Action::Isolate(..) | Action::Partition(_)
@@ -437,7 +446,7 @@ impl<'a> ArgParser<'a> {
         })
     }
 
-    fn partition_action(&mut self) -> Result<Command, SyntaxError> {
+    fn parse_partition_action(&mut self) -> Result<Command, SyntaxError> {
         let mut group_masks = vec![0];
         loop {
             let word = self.next_word();
@@ -453,7 +462,7 @@ impl<'a> ArgParser<'a> {
                 Some((offset, "for")) => {
                     return Ok(Command::Act(
                         make_action(),
-                        Some(self.action_duration(&make_action(), offset)?),
+                        Some(self.parse_action_duration(&make_action(), offset)?),
                     ));
                 }
                 Some((_, "|")) => group_masks.push(0),

@@ -25,7 +25,7 @@ impl From<Command> for Input {
 }
 
 impl Input {
-    /// Parses a line for a cluster with `nodes` nodes. Returns `None` if the line is empty.
+    /// Parses a line for a cluster with `node_count` nodes. Returns `None` if the line is empty.
     ///
     /// # Errors
     ///

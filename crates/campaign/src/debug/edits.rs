@@ -23,9 +23,9 @@ pub(crate) struct RunEdit {
     /// The action that the edit adds to the plan's timeline, with its time and duration.
     timeline_entry: TimelineEntry,
     /// The debugger's cursor when the user made the edit. Undo moves the cursor back there.
-    cursor_before: usize,
+    cursor_before_edit: usize,
     /// The number of simulation steps that had run when the user made the edit.
-    pub(crate) steps_before: u32,
+    pub(crate) steps_before_edit: u32,
 }
 
 impl Debugger {
@@ -75,14 +75,14 @@ impl Debugger {
                 ));
             }
         };
-        let records_before = records_unaffected_by_edit(self.trace_so_far());
+        let records_before_edit = records_unaffected_by_edit(self.trace_so_far());
         let trace_len = self.current_stop().noted;
         self.apply_edit(Action::Intercept(message_filter, interference), sent_at, None, |debugger| {
             let trace = &debugger.stop_table.verdict.trace;
             // The intercept action adds one trace record before the message's send record, so the
             // send record moves to `position + 1`.
             let record_kind = trace.get(position + 1)?.what;
-            if trace.get(..=trace_len).map(records_unaffected_by_edit)? != records_before {
+            if trace.get(..=trace_len).map(records_unaffected_by_edit)? != records_before_edit {
                 return None;
             }
             let is_arrival =
@@ -129,7 +129,7 @@ impl Debugger {
         if let Err(reason) = self.rerun_edited_plan() {
             return Response::Cannot(reason);
         }
-        self.cursor = edit.cursor_before.min(self.stop_table.last());
+        self.cursor = edit.cursor_before_edit.min(self.stop_table.last());
         Response::Undone
     }
 
@@ -167,8 +167,8 @@ impl Debugger {
         };
         self.edits.push(RunEdit {
             timeline_entry,
-            cursor_before: self.cursor,
-            steps_before: self.current_stop().step,
+            cursor_before_edit: self.cursor,
+            steps_before_edit: self.current_stop().step,
         });
         if let Err(reason) = self.rerun_edited_plan() {
             return Response::Cannot(reason);
@@ -196,7 +196,7 @@ impl Debugger {
         let (mut stop_index, log, hits) =
             record_stops(self.runner.as_mut(), plan.clone(), self.stop_on_invariant, &breakpoints)
                 .map_err(|error| error.to_string())?;
-        evaluate_single_run(&mut stop_index.verdict, self.enforces_sometimes);
+        evaluate_single_run(&mut stop_index.verdict, self.fails_on_unmet_sometimes);
         self.breakpoints.iter_mut().zip(hits).for_each(|(breakpoint, hits)| breakpoint.hits = hits);
         (self.plan, self.stop_table, self.node_log, self.cached_cluster) = (plan, stop_index, log, None);
         self.refresh_conditional_breakpoints()

@@ -35,7 +35,7 @@ use crate::debug::causes::{
 use crate::debug::command::{Command, CommandSpec, GotoTarget};
 use crate::debug::edits::RunEdit;
 use crate::debug::paused::{PausedCluster, PausedNode};
-use crate::debug::recording::{Stop, StopTable, record_stops, recording_settings, run_observed};
+use crate::debug::recording::{Stop, StopTable, record_stops, recording_settings, run_with_observer};
 use crate::jobs::batch::Batch;
 use crate::why::single_run::explain_single_run;
 use crate::why::{Explanation, evaluate_single_run};
@@ -66,7 +66,7 @@ pub struct Debugger {
     exemptions: Exemptions,
     /// Whether an unmet `sometimes` expectation, which normally applies across many seeds, fails this
     /// single run.
-    enforces_sometimes: bool,
+    fails_on_unmet_sometimes: bool,
     cursor: usize,
     breakpoints: Vec<NumberedBreakpoint>,
     conditional_breakpoints: Vec<ConditionBreak>,
@@ -177,7 +177,7 @@ impl Debugger {
             stop_table,
             node_log: log,
             exemptions: Exemptions::default(),
-            enforces_sometimes: false,
+            fails_on_unmet_sometimes: false,
             cursor: 0,
             breakpoints: Vec::new(),
             conditional_breakpoints: Vec::new(),
@@ -194,9 +194,9 @@ impl Debugger {
     /// Returns an error if the system cannot run the plan.
     pub fn from_batch(batch: &Batch<'_>, stop_on_invariant: bool) -> Result<Self, Unsupported> {
         let mut debugger = Self::new(batch.new_runner(), batch.plan(batch.seeds.first()), stop_on_invariant)?;
-        let enforces_sometimes = batch.scenario.single_run_can_fail();
-        evaluate_single_run(&mut debugger.stop_table.verdict, enforces_sometimes);
-        Ok(Self { exemptions: batch.scenario.exemptions().clone(), enforces_sometimes, ..debugger })
+        let fails_on_unmet_sometimes = batch.scenario.single_run_can_fail();
+        evaluate_single_run(&mut debugger.stop_table.verdict, fails_on_unmet_sometimes);
+        Ok(Self { exemptions: batch.scenario.exemptions().clone(), fails_on_unmet_sometimes, ..debugger })
     }
 
     /// The positions at which the debugger can stop in the current run, and the verdict of that run.
@@ -233,7 +233,7 @@ impl Debugger {
     /// The step after which the user's earliest edit was made. `None` if the run was not edited.
     #[must_use]
     pub fn first_edit_step(&self) -> Option<u32> {
-        self.edits.iter().map(|edit| edit.steps_before).min()
+        self.edits.iter().map(|edit| edit.steps_before_edit).min()
     }
 
     /// Executes a command.
@@ -242,8 +242,8 @@ impl Debugger {
             Command::Where => self.move_to(self.cursor),
             Command::Step(count) => self.move_to(self.cursor.saturating_add(*count)),
             Command::Back(count) => self.move_to(self.cursor.saturating_sub(*count)),
-            Command::Continue => self.move_to(self.next_continue_target()),
-            Command::ReverseContinue => self.move_to(self.previous_continue_target()),
+            Command::Continue => self.move_to(self.next_continue_stop()),
+            Command::ReverseContinue => self.move_to(self.previous_continue_stop()),
             Command::Go(target) => self.jump_to(*target),
             Command::Break(breakpoint) => self.add_breakpoint(breakpoint),
             Command::Breaks => Response::Breaks(self.breakpoints.clone()),
@@ -296,7 +296,7 @@ impl Debugger {
         };
         let mut reasons: Vec<StopReason> = self.breakpoints.iter().filter_map(hit_reason).collect();
         let findings: Vec<&Finding> = self.stop_table.verdict.failures().collect();
-        let findings_at_cursor = self.stop_table.stops_with_findings().filter(|(stop, _)| *stop == cursor);
+        let findings_at_cursor = self.stop_table.violation_stops().filter(|(stop, _)| *stop == cursor);
         reasons.extend(
             findings_at_cursor
                 .map(|(_, finding_index)| StopReason::Finding(Box::new(findings[finding_index].clone()))),
@@ -320,17 +320,17 @@ impl Debugger {
     }
 
     /// The cursor positions at which the `continue` command halts: breakpoint hits and violations.
-    fn continue_targets(&self) -> impl Iterator<Item = usize> {
+    fn continue_stops(&self) -> impl Iterator<Item = usize> {
         let hits = self.breakpoint_hits().map(|(_, stop)| stop);
-        hits.chain(self.stop_table.stops_with_findings().map(|(stop, _)| stop))
+        hits.chain(self.stop_table.violation_stops().map(|(stop, _)| stop))
     }
 
-    fn next_continue_target(&self) -> usize {
-        self.continue_targets().filter(|stop| *stop > self.cursor).min().unwrap_or(self.stop_table.last())
+    fn next_continue_stop(&self) -> usize {
+        self.continue_stops().filter(|stop| *stop > self.cursor).min().unwrap_or(self.stop_table.last())
     }
 
-    fn previous_continue_target(&self) -> usize {
-        self.continue_targets().filter(|stop| *stop < self.cursor).max().unwrap_or(0)
+    fn previous_continue_stop(&self) -> usize {
+        self.continue_stops().filter(|stop| *stop < self.cursor).max().unwrap_or(0)
     }
 
     fn jump_to(&mut self, target: GotoTarget) -> Response {
@@ -348,7 +348,7 @@ impl Debugger {
                     None => return Response::Cannot("the breakpoint is never hit in this run".to_owned()),
                 }
             }
-            GotoTarget::Violation => match stop_table.stops_with_findings().next() {
+            GotoTarget::Violation => match stop_table.violation_stops().next() {
                 Some((stop, _)) => stop,
                 None => return Response::Cannot("this run has no violation".to_owned()),
             },
@@ -415,7 +415,7 @@ impl Debugger {
             self.runner.as_mut(),
             self.plan.clone(),
             &recording_settings(self.stop_on_invariant),
-            self.enforces_sometimes,
+            self.fails_on_unmet_sometimes,
         ) {
             Ok((_, explanation)) => Response::Why(explanation),
             Err(error) => Response::Cannot(error.to_string()),
@@ -429,14 +429,14 @@ impl Debugger {
         if self.cached_cluster.as_ref().is_none_or(|(cached_cursor, _)| *cached_cursor != cursor) {
             let state_number = self.current_stop().state_number;
             let run_settings = recording_settings(self.stop_on_invariant);
-            let capture_state = (0, None);
+            let count_and_cluster = (0, None);
             let plan = self.plan.clone();
-            let (capture_state, _) = run_observed(
+            let (count_and_cluster, _) = run_with_observer(
                 self.runner.as_mut(),
                 plan,
                 &run_settings,
                 None,
-                capture_state,
+                count_and_cluster,
                 move |(states_seen, cluster), state| {
                     *states_seen += 1;
                     if *states_seen == state_number {
@@ -452,7 +452,7 @@ impl Debugger {
                 },
             )
             .map_err(|error| error.to_string())?;
-            let cluster = capture_state.1.ok_or("this system does not expose its state")?;
+            let cluster = count_and_cluster.1.ok_or("this system does not expose its state")?;
             self.cached_cluster = Some((cursor, cluster));
         }
         let (_, cluster) = self.cached_cluster.as_ref().expect("it was just looked at");

@@ -58,7 +58,7 @@ pub(crate) fn record_stops(
     let trackers: Vec<BreakpointTracker> =
         breakpoints.iter().map(|breakpoint| BreakpointTracker::new((*breakpoint).clone())).collect();
     let (accumulator, node_log) = ((Vec::new(), trackers), Rc::default());
-    let (accumulator, verdict) = run_observed(
+    let (accumulator, verdict) = run_with_observer(
         runner,
         plan,
         &recording_settings(stop_on_invariant),
@@ -87,7 +87,7 @@ pub(crate) fn states_where_condition_becomes_true(
     condition: Condition,
 ) -> Result<Vec<usize>, Unsupported> {
     let (mut state_number, mut was_true) = (0, false);
-    let (state_numbers, _) = run_observed(
+    let (state_numbers, _) = run_with_observer(
         runner,
         plan,
         &recording_settings(stop_on_invariant),
@@ -106,7 +106,7 @@ pub(crate) fn states_where_condition_becomes_true(
 
 /// Runs a plan and calls `observe` with `accumulator` on every cluster state. Returns the final value
 /// of `accumulator` and the verdict of the run.
-pub(crate) fn run_observed<T: 'static>(
+pub(crate) fn run_with_observer<T: 'static>(
     runner: &mut dyn Runner,
     plan: Plan,
     settings: &Settings,
@@ -173,7 +173,7 @@ impl StopTable {
 
     /// For each violation, the cursor position at which it is detected and its index among the verdict's
     /// failures.
-    pub(crate) fn stops_with_findings(&self) -> impl Iterator<Item = (usize, usize)> {
+    pub(crate) fn violation_stops(&self) -> impl Iterator<Item = (usize, usize)> {
         self.verdict.failures().enumerate().map(|(finding_index, finding)| {
             let detected_at = finding.at;
             (

@@ -3,12 +3,12 @@
 //! The first line is text and names the format. Little-endian 8-byte numbers follow:
 //!
 //! 1. the [`SearchIdentity`] and the progress counters;
-//! 2. the number of levels in the search tree, and for each level its length and its branches;
-//! 3. the branches of the next level, which is still incomplete;
+//! 2. the number of levels in the search tree, and for each level its length and its parent edges;
+//! 3. the parent edges of the next level, which is still incomplete;
 //! 4. the two sorted tables of state fingerprints.
 //!
-//! A branch takes four bytes for its parent and three for its scheduling choice. The file ends with
-//! a CRC-32 of everything after the first line.
+//! A parent edge takes four bytes for its parent and three for its scheduling choice. The file ends
+//! with a CRC-32 of everything after the first line.
 
 use crate::explore::spot_check::behaviour_digest;
 use crate::explore::tree::{ParentEdge, StateTree};
@@ -33,9 +33,9 @@ pub struct SearchCheckpoint {
     /// The states found so far at the next depth of the breadth-first search.
     pub(super) next_level: Vec<ParentEdge>,
     /// The number of states at the deepest complete level whose successors have been explored.
-    pub(super) expanded_states: u64,
+    pub(super) expanded_state_count: u64,
     /// The number of state transitions explored so far.
-    pub(super) transitions: u64,
+    pub(super) transition_count: u64,
     pub(super) milestones: ScheduleProgress,
 }
 
@@ -103,8 +103,8 @@ impl SearchCheckpoint {
         Self {
             tree,
             next_level: Vec::new(),
-            expanded_states: 0,
-            transitions: 0,
+            expanded_state_count: 0,
+            transition_count: 0,
             milestones: ScheduleProgress::default(),
         }
     }
@@ -151,7 +151,7 @@ impl SearchCheckpoint {
         let header = [
             [identity.search_hash, identity.code_hash, identity.behaviour_hash],
             [elections, commits, acknowledged],
-            [self.expanded_states, self.transitions, self.tree.levels.len() as u64],
+            [self.expanded_state_count, self.transition_count, self.tree.levels.len() as u64],
         ];
         header.iter().flatten().try_for_each(|number| write_bytes(&number.to_le_bytes()))?;
         for level in self.tree.levels.iter().chain([&self.next_level]) {
@@ -224,9 +224,9 @@ impl<R: BufRead> CheckpointReader<R> {
         for counter in [&mut milestones.elections, &mut milestones.commits, &mut milestones.acknowledged] {
             *counter = self.read_u64()?;
         }
-        let (expanded_states, transitions) = (self.read_u64()?, self.read_u64()?);
-        let levels = self.read_list(|reader| reader.read_list(Self::read_branch))?;
-        let next_level = self.read_list(Self::read_branch)?;
+        let (expanded_state_count, transition_count) = (self.read_u64()?, self.read_u64()?);
+        let levels = self.read_list(|reader| reader.read_list(Self::read_parent_edge))?;
+        let next_level = self.read_list(Self::read_parent_edge)?;
         let (seen_states, checked_states) =
             (self.read_list(Self::read_u64)?, self.read_list(Self::read_u64)?);
         let expected_checksum = self.checksum.clone().finalize();
@@ -235,7 +235,10 @@ impl<R: BufRead> CheckpointReader<R> {
             return Err(ErrorKind::InvalidData.into());
         }
         let tree = Arc::new(StateTree::from_parts(levels, seen_states, checked_states));
-        Ok((identity, SearchCheckpoint { tree, next_level, expanded_states, transitions, milestones }))
+        Ok((
+            identity,
+            SearchCheckpoint { tree, next_level, expanded_state_count, transition_count, milestones },
+        ))
     }
 
     fn read_bytes<const N: usize>(&mut self) -> Result<[u8; N]> {
@@ -253,7 +256,7 @@ impl<R: BufRead> CheckpointReader<R> {
         (0..self.read_u64()?).map(|_| read_item(self)).collect()
     }
 
-    fn read_branch(&mut self) -> Result<ParentEdge> {
+    fn read_parent_edge(&mut self) -> Result<ParentEdge> {
         let parent = u32::from_le_bytes(self.read_bytes()?);
         Ok(ParentEdge {
             parent,

@@ -194,10 +194,9 @@ pub fn explore_with(
             let elects_beyond_depth_limit =
                 spot_check::cross_check_with_random_schedules(search, exemptions)?
                     && end_reason == EndReason::Longest;
-            let is_election_out_of_bounds = search.bounds.timeouts == 0 || elects_beyond_depth_limit;
-            outcome.is_vacuous = system_reports_elections
-                && checkpoint.milestones.elections == 0
-                && !is_election_out_of_bounds;
+            let bounds_prevent_election = search.bounds.timeouts == 0 || elects_beyond_depth_limit;
+            outcome.is_vacuous =
+                system_reports_elections && checkpoint.milestones.elections == 0 && !bounds_prevent_election;
         }
     }
     Ok(outcome)

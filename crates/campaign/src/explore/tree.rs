@@ -19,6 +19,7 @@ pub(super) struct StateTree {
     /// The states at each depth, starting at depth 1. The initial state, at depth 0, is not stored.
     pub levels: Vec<Vec<ParentEdge>>,
     discovered_states: FingerprintMap<()>,
+    /// Fingerprints of the safety-relevant parts of the states that have passed the safety check.
     checked_states: FingerprintMap<()>,
 }
 
@@ -92,16 +93,17 @@ impl StateTree {
         indexes.reverse();
     }
 
-    /// Estimates the peak memory use while `added_states` states are added. A full hash table grows by
+    /// Estimates the peak memory use while `added_state_count` states are added. A full hash table grows by
     /// copying into a table of twice its size, so it briefly needs three times its current memory.
-    pub(super) fn peak_memory_bytes(&self, added_states: usize) -> usize {
-        let table_bytes = |table: &FingerprintMap<()>| match table.len() + added_states > table.capacity() {
-            true => 3 * table.capacity().max(added_states) * BYTES_PER_FINGERPRINT_SLOT,
-            false => table.capacity() * BYTES_PER_FINGERPRINT_SLOT,
-        };
+    pub(super) fn peak_memory_bytes(&self, added_state_count: usize) -> usize {
+        let table_bytes =
+            |table: &FingerprintMap<()>| match table.len() + added_state_count > table.capacity() {
+                true => 3 * table.capacity().max(added_state_count) * BYTES_PER_FINGERPRINT_SLOT,
+                false => table.capacity() * BYTES_PER_FINGERPRINT_SLOT,
+            };
         let edge_capacity: usize = self.levels.iter().map(Vec::capacity).sum();
         table_bytes(&self.discovered_states)
             + table_bytes(&self.checked_states)
-            + (edge_capacity + added_states) * size_of::<ParentEdge>()
+            + (edge_capacity + added_state_count) * size_of::<ParentEdge>()
     }
 }

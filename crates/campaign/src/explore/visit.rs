@@ -68,8 +68,8 @@ fn initial_result(resume_from: &SearchCheckpoint, allows_message_repeats: bool) 
         end: EndReason::Complete,
         states: resume_from.tree.state_count(),
         levels: level_sizes.collect(),
-        visited: resume_from.expanded_states,
-        steps: resume_from.transitions,
+        visited: resume_from.expanded_state_count,
+        steps: resume_from.transition_count,
         repeats: allows_message_repeats,
         violations: Vec::new(),
     }
@@ -155,7 +155,7 @@ impl BreadthFirstSearch<'_> {
             }
             let next_level = std::mem::take(&mut self.checkpoint.next_level);
             self.explore_result.levels.push(next_level.len() as u64);
-            (self.explore_result.visited, self.checkpoint.expanded_states) = (0, 0);
+            (self.explore_result.visited, self.checkpoint.expanded_state_count) = (0, 0);
             tree_mut(&mut self.checkpoint.tree).levels.push(next_level);
         }
     }
@@ -169,9 +169,9 @@ impl BreadthFirstSearch<'_> {
     ) -> Result<Vec<(u32, Finding)>, Unsupported> {
         let Self { limits, workers, explore_result, checkpoint, .. } = self;
         let (level_size, mut violations) = (checkpoint.tree.level_size(level), Vec::new());
-        while (checkpoint.expanded_states as usize) < level_size {
-            let state_range = checkpoint.expanded_states as u32
-                ..level_size.min(checkpoint.expanded_states as usize + STATES_PER_BATCH) as u32;
+        while (checkpoint.expanded_state_count as usize) < level_size {
+            let state_range = checkpoint.expanded_state_count as u32
+                ..level_size.min(checkpoint.expanded_state_count as usize + STATES_PER_BATCH) as u32;
             let task = ExpansionTask {
                 tree: Arc::clone(&checkpoint.tree),
                 level,
@@ -185,15 +185,15 @@ impl BreadthFirstSearch<'_> {
             for chunk in chunk_results {
                 // Discard every chunk of states that follows an unfinished chunk, so that states are
                 // merged in order and without gaps.
-                let is_discarded = u64::from(chunk.first_state_index) != checkpoint.expanded_states
+                let is_discarded = u64::from(chunk.first_state_index) != checkpoint.expanded_state_count
                     || program_failure.is_some();
                 program_failure = program_failure.or(chunk.program_failure);
                 if is_discarded {
                     continue;
                 }
-                checkpoint.expanded_states += chunk.visited_count;
+                checkpoint.expanded_state_count += chunk.visited_count;
                 checkpoint.milestones.merge(chunk.milestones);
-                checkpoint.transitions += chunk.transition_count;
+                checkpoint.transition_count += chunk.transition_count;
                 tree.mark_checked(chunk.checked_fingerprints);
                 let new_states =
                     chunk.successors.into_iter().filter(|(_, fingerprint)| tree.insert(*fingerprint));
@@ -201,7 +201,7 @@ impl BreadthFirstSearch<'_> {
                 violations.extend(chunk.violations);
             }
             (explore_result.visited, explore_result.states, explore_result.steps) =
-                (checkpoint.expanded_states, tree.state_count(), checkpoint.transitions);
+                (checkpoint.expanded_state_count, tree.state_count(), checkpoint.transition_count);
             if let Some((violation, schedule_len)) = program_failure {
                 // If the program failed on a transition out of this level, the failing schedule ends
                 // one level deeper. Count that level as having one state.

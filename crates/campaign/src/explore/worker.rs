@@ -148,10 +148,10 @@ fn expand_chunk(
             .collect();
         explorer.go(shared_prefix_len, &choices);
         std::mem::swap(current_path, &mut target_path);
-        let checked_fingerprint = explorer.judged_by();
+        let safety_fingerprint = explorer.judged_by();
         let is_discovered = tree.contains(explorer.fingerprint());
         if !is_discovered
-            || !tree.is_checked(checked_fingerprint) && !checked_in_chunk.contains_key(&checked_fingerprint)
+            || !tree.is_checked(safety_fingerprint) && !checked_in_chunk.contains_key(&safety_fingerprint)
         {
             let finding = explorer.judge()?;
             chunk.milestones.merge(explorer.reached().unwrap_or_default());
@@ -164,8 +164,8 @@ fn expand_chunk(
                            has changed, is not deterministic, or has fingerprints that omit some state";
                 return Err(Unsupported(message.to_owned()));
             }
-            checked_in_chunk.insert(checked_fingerprint, ());
-            chunk.checked_fingerprints.push(checked_fingerprint);
+            checked_in_chunk.insert(safety_fingerprint, ());
+            chunk.checked_fingerprints.push(safety_fingerprint);
         }
         let ChunkResult { successors, transition_count, .. } = chunk;
         explorer.look_ahead(&mut |choice, fingerprint| {

@@ -236,7 +236,7 @@ pub(crate) fn recorded_failure(verdict: &Verdict, finding: &Finding) -> Recorded
         digest: verdict.digest,
         version: Some(env!("CARGO_PKG_VERSION").to_owned()),
         system: Some(verdict.system.clone()),
-        facts: fact_texts(finding),
+        facts: violation_messages(finding),
         ladder: Some(encode(&verdict.ladder)),
         shrunk_from: None,
     }
@@ -251,7 +251,7 @@ pub fn resolved_scenario(batch: &Batch<'_>, seed: u64, schema_path: Option<&str>
 
 /// Returns the text of each statement that describes a violation.
 #[must_use]
-pub fn fact_texts(finding: &Finding) -> Vec<String> {
+pub fn violation_messages(finding: &Finding) -> Vec<String> {
     finding.facts.iter().map(|violation_detail| violation_detail.text.clone()).collect()
 }
 

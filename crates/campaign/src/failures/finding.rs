@@ -18,7 +18,7 @@ pub use crate::compat::finding::*;
 /// its scenario expected a violation, returns that violation.
 pub(crate) fn primary_finding(verdict: &Verdict) -> Option<Cow<'_, Finding>> {
     match (verdict.outcome(), &verdict.stalled) {
-        _ if unmet_expectation(verdict).is_some() => expectation_finding(verdict).map(Cow::Owned),
+        _ if unmet_expectation(verdict).is_some() => unmet_expectation_as_finding(verdict).map(Cow::Owned),
         (Outcome::Unmet, Some(stall)) => Some(Cow::Borrowed(stall)),
         (_, _) => verdict.failures().next().map(Cow::Borrowed),
     }
@@ -37,7 +37,7 @@ pub fn matching_finding<'a>(
     failure_record: &RecordedFailure,
 ) -> Option<Cow<'a, Finding>> {
     match failure_record.is_unmet_expectation() {
-        true => expectation_finding(verdict).map(Cow::Owned),
+        true => unmet_expectation_as_finding(verdict).map(Cow::Owned),
         false => verdict.failure_of(failure_record.property).map(Cow::Borrowed),
     }
 }
@@ -48,7 +48,7 @@ pub(crate) fn unmet_expectation_prefix(expectation_text: &str) -> String {
     format!("{}{expectation_text}, measured ", RecordedFailure::EXPECTATION_PREFIX)
 }
 
-fn expectation_finding(verdict: &Verdict) -> Option<Finding> {
+fn unmet_expectation_as_finding(verdict: &Verdict) -> Option<Finding> {
     let end_of_run = At { time: verdict.time, step: verdict.steps, node: NodeId(0) };
     let describe_unmet = |unmet_result: &ExpectationResult| {
         Fact::new(end_of_run, unmet_expectation_prefix(&unmet_result.what) + &unmet_result.measured)

@@ -5,9 +5,9 @@
 //! Failures can be added in any order. A group keeps its number of failing runs and its shortest run.
 
 use crate::causes::trail::{UNMET_EXPECTATION_LABEL, expectation_trail, trail};
-use crate::failures::capsule::fact_texts;
+use crate::failures::capsule::violation_messages;
 use crate::failures::finding::{primary_finding, unmet_expectation, unmet_expectation_prefix};
-use crate::shrink::RunSize;
+use crate::shrink::FailingRunSize;
 use crate::why::Explanation;
 use std::collections::BTreeMap;
 use whitewater_check::property::Property;
@@ -55,9 +55,9 @@ pub struct FailureGroup {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ShrinkSummary {
     /// The size before shrinking.
-    pub from: RunSize,
+    pub from: FailingRunSize,
     /// The size after shrinking.
-    pub to: RunSize,
+    pub to: FailingRunSize,
     /// The remaining faults, as text. Each of them is needed to reproduce the failure.
     pub needs: Vec<String>,
 }
@@ -97,7 +97,7 @@ impl FailureGroup {
             runs: 1,
             seed: verdict.seed,
             step: finding.at.step,
-            facts: fact_texts(&finding),
+            facts: violation_messages(&finding),
             capsule: None,
             shrunk: None,
             story: Explanation::default(),
@@ -141,7 +141,7 @@ pub struct FailureGroups(BTreeMap<GroupKey, FailureGroup>);
 
 /// Whether a new failure becomes the example run that its failure group keeps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Placement {
+pub enum ExampleDecision {
     /// The failure is the shortest run of its group so far, and becomes the group's example.
     Smallest,
     /// The failure does not become an example: its group has a shorter run, or there are too many groups.
@@ -151,32 +151,32 @@ pub enum Placement {
 impl FailureGroups {
     /// Returns whether this failure, if added, would become the example run of its group.
     #[must_use]
-    pub fn placement(&self, group: &FailureGroup) -> Placement {
+    pub fn decide_example(&self, group: &FailureGroup) -> ExampleDecision {
         let key = group.key();
-        let exceeds_limit = || {
+        let exceeds_group_limit = || {
             self.0.len() == MAX_GROUPS_PER_SCENARIO
                 && self.0.last_key_value().is_some_and(|(highest_key, _)| key > *highest_key)
         };
         match self.0.get(&key) {
             Some(existing_group) if existing_group.run_size_key() <= group.run_size_key() => {
-                Placement::Counted
+                ExampleDecision::Counted
             }
-            None if exceeds_limit() => Placement::Counted,
-            Some(_) | None => Placement::Smallest,
+            None if exceeds_group_limit() => ExampleDecision::Counted,
+            Some(_) | None => ExampleDecision::Smallest,
         }
     }
 
     /// Adds a group of failures.
     pub fn add(&mut self, mut group: FailureGroup) {
-        let placement = self.placement(&group);
-        match (self.0.get_mut(&group.key()), placement) {
-            (Some(existing_group), Placement::Counted) => existing_group.runs += group.runs,
-            (Some(existing_group), Placement::Smallest) => {
+        let decision = self.decide_example(&group);
+        match (self.0.get_mut(&group.key()), decision) {
+            (Some(existing_group), ExampleDecision::Counted) => existing_group.runs += group.runs,
+            (Some(existing_group), ExampleDecision::Smallest) => {
                 group.runs += existing_group.runs;
                 *existing_group = group;
             }
-            (None, Placement::Counted) => {}
-            (None, Placement::Smallest) => {
+            (None, ExampleDecision::Counted) => {}
+            (None, ExampleDecision::Smallest) => {
                 self.0.insert(group.key(), group);
                 if self.0.len() > MAX_GROUPS_PER_SCENARIO {
                     self.0.pop_last();
@@ -226,8 +226,8 @@ mod tests {
             }
             let [only_group] = &groups.iter().collect::<Vec<_>>()[..] else { panic!("one kind") };
             assert_eq!((only_group.runs, only_group.seed, only_group.step), (4, 3, 20));
-            assert_eq!(groups.placement(&single_run_group(1, 3, 20)), Placement::Counted);
-            assert_eq!(groups.placement(&single_run_group(1, 2, 20)), Placement::Smallest);
+            assert_eq!(groups.decide_example(&single_run_group(1, 3, 20)), ExampleDecision::Counted);
+            assert_eq!(groups.decide_example(&single_run_group(1, 2, 20)), ExampleDecision::Smallest);
         }
     }
 

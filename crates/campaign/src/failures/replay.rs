@@ -8,7 +8,7 @@ use crate::jobs::batch::Batch;
 use crate::why::{Explanation, run_and_explain};
 use whitewater_check::finding::Finding;
 use whitewater_check::property::PropertyClass;
-use whitewater_scenario::ladder::{DigestLadder, Divergence};
+use whitewater_scenario::ladder::{DigestCheckpoints, Divergence};
 use whitewater_scenario::scenario::capsule::RecordedFailure;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::Settings;
@@ -53,20 +53,20 @@ impl Replay {
 pub fn replay(
     batch: &Batch<'_>,
     failure_record: &RecordedFailure,
-    recorded_digests: Option<&DigestLadder>,
+    recorded_digests: Option<&DigestCheckpoints>,
 ) -> Result<Replay, Unsupported> {
     let full_replay = replay_once(batch, failure_record, recorded_digests, false)?;
     if full_replay.is_identical() || failure_record.property.class() == PropertyClass::Outcome {
         return Ok(full_replay);
     }
-    let truncated_replay = replay_once(batch, failure_record, recorded_digests, true)?;
-    Ok(if truncated_replay.is_identical() { truncated_replay } else { full_replay })
+    let early_stop_replay = replay_once(batch, failure_record, recorded_digests, true)?;
+    Ok(if early_stop_replay.is_identical() { early_stop_replay } else { full_replay })
 }
 
 fn replay_once(
     batch: &Batch<'_>,
     failure_record: &RecordedFailure,
-    recorded_digests: Option<&DigestLadder>,
+    recorded_digests: Option<&DigestCheckpoints>,
     stop_on_invariant: bool,
 ) -> Result<Replay, Unsupported> {
     let settings = Settings { ladder: true, stop_early: stop_on_invariant, ..Settings::default() };

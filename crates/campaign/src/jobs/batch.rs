@@ -74,7 +74,7 @@ impl Batch<'_> {
         let base_plan = self.scenario.plan(self.seeds.first());
         if let Some(system_name) =
             self.overrides.system.as_ref().filter(|system_name| **system_name != base_plan.system.name)
-            && let Some(reason) = system_dependency_reason(&base_plan, system_name)
+            && let Some(reason) = non_portable_plan_reason(&base_plan, system_name)
         {
             return Some(Unsupported(reason));
         }
@@ -93,7 +93,7 @@ impl Batch<'_> {
 
 /// Returns why the plan cannot run on `other_system`, if the plan depends on its original system's
 /// message order or snapshot options.
-fn system_dependency_reason(plan: &Plan, other_system: &str) -> Option<String> {
+fn non_portable_plan_reason(plan: &Plan, other_system: &str) -> Option<String> {
     let system_name = &plan.system.name;
     if plan.selects_nth_message() {
         Some(match system_name.as_str() {

@@ -67,11 +67,11 @@ impl Shard {
     /// The number of seeds in a range that belong to this shard.
     #[must_use]
     pub fn count(self, seeds: SeedRange) -> u128 {
-        let seeds_from_first_offset =
+        let seed_count_after_offset =
             |subrange: SeedRange| subrange.count().saturating_sub(self.first_seed_offset(subrange).into());
         seeds
             .parts()
-            .map(|subrange| seeds_from_first_offset(subrange).div_ceil(self.shard_count.into()))
+            .map(|subrange| seed_count_after_offset(subrange).div_ceil(self.shard_count.into()))
             .sum()
     }
 

@@ -58,6 +58,7 @@ pub fn unsupported_parts(scenario: &Scenario, make_runner: RunnerFactory) -> Vec
     rejected_parts
 }
 
+/// Tests whether a system accepts a configuration, by trying it in a fixed plan.
 struct SupportChecker {
     runner: Box<dyn Runner>,
     plan: Plan,

@@ -70,7 +70,7 @@ pub fn check_explanations(
             let plan = batch.plan(seed);
             match plan.system.bug {
                 Some(_) => check_blame(runner.as_mut(), &plan, fix_options),
-                None => check_correct_system(runner.as_mut(), plan).map(Some),
+                None => check_bug_free_run(runner.as_mut(), plan).map(Some),
             }
         }
     };
@@ -102,11 +102,11 @@ pub fn check_explanations(
 
 /// Runs a system without an injected bug and explains the run as if it had stalled. Any step that
 /// the explanation blames for breaking a Raft rule is then blamed wrongly.
-fn check_correct_system(runner: &mut dyn Runner, plan: Plan) -> Result<BlameCheck, Unsupported> {
+fn check_bug_free_run(runner: &mut dyn Runner, plan: Plan) -> Result<BlameCheck, Unsupported> {
     let settings = Settings { history: true, ..Settings::default() };
     let (mut verdict, recording) = record(runner, plan, &settings)?;
-    let no_details = Vec::new();
-    let stall_finding = Finding { property: Property::Progress, at: At::default(), facts: no_details };
+    let no_messages = Vec::new();
+    let stall_finding = Finding { property: Property::Progress, at: At::default(), facts: no_messages };
     let unmet_expectation =
         ExpectationResult { what: String::new(), measured: String::new(), held: false, over_seeds: false };
     verdict.expected.push(unmet_expectation);
@@ -142,7 +142,7 @@ pub fn check_blame(
     }
     let settings = Settings { history: true, ..Settings::default() };
     let (verdict, recording) =
-        record(runner, with_bug_fixed(plan, fix_options, (u32::MAX, None)), &settings)?;
+        record(runner, with_bug_disabled(plan, fix_options, (u32::MAX, None)), &settings)?;
     if verdict.outcome() == Outcome::Held || verdict.failures().next().is_none() {
         return Ok(None);
     }
@@ -162,8 +162,8 @@ pub fn check_blame(
         let stop_on_property =
             Some(finding.property).filter(|property| property.class() == PropertyClass::Early);
         let settings = Settings { until: stop_on_property, ..untraced_settings };
-        let mut reproduces_failure = |fix_steps| {
-            let rerun = runner.run(with_bug_fixed(plan, fix_options, fix_steps), &settings);
+        let mut reproduces_failure = |disabled_steps| {
+            let rerun = runner.run(with_bug_disabled(plan, fix_options, disabled_steps), &settings);
             rerun.is_ok_and(|rerun| {
                 rerun.failures().any(|rerun_finding| is_same_failure(rerun_finding, finding))
             })
@@ -180,16 +180,16 @@ pub fn check_blame(
     }))
 }
 
-/// Returns the plan with the injected bug disabled for all steps after `fix_after_step`, and also at
-/// `fix_at_step` if that is given.
-pub(crate) fn with_bug_fixed(
+/// Returns the plan with the injected bug disabled for all steps after `disable_after_step`, and also at
+/// `disable_at_step` if that is given.
+pub(crate) fn with_bug_disabled(
     plan: &Plan,
     fix_options: BugFixOptions,
-    (fix_after_step, fix_at_step): (u32, Option<u32>),
+    (disable_after_step, disable_at_step): (u32, Option<u32>),
 ) -> Plan {
     let mut plan = plan.clone();
-    plan.system.options.insert(fix_options.after.to_owned(), u64::from(fix_after_step));
-    fix_at_step.into_iter().for_each(|step| {
+    plan.system.options.insert(fix_options.after.to_owned(), u64::from(disable_after_step));
+    disable_at_step.into_iter().for_each(|step| {
         plan.system.options.insert(fix_options.at.to_owned(), u64::from(step));
     });
     plan
@@ -214,34 +214,34 @@ fn blames_root_cause_step(
     if blamed_steps.is_empty() {
         return false;
     }
-    let Some(deciding_step) = bisect_root_cause_step(bug_steps, |step| reproduces_failure((step, None)))
+    let Some(root_cause_step) = bisect_root_cause_step(bug_steps, |step| reproduces_failure((step, None)))
     else {
         return false;
     };
-    if blamed_steps.contains(&deciding_step)
+    if blamed_steps.contains(&root_cause_step)
         || blamed_steps.iter().any(|step| !reproduces_failure((u32::MAX, Some(*step))))
     {
         return true;
     }
-    let next_deciding_step =
-        bisect_root_cause_step(bug_steps, |step| reproduces_failure((step, Some(deciding_step))));
-    next_deciding_step.is_some_and(|next_deciding_step| blamed_steps.contains(&next_deciding_step))
+    let next_root_cause_step =
+        bisect_root_cause_step(bug_steps, |step| reproduces_failure((step, Some(root_cause_step))));
+    next_root_cause_step.is_some_and(|next_root_cause_step| blamed_steps.contains(&next_root_cause_step))
 }
 
 /// Bisects the steps that the bug affected, to find the step that makes the failure occur: the run
 /// fails if the bug is enabled through that step, but not if it is disabled one affected step sooner.
 /// Returns `None` if the run fails with the bug fully disabled, or passes with it fully enabled.
 fn bisect_root_cause_step(bug_steps: &[u32], mut reproduces_failure: impl FnMut(u32) -> bool) -> Option<u32> {
-    let (mut passing_count, mut failing_count) = (0, bug_steps.len());
-    if failing_count == 0 || reproduces_failure(0) || !reproduces_failure(u32::MAX) {
+    let (mut max_passing_prefix, mut min_failing_prefix) = (0, bug_steps.len());
+    if min_failing_prefix == 0 || reproduces_failure(0) || !reproduces_failure(u32::MAX) {
         return None;
     }
-    while failing_count - passing_count > 1 {
-        let middle_count = passing_count.midpoint(failing_count);
-        match reproduces_failure(bug_steps[middle_count - 1]) {
-            true => failing_count = middle_count,
-            false => passing_count = middle_count,
+    while min_failing_prefix - max_passing_prefix > 1 {
+        let middle_prefix = max_passing_prefix.midpoint(min_failing_prefix);
+        match reproduces_failure(bug_steps[middle_prefix - 1]) {
+            true => min_failing_prefix = middle_prefix,
+            false => max_passing_prefix = middle_prefix,
         }
     }
-    Some(bug_steps[failing_count - 1])
+    Some(bug_steps[min_failing_prefix - 1])
 }

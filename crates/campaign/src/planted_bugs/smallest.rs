@@ -7,7 +7,7 @@
 
 use crate::jobs::batch::Batch;
 use crate::planted_bugs::zoo::{DetectionResults, DetectionSelector};
-use crate::shrink::{FailingCase, RunSize, ShrinkOptions, shrink};
+use crate::shrink::{FailingCase, FailingRunSize, ShrinkOptions, shrink};
 use std::sync::atomic::{AtomicBool, Ordering};
 use whitewater_check::property::Property;
 use whitewater_sim::run::Settings;
@@ -23,9 +23,9 @@ pub struct SmallestRun {
     /// The violated property.
     pub property: Property,
     /// The size of the original run.
-    pub from: RunSize,
+    pub from: FailingRunSize,
     /// The size of the smallest run.
-    pub to: RunSize,
+    pub to: FailingRunSize,
 }
 
 /// Shrinks the run that best exposes the detected bug. `seeds` is the number of seeds per campaign;

@@ -10,7 +10,7 @@
 
 use crate::jobs::batch::Batch;
 use crate::jobs::seeds::SeedRange;
-use crate::planted_bugs::blame_check::{BugFixOptions, with_bug_fixed};
+use crate::planted_bugs::blame_check::{BugFixOptions, with_bug_disabled};
 use crate::planted_bugs::scan::run_campaigns;
 use crate::runner::summary::Summary;
 use std::ops::Range;
@@ -142,7 +142,7 @@ pub fn measure_detection(
     abort: &AtomicBool,
 ) -> DetectionResults {
     run_campaigns_until(batch, detection_goal, options, abort, |result, properties, _| {
-        detected_all_property_classes(result, properties)
+        detected_each_violation_kind(result, properties)
     })
 }
 
@@ -179,7 +179,7 @@ pub fn measure_detection_within(
 ) -> DetectionResults {
     let has_no_injected_bug = batch.plan(1).system.bug.is_none();
     run_campaigns_until(batch, detection_goal, options, abort, |result, properties, steps_done| {
-        detected_all_property_classes(result, properties)
+        detected_each_violation_kind(result, properties)
             || steps_done >= step_budget && (has_no_injected_bug || result.first().is_some())
     })
 }
@@ -215,7 +215,7 @@ fn run_campaigns_until(
             DetectionGoal::Delay => {
                 verdicts.push(verdict);
                 if EVALUATION_SIZES.contains(&result.runs) {
-                    let failure = campaign_failure(&summarize(batch, seed, verdicts));
+                    let failure = first_aggregate_failure(&summarize(batch, seed, verdicts));
                     result.outcome = failure.map(|failure| Detection { seeds: result.runs, what: failure });
                 }
                 let is_campaign_over = result.outcome.is_some() || result.runs == max_runs;
@@ -259,7 +259,7 @@ pub fn count_untriggered(
         let mut runner = (batch.runner)();
         move |seed| {
             let plan = batch.plan(seed);
-            let bug_free_plan = with_bug_fixed(&plan, fix_options, (0, None));
+            let bug_free_plan = with_bug_disabled(&plan, fix_options, (0, None));
             Ok(run_untraced(runner.as_mut(), plan)?.digest
                 != run_untraced(runner.as_mut(), bug_free_plan)?.digest)
         }
@@ -290,9 +290,9 @@ fn expect_supported<T>(result: Result<T, Unsupported>) -> T {
     result.unwrap_or_else(|error| panic!("the hunt cannot begin: {error}"))
 }
 
-/// Returns true if the campaign has detected a violation in every class (safety property, protocol
+/// Returns true if the campaign has detected a violation of each kind (safety property, protocol
 /// invariant) that occurs among `properties`.
-fn detected_all_property_classes(result: &CampaignResult, properties: &[Property]) -> bool {
+fn detected_each_violation_kind(result: &CampaignResult, properties: &[Property]) -> bool {
     properties.iter().all(|property| match property.class() {
         PropertyClass::Outcome => result.outcome.is_some(),
         PropertyClass::Early => result.early.is_some(),
@@ -325,7 +325,7 @@ fn record_detections(result: &mut CampaignResult, properties: &[Property], verdi
 
 /// Returns the name of the first check that a campaign's aggregate results fail, if any. The order is:
 /// stalled runs, unmet per-run expectations, then statistical bounds over all runs.
-fn campaign_failure(summary: &Summary) -> Option<String> {
+fn first_aggregate_failure(summary: &Summary) -> Option<String> {
     let stall_failure = (summary.totals.stalled > 0).then(|| Property::Progress.name().to_owned());
     let first_unmet_expectation = || {
         let mut unmet_expectations =

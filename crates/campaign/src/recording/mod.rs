@@ -92,7 +92,9 @@ pub struct Recording {
     pub(crate) quorum_sizes: QuorumSizes,
     /// For each node, the faults still active at the end of the run.
     final_faults: Vec<NodeFaults>,
+    /// The checker's violations, each with the evidence that supports it.
     checker_findings: Findings,
+    /// The steps in which the injected bug changed a node's behaviour.
     bug_trigger_steps: Vec<At>,
     lease_status: LeaseStatus,
     record_contents: Vec<RecordContent>,
@@ -202,7 +204,7 @@ fn record_once(
         .map(NodeId)
         .filter(has_recover_wiped_option)
         .fold(0, |node_mask, node| node_mask | node.bit());
-    let recorder = Rc::new(RefCell::new(Recorder::new_entry(plan.nodes, &detail_level)));
+    let recorder = Rc::new(RefCell::new(Recorder::new(plan.nodes, &detail_level)));
     let observer = RecordingObserver { recorder: Rc::clone(&recorder), last_step, detail_level };
     let settings = Settings { keep: TraceRetention::All, ..*settings };
     let verdict = runner.watched(plan, &settings, Box::new(observer))?;
@@ -302,7 +304,7 @@ impl Recording {
 
     /// Returns `node`'s local clock reading during `step`, or `None` if the node did not begin the step
     /// as leader.
-    pub(crate) fn leader_clock(&self, node: NodeId, step: u32) -> Option<Nanos> {
+    pub(crate) fn leader_clock_reading(&self, node: NodeId, step: u32) -> Option<Nanos> {
         let clock_readings = &self.leader_clock_readings[node.slot()];
         clock_readings.binary_search_by_key(&step, |(step, _)| *step).ok().map(|i| clock_readings[i].1)
     }

@@ -86,7 +86,7 @@ pub struct LogChange {
     pub moment: Moment,
     /// The first log index at which the new log differs from the previous log.
     pub from: Index,
-    /// The new entries, starting at index `valid_from`. Empty if the log was only truncated.
+    /// The new entries, starting at index `from`. Empty if the log was only truncated.
     pub entries: Vec<Entry>,
 }
 
@@ -153,8 +153,8 @@ impl LogHistory {
         self.changes[..change_count].iter().rev().find(|log_change| log_change.from <= index)
     }
 
-    /// Returns the first moment later than `after` at which `entry` was overwritten or truncated at
-    /// `index`. Returns `None` if the entry stays in the log.
+    /// Returns the first moment later than `start_moment` at which `entry` was overwritten or truncated
+    /// at `index`. Returns `None` if the entry stays in the log.
     #[must_use]
     pub fn lost_at(&self, index: Index, entry: Entry, start_moment: Moment) -> Option<Moment> {
         let first_later_change = self.changes.partition_point(|log_change| log_change.moment <= start_moment);

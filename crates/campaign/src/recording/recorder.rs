@@ -127,7 +127,7 @@ struct NodeRecorder {
 }
 
 impl Recorder {
-    pub(super) fn new_entry(node_count: u8, detail_level: &DetailLevel) -> Self {
+    pub(super) fn new(node_count: u8, detail_level: &DetailLevel) -> Self {
         let node_recorders = (0..node_count).map(|_| NodeRecorder::default()).collect();
         let empty_history =
             |(quantifier, condition)| ConditionHistory { quantifier, condition, value_changes: Vec::new() };
@@ -155,9 +155,9 @@ impl Recorder {
             }
         }
         for history in &mut self.condition_histories {
-            let condition_holds = cluster.satisfies(&history.condition);
-            if condition_holds != history.value_changes.last().is_some_and(|(_, held_before)| *held_before) {
-                history.value_changes.push((moment, condition_holds));
+            let is_true = cluster.satisfies(&history.condition);
+            if is_true != history.value_changes.last().is_some_and(|(_, was_true)| *was_true) {
+                history.value_changes.push((moment, is_true));
             }
         }
         self.moments.push(MomentInfo { time: cluster.time(), ended: ended_step, noted: cluster.noted() });

@@ -58,7 +58,7 @@ pub struct CauseOccurrences {
 }
 
 impl CauseOccurrences {
-    /// Creates the value from a number of runs and an optional example (seed and scenario name).
+    /// Creates the count for one failure cause. `example_run` is a seed and its scenario's name.
     #[must_use]
     pub fn new(runs: u64, example_run: Option<(u64, String)>) -> Self {
         Self { runs, example: example_run }
@@ -85,7 +85,8 @@ pub struct CauseCounts {
     /// The optional checks that were exercised in any run. `None` if unknown.
     #[doc(hidden)]
     pub exercised: Option<ExercisedChecks>,
-    /// The runs that skipped a liveness stage or probe, keyed by the reason for skipping it.
+    /// The runs that could not run a recovery stage or a liveness probe (a retry of an unfinished
+    /// request on the recovered cluster), keyed by the reason.
     #[doc(hidden)]
     pub omitted_probes: BTreeMap<String, CauseOccurrences>,
     /// Maps the cause of a stall to the known-failure entries in the legacy format that it supersedes.
@@ -112,8 +113,8 @@ impl CauseCounts {
         for (reason, occurrences) in &other.omitted_probes {
             self.omitted_probes.entry(reason.clone()).or_default().merge(occurrences);
         }
-        for (cause, replaced_causes) in &other.replaces {
-            self.replaces.entry(cause.clone()).or_default().extend(replaced_causes.iter().cloned());
+        for (cause, legacy_stall_causes) in &other.replaces {
+            self.replaces.entry(cause.clone()).or_default().extend(legacy_stall_causes.iter().cloned());
         }
         self.evict_excess_causes();
     }
@@ -156,16 +157,16 @@ impl CauseLog {
         self.lock().clone()
     }
 
-    /// Counts the failure causes of a run. If the run skipped a liveness probe, also counts the reason.
+    /// Counts the failure causes of a run. If the run skipped a liveness check, also counts the reason.
     pub(crate) fn add(&self, scenario: &Scenario, verdict: &Verdict, causes: Vec<Cause>) {
-        let skipped_probe_reason = verdict.omitted_probe();
+        let liveness_skip_reason = verdict.omitted_probe();
         // Most runs have nothing to record, and need not take the lock that all threads share.
-        if causes.is_empty() && skipped_probe_reason.is_none() {
+        if causes.is_empty() && liveness_skip_reason.is_none() {
             return;
         }
         let occurrence = CauseOccurrences::new(1, Some((verdict.seed, scenario.name().to_owned())));
         let mut counts = self.lock();
-        if let Some(reason) = skipped_probe_reason {
+        if let Some(reason) = liveness_skip_reason {
             counts.omitted_probes.entry(reason.to_owned()).or_default().merge(&occurrence);
         }
         if scenario.exemptions().accepts_all_causes() {

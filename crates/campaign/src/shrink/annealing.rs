@@ -82,7 +82,7 @@ impl Shrinker<'_> {
         base_plan.timeline.retain(|timeline_entry| !is_message_fault(timeline_entry));
         // Without the original timing, the failure may occur later.
         base_plan.run_for += 50 * MS;
-        let (action_kinds, max_cost) = (self.action_kinds.clone(), self.best.cost);
+        let (action_kinds, max_cost) = (self.example_actions.clone(), self.best.cost);
         let rng_key = Key::new(base_plan.seed, KeyPurpose::Scenario, (1 << 32) + 1 + round);
         let mut mutated_plans = (0..).map(|mutation_number| {
             let mut rng = KeyedRng::new(rng_key.subkey(mutation_number));
@@ -110,16 +110,20 @@ impl Shrinker<'_> {
 
     /// Tries one random mutation for each number in the range, while the annealing temperature falls
     /// linearly to zero.
-    fn anneal(&mut self, round_mutations: Range<u64>) {
-        let mut mutation_number = round_mutations.start;
-        while mutation_number < round_mutations.end && !self.is_out_of_work() {
+    fn anneal(&mut self, round_mutation_numbers: Range<u64>) {
+        let mut mutation_number = round_mutation_numbers.start;
+        while mutation_number < round_mutation_numbers.end && !self.is_out_of_work() {
             let message_filters = self.message_filters_of_run();
-            let next_refresh_at =
-                (mutation_number + MESSAGE_FILTER_REFRESH_INTERVAL as u64).min(round_mutations.end);
-            while mutation_number < next_refresh_at && !self.is_out_of_work() {
+            let next_filter_refresh =
+                (mutation_number + MESSAGE_FILTER_REFRESH_INTERVAL as u64).min(round_mutation_numbers.end);
+            while mutation_number < next_filter_refresh && !self.is_out_of_work() {
                 mutation_number += self
-                    .try_mutations(mutation_number..next_refresh_at, &round_mutations, &message_filters)
-                    .unwrap_or(next_refresh_at - mutation_number);
+                    .try_mutations(
+                        mutation_number..next_filter_refresh,
+                        &round_mutation_numbers,
+                        &message_filters,
+                    )
+                    .unwrap_or(next_filter_refresh - mutation_number);
             }
         }
     }
@@ -129,26 +133,26 @@ impl Shrinker<'_> {
     fn try_mutations(
         &mut self,
         mutation_numbers: Range<u64>,
-        round_mutations: &Range<u64>,
+        round_mutation_numbers: &Range<u64>,
         message_filters: &[MessageFilter],
     ) -> Option<u64> {
         let Candidate { plan, cost, .. } = self.current.clone();
-        let action_kinds = self.action_kinds.clone();
+        let action_kinds = self.example_actions.clone();
         // Give the mutated plan more time to fail, unless the failure is only detected at the end of the
         // run.
         let run_duration = if self.fails_at_end_of_run() { plan.run_for } else { plan.run_for * 2 + 20 * MS };
         let rng_key = Key::new(plan.seed, KeyPurpose::Scenario, 1 << 32);
         let mut mutated_plans = mutation_numbers.map(|mutation_number| {
             let mut rng = KeyedRng::new(rng_key.subkey(mutation_number));
-            let temperature = INITIAL_TEMPERATURE * (round_mutations.end - mutation_number)
-                / (round_mutations.end - round_mutations.start);
+            let temperature = INITIAL_TEMPERATURE * (round_mutation_numbers.end - mutation_number)
+                / (round_mutation_numbers.end - round_mutation_numbers.start);
             // The number of trailing zeros of a random number is geometrically distributed, so a large
             // cost increase is rarely allowed.
             let allowed_cost_increase = temperature * u64::from(rng.next_u64().trailing_zeros()) / 2;
             let plan = mutate(&plan, message_filters, &action_kinds, &mut rng);
             (Plan { run_for: run_duration, ..plan }, cost.saturating_add(allowed_cost_increase))
         });
-        self.accept_first_under_own_limit(&mut mutated_plans).map(|accepted_index| accepted_index as u64 + 1)
+        self.accept_first_within_limit(&mut mutated_plans).map(|accepted_index| accepted_index as u64 + 1)
     }
 
     /// Returns, for each message of the current run, a filter that selects that message.

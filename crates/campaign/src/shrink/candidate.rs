@@ -91,15 +91,15 @@ pub fn count_faults(plan: &Plan) -> usize {
 /// The cost that the shrinker minimizes: a measure, in simulation steps, of how hard the plan's failing
 /// run is to read.
 pub(super) fn plan_cost(plan: &Plan, failure_point: FailurePoint) -> u64 {
-    cost_until(plan, failure_point.time) + u64::from(failure_point.step)
+    cost_of_actions_until(plan, failure_point.time) + u64::from(failure_point.step)
 }
 
 /// The cost of a plan before it is run: counts all of its actions, but no simulation steps.
 pub(super) fn cost_without_steps(plan: &Plan) -> u64 {
-    cost_until(plan, plan.run_for)
+    cost_of_actions_until(plan, plan.run_for)
 }
 
-fn cost_until(plan: &Plan, time: Nanos) -> u64 {
+fn cost_of_actions_until(plan: &Plan, time: Nanos) -> u64 {
     // Actions after the failure are dropped from an accepted plan, so they cost nothing.
     let actions_before_failure =
         plan.timeline.iter().filter(|timeline_entry| due_time(timeline_entry) <= time);
@@ -159,13 +159,13 @@ pub(super) fn randomness_cost(plan: &Plan) -> u64 {
     let is_random = |distribution: &Distribution| u64::from(distribution.min() < distribution.max());
     let network = &plan.network;
     let link_latencies = network.links.iter().map(|(_, _, link)| &link.latency).chain([&network.all.latency]);
-    let random_network = link_latencies.map(is_random).max().unwrap_or(0);
+    let network_randomness = link_latencies.map(is_random).max().unwrap_or(0);
     let random_generator_count = u64::from(!plan.clients.is_empty()) + u64::from(!plan.chaos.is_empty());
-    let random_disks = is_random(&plan.disk.sync)
+    let disk_randomness = is_random(&plan.disk.sync)
         + u64::from(matches!(plan.disk.crash_leaves, CrashMode::Some | CrashMode::Any));
-    let random_clocks = u64::from(plan.clock != ClockPlan::default());
+    let clock_randomness = u64::from(plan.clock != ClockPlan::default());
     // Weight the sources of randomness so that the shrinker removes random clients and faults first.
-    random_generator_count * 300 + random_network * 110 + random_disks * 30 + random_clocks * 20
+    random_generator_count * 300 + network_randomness * 110 + disk_randomness * 30 + clock_randomness * 20
 }
 
 impl TargetFailure {
@@ -223,8 +223,9 @@ impl TargetFailure {
     pub(super) fn find_in_verdict(&self, verdict: &Verdict, faults_end_at: Nanos) -> Option<FailurePoint> {
         let finding = verdict.failure_of(self.property)?;
         let has_same_trail = |expected_trail: &Vec<&str>| *expected_trail == trail(&verdict.trace, finding);
-        let is_in_time = self.is_stall() || self.causal_trail.is_none() || finding.at.time <= faults_end_at;
-        let is_same_failure = is_in_time && self.causal_trail.as_ref().is_none_or(has_same_trail);
+        let is_within_time_limit =
+            self.is_stall() || self.causal_trail.is_none() || finding.at.time <= faults_end_at;
+        let is_same_failure = is_within_time_limit && self.causal_trail.as_ref().is_none_or(has_same_trail);
         is_same_failure.then(|| FailurePoint::new(finding, verdict))
     }
 }

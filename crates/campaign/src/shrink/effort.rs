@@ -8,9 +8,10 @@
 /// point (checkpoint) is 1.5 times the previous one.
 const FIRST_WORK_CHECKPOINT: u64 = 10_000;
 
-/// Limits how far a significant improvement extends shrinking. The extension includes the work for one
-/// run of the best plan per `BUDGET_PER_EXTRA_RUN` steps of the user's budget, up to this many runs.
-const MAX_RUNS_WITHOUT_IMPROVEMENT: u64 = 3_000;
+/// The maximum number of extra runs of the best plan that a significant improvement adds to the
+/// work limit.
+const MAX_EXTRA_RUNS: u64 = 3_000;
+/// A significant improvement allows one extra run per this many steps of the user's budget.
 const BUDGET_PER_EXTRA_RUN: u64 = 200;
 
 /// An improvement to a plan with this cost extends shrinking by the user's whole budget. An improvement
@@ -27,8 +28,9 @@ pub(super) struct WorkBudget {
     /// The user's budget, rounded down to an amount of work at which shrinking may stop.
     max_work: u64,
     /// The cost of the best plan after the last significant improvement.
-    last_improved_cost: u64,
-    /// The amount of work at which shrinking stops, unless the plan improves significantly before then.
+    cost_after_last_improvement: u64,
+    /// The total work, in simulation steps, after which shrinking stops. A significant improvement of
+    /// the plan raises it.
     work_limit: u64,
 }
 
@@ -37,10 +39,10 @@ impl WorkBudget {
         // Shrinking stops only at a work checkpoint, so round the budget down to the nearest checkpoint.
         let work_limit = work_checkpoints().take_while(|checkpoint| *checkpoint <= budget).last();
         let work_limit = work_limit.unwrap_or(FIRST_WORK_CHECKPOINT);
-        Self { max_work: work_limit, last_improved_cost: u64::MAX, work_limit }
+        Self { max_work: work_limit, cost_after_last_improvement: u64::MAX, work_limit }
     }
 
-    /// The amount of work at which shrinking stops, unless a better plan is found first.
+    /// The total work, in simulation steps, after which shrinking stops unless the plan improves first.
     pub(super) fn work_limit(self) -> u64 {
         self.work_limit
     }
@@ -49,21 +51,23 @@ impl WorkBudget {
     pub(super) fn record_improvement(&mut self, plan_cost: u64, work_spent: u64) {
         // Ignore tiny improvements. If they extended the search, shrinking would always use the whole
         // budget.
-        if plan_cost <= self.last_improved_cost - self.last_improved_cost / MIN_IMPROVEMENT_DIVISOR {
+        if plan_cost
+            <= self.cost_after_last_improvement - self.cost_after_last_improvement / MIN_IMPROVEMENT_DIVISOR
+        {
             // A costlier plan has more room for improvement and takes longer to run, so extend the search
             // in proportion to the plan's cost.
             let budget_share = (self.max_work / PLAN_COST_FOR_FULL_BUDGET).saturating_mul(plan_cost);
-            let extra_work = MAX_RUNS_WITHOUT_IMPROVEMENT
+            let extra_work = MAX_EXTRA_RUNS
                 .min(self.max_work / BUDGET_PER_EXTRA_RUN)
                 .saturating_mul(plan_cost)
                 .saturating_add(budget_share);
-            self.last_improved_cost = plan_cost;
+            self.cost_after_last_improvement = plan_cost;
             self.work_limit = next_work_checkpoint(work_spent.saturating_add(extra_work)).min(self.max_work);
         }
     }
 }
 
-/// The next amount of work, above `work_spent`, at which shrinking may stop.
+/// Returns the first total work above `work_spent`, in simulation steps, at which shrinking may stop.
 pub(super) fn next_work_checkpoint(work_spent: u64) -> u64 {
     work_checkpoints().find(|checkpoint| *checkpoint > work_spent).unwrap_or(u64::MAX)
 }

@@ -30,12 +30,12 @@ impl Shrinker<'_> {
 /// Returns true if the initial disk contents pass a check that every Raft execution satisfies: each log
 /// entry was written by an elected leader, so a majority of the nodes must have reached the entry's term.
 pub(super) fn has_reachable_initial_state(plan: &Plan) -> bool {
-    let count_nodes_that_reached = |term: Term| {
+    let count_nodes_reaching_term = |term: Term| {
         let initial_states = plan.stored.iter().filter(|initial_state| initial_state.term >= term);
         initial_states.fold(0, |node_mask, initial_state| node_mask | initial_state.nodes).count_ones()
     };
     let mut last_log_terms = plan.stored.iter().filter_map(|initial_state| initial_state.log.last());
-    last_log_terms.all(|term| count_nodes_that_reached(*term) > u32::from(plan.nodes) / 2)
+    last_log_terms.all(|term| count_nodes_reaching_term(*term) > u32::from(plan.nodes) / 2)
 }
 
 /// Candidates with smaller initial disks, in this order: all empty, one initial state removed,
@@ -52,12 +52,12 @@ fn smaller_initial_states(plan: &Plan) -> impl Iterator<Item = Plan> {
     let with_fewer_states = iter::once(0..state_count)
         .chain(single_state_ranges.clone().filter(move |_| state_count > 1))
         .map(without_states);
-    let single_truncations = single_state_ranges
+    let single_log_truncations = single_state_ranges
         .flat_map(|state_range| KEPT_LOG_EIGHTHS.map(|kept_eighths| (state_range.clone(), kept_eighths)));
     let truncations = KEPT_LOG_EIGHTHS
         .map(|kept_eighths| (0..state_count, kept_eighths))
         .into_iter()
-        .chain(single_truncations);
+        .chain(single_log_truncations);
     let truncated_plans =
         truncations.map(|(state_range, kept_eighths)| with_shorter_logs(plan, state_range, kept_eighths));
     let max_term = plan.stored.iter().map(|initial_state| initial_state.term).max().unwrap_or(0);

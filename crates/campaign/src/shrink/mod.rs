@@ -78,9 +78,9 @@ pub struct ShrinkOptions {
     pub threads: usize,
 }
 
-/// The size of a failing run.
+/// How long and complex a failing run is: its numbers of steps, faults and nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct RunSize {
+pub struct FailingRunSize {
     /// The step at which the violation is detected.
     pub steps: u32,
     /// The number of faults before the violation.
@@ -95,24 +95,24 @@ pub struct ShrinkResult {
     /// The smallest plan that fails the same way.
     pub plan: Plan,
     /// The size of the original run.
-    pub from: RunSize,
+    pub from: FailingRunSize,
     /// The size of the run of the smallest plan.
-    pub to: RunSize,
+    pub to: FailingRunSize,
     /// The positions in the timeline of the remaining faults, if each was proven to be needed. Otherwise empty.
     pub needs: Vec<usize>,
     /// The work that shrinking used, in simulation steps.
     pub spent: u64,
 }
 
-/// Shrinks a failing run. Periodically calls `on_improved` with the smallest plan so far. Setting `abort`
+/// Shrinks a failing run. Periodically calls `on_smaller_plan` with the smallest plan so far. Setting `abort`
 /// stops early with that plan. Returns `None` if the plan does not violate the property.
 pub fn shrink(
     failing_case: &FailingCase,
     options: &ShrinkOptions,
     abort: &AtomicBool,
-    on_improved: &mut dyn FnMut(&Plan),
+    on_smaller_plan: &mut dyn FnMut(&Plan),
 ) -> Option<ShrinkResult> {
-    shrink_with(failing_case, &Exemptions::default(), options, abort, on_improved)
+    shrink_with(failing_case, &Exemptions::default(), options, abort, on_smaller_plan)
 }
 
 /// Like [`shrink`], but applies waived properties and known failures, so that a new failure does not
@@ -122,7 +122,7 @@ pub fn shrink_with(
     exemptions: &Exemptions,
     options: &ShrinkOptions,
     abort: &AtomicBool,
-    on_improved: &mut dyn FnMut(&Plan),
+    on_smaller_plan: &mut dyn FnMut(&Plan),
 ) -> Option<ShrinkResult> {
     let mut runner_pool = RunnerPool::new(failing_case, exemptions, options.threads, abort);
     let is_panic = failing_case.property == Property::Panicked;
@@ -159,9 +159,9 @@ pub fn shrink_with(
             })
             .count()
     });
-    let action_kinds = random_plans::example_actions(verdict.story.as_deref());
+    let example_actions = random_plans::example_actions(verdict.story.as_deref());
     let original_size =
-        RunSize { steps: failure_point.step, faults: fault_count, nodes: failing_case.plan.nodes };
+        FailingRunSize { steps: failure_point.step, faults: fault_count, nodes: failing_case.plan.nodes };
     let plan = failing_case.plan.clone().without_expectations();
     let plan = Plan { measures: Vec::new(), free: false, drawn: Vec::new(), ..plan };
     let current = Candidate { cost: plan_cost(&plan, failure_point), plan, failure_point };
@@ -169,19 +169,19 @@ pub fn shrink_with(
         runner_pool,
         target_failure,
         original_plan: current.plan.clone(),
-        best_randomized: current.clone(),
+        best_unscripted: current.clone(),
         // The maximum cost marks that no candidate has been accepted yet.
         best: Candidate { cost: u64::MAX, ..current.clone() },
         current,
         less_random_candidate: None,
         ddmin_pass_count: 0,
         next_variation_index: 0,
-        action_kinds,
+        example_actions,
         budget: WorkBudget::new(options.budget),
         pass_work_limit: u64::MAX,
-        next_fault_check_at: Some(next_work_checkpoint(0)),
-        best_checked: None,
-        on_improved,
+        fault_check_work_threshold: Some(next_work_checkpoint(0)),
+        best_fault_checked: None,
+        on_smaller_plan,
     };
     shrinker.run_rounds();
     let work_spent = shrinker.runner_pool.work_spent;
@@ -190,7 +190,8 @@ pub fn shrink_with(
     // report the fault count of the original run.
     let fault_count =
         if best.plan.chaos.is_empty() { count_faults(&best.plan) } else { original_size.faults };
-    let shrunk_size = RunSize { steps: best.failure_point.step, faults: fault_count, nodes: best.plan.nodes };
+    let shrunk_size =
+        FailingRunSize { steps: best.failure_point.step, faults: fault_count, nodes: best.plan.nodes };
     Some(ShrinkResult {
         from: original_size,
         to: shrunk_size,
@@ -235,23 +236,23 @@ struct Shrinker<'a> {
     /// The plan of the failing run.
     original_plan: Plan,
     /// The shortest failing run whose faults and client requests are still generated at random from a seed.
-    best_randomized: Candidate,
+    best_unscripted: Candidate,
     /// The number of times that delta debugging has been applied to a run with randomly generated faults.
     ddmin_pass_count: u64,
     /// The index of the next scenario variation to try in the search for a seed that fails sooner.
     next_variation_index: u64,
     /// One example of each kind of action in the original failing run. Mutations use these examples as
     /// templates for new actions.
-    action_kinds: Vec<Action>,
+    example_actions: Vec<Action>,
     budget: WorkBudget,
     /// The total amount of work, in simulation steps, at which the current shrinking pass ends.
     pass_work_limit: u64,
-    /// The amount of work at which to check whether each fault of the best plan is needed. `None` if the
-    /// best plan has already been checked.
-    next_fault_check_at: Option<u64>,
-    /// The cheapest plan among those whose faults have been checked. This is the result of shrinking.
-    best_checked: Option<FaultCheckedCandidate>,
-    on_improved: &'a mut dyn FnMut(&Plan),
+    /// The total shrinking work, in simulation steps, after which each fault of the best plan is tested
+    /// for being needed to reproduce the failure. `None` if the best plan has already been tested.
+    fault_check_work_threshold: Option<u64>,
+    /// The cheapest plan whose faults were tested for being needed. This is the result of shrinking.
+    best_fault_checked: Option<FaultCheckedCandidate>,
+    on_smaller_plan: &'a mut dyn FnMut(&Plan),
 }
 
 impl ShrinkOptions {
@@ -303,7 +304,7 @@ impl Shrinker<'_> {
 
     /// Returns true if a delay is acceptable in a shrunk plan. For a stall, the delay must be too short to
     /// cause the stall by itself. For other failures, any delay is acceptable.
-    fn is_short_delay(&self, delay: Nanos) -> bool {
+    fn is_acceptable_delay(&self, delay: Nanos) -> bool {
         !self.target_failure.is_stall()
             || delay * SHORT_DELAY_DIVISOR <= self.current.plan.timing.election_timeout_min
     }
@@ -315,11 +316,11 @@ impl Shrinker<'_> {
         candidates: &mut dyn Iterator<Item = Plan>,
         max_cost: u64,
     ) -> Option<usize> {
-        self.accept_first_under_own_limit(&mut candidates.map(|plan| (plan, max_cost)))
+        self.accept_first_within_limit(&mut candidates.map(|plan| (plan, max_cost)))
     }
 
     /// Like `accept_first_cheaper`, but each candidate plan is paired with its own cost limit.
-    fn accept_first_under_own_limit(
+    fn accept_first_within_limit(
         &mut self,
         candidates: &mut dyn Iterator<Item = PlanWithCostLimit>,
     ) -> Option<usize> {
@@ -337,11 +338,14 @@ impl Shrinker<'_> {
         if self.current.cost < self.best.cost {
             // If a work checkpoint has passed, check the previous best plan before replacing it. A smaller
             // budget would have returned that plan, and a larger budget must not give a worse result.
-            if self.next_fault_check_at.is_some_and(|checkpoint| checkpoint <= accepted.work_spent_before) {
+            if self
+                .fault_check_work_threshold
+                .is_some_and(|checkpoint| checkpoint <= accepted.work_spent_before)
+            {
                 self.check_best_plan_faults();
             }
             self.best = self.current.clone();
-            self.next_fault_check_at = Some(next_work_checkpoint(accepted.work_spent_before));
+            self.fault_check_work_threshold = Some(next_work_checkpoint(accepted.work_spent_before));
             self.budget.record_improvement(self.best.cost, accepted.work_spent_before);
         }
         Some(accepted.candidate_index)

@@ -3,7 +3,7 @@
 use crate::jobs::batch::Batch;
 use crate::shrink::candidate::{CandidateResult, TargetFailure, is_fault};
 use crate::shrink::pool::new_runner;
-use crate::shrink::simplify::default_setting_variations;
+use crate::shrink::simplify::default_setting_restorers;
 use crate::shrink::{Candidate, FailingCase, Shrinker};
 use whitewater_check::exemptions::Exemptions;
 use whitewater_scenario::plan::Plan;
@@ -80,21 +80,20 @@ impl Shrinker<'_> {
     /// the cheapest so far. The search state is not changed, so the search can either stop or continue.
     pub(super) fn check_best_plan_faults(&mut self) {
         // Skip the check if this plan was already checked, or if no candidate has been accepted yet.
-        let Some(check_at_work) = self.next_fault_check_at.take().filter(|_| self.best.cost < u64::MAX)
+        let Some(work_threshold) =
+            self.fault_check_work_threshold.take().filter(|_| self.best.cost < u64::MAX)
         else {
             return;
         };
         let checked_candidate = self.remove_unneeded_faults(
             self.best.clone(),
-            BASE_FAULT_CHECK_WORK + check_at_work / FAULT_CHECK_WORK_DIVISOR,
+            BASE_FAULT_CHECK_WORK + work_threshold / FAULT_CHECK_WORK_DIVISOR,
         );
-        if self
-            .best_checked
-            .as_ref()
-            .is_none_or(|best_checked| checked_candidate.candidate.cost < best_checked.candidate.cost)
-        {
-            (self.on_improved)(&checked_candidate.candidate.plan);
-            self.best_checked = Some(checked_candidate);
+        if self.best_fault_checked.as_ref().is_none_or(|best_fault_checked| {
+            checked_candidate.candidate.cost < best_fault_checked.candidate.cost
+        }) {
+            (self.on_smaller_plan)(&checked_candidate.candidate.plan);
+            self.best_fault_checked = Some(checked_candidate);
         }
     }
 
@@ -103,14 +102,15 @@ impl Shrinker<'_> {
     pub(super) fn finish(mut self) -> FaultCheckedCandidate {
         self.check_best_plan_faults();
         // Without any accepted candidate, the result is the original plan.
-        let mut best_checked = self.best_checked.take().unwrap_or_else(|| FaultCheckedCandidate {
-            candidate: Candidate { plan: self.original_plan.clone(), ..self.best_randomized.clone() },
-            needed_faults: Vec::new(),
-        });
+        let mut best_fault_checked =
+            self.best_fault_checked.take().unwrap_or_else(|| FaultCheckedCandidate {
+                candidate: Candidate { plan: self.original_plan.clone(), ..self.best_unscripted.clone() },
+                needed_faults: Vec::new(),
+            });
         for restore_default in
-            default_setting_variations(self.original_plan.seed, self.target_failure.is_stall())
+            default_setting_restorers(self.original_plan.seed, self.target_failure.is_stall())
         {
-            let FaultCheckedCandidate { candidate: previous, needed_faults } = &best_checked;
+            let FaultCheckedCandidate { candidate: previous, needed_faults } = &best_fault_checked;
             let plan = restore_default(&previous.plan);
             // With an unlimited budget, `is_out_of_work` only reports an abort.
             if plan == previous.plan || self.runner_pool.is_out_of_work(u64::MAX) {
@@ -133,10 +133,10 @@ impl Shrinker<'_> {
             if (checked_candidate.candidate.cost, &checked_candidate.needed_faults)
                 == (previous.cost, needed_faults)
             {
-                best_checked = checked_candidate;
+                best_fault_checked = checked_candidate;
             }
         }
-        best_checked
+        best_fault_checked
     }
 
     /// Removes every fault that is not needed to violate the property, even if the run gets longer or fails

@@ -59,18 +59,19 @@ struct CandidateRun {
 
 impl CandidateRun {
     /// Prepares a candidate plan to run, with an event limit that ends the run once it is too long to be
-    /// accepted. The ratio of events to steps is estimated from `current_failure`, the current failing run.
+    /// accepted. The ratio of events to steps is estimated from `current_failure_point`, the current failing run.
     fn new(
         (plan, max_cost): PlanWithCostLimit,
         target_failure: &TargetFailure,
-        current_failure: FailurePoint,
+        current_failure_point: FailurePoint,
     ) -> Self {
         // Limit the steps to what the cost limit allows, and to a little more than the current run has.
         let max_steps = max_cost
             .saturating_sub(cost_without_steps(&plan))
-            .min(u64::from(current_failure.step) * 5 / 4 + 150);
-        let max_events = max_steps * current_failure.event_count / u64::from(current_failure.step) * 9 / 8
-            + EVENT_LIMIT_SLACK;
+            .min(u64::from(current_failure_point.step) * 5 / 4 + 150);
+        let max_events =
+            max_steps * current_failure_point.event_count / u64::from(current_failure_point.step) * 9 / 8
+                + EVENT_LIMIT_SLACK;
         let mut hasher = DefaultHasher::new();
         (&plan, target_failure.causal_trail.is_some()).hash(&mut hasher);
         Self { plan, max_cost, max_events, cache_key: hasher.finish() }
@@ -103,7 +104,7 @@ struct CandidateBatch {
     candidate_runs: Vec<(CandidateRun, bool)>,
     target_failure: TargetFailure,
     next_index: AtomicUsize,
-    /// The lowest index accepted so far.
+    /// The lowest index of a candidate accepted so far. `usize::MAX` if none was accepted.
     first_accepted_index: AtomicUsize,
     results: Mutex<Vec<Option<CandidateResult>>>,
 }
@@ -239,28 +240,28 @@ impl<'a> RunnerPool<'a> {
     }
 
     /// Returns the first candidate plan that reproduces the failure and costs less than its limit. Returns
-    /// `None` if there is no such plan, the budget runs out, or shrinking is aborted. `current_failure` is the
+    /// `None` if there is no such plan, the budget runs out, or shrinking is aborted. `current_failure_point` is the
     /// failure point of the current plan, from which the event limits are estimated.
     pub(super) fn find_first_accepted(
         &mut self,
         candidates: &mut dyn Iterator<Item = PlanWithCostLimit>,
         target_failure: &TargetFailure,
-        current_failure: FailurePoint,
+        current_failure_point: FailurePoint,
         work_limit: u64,
     ) -> Option<AcceptedCandidate> {
         let mut candidate_runs =
-            candidates.map(|candidate| CandidateRun::new(candidate, target_failure, current_failure));
+            candidates.map(|candidate| CandidateRun::new(candidate, target_failure, current_failure_point));
         let (mut tried_count, mut batch_size) = (0, 1);
         while !self.is_out_of_work(work_limit) {
             // Batches start at size 1, because a pass usually succeeds either at once or only after many
             // candidates. Without helper threads or interleaving, a larger batch has no benefit.
-            let take_count =
+            let next_batch_size =
                 if self.helper_threads.is_empty() && !self.worker.interleaved_runs.can_start_run() {
                     1
                 } else {
                     batch_size
                 };
-            let batch: Vec<CandidateRun> = candidate_runs.by_ref().take(take_count).collect();
+            let batch: Vec<CandidateRun> = candidate_runs.by_ref().take(next_batch_size).collect();
             if batch.is_empty() {
                 return None;
             }

@@ -82,7 +82,7 @@ impl Shrinker<'_> {
         let plan = if round.is_multiple_of(2) { &self.original_plan } else { &self.best.plan }.clone();
         let cluster_plans = plans_without_actions(&plan);
         let message_filters = self.message_filters_per_cluster(&cluster_plans);
-        let action_kinds = self.action_kinds.clone();
+        let action_kinds = self.example_actions.clone();
         let rng_key = Key::new(plan.seed, KeyPurpose::Scenario, (2 + round) << 32);
         let (mut next_index, work_limit) = (0, self.runner_pool.work_spent + max_work);
         for _ in 0..MAX_GENERATED_PLANS_PER_ROUND {
@@ -105,7 +105,7 @@ impl Shrinker<'_> {
             });
             let mut accepted_index = None;
             self.with_budget(work_limit.saturating_sub(self.runner_pool.work_spent), |shrinker| {
-                accepted_index = shrinker.accept_first_under_own_limit(&mut plans)
+                accepted_index = shrinker.accept_first_within_limit(&mut plans)
             });
             let Some(index) = accepted_index else { break };
             self.simplify_all();

@@ -18,7 +18,7 @@ const CLIENT_SLOWDOWN_FACTORS: [u64; 4] = [1, 3, 10, 30];
 impl Shrinker<'_> {
     /// Searches for seeds that fail sooner, until the pass has used up its work.
     pub(super) fn search_for_earlier_failing_seed(&mut self) {
-        self.current = self.best_randomized.clone();
+        self.current = self.best_unscripted.clone();
         let original_plan = self.original_plan.clone();
         // Only a scenario with random faults gets a different fault schedule from another seed.
         while !self.is_out_of_work() && !original_plan.chaos.is_empty() {
@@ -45,7 +45,7 @@ impl Shrinker<'_> {
             // cannot be used, because it depends on the number of threads.
             self.next_variation_index += self.runner_pool.work_spent - work_spent_before;
             if accepted_index.is_some() {
-                self.best_randomized = self.current.clone();
+                self.best_unscripted = self.current.clone();
             }
         }
     }

@@ -35,21 +35,21 @@ impl Shrinker<'_> {
             let is_best_plan_long = |shrinker: &Self| {
                 shrinker.best.cost > LONG_PLAN_COST || randomness_cost(&shrinker.best.plan) > 0
             };
-            let work_for_runs = |shrinker: &Self, run_count: u64| {
-                work_per_pass.max(run_count * u64::from(shrinker.best_randomized.failure_point.step))
+            let pass_work_for_runs = |shrinker: &Self, run_count: u64| {
+                work_per_pass.max(run_count * u64::from(shrinker.best_unscripted.failure_point.step))
             };
             if is_best_plan_long(self) {
-                self.try_random_plans(round, work_for_runs(self, RANDOM_PLAN_PASS_RUNS * round.min(2)));
+                self.try_random_plans(round, pass_work_for_runs(self, RANDOM_PLAN_PASS_RUNS * round.min(2)));
             } else if round.is_multiple_of(2) {
                 self.try_random_plans(round, work_per_pass);
             }
             if is_best_plan_long(self) {
                 self.with_budget(
-                    work_for_runs(self, SEED_SEARCH_PASS_RUNS),
+                    pass_work_for_runs(self, SEED_SEARCH_PASS_RUNS),
                     Self::search_for_earlier_failing_seed,
                 );
                 self.with_budget(
-                    work_for_runs(self, DDMIN_PASS_RUNS).min(MAX_DDMIN_WORK).max(2 * work_per_pass),
+                    pass_work_for_runs(self, DDMIN_PASS_RUNS).min(MAX_DDMIN_WORK).max(2 * work_per_pass),
                     Self::script_and_reduce,
                 );
             }

@@ -40,15 +40,16 @@ impl Shrinker<'_> {
             let plan = self.current.plan.clone();
             let mut candidates = vec![Plan { clock: ClockPlan::default(), ..plan.clone() }];
             // A long constant delay could cause a stall of its own, which would be a different failure.
-            let latencies = [MS, 5 * MS].into_iter().filter(|latency| self.is_short_delay(*latency));
+            let latencies = [MS, 5 * MS].into_iter().filter(|latency| self.is_acceptable_delay(*latency));
             candidates.extend(
                 latencies.map(|latency| Plan {
                     network: constant_network(&plan.network, latency),
                     ..plan.clone()
                 }),
             );
-            let fsync_delays =
-                [MS / 10, MS, 5 * MS].into_iter().filter(|fsync_delay| self.is_short_delay(*fsync_delay));
+            let fsync_delays = [MS / 10, MS, 5 * MS]
+                .into_iter()
+                .filter(|fsync_delay| self.is_acceptable_delay(*fsync_delay));
             let fsync_delays = fsync_delays.map(Distribution::constant);
             let disk_plans =
                 fsync_delays.map(|fsync_delay| DiskPlan { sync: fsync_delay, ..plan.disk.clone() });
@@ -249,7 +250,7 @@ type PlanVariation = Box<dyn Fn(&Plan) -> Plan>;
 
 /// Returns functions that each restore one setting of a plan: the original seed, the default election
 /// timeouts, the default heartbeat interval, and the default delays. They should be tried in that order.
-pub(super) fn default_setting_variations(seed: u64, is_stall: bool) -> [PlanVariation; 4] {
+pub(super) fn default_setting_restorers(seed: u64, is_stall: bool) -> [PlanVariation; 4] {
     // Keep the timing of a stalled run, because unusual timeouts may be what causes the stall.
     let with_timing = move |plan: &Plan, timing| Plan {
         timing: if is_stall { plan.timing } else { timing },
@@ -352,10 +353,10 @@ fn simpler_timeline_entries(timeline_entry: &TimelineEntry, node_count: u8) -> V
         );
     }
     if let Action::Traffic(TrafficAction::Straggle(late_message_fault)) = timeline_entry.act {
-        let (mut without_isolation, mut with_rounded_duration) = (late_message_fault, late_message_fault);
+        let (mut without_isolation, mut with_rounded_delay) = (late_message_fault, late_message_fault);
         without_isolation.isolate = None;
-        with_rounded_duration.takes = late_message_fault.takes.map(|duration| duration / MS * MS);
-        let simpler_faults = [without_isolation, with_rounded_duration]
+        with_rounded_delay.takes = late_message_fault.takes.map(|duration| duration / MS * MS);
+        let simpler_faults = [without_isolation, with_rounded_delay]
             .into_iter()
             .filter(|simpler_fault| *simpler_fault != late_message_fault);
         candidates.extend(simpler_faults.map(|simpler_fault| TimelineEntry {

@@ -38,7 +38,7 @@ impl Shrinker<'_> {
     /// Converts the events of the shortest random failing run to explicit actions, then removes as many
     /// actions as possible. Each call tries the removals in a different order.
     pub(super) fn script_and_reduce(&mut self) {
-        self.current = self.best_randomized.clone();
+        self.current = self.best_unscripted.clone();
         let Some(action_log) = self.run_with_action_log().and_then(|verdict| verdict.story) else { return };
         self.script_events(&action_log);
         self.ddmin_pass_count += 1;
@@ -215,7 +215,7 @@ impl Shrinker<'_> {
     fn make_network_constant(&mut self) {
         let Some(verdict) = self.run_with_action_log() else { return };
         let Some(action_log) = verdict.story.as_deref() else { return };
-        let latencies = NETWORK_LATENCIES.into_iter().filter(|latency| self.is_short_delay(*latency));
+        let latencies = NETWORK_LATENCIES.into_iter().filter(|latency| self.is_acceptable_delay(*latency));
         let candidates: Vec<Plan> =
             latencies.map(|latency| script_messages(&self.current.plan, action_log, latency)).collect();
         let accepted_index = self.accept_first_cheaper(&mut candidates.into_iter(), u64::MAX);
@@ -227,7 +227,7 @@ impl Shrinker<'_> {
     fn make_disks_constant(&mut self) {
         let plan = self.current.plan.clone();
         let fsync_delays: Vec<Nanos> =
-            FSYNC_DELAYS.into_iter().filter(|fsync_delay| self.is_short_delay(*fsync_delay)).collect();
+            FSYNC_DELAYS.into_iter().filter(|fsync_delay| self.is_acceptable_delay(*fsync_delay)).collect();
         let candidates = fsync_delays.into_iter().flat_map(|fsync_delay| {
             CRASH_MODES.map(|crash_mode| Plan {
                 network: plan.network.clone(),
@@ -244,9 +244,10 @@ impl Shrinker<'_> {
         let plan = self.current.plan.clone();
         let mut candidates = Vec::new();
         for crash_mode in CRASH_MODES {
-            for latency in NETWORK_LATENCIES.into_iter().filter(|latency| self.is_short_delay(*latency)) {
+            for latency in NETWORK_LATENCIES.into_iter().filter(|latency| self.is_acceptable_delay(*latency))
+            {
                 let fsync_delays =
-                    FSYNC_DELAYS.into_iter().filter(|fsync_delay| self.is_short_delay(*fsync_delay));
+                    FSYNC_DELAYS.into_iter().filter(|fsync_delay| self.is_acceptable_delay(*fsync_delay));
                 candidates.extend(
                     fsync_delays
                         .map(|fsync_delay| with_constant_delays(&plan, latency, fsync_delay, crash_mode)),

@@ -296,10 +296,10 @@ impl Explainer<'_> {
             self.recording.state(node, after_step).last_index,
         );
         if conflict_index.is_none() && new_last_index < old_last_index && new_last_index >= prev_index {
-            let lost_index = new_last_index + 1;
+            let first_deleted_index = new_last_index + 1;
             let text = format!(
                 "{node} deletes {} on {}, although nothing conflicts",
-                format_optional_entry(lost_index, local_entry(lost_index, before_step)),
+                format_optional_entry(first_deleted_index, local_entry(first_deleted_index, before_step)),
                 self.describe_append(append)
             );
             return Some(RuleViolation::by_receiver("§5.3", text));
@@ -450,10 +450,10 @@ impl Explainer<'_> {
         let ReceivedAppend { node, leader, prev_index, last_index, send_moment, .. } = *append;
         let original_index = (prev_index + 1..=last_index)
             .find(|i| self.recording.entry(leader, *i, send_moment) == Some(stored_entry))?;
-        let had_entry =
+        let already_had_entry =
             self.recording.entry(node, original_index, append.pre_arrival_moment) == Some(stored_entry);
         let snapshot_index = self.recording.state(node, append.pre_arrival_moment).covered;
-        let duplicate_clause = match had_entry {
+        let duplicate_entry_text = match already_had_entry {
             _ if original_index <= snapshot_index => {
                 format!(", although its snapshot at index {snapshot_index} covers it")
             }
@@ -461,7 +461,7 @@ impl Explainer<'_> {
             false => String::new(),
         };
         let text = format!(
-            "{node} appends {leader}'s {} at index {index}{duplicate_clause}",
+            "{node} appends {leader}'s {} at index {index}{duplicate_entry_text}",
             format_entry_with_command(original_index, stored_entry)
         );
         (original_index != index).then(|| RuleViolation::by_receiver("§5.3", text))

@@ -23,7 +23,7 @@ impl Explainer<'_> {
         let has_unapplied_commits = |state: &NodeState| {
             state.up && state.last_applied == last_applied && state.commit_index > last_applied
         };
-        let Some(behind_since) =
+        let Some(apply_lag_start) =
             recording.history(node).state_matches_since(last_moment, has_unapplied_commits)
         else {
             return;
@@ -40,15 +40,15 @@ impl Explainer<'_> {
         let could_apply =
             !is_blocked && recording.stored_entry(node, last_applied + 1, last_moment).is_some();
         if could_apply
-            && self.inbox_idle_time(node, behind_since.max(disk_log_change.moment), last_moment)
+            && self.inbox_idle_time(node, apply_lag_start.max(disk_log_change.moment), last_moment)
                 > recording.election_timeout_max
         {
             let text = format!(
                 "{node} advances commitIndex to {} but never applies entry {}",
-                recording.state(node, behind_since).commit_index,
+                recording.state(node, apply_lag_start).commit_index,
                 last_applied + 1
             );
-            self.blame_step(node, behind_since, "figure 2", text);
+            self.blame_step(node, apply_lag_start, "figure 2", text);
         }
     }
 
@@ -79,7 +79,7 @@ impl Explainer<'_> {
             record.node == node && record.what == RecordKind::Applied && record.event().log_index() == index
         };
         let last_apply = self
-            .records(0, recording.trace_len(until_moment).max(self.min_search_end(until_moment)))
+            .records(0, recording.trace_len(until_moment).max(self.min_trace_search_end(until_moment)))
             .rfind(|(_, record)| is_apply(record));
         let Some((pos, record)) = last_apply else { return };
         let moment = recording.step_end(record.step, node);
@@ -147,10 +147,10 @@ impl Explainer<'_> {
         let applied_local_entry = local_entry
             .command
             .map_or(apply_event.request().is_none(), |command| apply_event.concerns_command(command));
-        let is_entry_verified =
+        let is_matched_or_committed =
             index <= prev_index || index <= self.recording.state(node, pre_arrival_moment).commit_index;
         if !applied_local_entry
-            || is_entry_verified
+            || is_matched_or_committed
             || leader_entry.is_some_and(|leader_entry| leader_entry.command == local_entry.command)
         {
             return false;
@@ -301,11 +301,11 @@ impl Explainer<'_> {
             "{node} applies entry {index} to a state machine that already has entries up to {applied_index}"
         );
         let step_end = recording.step_end(self.record_at(last_update_pos).step, node);
-        let regression_moment =
+        let last_applied_regressed_at =
             recording.history(node).first_moment_where(step_end, |state| state.last_applied < applied_index);
         // If an earlier step left lastApplied below the index of the state machine, blame that step instead
         // of the repeated apply.
-        match regression_moment.filter(|moment| {
+        match last_applied_regressed_at.filter(|moment| {
             recording.step_event(node, *moment).is_some_and(|(_, event)| event.step < record.step)
         }) {
             Some(moment) if recording.state(node, moment).last_applied + 1 == index => {
@@ -324,7 +324,7 @@ impl Explainer<'_> {
     /// Returns the trace position that a search up to `until_moment` must at least reach. At the last moment
     /// of the run this is `usize::MAX`, because an unfinished final step writes records after that
     /// moment. Otherwise it is 0.
-    pub(super) fn min_search_end(&self, until_moment: Moment) -> usize {
+    pub(super) fn min_trace_search_end(&self, until_moment: Moment) -> usize {
         let last_moment = self.recording.moments().len().saturating_sub(1);
         if until_moment >= last_moment { usize::MAX } else { 0 }
     }

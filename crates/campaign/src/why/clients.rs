@@ -80,8 +80,8 @@ impl Explainer<'_> {
     pub(super) fn explain_duplicate_apply(
         &mut self,
         command: Command,
-        first_location: (Index, NodeId),
-        second_location: (Index, NodeId),
+        first_index_and_node: (Index, NodeId),
+        second_index_and_node: (Index, NodeId),
         changed_state: bool,
     ) {
         let is_for_command = |record: &Record| record.event().concerns_command(command);
@@ -90,20 +90,26 @@ impl Explainer<'_> {
                 && is_for_command(record)
                 && (record.event().log_index(), record.node) == (index, node)
         };
-        let first_apply = self.records(0, usize::MAX).find(|(_, record)| is_apply(record, first_location));
+        let first_apply =
+            self.records(0, usize::MAX).find(|(_, record)| is_apply(record, first_index_and_node));
         // Take the last apply: the node may also have applied the same entry before a restart, which is
         // legal.
-        let second_apply = self.records(0, usize::MAX).rfind(|(_, record)| is_apply(record, second_location));
+        let second_apply =
+            self.records(0, usize::MAX).rfind(|(_, record)| is_apply(record, second_index_and_node));
         if let Some((pos, record)) = first_apply {
             self.add_line(
                 Priority::VIOLATION_CONTEXT,
                 pos,
                 "§8",
-                (Topic::Apply, format!("{} applies {command} at index {}", record.node, first_location.0)),
+                (
+                    Topic::Apply,
+                    format!("{} applies {command} at index {}", record.node, first_index_and_node.0),
+                ),
             );
         }
         if let Some((pos, record)) = second_apply {
-            let (node, first_index, second_index) = (record.node, first_location.0, second_location.0);
+            let (node, first_index, second_index) =
+                (record.node, first_index_and_node.0, second_index_and_node.0);
             let text = match changed_state {
                 true => {
                     format!(
@@ -128,7 +134,7 @@ impl Explainer<'_> {
                 ));
             }
         }
-        let append_pos = self.first_append_pos(second_location.0, command);
+        let append_pos = self.first_append_pos(second_index_and_node.0, command);
         let is_retry = |record: &Record| record.what == RecordKind::AskedAgain && is_for_command(record);
         if let Some((pos, record)) = self.records(0, append_pos).rfind(|(_, record)| is_retry(record)) {
             let text = format!("the client retries {command} at {}", record.node);

@@ -112,13 +112,15 @@ impl Explainer<'_> {
             && !self.is_old_term_commit_safe(node, moment, pos);
         let entry_text = format_entry(index, entry);
         let members = self.config_for_commit(node, index, moment, replica_mask);
-        let tally_noun = if covering_acks.iter().any(|ack| self.acked_without_entry(*ack, index, entry)) {
-            "acks"
-        } else {
-            "replicas"
-        };
-        let tally_text =
-            self.describe_quorum_tally(QuorumKind::Commit, tally_noun, (node, moment), members, replica_mask);
+        let has_false_ack = covering_acks.iter().any(|ack| self.acked_without_entry(*ack, index, entry));
+        let supporter_label = if has_false_ack { "acks" } else { "replicas" };
+        let tally_text = self.describe_quorum_tally(
+            QuorumKind::Commit,
+            supporter_label,
+            (node, moment),
+            members,
+            replica_mask,
+        );
         self.explain_quorum_config(QuorumKind::Commit, node, moment, members, replica_mask);
         let are_acks_known = self.are_acks_observable() || !self.may_have_received_ack(node, moment);
         if !are_acks_known {
@@ -138,7 +140,7 @@ impl Explainer<'_> {
             let text = (
                 Topic::Commit,
                 format!(
-                    "{node} commits {entry_text} in term {term} by counting {tally_noun} ({})",
+                    "{node} commits {entry_text} in term {term} by counting {supporter_label} ({})",
                     format_node_list(replica_mask)
                 ),
             );
@@ -442,12 +444,12 @@ impl Explainer<'_> {
     /// fsync completed between the previous moment and `pos`, returns the next moment. That may count
     /// too many writes as durable, but never blames a correct node.
     pub(super) fn disk_state_moment(&self, node: NodeId, pos: usize) -> Moment {
-        let (before_record, after_record) =
+        let (moment_before, moment_after) =
             (self.recording.moment_before(pos), self.recording.moment_after(pos));
-        let mut records_between = self.records(self.recording.trace_len(before_record), pos);
+        let mut records_between = self.records(self.recording.trace_len(moment_before), pos);
         let has_synced =
             records_between.any(|(_, record)| record.node == node && record.what == RecordKind::Synced);
-        if has_synced { after_record } else { before_record }
+        if has_synced { moment_after } else { moment_before }
     }
 
     /// Blames a leader that needed its own copy of the entry to reach a commit quorum, while that copy

@@ -95,8 +95,8 @@ impl Explainer<'_> {
         }
     }
 
-    /// Blames a leader that acted on the commit of `index`, in the step given by `at`, before the entry
-    /// was durable on a quorum.
+    /// Blames a leader that acted on the commit of `index`, in the step given by `location`, before the
+    /// entry was durable on a quorum.
     fn check_premature_commit(&mut self, location: At, index: Index, command: Option<Command>) {
         let (recording, node) = (self.recording, location.node);
         let Some((step_start_pos, _)) = recording.trace().step_start(location.step) else { return };

@@ -398,13 +398,13 @@ impl Explainer<'_> {
         }
         // A candidate may request votes before its vote for itself is durable, as long as the candidate
         // does not count its own vote yet.
-        let elected_at = self
+        let election_moment = self
             .recording
             .history(voter)
             .first_moment_where(0, |state| state.role == Role::Leader && state.term == term);
         let checker_flagged_vote = !self.recording.evidence(Property::OneVoteATerm).is_empty();
-        let vote_matters = candidate != voter || elected_at.is_some() || checker_flagged_vote;
-        if !self.check_ignored_disk_error(voter, first_vote_pos) && vote_matters {
+        let must_persist_vote = candidate != voter || election_moment.is_some() || checker_flagged_vote;
+        if !self.check_ignored_disk_error(voter, first_vote_pos) && must_persist_vote {
             let persistence_clause =
                 if term_survived { "without persisting the vote" } else { "before persisting it" };
             let text = (

@@ -95,10 +95,10 @@ pub(super) struct Explainer<'a> {
     pub(super) depends_on_clocks: bool,
     /// The `(node, moment)` pairs at which a node's cluster configuration affected the failure. Each of
     /// these configurations is later checked against the node's log.
-    pub(super) config_check_points: Vec<(NodeId, Moment)>,
+    pub(super) configs_to_check: Vec<(NodeId, Moment)>,
     /// A step that counted a quorum using an outdated cluster configuration, as `(node, moment,
     /// description)`. This step is blamed only if no other step is.
-    pub(super) stale_config_suspect: Option<(NodeId, Moment, String)>,
+    pub(super) stale_config_step: Option<(NodeId, Moment, String)>,
     /// The trace position and description of each step in which a follower acknowledged entries that
     /// differ from the leader's, where the leader counted the ack.
     pub(super) mismatched_acks: Vec<(usize, String)>,
@@ -139,8 +139,8 @@ impl<'a> Explainer<'a> {
             verdict,
             investigated_entry: None,
             depends_on_clocks: false,
-            config_check_points: Vec::new(),
-            stale_config_suspect: None,
+            configs_to_check: Vec::new(),
+            stale_config_step: None,
             mismatched_acks: Vec::new(),
             cached_config_adoption_on_append: OnceCell::new(),
             cached_has_append_fields: OnceCell::new(),

@@ -23,7 +23,7 @@ impl Explainer<'_> {
     /// Explains a violation in a Raft extension (membership changes, pre-vote, leadership transfer,
     /// snapshots or reads) for which the checker has identified the faulty step. Returns false for any
     /// other violation.
-    pub(super) fn explain_extension_violation(&mut self, finding: &Finding) -> bool {
+    pub(super) fn explain_raft_feature_violation(&mut self, finding: &Finding) -> bool {
         let Some((pos, event)) = self.recording.trace().step_start(finding.at.step) else { return false };
         let evidence = self.recording.evidence(finding.property);
         let moment = self.recording.step_end(event.step, event.node);
@@ -33,13 +33,17 @@ impl Explainer<'_> {
         if is_misconfigured && self.check_configuration(event.node, moment) {
             return true;
         }
-        let blame_functions =
-            [Self::blame_membership_change, Self::blame_election, Self::blame_snapshot, Self::blame_read];
+        let describe_functions = [
+            Self::describe_membership_blame,
+            Self::describe_election_blame,
+            Self::describe_snapshot_blame,
+            Self::describe_read_blame,
+        ];
         let mut evidence_pairs = evidence.iter().zip(evidence.iter().rev());
         let blame_description = evidence_pairs.find_map(|(evidence_item, other_evidence)| {
-            blame_functions
-                .iter()
-                .find_map(|blame_function| blame_function(self, pos, evidence_item.says, other_evidence))
+            describe_functions.iter().find_map(|describe_function| {
+                describe_function(self, pos, evidence_item.says, other_evidence)
+            })
         });
         let Some((paper_section, topic, text)) = blame_description else { return false };
         if self.check_mixed_snapshot_chunk(evidence) {
@@ -71,7 +75,7 @@ impl Explainer<'_> {
         true
     }
 
-    fn blame_membership_change(
+    fn describe_membership_blame(
         &mut self,
         pos: usize,
         statement: Statement,
@@ -110,7 +114,7 @@ impl Explainer<'_> {
         Some(("§6", topic, text))
     }
 
-    fn blame_election(
+    fn describe_election_blame(
         &mut self,
         pos: usize,
         statement: Statement,
@@ -149,7 +153,7 @@ impl Explainer<'_> {
         ))
     }
 
-    fn blame_snapshot(
+    fn describe_snapshot_blame(
         &mut self,
         pos: usize,
         statement: Statement,
@@ -190,7 +194,7 @@ impl Explainer<'_> {
         }
     }
 
-    fn blame_read(
+    fn describe_read_blame(
         &mut self,
         pos: usize,
         statement: Statement,

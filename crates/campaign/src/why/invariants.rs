@@ -38,7 +38,7 @@ impl Explainer<'_> {
         {
             return;
         }
-        if self.explain_extension_violation(finding) {
+        if self.explain_raft_feature_violation(finding) {
             return;
         }
         let Some((pos, _)) = self.recording.trace().step_start(location.step) else { return };
@@ -71,7 +71,7 @@ impl Explainer<'_> {
 
     /// Adds an explanation line, without blame, about a related step that happened before or after the
     /// violating step.
-    fn add_context(&mut self, location: At, topic: Topic, text: String) {
+    fn add_context_line(&mut self, location: At, topic: Topic, text: String) {
         if let Some((pos, _)) = self.recording.trace().step_start(location.step) {
             self.add_line(Priority::VIOLATION_CONTEXT, pos, "", (topic, text));
         }
@@ -128,7 +128,7 @@ impl Explainer<'_> {
                 AskedWithLog { term: candidate_term, index: last_index },
                 PreVotedWithLog { candidate, term, index },
             ) => {
-                self.add_context(
+                self.add_context_line(
                     first_item.at,
                     Topic::Vote,
                     format!(
@@ -146,7 +146,7 @@ impl Explainer<'_> {
                 PreVotedSoon { candidate, after: elapsed } | VotedSoon { candidate, after: elapsed },
             ) => {
                 self.depends_on_clocks = true;
-                self.add_context(
+                self.add_context_line(
                     first_item.at,
                     Topic::StepStart,
                     format!("{node} hears from {leader}, the leader of term {term}"),
@@ -181,14 +181,14 @@ impl Explainer<'_> {
                         0 => " for the last time",
                         _ => "; its later messages do not count for CheckQuorum",
                     };
-                    self.add_context(
+                    self.add_context_line(
                         first_item.at,
                         Topic::Other,
                         format!("{node} hears from {peer}{contact_clause}"),
                     );
                 }
                 let members = self.recording.state(node, self.recording.step_end(at.step, node)).members;
-                self.config_check_points.push((node, self.recording.step_end(at.step, node)));
+                self.configs_to_check.push((node, self.recording.step_end(at.step, node)));
                 self.node_ids()
                     .for_each(|peer| self.add_node_outage_line(peer, self.recording.step_end(at.step, node)));
                 let senders_text = match sender_mask {
@@ -265,11 +265,12 @@ impl Explainer<'_> {
                 )
             }
             (KnewMembers { members }, Leads { term }) => {
-                self.add_context(last.at, Topic::Other, format!("{node} is still leader of term {term}"));
+                let text = format!("{node} is still leader of term {term}");
+                self.add_context_line(last.at, Topic::Other, text);
                 (Topic::Other, describe_removal(members) + " but does not step down")
             }
             (KnewMembers { members }, Stood { term }) => {
-                self.add_context(first.at, Topic::Configuration, describe_removal(members));
+                self.add_context_line(first.at, Topic::Configuration, describe_removal(members));
                 self.explain_candidacy(node, term);
                 (
                     Topic::Vote,

@@ -14,7 +14,7 @@ use whitewater_sim::trace::{DiskState, RecordKind};
 impl Explainer<'_> {
     /// Explains how `node` lost an entry at `index`. The lost entry is the entry under investigation if
     /// that entry has the same index. Otherwise it is whichever entry the node held at `index` at
-    /// moment `after`.
+    /// `start_moment`.
     #[expect(clippy::wildcard_enum_match_arm, reason = "only these events may remove entries")]
     pub(super) fn explain_lost_entry(&mut self, node: NodeId, index: Index, start_moment: Moment) {
         let recording = self.recording;
@@ -45,7 +45,7 @@ impl Explainer<'_> {
         }
     }
 
-    /// Returns the first moment, at or after `after`, at which `node` held `entry` at `index`.
+    /// Returns the first moment, at or after `start_moment`, at which `node` held `entry` at `index`.
     fn first_moment_with_entry(
         &self,
         node: NodeId,

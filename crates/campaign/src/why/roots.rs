@@ -64,12 +64,12 @@ impl Explainer<'_> {
         self.check_configurations();
         self.blame_first_mismatched_ack();
         if let Some(first_violation) = first_violation.filter(|_| self.lines.len() < 2) {
-            self.describe_failing_step(first_violation);
+            self.explain_failing_step(first_violation);
         }
     }
 
     fn explain_violation(&mut self, finding: &Finding) {
-        if self.explain_extension_violation(finding) {
+        if self.explain_raft_feature_violation(finding) {
             return;
         }
         let evidence = self.recording.evidence(finding.property);
@@ -109,7 +109,7 @@ impl Explainer<'_> {
             | Property::MembersFromLog
             | Property::StepsDownInTime => self.explain_invariant(finding, true),
             Property::Progress => self.explain_stall(),
-            Property::Panicked | Property::Audit => self.describe_failing_step(finding),
+            Property::Panicked | Property::Audit => self.explain_failing_step(finding),
         }
     }
 
@@ -435,7 +435,7 @@ impl Explainer<'_> {
 
     /// Adds explanation lines for the event that triggered the violating step. This is the fallback for
     /// violations that no specific Raft rule explains.
-    fn describe_failing_step(&mut self, finding: &Finding) {
+    fn explain_failing_step(&mut self, finding: &Finding) {
         let node = finding.at.node;
         let moment = self.recording.step_end(finding.at.step, node);
         let blamed_step = self

@@ -131,7 +131,7 @@ impl Explainer<'_> {
         let is_restore = |record: &Record| {
             record.node == node && record.what == RecordKind::Restored && record.event().log_index() == index
         };
-        let end_pos = self.recording.trace_len(until_moment).max(self.min_search_end(until_moment));
+        let end_pos = self.recording.trace_len(until_moment).max(self.min_trace_search_end(until_moment));
         let Some((pos, record)) = self.records(0, end_pos).rfind(|(_, record)| is_restore(record)) else {
             return;
         };
@@ -152,7 +152,7 @@ impl Explainer<'_> {
     /// Explains a snapshot at `index` that `node` took or received and wrote to disk. Also checks that
     /// the snapshot contains the state as of that index.
     pub(super) fn explain_snapshot_write(&mut self, node: NodeId, index: Index, until_moment: Moment) {
-        let end_pos = self.recording.trace_len(until_moment).max(self.min_search_end(until_moment));
+        let end_pos = self.recording.trace_len(until_moment).max(self.min_trace_search_end(until_moment));
         self.explain_snapshot_origin(node, index, end_pos);
     }
 

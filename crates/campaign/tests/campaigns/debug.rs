@@ -51,7 +51,7 @@ fn execute_command(debugger: &mut Debugger, text: &str) -> Response {
 /// The cluster state at a point where the debugger can stop. The tests compare this state between
 /// the debugger and a simple reference implementation.
 #[derive(Clone, Debug, PartialEq)]
-struct ClusterSnapshot {
+struct ClusterStopState {
     step: u32,
     time: u64,
     observations: Vec<Observation>,
@@ -61,14 +61,14 @@ struct ClusterSnapshot {
 
 /// Runs the plan without the debugger. Returns the cluster state at every point where the debugger
 /// can stop, and the run's digest (trace hash).
-fn reference_stop_states(plan: &Plan) -> (Vec<ClusterSnapshot>, u64) {
+fn reference_stop_states(plan: &Plan) -> (Vec<ClusterStopState>, u64) {
     let collected_states = Rc::new(RefCell::new(Vec::new()));
     let state_sink = Rc::clone(&collected_states);
     let break_condition =
         Predicate::parse("count(leaders) > 0 and commit > 3", &[]).expect("it is a predicate");
     let observer = move |cluster: &dyn ClusterState| {
         let observations = (0..cluster.nodes()).map(|node_id| cluster.look(NodeId(node_id))).collect();
-        let state = ClusterSnapshot {
+        let state = ClusterStopState {
             step: cluster.step(),
             time: cluster.time(),
             observations,
@@ -80,9 +80,9 @@ fn reference_stop_states(plan: &Plan) -> (Vec<ClusterSnapshot>, u64) {
     };
     let settings = Settings { keep: TraceRetention::All, ..Settings::default() };
     let verdict = runner_for(plan).watched(plan.clone(), &settings, Box::new(observer)).expect("it runs");
-    let mut stop_states: Vec<(usize, ClusterSnapshot)> = Vec::new();
+    let mut stop_states: Vec<(usize, ClusterStopState)> = Vec::new();
     for (trace_len, state) in collected_states.take() {
-        let is_same_stop_as = |previous_stop: &(usize, ClusterSnapshot)| {
+        let is_same_stop_as = |previous_stop: &(usize, ClusterStopState)| {
             previous_stop.1.time == state.time
                 && verdict.trace[previous_stop.0..trace_len]
                     .iter()
@@ -129,7 +129,7 @@ fn navigation_strategy() -> impl Strategy<Value = Vec<Navigation>> {
 /// The reference implementation of debugger navigation. Returns the position in the list of stop
 /// points that a navigation command reaches, found by a linear scan.
 fn reference_stop_after(
-    stop_states: &[ClusterSnapshot],
+    stop_states: &[ClusterStopState],
     stop_position: usize,
     navigation: Navigation,
 ) -> usize {
@@ -189,7 +189,7 @@ proptest! {
                 Navigation::ToTime(time) => Command::Go(GotoTarget::Time(time)),
             };
             debugger.dispatch(&command);
-            let ClusterSnapshot { step, time, observations, in_flight_count, .. } = stop_states[stop_position].clone();
+            let ClusterStopState { step, time, observations, in_flight_count, .. } = stop_states[stop_position].clone();
             prop_assert_eq!(current_cluster_state(&mut debugger), (step, time, observations, in_flight_count), "after {:?} at {}", navigation, stop_position);
         }
     }
@@ -411,12 +411,12 @@ fn debugger_works_with_third_party_raft_implementation() {
     assert_eq!(paused_cluster.nodes.iter().map(|node| node.look.commit_index).max(), Some(3));
     let leader_number =
         paused_cluster.nodes.iter().position(|node| node.look.role == Role::Leader).expect("it leads") + 1;
-    let Response::Node(cluster_at_node_print, node) =
+    let Response::Node(printed_cluster, node) =
         execute_command(&mut debugger, &format!("p n{leader_number}"))
     else {
         panic!("it is there")
     };
-    assert_eq!((cluster_at_node_print.step, node.slot() + 1), (step, leader_number));
+    assert_eq!((printed_cluster.step, node.slot() + 1), (step, leader_number));
     let Response::Log(node_state, _) = execute_command(&mut debugger, &format!("log n{leader_number}"))
     else {
         panic!("it has a log")

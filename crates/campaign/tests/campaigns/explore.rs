@@ -104,7 +104,7 @@ fn state_space_reductions_hide_no_bug() {
     for bug in
         ["votes-twice", "never-stores-vote", "counts-stale-votes", "takes-any-term", "votes-by-index-only"]
     {
-        let violated_by_variant =
+        let is_violated_per_search =
             [(Granularity::Changes, None), (Granularity::Events, None), (Granularity::Events, Some(1))].map(
                 |(granularity, max_message_copies)| {
                     let mut search = new_search(Some(bug), [2, 0, 0, 1], granularity);
@@ -113,8 +113,8 @@ fn state_space_reductions_hide_no_bug() {
                 },
             );
         assert!(
-            violated_by_variant.iter().all(|is_violated| *is_violated == violated_by_variant[0]),
-            "{bug}: {violated_by_variant:?}"
+            is_violated_per_search.iter().all(|is_violated| *is_violated == is_violated_per_search[0]),
+            "{bug}: {is_violated_per_search:?}"
         );
     }
 }
@@ -220,11 +220,12 @@ fn brute_force_min_events(search: &Search, max_events: usize) -> Option<usize> {
     let simulation = Simulation::<Whitewater>::new();
     let explorer = simulation.explorer(&plan, search.bounds, Granularity::Events);
     let mut explorer = explorer.expect("it is supported").expect("it can be explored");
-    (0..=max_events)
-        .find(|schedule_length| is_violated_after(explorer.as_mut(), &mut Vec::new(), *schedule_length))
+    (0..=max_events).find(|schedule_length| {
+        any_continuation_violates(explorer.as_mut(), &mut Vec::new(), *schedule_length)
+    })
 }
 
-fn is_violated_after(
+fn any_continuation_violates(
     explorer: &mut dyn Explorer,
     schedule: &mut Vec<Choice>,
     remaining_events: usize,
@@ -237,7 +238,7 @@ fn is_violated_after(
     explorer.look_ahead(&mut |choice, _| choices.push(choice)).expect("few messages are on their way");
     choices.into_iter().any(|choice| {
         schedule.push(choice);
-        let is_violated = is_violated_after(explorer, schedule, remaining_events - 1);
+        let is_violated = any_continuation_violates(explorer, schedule, remaining_events - 1);
         schedule.pop();
         is_violated
     })

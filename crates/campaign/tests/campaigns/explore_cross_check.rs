@@ -89,7 +89,7 @@ fn run_random_schedule(
         if verdict.violation.is_some() {
             return Some(schedule_length);
         }
-        let draw_below = |draw_id, limit: usize| {
+        let random_index_below = |draw_id, limit: usize| {
             random_key.draw_pair(schedule_length as u64, draw_id) as usize % limit.max(1)
         };
         let events = enabled_events(&plan, &verdict.trace, remaining_budget);
@@ -100,7 +100,7 @@ fn run_random_schedule(
                 || plan.timeline.iter().any(|timeline_entry| timeline_entry.act == *action)
         };
         let candidate_events =
-            (0..=seed % 3).filter_map(|draw_id| events.get(draw_below(draw_id, events.len())));
+            (0..=seed % 3).filter_map(|draw_id| events.get(random_index_below(draw_id, events.len())));
         let (target, action) = candidate_events.min_by_key(|(_, action)| is_low_priority(action))?.clone();
         let mut actions = Vec::new();
         if matches!(action, Action::Timeout(_)) {
@@ -114,10 +114,10 @@ fn run_random_schedule(
         remaining_budget.crashes -= u8::from(matches!(action, Action::Crash(_)));
         if remaining_budget.crashes > 0
             && !matches!(action, Action::Crash(_) | Action::Restart(_))
-            && draw_below(8, 12) == 0
+            && random_index_below(8, 12) == 0
         {
             remaining_budget.crashes -= 1;
-            actions.push(Action::CrashAfterEffects(target, 1 + draw_below(9, 4) as u32));
+            actions.push(Action::CrashAfterEffects(target, 1 + random_index_below(9, 4) as u32));
         }
         let trigger = Trigger::At((schedule_length as Nanos + 1) * MS);
         let to_timeline_entry = |action| TimelineEntry {

@@ -196,10 +196,17 @@ fn fuzzing_saves_one_failing_run_per_failure_group() {
     let summary = &results.summaries[0];
     assert_eq!((summary.violated, summary.unmet, summary.held), (9, 9, 72));
     assert_eq!(summary.failing, [3, 7, 13].into(), "the lowest three are named");
-    let [violation_group, unmet_group] = &results.groups[..] else {
+    let [violation_group, unmet_expectation_group] = &results.groups[..] else {
         panic!("two kinds: {:?}", results.groups)
     };
-    assert_eq!((unmet_group.is_unmet_expectation(), unmet_group.runs, unmet_group.seed), (true, 9, 7));
+    assert_eq!(
+        (
+            unmet_expectation_group.is_unmet_expectation(),
+            unmet_expectation_group.runs,
+            unmet_expectation_group.seed
+        ),
+        (true, 9, 7)
+    );
     assert_eq!(
         (violation_group.property, violation_group.runs, violation_group.seed, violation_group.step),
         (Property::LogMatching, 9, 3, 2)

@@ -306,10 +306,11 @@ fn scenario_file_saved_from_shrunk_run_reproduces_the_failure() {
         );
         text.expect("it violates the property")
     };
-    let unminimized_result = ShrinkResult { needs: Vec::new(), ..shrink_result.clone() };
+    let result_without_required_faults = ShrinkResult { needs: Vec::new(), ..shrink_result.clone() };
     assert!(
         shrink_result.to.faults > 0
-            && capsule_text(&unminimized_result).contains("some remaining faults may be unnecessary")
+            && capsule_text(&result_without_required_faults)
+                .contains("some remaining faults may be unnecessary")
     );
     let mut overlong_result = shrink_result.clone();
     overlong_result.plan.run_for = 100_000_000_000_000_000;

@@ -109,9 +109,9 @@ pub(crate) fn assert_consistent_with_trace(
     let verified_count = crate::why_trace_check::verify_against_trace(&verdict.trace, explanation)
         .unwrap_or_else(|error| panic!("{error}: {failure_context}"));
     for (row, line) in explanation.lines.iter().enumerate() {
-        let is_traced =
+        let is_step_in_trace =
             verdict.trace.iter().any(|record| record.step == line.at.step && record.time <= line.at.time);
-        assert!(is_traced, "row {row} is not in the trace: {failure_context}");
+        assert!(is_step_in_trace, "row {row} is not in the trace: {failure_context}");
         for earlier_line in explanation.lines[..row].iter().filter(|earlier_line| earlier_line.at == line.at)
         {
             // Lines that start with the same four words (node, verb and object) describe the same event.
@@ -352,7 +352,7 @@ fn recording_retains_entries_covered_by_snapshots() {
             record(new_runner().as_mut(), plan.clone(), &Settings::default()).expect("it runs");
         let (mut stop_position, mut seen_entries) = (0, BTreeSet::new());
         let compacted_count = Arc::new(AtomicU64::new(0));
-        let observer_counter = Arc::clone(&compacted_count);
+        let shared_compacted_count = Arc::clone(&compacted_count);
         let observer = move |cluster: &dyn ClusterState| {
             for node in (0..cluster.nodes()).map(NodeId) {
                 let (snapshot_index, disk_state) = (cluster.covered(node), cluster.stored(node));
@@ -372,7 +372,7 @@ fn recording_retains_entries_covered_by_snapshots() {
                         compacted_entries.iter().all(|entry| seen_entries.contains(entry)),
                         "seed {seed}, {node} at {stop_position}"
                     );
-                    observer_counter.fetch_add(compacted_entries.len() as u64, Ordering::Relaxed);
+                    shared_compacted_count.fetch_add(compacted_entries.len() as u64, Ordering::Relaxed);
                 }
             }
             stop_position += 1;

@@ -50,7 +50,7 @@ pub(crate) fn on_step(
     findings.report(Property::CommittedByTheRule, step.at, || {
         let previous_commit = Statement::HadCommitted { index: commit.previous_index };
         let new_commit = Statement::LeaderCommitted { term, index, of: entry_term };
-        vec![Evidence::new(step.before_at, previous_commit), Evidence::new(step.at, new_commit)]
+        vec![Evidence::new(step.before_state_since, previous_commit), Evidence::new(step.at, new_commit)]
     });
 }
 

@@ -21,6 +21,6 @@ pub(crate) fn on_step(step: &ObservedStep, findings: &mut Findings) {
         let log_before =
             Statement::LeadsWithLog { term: step.after.term, last: log_change.previous_last_index };
         let overwrite_statement = Statement::ChangedOwnLog { from: log_change.from_index };
-        vec![Evidence::new(step.before_at, log_before), Evidence::new(step.at, overwrite_statement)]
+        vec![Evidence::new(step.before_state_since, log_before), Evidence::new(step.at, overwrite_statement)]
     });
 }

@@ -52,8 +52,8 @@ impl MonotonicityChecker {
         }
     }
 
-    /// Forgets the leader's matchIndex for the nodes in `nodes`. These nodes have joined or left its
-    /// voters or learners, so the leader may reset their replication progress.
+    /// Forgets the leader's matchIndex for the nodes in `node_mask`. These nodes have joined or left
+    /// its voters or learners, so the leader may reset their replication progress.
     pub(crate) fn reset_match_indexes(&mut self, leader: NodeId, node_mask: u64) {
         let leader_row = &mut self.match_indexes[leader.slot() * self.node_count..][..self.node_count];
         let is_reset = |(node, _): &(usize, &mut ObservedMatchIndex)| node_mask >> node & 1 == 1;
@@ -111,8 +111,8 @@ impl MonotonicityChecker {
         findings: &mut Findings,
     ) {
         let peer_mask = std::mem::take(&mut self.contacted_peers[at.node.slot()]);
-        // Check only the peers that the leader exchanged messages with in this step. The full log audit
-        // checks the other peers.
+        // Check only the peers that the leader exchanged messages with in this step. The full comparison
+        // of all logs (`Checks::audit`) checks the other peers.
         if peer_mask != 0 && state.role == Role::Leader {
             self.check_peers(at, state.term, peer_mask, replica, findings);
         }
@@ -197,12 +197,12 @@ fn report_index_violation(step: &ObservedStep, findings: &mut Findings) {
     let log_end_statement = |last_index| Statement::LogUpTo { last: last_index };
     let statements = if after.commit_index < before.commit_index {
         [
-            (step.before_at, commit_statement(before.commit_index)),
+            (step.before_state_since, commit_statement(before.commit_index)),
             (step.at, commit_statement(after.commit_index)),
         ]
     } else if after.last_applied < before.last_applied {
         [
-            (step.before_at, applied_statement(before.last_applied)),
+            (step.before_state_since, applied_statement(before.last_applied)),
             (step.at, applied_statement(after.last_applied)),
         ]
     } else if after.last_applied > after.commit_index {

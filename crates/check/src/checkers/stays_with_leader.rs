@@ -35,11 +35,11 @@ struct VoterState {
     /// The last message from a leader.
     leader_contact: Option<LeaderContact>,
     /// Whether the node has replied to the leader since the leader's last message.
-    has_replied: bool,
+    has_replied_to_leader: bool,
     /// How long a leader counts as active after a message, in virtual time. 0 if not set.
     election_timeout: Nanos,
     /// Whether the node has declared that it ignores candidates while it has an active leader.
-    is_sticky: bool,
+    has_leader_stickiness: bool,
     /// Whether the node keeps ignoring candidates after a restart, as leases require.
     sticky_after_restart: bool,
     /// Whether the node's leases follow thesis §6.4.1 exactly. A `Heartbeat` message then also counts
@@ -79,10 +79,10 @@ impl LeaderStickinessChecker {
 
     /// Records that the node declares leader stickiness: it ignores candidates while it has an active
     /// leader.
-    pub(crate) fn set_sticky(&mut self, node: NodeId, sticky_after_restart: bool) {
+    pub(crate) fn enable_stickiness(&mut self, node: NodeId, sticky_after_restart: bool) {
         self.is_enabled = true;
         let voter = &mut self.voters[node.slot()];
-        (voter.is_sticky, voter.sticky_after_restart) = (true, sticky_after_restart);
+        (voter.has_leader_stickiness, voter.sticky_after_restart) = (true, sticky_after_restart);
     }
 
     pub(crate) fn set_strict_lease(&mut self, node: NodeId, is_strict: bool) {
@@ -102,7 +102,7 @@ impl LeaderStickinessChecker {
     /// be queued behind a lost message or an fsync.
     pub(crate) fn confirmed_active_leader(&self, at: At, term: Term, role: Role) -> Option<LeaderContact> {
         self.active_leader(at, term)
-            .filter(|_| role != Role::Candidate || self.voters[at.node.slot()].has_replied)
+            .filter(|_| role != Role::Candidate || self.voters[at.node.slot()].has_replied_to_leader)
     }
 
     /// Records a node's reply to an AppendEntries.
@@ -110,7 +110,7 @@ impl LeaderStickinessChecker {
     pub(crate) fn on_reply(&mut self, node: NodeId, to: NodeId) {
         if self.is_enabled {
             let voter = &mut self.voters[node.slot()];
-            voter.has_replied |= voter.leader_contact.is_some_and(|(_, leader, _)| leader == to);
+            voter.has_replied_to_leader |= voter.leader_contact.is_some_and(|(_, leader, _)| leader == to);
         }
     }
 
@@ -132,7 +132,7 @@ impl LeaderStickinessChecker {
         // A message from a deposed leader does not count as contact (§5.1).
         if is_from_leader && info.term >= term {
             let voter = &mut self.voters[at.node.slot()];
-            (voter.leader_contact, voter.has_replied) = (Some((at, from, info.term)), false);
+            (voter.leader_contact, voter.has_replied_to_leader) = (Some((at, from, info.term)), false);
         } else if info.kind == Kind::RequestVote {
             // A transfer target may be elected despite an active leader, but only for the next term.
             let is_transfer = self
@@ -172,9 +172,9 @@ impl LeaderStickinessChecker {
 
     /// Checks that a granted vote was not requested while the node had an active leader.
     pub(crate) fn on_vote(&mut self, at: At, candidate: NodeId, findings: &mut Findings) {
-        let VoterState { is_sticky, last_vote_request, .. } = self.voters[at.node.slot()];
+        let VoterState { has_leader_stickiness, last_vote_request, .. } = self.voters[at.node.slot()];
         // In basic Raft a node may vote at any time. Only nodes that declare leader stickiness are checked.
-        if !is_sticky {
+        if !has_leader_stickiness {
             return;
         }
         findings.mark_checked(Property::StaysWithLeader);
@@ -196,6 +196,6 @@ impl LeaderStickinessChecker {
         let voter = &mut self.voters[node.slot()];
         // A lease may outlast the crash of a node that backs it (thesis §6.4.1).
         voter.leader_contact = voter.leader_contact.filter(|_| voter.sticky_after_restart);
-        (voter.is_sticky, voter.last_vote_request) = (false, None);
+        (voter.has_leader_stickiness, voter.last_vote_request) = (false, None);
     }
 }

@@ -13,11 +13,12 @@ use crate::types::{At, NodeId, Term};
 /// For each node, the lowest term with which it may restart.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct TermMonotonicityChecker {
-    term_floors: Vec<TermFloor>,
+    min_restart_terms: Vec<MinRestartTerm>,
 }
 
+/// The highest term that a node has sent or persisted. The node must not restart with a lower term.
 #[derive(Clone, Copy, Debug, Default)]
-struct TermFloor {
+struct MinRestartTerm {
     term: Term,
     at: At,
     /// True if the node sent this term in a message; false if the node persisted it.
@@ -26,44 +27,44 @@ struct TermFloor {
 
 impl TermMonotonicityChecker {
     pub(crate) fn reset(&mut self, node_count: usize) {
-        self.term_floors.clear();
-        self.term_floors.resize(node_count, TermFloor::default());
+        self.min_restart_terms.clear();
+        self.min_restart_terms.resize(node_count, MinRestartTerm::default());
     }
 
     #[inline]
     pub(crate) fn on_send(&mut self, at: At, term: Term) {
-        self.raise_term_floor(TermFloor { term, at, was_sent: true });
+        self.raise_min_restart_term(MinRestartTerm { term, at, was_sent: true });
     }
 
     pub(crate) fn on_durable(&mut self, at: At, term: Term) {
-        self.raise_term_floor(TermFloor { term, at, was_sent: false });
+        self.raise_min_restart_term(MinRestartTerm { term, at, was_sent: false });
     }
 
     /// Allows a node whose disk was wiped to restart with any term. Returns the term that it lost.
     pub(crate) fn on_wipe(&mut self, node: NodeId) -> Term {
-        std::mem::take(&mut self.term_floors[node.slot()]).term
+        std::mem::take(&mut self.min_restart_terms[node.slot()]).term
     }
 
     #[inline]
-    fn raise_term_floor(&mut self, term_floor: TermFloor) {
-        let current_floor = &mut self.term_floors[term_floor.at.node.slot()];
-        if term_floor.term > current_floor.term {
-            *current_floor = term_floor;
+    fn raise_min_restart_term(&mut self, min_restart_term: MinRestartTerm) {
+        let current_min = &mut self.min_restart_terms[min_restart_term.at.node.slot()];
+        if min_restart_term.term > current_min.term {
+            *current_min = min_restart_term;
         }
     }
 
     /// Checks that a node has not restarted below a term that it had sent or persisted.
     pub(crate) fn on_start(&self, step: &ObservedStep, findings: &mut Findings) {
         findings.mark_checked(Property::TermsGoUp);
-        let term_floor = self.term_floors[step.at.node.slot()];
-        if step.after.term < term_floor.term {
-            let term = term_floor.term;
-            let earlier_term_statement = if term_floor.was_sent {
+        let min_restart_term = self.min_restart_terms[step.at.node.slot()];
+        if step.after.term < min_restart_term.term {
+            let term = min_restart_term.term;
+            let earlier_term_statement = if min_restart_term.was_sent {
                 Statement::SentTerm { term }
             } else {
                 Statement::StoredTerm { term }
             };
-            report_term_decrease(step, Evidence::new(term_floor.at, earlier_term_statement), findings);
+            report_term_decrease(step, Evidence::new(min_restart_term.at, earlier_term_statement), findings);
         }
     }
 
@@ -75,7 +76,7 @@ impl TermMonotonicityChecker {
             let earlier_term_statement = Statement::InTerm { term: step.before.term };
             report_term_decrease(
                 step,
-                Evidence::for_node(step.at.node, step.before_at, earlier_term_statement),
+                Evidence::for_node(step.at.node, step.before_state_since, earlier_term_statement),
                 findings,
             );
         }

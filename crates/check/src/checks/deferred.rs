@@ -73,7 +73,7 @@ impl DeferredCheckers {
     }
 
     #[inline(never)]
-    pub(super) fn on_send_extension(&mut self, at: At, to: NodeId, kind: Kind) {
+    pub(super) fn on_send_nonstandard_message(&mut self, at: At, to: NodeId, kind: Kind) {
         match kind.standard_name() {
             "PreVote" => self.pre_vote_quorum.on_request(at),
             "TimeoutNow" => self.read_quorum.on_send_timeout_now(at, to),
@@ -82,7 +82,13 @@ impl DeferredCheckers {
     }
 
     #[inline(never)]
-    pub(super) fn on_receive_extension(&mut self, at: At, from: NodeId, info: &MessageInfo, term: Term) {
+    pub(super) fn on_receive_nonstandard_message(
+        &mut self,
+        at: At,
+        from: NodeId,
+        info: &MessageInfo,
+        term: Term,
+    ) {
         match info.kind.standard_name() {
             "PreVoteReply" => self.pre_vote_quorum.on_reply(at, from, info, term),
             "TimeoutNow" => self.pre_vote_quorum.mark_transfer_target(at.node),
@@ -124,7 +130,7 @@ impl Checks {
 
     pub(super) fn defer_check(&mut self, at: At, check: DeferredCheck) {
         self.deferred.pending_checks.push((at, check));
-        self.extensions.mark_pending_checks(at.node);
+        self.election_features.mark_pending_checks(at.node);
     }
 
     /// Runs the checks that were deferred until the end of the node's step.

@@ -50,7 +50,7 @@ struct CommitEffect {
 /// client.
 #[derive(Clone, Copy, Debug)]
 enum CommitEffectKind {
-    Commit,
+    ApplyOrAnnounce,
     Reply(Command),
 }
 
@@ -63,7 +63,7 @@ impl CommitEffectChecker {
 
     /// Returns a bitmask of the nodes on which the entry at `index` was durable when this step first
     /// treated it as committed. If the step never did, all bits are set.
-    pub(super) fn durable_nodes_at_first_use(&self, at: At, index: Index) -> u64 {
+    pub(super) fn durable_nodes_at_commit(&self, at: At, index: Index) -> u64 {
         let is_same_effect = |effect: &CommitEffect| (effect.at.step, effect.index) == (at.step, index);
         self.last_verified_effect.filter(is_same_effect).map_or(u64::MAX, |effect| effect.durable_nodes)
     }
@@ -122,7 +122,7 @@ impl Checks {
     fn check_commit_effect(&mut self, at: At, index: Index) {
         // An index that is already known to be committed was checked when it was first committed.
         if index > self.commit_effects.durable_index && index > self.commits.last_index() {
-            self.check_durable_on_quorum(at, index, CommitEffectKind::Commit);
+            self.check_durable_on_quorum(at, index, CommitEffectKind::ApplyOrAnnounce);
         }
     }
 
@@ -204,7 +204,7 @@ impl Checks {
     fn report_not_durable(&mut self, effect: CommitEffect, kind: CommitEffectKind) {
         let index = effect.index;
         match kind {
-            CommitEffectKind::Commit => self.report_premature_effect(
+            CommitEffectKind::ApplyOrAnnounce => self.report_premature_effect(
                 Property::CommitDurability,
                 effect,
                 Statement::Committed { index },

@@ -15,7 +15,7 @@ use crate::types::{At, Entry, NodeId, Term};
 
 /// The checkers for PreVote, leader stickiness and leadership transfer.
 #[derive(Clone, Debug, Default)]
-pub(super) struct ElectionExtensionCheckers {
+pub(super) struct ElectionFeatureCheckers {
     /// A bitmask of the nodes that need a pre-vote, transfer or other deferred check when their step
     /// ends.
     nodes_to_check: u64,
@@ -25,7 +25,7 @@ pub(super) struct ElectionExtensionCheckers {
     timeout_now: TimeoutNowChecker,
 }
 
-impl ElectionExtensionCheckers {
+impl ElectionFeatureCheckers {
     pub(super) fn reset(&mut self, node_count: usize) {
         self.nodes_to_check = 0;
         self.pre_vote_side_effects.reset();
@@ -124,7 +124,7 @@ impl Checks {
             return;
         }
         let leader_contact =
-            self.extensions.stickiness.confirmed_active_leader(at, step.before.term, step.before.role);
+            self.election_features.stickiness.confirmed_active_leader(at, step.before.term, step.before.role);
         deferred.pre_vote_quorum.on_term_change(
             step,
             findings.cause_tracker.handled_message(at),

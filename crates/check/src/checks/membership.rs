@@ -58,18 +58,21 @@ impl Checks {
                 | old_config.learners & current_config.learners;
             self.monotonicity.reset_match_indexes(node, !unchanged_nodes);
         }
-        if let Some(CommitAdvance { index, status: CommitStatus::NewlyCommitted(new_count), .. }) =
-            step.commit
+        if let Some(CommitAdvance {
+            index,
+            status: CommitStatus::NewlyCommitted(newly_committed_count),
+            ..
+        }) = step.commit
         {
             // Of the newly committed entries, only the last configuration remains in effect.
             let config_at =
                 |index| Some((index, Membership::from_command(self.entry_in_memory(node, index)?.command?)?));
-            let committed_config = (index - new_count + 1..=index).rev().find_map(config_at);
+            let committed_config = (index - newly_committed_count + 1..=index).rev().find_map(config_at);
             committed_config.into_iter().for_each(|(index, committed_config)| {
                 self.quorums.record_committed_config(index, committed_config)
             });
         }
-        let election_timeout = self.extensions.stickiness.election_timeout_of(node);
+        let election_timeout = self.election_features.stickiness.election_timeout_of(node);
         let Self { membership_changes: member_changes, quorums, findings, .. } = self;
         member_changes.on_step(
             step,
@@ -106,7 +109,7 @@ impl Checks {
         replica: &(impl Observe + ?Sized),
     ) {
         let Self { deferred, quorums, findings, .. } = self;
-        let (at, node_bit, initial) = (step.at, step.at.node.bit(), quorums.initial_config);
+        let (at, node_bit, initial_config) = (step.at, step.at.node.bit(), quorums.initial_config);
         let (log, snapshot_index) = (&self.logs[at.node.slot()].in_memory, replica.snapshot().0);
         let is_running = self.nodes.running_mask & node_bit != 0;
         let from_index = step
@@ -120,8 +123,13 @@ impl Checks {
             // Check each configuration entry once, on the leader that created it. Skip entries recovered at a
             // restart.
             if is_running && step.is_leader() && entry.term == step.after.term {
-                ConfigHistory { configurations: &deferred.config_entries, log, initial_config: initial }
-                    .check_append(at, entry.term, (index, members), &quorums.sizes, findings);
+                ConfigHistory { configurations: &deferred.config_entries, log, initial_config }.check_append(
+                    at,
+                    entry.term,
+                    (index, members),
+                    &quorums.sizes,
+                    findings,
+                );
             }
         }
         let members = quorums.config_of(at.node);
@@ -136,8 +144,7 @@ impl Checks {
         let is_from_leader = snapshot_index > step.before.commit_index.max(step.before.last_applied);
         // A configuration may take effect one step after it is applied.
         let index = snapshot_index.max(step.before.last_applied.min(step.after.last_applied));
-        let history =
-            ConfigHistory { configurations: &deferred.config_entries, log, initial_config: initial };
+        let history = ConfigHistory { configurations: &deferred.config_entries, log, initial_config };
         // `member_changes.rs` checks for a reverted configuration if the log has no snapshot.
         let has_truncated = step.log_change.is_some_and(LogChange::removes_entries)
             || self.membership_changes.is_truncating(at.node);

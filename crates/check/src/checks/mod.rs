@@ -39,7 +39,7 @@ use crate::checkers::state_machine_safety::{AppliedEntry, StateMachineSafetyChec
 use crate::checkers::terms_go_up::TermMonotonicityChecker;
 use crate::checks::deferred::DeferredCheckers;
 use crate::checks::effects::CommitEffectChecker;
-use crate::checks::elections::ElectionExtensionCheckers;
+use crate::checks::elections::ElectionFeatureCheckers;
 use crate::coverage::CoverageTracker;
 use crate::finding::Findings;
 use crate::finding::statement::Statement;
@@ -77,7 +77,7 @@ pub struct Checks {
     term_monotonicity: TermMonotonicityChecker,
     persist_before_send: PersistBeforeSendChecker,
     monotonicity: MonotonicityChecker,
-    extensions: ElectionExtensionCheckers,
+    election_features: ElectionFeatureCheckers,
     deferred: DeferredCheckers,
     quorums: QuorumTracker,
     membership_changes: MembershipChangeChecker,
@@ -134,7 +134,7 @@ impl Checks {
         self.term_monotonicity.reset(node_count);
         self.persist_before_send.reset(node_count);
         self.monotonicity.reset(node_count);
-        self.extensions.reset(node_count);
+        self.election_features.reset(node_count);
         self.deferred.reset(node_count);
         self.quorums.reset(voter_count);
         self.membership_changes.reset(node_count);
@@ -158,7 +158,7 @@ impl Checks {
         audit::check_recovered_log(at, &self.logs[at.node.slot()], state.changed_from, &mut self.findings);
         let step = self.observe_step(at, state, log_change);
         self.term_monotonicity.on_start(&step, &mut self.findings);
-        self.extensions.stickiness.set_strict_lease(at.node, replica.has_strict_lease());
+        self.election_features.stickiness.set_strict_lease(at.node, replica.has_strict_lease());
         if is_restart {
             self.coverage.on_restart(state.last_index, self.commits.last_index());
         }
@@ -186,10 +186,10 @@ impl Checks {
             }
             Kind::RequestVote | Kind::RequestVoteReply => self.on_send_vote_message(at, to, info),
             Kind::Named(_) => {
-                self.extensions.on_send(at, to, info);
-                self.deferred.on_send_extension(at, to, info.kind);
+                self.election_features.on_send(at, to, info);
+                self.deferred.on_send_nonstandard_message(at, to, info.kind);
             }
-            Kind::AppendEntriesReply => self.extensions.stickiness.on_reply(at.node, to),
+            Kind::AppendEntriesReply => self.election_features.stickiness.on_reply(at.node, to),
             Kind::InstallSnapshot | Kind::Other => {}
         }
     }
@@ -199,7 +199,7 @@ impl Checks {
         self.election_quorum.on_send(at, to, info);
         if info.kind == Kind::RequestVoteReply && info.granted == Some(true) {
             self.findings.mark_exercised(OptionalCheck::Votes);
-            self.extensions.stickiness.on_vote(at, to, &mut self.findings);
+            self.election_features.stickiness.on_vote(at, to, &mut self.findings);
             self.revoke_lease_grants(at, to, info.term);
         }
         let votes = &self.one_vote_per_term;
@@ -232,20 +232,20 @@ impl Checks {
 
     /// Records a message that a node is about to handle. Call this at the start of the step.
     #[inline]
-    pub fn on_receive(&mut self, at: At, from_index: NodeId, info: &MessageInfo) {
+    pub fn on_receive(&mut self, at: At, from: NodeId, info: &MessageInfo) {
         let term = self.nodes.last_observed[at.node.slot()].state.term;
         self.coverage.on_receive(info, term);
         self.findings.cause_tracker.on_receive(at, info.kind);
-        self.extensions.stickiness.on_receive(at, from_index, info, term);
-        self.monotonicity.record_peer_contact(at.node, from_index);
+        self.election_features.stickiness.on_receive(at, from, info, term);
+        self.monotonicity.record_peer_contact(at.node, from);
         // Adopting a received term must not be mistaken for an election without a pre-vote.
         if info.term > term {
             self.deferred.pre_vote_quorum.on_higher_term(at.node, info);
         }
         if let Kind::Named(_) = info.kind {
             let before = &self.nodes.last_observed[at.node.slot()].state;
-            self.extensions.on_receive(at, from_index, info, before, &self.logs[at.node.slot()]);
-            self.deferred.on_receive_extension(at, from_index, info, term);
+            self.election_features.on_receive(at, from, info, before, &self.logs[at.node.slot()]);
+            self.deferred.on_receive_nonstandard_message(at, from, info, term);
         }
     }
 
@@ -367,7 +367,7 @@ impl Checks {
             self.one_vote_per_term.forget_self_votes(at.node, first_term);
         }
         self.monotonicity.on_crash(at.node);
-        self.extensions.on_crash(at);
+        self.election_features.on_crash(at);
         self.deferred.on_crash(at.node);
         self.check_acks_still_durable(at);
     }
@@ -390,7 +390,9 @@ impl Checks {
         // A crashed node has no in-memory log. Its disk is checked below.
         let is_up = |&(node, _): &(NodeId, &R)| self.nodes.running_mask & node.bit() != 0;
         let live_replicas: Vec<(NodeId, &R)> = replicas.iter().copied().filter(is_up).collect();
-        live_replicas.iter().for_each(|&(node, replica)| self.audit_snapshot(At { node, ..at }, replica));
+        live_replicas
+            .iter()
+            .for_each(|&(node, replica)| self.check_snapshot_last_entry(At { node, ..at }, replica));
         let findings = &mut self.findings;
         let known_last_index = |(node, replica): (NodeId, &R)| {
             replica.look().last_index.min(self.logs[node.slot()].in_memory.last_index())
@@ -476,7 +478,7 @@ impl Checks {
         let snapshot_log_change = if snapshot_changed { self.track_snapshot(at, replica) } else { None };
         let log = &self.logs[at.node.slot()];
         let reported_change = log.validate_reported_change(state);
-        if !reported_change.is_consistent {
+        if !reported_change.is_consistent_with_length {
             audit::report_unreported_change(
                 at,
                 log.in_memory.last_index(),
@@ -501,7 +503,7 @@ impl Checks {
     ) -> Option<LogChange> {
         let log = &mut self.logs[at.node.slot()];
         // Reading up to a bogus last index could allocate gigabytes.
-        if !reported_change.is_plausible {
+        if !reported_change.has_plausible_size {
             MonotonicityChecker::report_implausible_log(
                 at,
                 log.in_memory.last_index(),
@@ -538,7 +540,7 @@ impl Checks {
             }
             CommitAdvance { previous_index: previous_commit_index, index, prefix_hash, status }
         });
-        ObservedStep { at, before, before_at, after: state, log_change, commit }
+        ObservedStep { at, before, before_state_since: before_at, after: state, log_change, commit }
     }
 
     /// Runs every checker on an observed step, safety properties first.
@@ -558,7 +560,7 @@ impl Checks {
         self.leader_completeness.on_step(step, &self.nodes, &self.logs, findings);
         self.election_quorum.on_step(step, &self.quorums, findings);
         self.commit_durability.on_step(step, &self.logs, &mut self.quorums, findings);
-        let durable_nodes_at_commit = |index| self.commit_effects.durable_nodes_at_first_use(step.at, index);
+        let durable_nodes_at_commit = |index| self.commit_effects.durable_nodes_at_commit(step.at, index);
         committed_by_the_rule::on_step(
             step,
             &self.logs,
@@ -592,8 +594,8 @@ impl Checks {
             self.persist_before_send.on_step(at, &self.logs[at.node.slot()], replica, findings);
         }
         self.monotonicity.check_contacted_peers(at, state, replica, findings);
-        if self.extensions.has_pending_checks(at.node) {
-            self.extensions.on_step(at, state, replica, &self.logs[at.node.slot()], findings);
+        if self.election_features.has_pending_checks(at.node) {
+            self.election_features.on_step(at, state, replica, &self.logs[at.node.slot()], findings);
             self.run_deferred_checks(at.node, state, replica);
         }
     }

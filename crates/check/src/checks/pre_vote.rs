@@ -11,13 +11,13 @@ impl Checks {
     #[must_use]
     #[inline]
     pub fn may_be_handling_pre_vote(&self, node: NodeId) -> bool {
-        self.extensions.has_pending_checks(node)
+        self.election_features.has_pending_checks(node)
     }
 
     /// Records that the node wrote a different term or vote, or reset its election timer, while handling a
     /// pre-vote request.
     pub fn on_pre_vote_side_effect(&mut self, node: NodeId, side_effect: Changed) {
-        self.extensions.pre_vote_side_effects.record_side_effect(node, side_effect);
+        self.election_features.pre_vote_side_effects.record_side_effect(node, side_effect);
     }
 
     /// Records that the node starts a non-blocking fsync. A follower may hold back its messages until
@@ -25,7 +25,7 @@ impl Checks {
     #[inline]
     pub fn on_background_sync(&mut self, node: NodeId) {
         if self.nodes.last_observed[node.slot()].state.role == Role::Follower {
-            self.deferred.pre_vote_quorum.mark_deferring_sends(node);
+            self.deferred.pre_vote_quorum.on_follower_background_fsync(node);
         }
     }
 }

@@ -70,8 +70,9 @@ impl Checks {
         use OptionalCheck::{Configurations, LeaderStickiness, LocalReads, PreVoteRequests, StepDown};
         let mut exercised_checks = self.findings.exercised_checks;
         // These checks run whenever their property is checked, so they are not recorded separately.
-        let property_level_checks = [PreVoteRequests, StepDown, LeaderStickiness, LocalReads, Configurations];
-        property_level_checks
+        let checks_implied_by_property =
+            [PreVoteRequests, StepDown, LeaderStickiness, LocalReads, Configurations];
+        checks_implied_by_property
             .into_iter()
             .filter(|check| self.was_checked(check.property()))
             .for_each(|check| exercised_checks.insert(check));

@@ -77,7 +77,7 @@ impl Checks {
     /// Sets the node's min election timeout in virtual time: how long a leader counts as active after a
     /// message. Call this when the node starts and when its clock rate changes.
     pub fn set_min_election_timeout(&mut self, node: NodeId, election_timeout: Nanos) {
-        self.extensions.stickiness.set_election_timeout(node, election_timeout);
+        self.election_features.stickiness.set_election_timeout(node, election_timeout);
         self.deferred.read_quorum.set_election_timeout(node, election_timeout);
     }
 
@@ -85,12 +85,12 @@ impl Checks {
     /// it. A node without leases then no longer has an active leader.
     #[inline]
     pub fn on_election_timeout(&mut self, node: NodeId) {
-        self.extensions.stickiness.on_election_timeout(node);
+        self.election_features.stickiness.on_election_timeout(node);
     }
 
     /// Declares that a started node ignores candidates while it has an active leader (thesis §4.2.3).
     /// With `sticky_after_restart`, the node also ignores them after a restart, as leases require (§6.4.1).
     pub fn enable_leader_stickiness(&mut self, node: NodeId, sticky_after_restart: bool) {
-        self.extensions.stickiness.set_sticky(node, sticky_after_restart);
+        self.election_features.stickiness.enable_stickiness(node, sticky_after_restart);
     }
 }

@@ -187,7 +187,7 @@ impl Checks {
     /// Reports a live replica whose snapshot ends at an entry that no log ever had, even if the replica
     /// never reported the snapshot. A snapshot beyond all observed logs is accepted, because the
     /// replica may be in the middle of a step.
-    pub(super) fn audit_snapshot(&mut self, at: At, replica: &(impl Observe + ?Sized)) {
+    pub(super) fn check_snapshot_last_entry(&mut self, at: At, replica: &(impl Observe + ?Sized)) {
         let (index, term) = replica.snapshot();
         let is_in_range = (1..=self.log_matching.last_index()).contains(&index);
         if is_in_range

@@ -62,10 +62,10 @@ pub struct Findings {
     invariant_violations: Vec<InvariantViolation>,
     /// The structured observations that prove each violation, if its checker reported any.
     evidence_by_property: Vec<(Property, Vec<Evidence>)>,
-    checked_properties: u32,
+    checked_property_mask: u32,
     pub(crate) exercised_checks: ExercisedChecks,
     /// A bitmask of the properties whose violations are ignored.
-    waived_properties: u32,
+    waived_property_mask: u32,
     pub(crate) cause_tracker: CauseTracker,
 }
 
@@ -123,13 +123,13 @@ impl Findings {
     /// Returns true if the property was checked at least once and is not waived. An unchecked property
     /// does not count as passed.
     pub(crate) fn was_checked(&self, property: Property) -> bool {
-        self.checked_properties & !self.waived_properties & property.bit() != 0
+        self.checked_property_mask & !self.waived_property_mask & property.bit() != 0
     }
 
     /// Records that the property was checked.
     #[inline]
     pub(crate) fn mark_checked(&mut self, property: Property) {
-        self.checked_properties |= property.bit();
+        self.checked_property_mask |= property.bit();
     }
 
     /// Records that an optional check has run.
@@ -140,9 +140,9 @@ impl Findings {
 
     /// Ignores every violation of these properties from now on, until [`Findings::clear`].
     pub(crate) fn waive(&mut self, properties: &[Property]) {
-        self.waived_properties = properties
+        self.waived_property_mask = properties
             .iter()
-            .fold(self.waived_properties, |waived_mask, property| waived_mask | property.bit());
+            .fold(self.waived_property_mask, |waived_mask, property| waived_mask | property.bit());
     }
 
     /// Removes all violations and keeps the allocations.
@@ -151,8 +151,8 @@ impl Findings {
         self.safety_violation = None;
         self.invariant_violations.clear();
         self.evidence_by_property.clear();
-        (self.checked_properties, self.exercised_checks) = (0, ExercisedChecks::default());
-        self.waived_properties = 0;
+        (self.checked_property_mask, self.exercised_checks) = (0, ExercisedChecks::default());
+        self.waived_property_mask = 0;
     }
 
     /// Reports a violation. The `evidence` closure builds the observations that prove it, and is not
@@ -163,7 +163,7 @@ impl Findings {
         let is_safety = property.class() == PropertyClass::Outcome;
         self.mark_checked(property);
         // The first safety violation ends the run, so a second one is never shown.
-        if self.waived_properties & property.bit() != 0 || is_safety && self.safety_violation.is_some() {
+        if self.waived_property_mask & property.bit() != 0 || is_safety && self.safety_violation.is_some() {
             return;
         }
         let mut evidence = evidence();
@@ -185,7 +185,7 @@ impl Findings {
     /// Counts a violation. Returns true if it must be stored: it is the run's first safety violation,
     /// or the first violation of its invariant.
     fn count_violation(&mut self, property: Property) -> bool {
-        if self.waived_properties & property.bit() != 0 {
+        if self.waived_property_mask & property.bit() != 0 {
             return false;
         }
         self.mark_checked(property);

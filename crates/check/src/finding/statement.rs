@@ -242,7 +242,7 @@ pub enum Statement {
     ServedAfterTimeoutNow { command: Command },
 }
 
-/// The state that a node changed while handling a pre-vote request, which must change nothing.
+/// The part of its state that a node wrongly changed while handling a pre-vote request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(missing_docs, reason = "the comment on each variant describes its fields")]
 pub enum Changed {

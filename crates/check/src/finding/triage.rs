@@ -89,25 +89,28 @@ impl CauseTracker {
     /// the run violated. Different bugs lead to the same safety violation, but usually break different
     /// invariants first.
     fn safety_violation_cause(&self, property: Property, text: &str) -> Cause {
-        let cause_following = |record: &CauseRecord| {
+        let cause_after_invariant = |record: &CauseRecord| {
             Cause::new(property, &format!("{text} after {}", record.cause.property().name()))
         };
-        let plain_cause = Cause::new(property, text);
-        let Some(first_record) = self.cause_records.first() else { return plain_cause };
+        let cause_without_invariant = Cause::new(property, text);
+        let Some(first_record) = self.cause_records.first() else { return cause_without_invariant };
         // Two known bugs can occur in one run in any order, which does not indicate a third bug. So if all
         // earlier violations are known, use the known failure that the run would have matched without the
         // unrelated violations.
-        let all_known = self.cause_records.iter().all(|record| record.is_known_failure);
-        let listed_cause = self
+        let all_violations_known = self.cause_records.iter().all(|record| record.is_known_failure);
+        let matching_known_cause = self
             .cause_records
             .iter()
-            .map(cause_following)
-            .chain([plain_cause])
+            .map(cause_after_invariant)
+            .chain([cause_without_invariant])
             .find(|cause| self.known_causes.contains(cause));
-        listed_cause.filter(|_| all_known).unwrap_or_else(|| cause_following(first_record))
+        matching_known_cause
+            .filter(|_| all_violations_known)
+            .unwrap_or_else(|| cause_after_invariant(first_record))
     }
 
-    /// The message whose handler caused the violation. `None` for checks that run between steps.
+    /// The kind of the message whose handler caused the violation. `None` for checks that run between
+    /// steps.
     fn trigger_message(&self, property: Property, at: At, evidence: &[Evidence]) -> Option<Kind> {
         use Property::{
             AcknowledgedMeansKept, Audit, FreshReads, Linearizability, LogOrder, StepsDownInTime,
@@ -122,7 +125,7 @@ impl CauseTracker {
         self.handled_message(at).filter(|_| !is_between_steps)
     }
 
-    /// The message that this step handled, if any.
+    /// The kind of the message that the node handled in the step `at`, if any.
     pub(crate) fn handled_message(&self, at: At) -> Option<Kind> {
         let (step, kind) = (*self.last_received_messages.get(at.node.slot())?)?;
         (step == at.step).then_some(kind)
@@ -191,22 +194,23 @@ mod tests {
     #[test]
     fn known_safety_failure_matches_despite_unrelated_known_violations() {
         let (first_known, second_known) = ((Monotonicity, "InTerm"), (TermsGoUp, "InTerm"));
-        let exact_text = "InTerm after monotonicity";
-        for listed_text in ["InTerm", "InTerm after terms_go_up", exact_text] {
+        let default_signature = "InTerm after monotonicity";
+        for known_signature in ["InTerm", "InTerm after terms_go_up", default_signature] {
             assert_eq!(
-                last_cause(&[first_known, second_known, (LogMatching, listed_text)]),
-                (listed_text.to_owned(), true)
+                last_cause(&[first_known, second_known, (LogMatching, known_signature)]),
+                (known_signature.to_owned(), true)
             );
         }
-        let both_listed = [first_known, second_known, (LogMatching, "InTerm"), (LogMatching, exact_text)];
-        assert_eq!(last_cause(&both_listed), (exact_text.to_owned(), true));
+        let both_listed =
+            [first_known, second_known, (LogMatching, "InTerm"), (LogMatching, default_signature)];
+        assert_eq!(last_cause(&both_listed), (default_signature.to_owned(), true));
         for known_causes in [
             &[first_known, second_known][..],
             &[first_known, second_known, (LogMatching, "InTerm after fresh_reads")],
             &[first_known, (LogMatching, "InTerm")],
             &[second_known, (LogMatching, "InTerm")],
         ] {
-            assert_eq!(last_cause(known_causes), (exact_text.to_owned(), false), "{known_causes:?}");
+            assert_eq!(last_cause(known_causes), (default_signature.to_owned(), false), "{known_causes:?}");
         }
     }
 }

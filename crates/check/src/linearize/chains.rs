@@ -152,9 +152,9 @@ impl<'a> ChainBuilder<'a> {
             while response_queue.next_if(|&&chain_index| is_placed[chain_index]).is_some() {}
             next_chain = invocation_queue.peek().zip(response_queue.peek()).map(
                 |(&&earliest_invoked, &&earliest_completed)| {
-                    let can_go_first = self.chains[earliest_invoked].last_invocation
+                    let earliest_invoked_fits = self.chains[earliest_invoked].last_invocation
                         <= self.chains[earliest_completed].earliest_response;
-                    if can_go_first { earliest_invoked } else { earliest_completed }
+                    if earliest_invoked_fits { earliest_invoked } else { earliest_completed }
                 },
             );
         }
@@ -180,9 +180,9 @@ fn verify_order(calls: &[Call], order: &[usize]) -> KeyVerdict {
             let blocked = blocked_calls(calls, &order[i..], earliest_responses[i]);
             // If the failing call was invoked too late to be among the blocked calls, report it as the last of
             // the preceding calls instead.
-            let context_end = i + usize::from(!blocked.contains(&position));
+            let preceding_calls_end = i + usize::from(!blocked.contains(&position));
             let preceding_calls =
-                order[context_end.saturating_sub(MAX_PRECEDING_CALLS)..context_end].to_vec();
+                order[preceding_calls_end.saturating_sub(MAX_PRECEDING_CALLS)..preceding_calls_end].to_vec();
             return KeyVerdict::NotLinearizable(SearchDeadEnd {
                 stored_value,
                 preceding_calls,

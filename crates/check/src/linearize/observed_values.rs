@@ -48,11 +48,11 @@ pub(super) fn infer_accesses(
     positions: &[usize],
     remaining_steps: &mut u64,
 ) -> Option<InferredAccesses> {
-    let completed_access = |&position: &usize| {
+    let access_if_completed = |&position: &usize| {
         let (_, result) = calls[position].answered?;
         Some(access_of(position, calls[position].operation, result))
     };
-    let mut accesses: Vec<ValueAccess> = positions.iter().filter_map(completed_access).collect();
+    let mut accesses: Vec<ValueAccess> = positions.iter().filter_map(access_if_completed).collect();
     let mut writers = ValueWriters::new(calls, positions, &accesses);
     // Pair each observed value with the time of a response that shows it. The value's writer was
     // invoked before that time. The latest observations are resolved first.
@@ -226,9 +226,9 @@ impl ValueWriters {
             }
             for &PendingAppend { position, appended_value, .. } in pending_appends {
                 let previous_value = undo_append(value, appended_value);
-                let is_counted = writer.is_some_and(|writer| writer.position == position);
+                let is_writer_already_counted = writer.is_some_and(|writer| writer.position == position);
                 let append_search = AppendSequenceSearch { writers: self, pending_appends };
-                if !is_counted
+                if !is_writer_already_counted
                     && previous_value != value
                     && append_search.can_reach(
                         previous_value,

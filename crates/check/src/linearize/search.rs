@@ -62,11 +62,11 @@ struct LinearizedCall {
     previous_value: Value,
     /// Whether backtracking can skip the alternatives to this call, because it is read-only and its
     /// result matches.
-    is_forced: bool,
+    skips_alternatives: bool,
     is_completed: bool,
     /// The number of consecutive calls without a response that end with this call; 0 if this call
     /// completed.
-    pending_streak: usize,
+    consecutive_pending_calls: usize,
 }
 
 /// The state of a backtracking search for a linearization of the calls on one key.
@@ -84,9 +84,9 @@ struct LinearizationSearch<'a> {
     /// The visited states: the set of linearized calls, the value, and the number of trailing pending calls.
     visited_states: BTreeSet<(u128, Value, usize)>,
     /// The max number of consecutive pending calls in the current pass.
-    max_pending_streak: usize,
+    max_consecutive_pending_calls: usize,
     /// Whether the limit on consecutive pending calls excluded a call that could have been linearized.
-    hit_streak_limit: bool,
+    hit_pending_call_limit: bool,
     /// The dead end at which the most completed calls were linearized, with the number of those calls.
     furthest_dead_end: Option<(usize, SearchDeadEnd)>,
 }
@@ -104,8 +104,8 @@ impl<'a> LinearizationSearch<'a> {
             completed_call_count: 0,
             call_set_hash: 0,
             visited_states: BTreeSet::new(),
-            max_pending_streak: 0,
-            hit_streak_limit: true,
+            max_consecutive_pending_calls: 0,
+            hit_pending_call_limit: true,
             furthest_dead_end: None,
         };
         search.build_lists(positions);
@@ -153,8 +153,8 @@ impl<'a> LinearizationSearch<'a> {
     /// Searches with an increasing limit on consecutive pending calls, until it finds an order or the limit
     /// excludes nothing.
     fn run(mut self, mut remaining_steps: u64) -> KeyVerdict {
-        while std::mem::take(&mut self.hit_streak_limit) {
-            self.max_pending_streak += 1;
+        while std::mem::take(&mut self.hit_pending_call_limit) {
+            self.max_consecutive_pending_calls += 1;
             self.visited_states.clear();
             match self.search_pass(&mut remaining_steps) {
                 Some(true) => return KeyVerdict::Linearizable,
@@ -198,34 +198,36 @@ impl<'a> LinearizationSearch<'a> {
         let Call { operation, answered: response, .. } = self.calls[position];
         let (outcome, previous_value) = (operation.apply(self.stored_value), self.stored_value);
         let changes_value = outcome.stored != previous_value;
-        let previous_streak = self.linearized_calls.last().map_or(0, |call| call.pending_streak);
+        let preceding_pending_calls =
+            self.linearized_calls.last().map_or(0, |call| call.consecutive_pending_calls);
         // A pending call may never have happened, so skip orders in which it changes nothing or a put
         // immediately overwrites it.
-        let overwrites_pending = previous_streak > 0 && matches!(operation, Operation::Put { .. });
+        let overwrites_pending = preceding_pending_calls > 0 && matches!(operation, Operation::Put { .. });
         let is_allowed =
             response.map_or(changes_value, |(_, result)| result == outcome.result) && !overwrites_pending;
         let is_completed = response.is_some();
-        let pending_streak = if is_completed { 0 } else { previous_streak + 1 };
+        let consecutive_pending_calls = if is_completed { 0 } else { preceding_pending_calls + 1 };
         // If the limit on consecutive pending calls excludes a valid call, a failed pass is inconclusive
         // and must be repeated with a higher limit.
-        self.hit_streak_limit |= is_allowed && pending_streak > self.max_pending_streak;
+        self.hit_pending_call_limit |=
+            is_allowed && consecutive_pending_calls > self.max_consecutive_pending_calls;
         let call_set_hash = self.call_set_hash ^ call_hash(position);
         if !is_allowed
-            || pending_streak > self.max_pending_streak
-            || !self.visited_states.insert((call_set_hash, outcome.stored, pending_streak))
+            || consecutive_pending_calls > self.max_consecutive_pending_calls
+            || !self.visited_states.insert((call_set_hash, outcome.stored, consecutive_pending_calls))
         {
             return self.list_nodes[list_node].next;
         }
         let returns_value = matches!(operation, Operation::Get { .. } | Operation::CompareAndSet { .. });
         // A matching read changes nothing, so linearizing it now cannot rule out any order.
-        let is_forced = is_completed && returns_value && !changes_value;
+        let skips_alternatives = is_completed && returns_value && !changes_value;
         self.linearized_calls.push(LinearizedCall {
             list_node,
             position,
             previous_value,
-            is_forced,
+            skips_alternatives,
             is_completed,
-            pending_streak,
+            consecutive_pending_calls,
         });
         self.completed_calls_linearized += usize::from(is_completed);
         (self.call_set_hash, self.stored_value) = (call_set_hash, outcome.stored);
@@ -242,7 +244,7 @@ impl<'a> LinearizationSearch<'a> {
             self.completed_calls_linearized -= usize::from(call.is_completed);
             self.call_set_hash ^= call_hash(call.position);
             self.stored_value = call.previous_value;
-            if !call.is_forced {
+            if !call.skips_alternatives {
                 return Some(self.list_nodes[call.list_node].next);
             }
         }

@@ -144,8 +144,8 @@ proptest! {
         let conflicting_calls = minimal_contradiction(&calls, 1, STEP_BUDGET);
         prop_assert_eq!(conflicting_calls.is_empty(), brute_force::has_legal_order(&calls), "{:?} {:?}", conflicting_calls, calls);
         let responses = calls.iter().filter_map(|call| Some(call.answered?.0));
-        let illegal_responses = responses.filter(|&response| !brute_force::has_legal_order(&history_until(&calls, response)));
-        if let Some(first_response) = illegal_responses.min() {
+        let non_linearizable_response_times = responses.filter(|&response| !brute_force::has_legal_order(&history_until(&calls, response)));
+        if let Some(first_response) = non_linearizable_response_times.min() {
             let history_prefix = history_until(&calls, first_response);
             let invoked_calls = (0..calls.len()).filter(|&call| calls[call].invoked < first_response);
             let kept = invoked_calls.enumerate().filter(|(_, call)| conflicting_calls.contains(call));

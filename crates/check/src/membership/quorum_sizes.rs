@@ -124,7 +124,7 @@ impl QuorumSizes {
     }
 }
 
-/// The first voter set of a configuration in which `nodes` are not a quorum.
+/// The first voter set of `members` in which the nodes in `node_mask` are not a quorum, if any.
 #[inline]
 fn voter_set_lacking_quorum(sizes: &SizeByVoterCount, members: Membership, node_mask: u64) -> Option<u64> {
     let lacks_quorum =

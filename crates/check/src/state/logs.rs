@@ -128,7 +128,7 @@ impl TrackedLog {
     /// Replaces the in-memory log after `from_index` with these prefix hashes. The entries up to `from_index` are
     /// kept.
     pub(crate) fn replace_memory_suffix(&mut self, from_index: Index, prefix_hashes: &[PrefixHash]) {
-        self.unshare_after(from_index);
+        self.detach_disk_suffix(from_index);
         self.in_memory.truncate(from_index);
         self.in_memory.extend(prefix_hashes.iter().copied());
         self.extend_shared_prefix();
@@ -171,7 +171,7 @@ impl TrackedLog {
         }
         let log_change = LogChange { from_index: index, previous_last_index };
         // The disk keeps the old entries until it is overwritten too, so save their prefix hashes first.
-        self.unshare_after(index - 1);
+        self.detach_disk_suffix(index - 1);
         self.in_memory.truncate(index - 1);
         while index <= last_index {
             let entry = replica.entry(index);
@@ -188,12 +188,15 @@ impl TrackedLog {
         let last_index = self.in_memory.last_index();
         // If the log's length changed, the index just past the shorter length changed, whatever the node
         // reports.
-        let implied_from = last_index.min(state.last_index) + 1;
-        let reported_from = state.changed_from.unwrap_or(Index::MAX).max(1);
+        let index_past_shorter_log = last_index.min(state.last_index) + 1;
+        let reported_first_changed_index = state.changed_from.unwrap_or(Index::MAX).max(1);
         ReportedLogChange {
-            from_index: reported_from.min(implied_from),
-            is_consistent: reported_from <= implied_from || state.last_index == last_index,
-            is_plausible: state.last_index.saturating_sub(reported_from.min(implied_from))
+            from_index: reported_first_changed_index.min(index_past_shorter_log),
+            is_consistent_with_length: reported_first_changed_index <= index_past_shorter_log
+                || state.last_index == last_index,
+            has_plausible_size: state
+                .last_index
+                .saturating_sub(reported_first_changed_index.min(index_past_shorter_log))
                 < MAX_CHANGED_ENTRIES,
         }
     }
@@ -208,7 +211,7 @@ impl TrackedLog {
 
     /// Moves the shared prefix hashes after `last_index` to the disk-only part. Call this before changing the
     /// in-memory log after that index.
-    fn unshare_after(&mut self, last_index: Index) {
+    fn detach_disk_suffix(&mut self, last_index: Index) {
         while self.common_index > last_index {
             self.disk_only_hashes.push_front(
                 self.in_memory.hash_at(self.common_index).expect("memory reaches up to where both agree"),
@@ -236,9 +239,9 @@ pub(crate) struct ReportedLogChange {
     /// The lowest index that must be read.
     pub(crate) from_index: Index,
     /// False if the length of the log proves a change below the reported index.
-    pub(crate) is_consistent: bool,
+    pub(crate) is_consistent_with_length: bool,
     /// False if implausibly many entries changed, so that reading them could exhaust memory.
-    pub(crate) is_plausible: bool,
+    pub(crate) has_plausible_size: bool,
 }
 
 #[cfg(test)]

@@ -81,7 +81,7 @@ pub(crate) struct ObservedStep {
     /// The node's state before the step; the default state in its first step after a start.
     pub(crate) before: Observation,
     /// When the node first had the state `before`.
-    pub(crate) before_at: At,
+    pub(crate) before_state_since: At,
     /// The observation after the step.
     pub(crate) after: Observation,
     /// How the log really changed, which may differ from what the replica reported.

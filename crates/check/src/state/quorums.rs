@@ -65,8 +65,8 @@ impl QuorumTracker {
         }
     }
 
-    /// Records the active configuration of a node whose log ends at `last_index`. No log entry may be
-    /// known for that configuration.
+    /// Records the active configuration of a node whose log ends at `last_index`. If no known log entry
+    /// holds that configuration, it is recorded at `last_index`.
     pub(crate) fn record_active_config(&mut self, last_index: Index, members: Membership) {
         if self.known_configs.iter().all(|indexed_config| indexed_config.1 != members) {
             self.record_config(last_index, members);
@@ -113,7 +113,7 @@ impl QuorumTracker {
     #[inline]
     pub(crate) fn accept_commit_quorum(&mut self, node: NodeId, is_leader: bool, durable_nodes: u64) -> bool {
         if self.has_dynamic_membership {
-            self.find_commit_config(node, is_leader, durable_nodes)
+            self.try_select_commit_config(node, is_leader, durable_nodes)
         } else {
             self.sizes.is_commit_quorum(self.last_commit_config, durable_nodes)
         }
@@ -127,7 +127,7 @@ impl QuorumTracker {
     /// The last configuration among the committed entries also counts: a leader may decide a commit,
     /// append a membership change, and only then publish the commit index.
     #[inline(never)]
-    fn find_commit_config(&mut self, node: NodeId, is_leader: bool, durable_nodes: u64) -> bool {
+    fn try_select_commit_config(&mut self, node: NodeId, is_leader: bool, durable_nodes: u64) -> bool {
         let other_configs = self
             .known_configs
             .iter()

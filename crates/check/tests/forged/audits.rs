@@ -20,7 +20,7 @@ fn log_audit_passes_for_correct_cluster() {
     harness.set_log(2, 3, &[(2, 3)]);
     harness.set_log(3, 3, &[(3, 4)]);
     assert!(harness.checks.was_checked(Property::Audit));
-    harness.audit();
+    harness.audit_full_logs();
     harness.assert_no_violation();
 }
 
@@ -30,7 +30,7 @@ fn audit_detects_unreported_log_change() {
     harness.node(2).log[1] = entry(2, 9);
     harness.finish_step(2);
     harness.assert_no_violation();
-    harness.audit();
+    harness.audit_full_logs();
     let finding = harness.assert_only_violation(Property::Audit);
     assert_eq!(
         violation_lines(finding),
@@ -47,7 +47,7 @@ fn audit_detects_log_change_below_the_reported_first_changed_index() {
     harness.node(2).log = entries(&[(1, 1), (2, 7), (2, 8)]);
     harness.node(2).first_changed_index = Some(3);
     harness.finish_step(2);
-    harness.audit();
+    harness.audit_full_logs();
     harness.assert_only_violation(Property::Audit);
 }
 
@@ -55,7 +55,7 @@ fn audit_detects_log_change_below_the_reported_first_changed_index() {
 fn audit_detects_log_matching_violation_from_unreported_overwrite() {
     let mut harness = replicated_cluster();
     harness.node(2).log[1] = entry(1, 9);
-    harness.audit();
+    harness.audit_full_logs();
     harness.assert_violated(Property::Audit);
     assert_eq!(
         violation_lines(harness.assert_violated(Property::LogMatching)),
@@ -67,7 +67,7 @@ fn audit_detects_log_matching_violation_from_unreported_overwrite() {
 fn audit_detects_equal_entries_after_different_prefixes() {
     let mut harness = replicated_cluster();
     harness.node(2).log[0] = entry(0, 1);
-    harness.audit();
+    harness.audit_full_logs();
     harness.assert_violated(Property::LogMatching);
 }
 
@@ -87,7 +87,7 @@ fn audit_skips_entries_that_a_node_is_still_changing() {
     let fake_node = harness.node(2);
     (fake_node.log[1], fake_node.first_changed_index) = (entry(2, 9), Some(2));
     fake_node.log.push(entry(2, 10));
-    harness.audit();
+    harness.audit_full_logs();
     harness.assert_no_violation();
 }
 
@@ -96,7 +96,7 @@ fn log_of_crashed_node_is_not_audited() {
     let mut harness = replicated_cluster();
     harness.crash(2);
     harness.node(2).log.clear();
-    harness.audit();
+    harness.audit_full_logs();
     harness.assert_no_violation();
 }
 
@@ -105,7 +105,7 @@ fn audit_rechecks_durability_of_committed_entries() {
     let mut harness = Harness::new(3);
     harness.set_log(1, 1, &[(1, 1)]);
     harness.commit(1, 1);
-    harness.audit();
+    harness.audit_full_logs();
     let violations = harness.checks.findings().invariant_violations();
     assert_eq!((violations[0].finding.property, violations[0].count), (Property::CommitDurability, 2));
 }
@@ -118,7 +118,7 @@ fn restart_with_the_durable_log_passes_audit() {
     harness.crash(2);
     harness.restart(2, 0, entries(&[(1, 1), (1, 2), (1, 3)]));
     harness.set_log(2, 4, &[(2, 5)]);
-    harness.audit();
+    harness.audit_full_logs();
     harness.assert_no_violation();
 }
 
@@ -150,11 +150,11 @@ fn audit_allows_match_index_to_decrease_only_in_a_new_term() {
     let mut harness = replicated_cluster();
     harness.elect(1, 2, &[2]);
     harness.node(1).peer_progress = vec![None, Some((2, 3)), None];
-    harness.audit();
+    harness.audit_full_logs();
     (harness.node(1).term, harness.node(1).peer_progress) = (3, vec![None, Some((0, 3)), None]);
-    harness.audit();
+    harness.audit_full_logs();
     harness.assert_no_violation();
     harness.node(1).term = 2;
-    harness.audit();
+    harness.audit_full_logs();
     harness.assert_violated(Property::Monotonicity);
 }

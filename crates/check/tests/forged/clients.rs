@@ -401,11 +401,11 @@ fn durability_check_uses_highest_acknowledged_index() {
 }
 
 #[test]
-fn acknowledged_write_overwritten_on_disk_is_reported_at_audit() {
+fn full_log_check_reports_acknowledged_write_overwritten_on_disk() {
     let mut harness = cluster_with_acknowledged_write(&[1, 2], true);
     harness.persist_log(2, 2, &[entry(2, 4)]);
     assert_eq!(harness.checks.findings().safety_violation(), None);
-    harness.audit();
+    harness.audit_full_logs();
     harness.assert_violated(Property::AcknowledgedMeansKept);
 }
 
@@ -416,7 +416,7 @@ fn acknowledged_write_on_quorum_of_crashed_nodes_is_accepted() {
         harness.crash(n);
     }
     harness.wipe_disk(3);
-    harness.audit();
+    harness.audit_full_logs();
     harness.assert_no_violation();
     assert!(harness.checks.was_checked(Property::AcknowledgedMeansKept));
 }
@@ -426,7 +426,7 @@ fn write_durability_check_does_not_run_before_first_client_reply() {
     let mut harness = Harness::new(3);
     harness.set_log(1, 1, &[(1, 1)]);
     harness.crash(1);
-    harness.audit();
+    harness.audit_full_logs();
     assert!(!harness.checks.was_checked(Property::AcknowledgedMeansKept));
 }
 
@@ -438,6 +438,6 @@ fn wiped_node_may_restart_with_empty_state() {
     harness.crash(2);
     harness.wipe_disk(2);
     harness.restart(2, 0, vec![]);
-    harness.audit();
+    harness.audit_full_logs();
     harness.assert_no_violation();
 }

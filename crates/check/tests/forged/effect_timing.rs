@@ -39,9 +39,9 @@ fn commit_step_with_effect(emit_effect: impl Fn(&mut Checks, At, Command), fsync
 #[track_caller]
 fn assert_requires_fsync(property: Property, emit_effect: impl Fn(&mut Checks, At, Command)) {
     commit_step_with_effect(&emit_effect, true).assert_no_violation();
-    let early_effect_run = commit_step_with_effect(&emit_effect, false);
+    let effect_before_fsync = commit_step_with_effect(&emit_effect, false);
     assert_eq!(
-        violation_lines(early_effect_run.assert_only_violation(property))[1],
+        violation_lines(effect_before_fsync.assert_only_violation(property))[1],
         "entry 1 is durable on 1 of 3 voters"
     );
 }
@@ -185,7 +185,7 @@ fn flexible_quorum_sizes_override_majority_quorums() {
         harness.elect(1, 1, voting_nodes);
         (1..=replica_count).for_each(|n| harness.set_durable_log(n, 1, &[(1, 0)]));
         harness.commit(1, 1);
-        harness.audit();
+        harness.audit_full_logs();
         harness
     };
     elect_and_commit(&[2, 3, 4], 2).assert_no_violation();

@@ -101,8 +101,8 @@ fn reported_leadership_transfer_result_must_match_actual_leader() {
 }
 
 /// Node n2 requests pre-votes and, if `hears_from_leader` is set, receives a heartbeat. It then starts
-/// an election on receiving one pre-vote reply from node `replier`.
-fn run_pre_vote_election(hears_from_leader: bool, replier: u8, granted: Option<bool>) -> Harness {
+/// an election on receiving one pre-vote reply from node `replying_node`.
+fn run_pre_vote_election(hears_from_leader: bool, replying_node: u8, granted: Option<bool>) -> Harness {
     let mut harness = cluster_led_by_n1();
     harness.checks.set_min_election_timeout(NodeId(1), 1_000_000);
     run_step(&mut harness, 2, |checks, at| {
@@ -113,7 +113,7 @@ fn run_pre_vote_election(hears_from_leader: bool, replier: u8, granted: Option<b
     }
     (harness.node(2).role, harness.node(2).term) = (Role::Candidate, 2);
     run_step(&mut harness, 2, |checks, at| {
-        checks.on_receive(at, NodeId(replier - 1), &message_with_name("PreVoteReply", granted))
+        checks.on_receive(at, NodeId(replying_node - 1), &message_with_name("PreVoteReply", granted))
     });
     harness
 }
@@ -256,15 +256,15 @@ fn pending_membership_change_does_not_let_learner_start_election() {
 
 #[test]
 fn read_must_be_confirmed_by_voters_after_it_began() {
-    let serve_read = |confirmer: u8, reply_age_in_steps: u32| {
+    let serve_read = |confirming_node: u8, reply_age_in_steps: u32| {
         let mut harness = with_committed_configs(&[with_learners(voter_config(&[1, 2, 3]), &[4])]);
         harness.checks.enable_read_checks(NodeId(0), false);
         let command = harness.invoke(1, Operation::Get { key: 0 });
-        let sent_step = harness.next_step(confirmer).step - reply_age_in_steps;
+        let sent_step = harness.next_step(confirming_node).step - reply_age_in_steps;
         run_step(&mut harness, 1, |checks, at| {
             checks.on_deliver(
                 at,
-                NodeId(confirmer - 1),
+                NodeId(confirming_node - 1),
                 sent_step,
                 &message_with_name("HeartbeatReply", None),
             );
@@ -401,6 +401,8 @@ fn leader_committing_its_own_removal_must_not_count_itself() {
 
 #[test]
 fn restoring_a_snapshot_requires_all_its_chunks() {
+    // Each delivery is (snapshot index, chunk number). These two values stand for a crash of the
+    // receiver, and for a snapshot that arrives in one message.
     const CRASH_EVENT: (u64, u32) = (0, 0);
     const WHOLE_SNAPSHOT: (u64, u32) = (2, 0);
     let restore_from_chunks = |chunks: &[(u64, u32)]| {

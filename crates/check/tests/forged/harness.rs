@@ -302,7 +302,8 @@ impl Harness {
         self.set_role(n, Role::Leader, term);
     }
 
-    pub(crate) fn audit(&mut self) {
+    /// Makes the checker reread the whole log of every node, to find changes that were not reported.
+    pub(crate) fn audit_full_logs(&mut self) {
         let at = self.next_step(1);
         let replicas: Vec<_> =
             self.nodes.iter().enumerate().map(|(i, node)| (NodeId(i as u8), node)).collect();

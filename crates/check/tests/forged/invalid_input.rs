@@ -25,7 +25,7 @@ fn implausible_last_index_is_reported_without_reading_the_log() {
                 violation_lines(finding)[1],
                 format!("n1 reports an implausibly high last log index, {last_index}")
             );
-            harness.audit();
+            harness.audit_full_logs();
         }
     }
 }
@@ -51,7 +51,7 @@ fn commit_index_past_log_end_is_reported_and_ignored() {
     harness.assert_only_violation(Property::Monotonicity);
     harness.commit(2, 1);
     harness.elect(2, 5, &[3]);
-    harness.audit();
+    harness.audit_full_logs();
     harness.assert_only_violation(Property::Monotonicity);
 }
 
@@ -95,7 +95,7 @@ fn terms_near_u64_max_do_not_crash_the_checker() {
         harness.send(3, 1, vote_reply(term, true));
         harness.set_role(3, Role::Leader, term);
     }
-    harness.audit();
+    harness.audit_full_logs();
     harness.assert_violated(Property::TermsGoUp);
 }
 
@@ -292,7 +292,7 @@ fn checker_reset_clears_all_state_of_previous_run() {
     }
     next_run.commit(2, 1);
     next_run.apply(2, 1, 7, 7);
-    next_run.audit();
+    next_run.audit_full_logs();
     next_run.assert_no_violation();
 }
 
@@ -319,6 +319,6 @@ fn checker_supports_cluster_of_63_voters() {
     harness.set_role(1, Role::Leader, 1);
     *harness.node(63) = FakeNode { term: 1, ..FakeNode::default() };
     harness.finish_step(63);
-    harness.audit();
+    harness.audit_full_logs();
     harness.assert_no_violation();
 }

@@ -409,7 +409,7 @@ fn match_index_must_not_decrease_or_reach_next_index() {
         harness.finish_step(1);
         assert_eq!(violation_lines(harness.assert_only_violation(Property::Monotonicity)), expected_lines);
         let mut audited_harness = leader_with_progress(match_and_next_index);
-        audited_harness.audit();
+        audited_harness.audit_full_logs();
         assert_eq!(
             violation_lines(audited_harness.assert_only_violation(Property::Monotonicity)),
             expected_lines

@@ -125,7 +125,7 @@ fn follower_commit_may_rely_on_configuration_lost_in_leader_crash() {
         harness.set_role(1, Role::Follower, 2);
         harness.set_role(1, Role::Follower, 3);
     });
-    harness.audit();
+    harness.audit_full_logs();
     harness.assert_no_violation();
 }
 
@@ -191,7 +191,7 @@ fn acknowledged_write_must_be_durable_in_latest_configuration() {
         if wiped_nodes.contains(&4) {
             harness.assert_violated(Property::AcknowledgedMeansKept);
         } else {
-            harness.audit();
+            harness.audit_full_logs();
             harness.assert_no_violation();
         }
     }

@@ -43,7 +43,7 @@ fn checker_still_tracks_log_entries_after_compaction() {
     harness.set_durable_log(1, 5, &[(1, 5)]);
     harness.node(1).first_changed_index = Some(1);
     harness.finish_step(1);
-    harness.audit();
+    harness.audit_full_logs();
     assert_eq!(harness.checks.markers().count(Marker::Truncated), 0);
     assert_eq!(
         tracked_logs(&harness, 1),
@@ -74,7 +74,7 @@ fn installed_snapshot_may_replace_shorter_or_conflicting_log() {
         harness.install_snapshot(3, &LEADER_LOG);
         harness.set_durable_log(3, 5, &[(1, 5)]);
         harness.set_log(1, 5, &[(1, 5)]);
-        harness.audit();
+        harness.audit_full_logs();
         assert_eq!(harness.checks.markers().count(Marker::Truncated), truncation_count);
         assert_eq!(
             tracked_logs(&harness, 3),
@@ -126,7 +126,7 @@ fn in_memory_snapshot_that_matches_no_nodes_log_is_rejected() {
         assert_eq!(tracked_logs(&harness, 3)[1], [], "what is in it nobody knows");
         harness.set_log(3, last_included.0 + 1, &[(2, 8), (2, 9)]);
         harness.commit(3, last_included.0 + 1);
-        harness.audit();
+        harness.audit_full_logs();
     }
 }
 
@@ -164,7 +164,7 @@ fn older_snapshot_is_accepted_only_if_it_matches_a_known_log() {
         (harness.node(1).snapshot_last, harness.node(1).first_changed_index) =
             (last_included, Some(last_included.0 + 1));
         harness.finish_step(1);
-        harness.audit();
+        harness.audit_full_logs();
         match is_valid {
             true => harness.assert_no_violation(),
             false => drop(harness.assert_only_violation(Property::Audit)),
@@ -184,14 +184,14 @@ fn leader_changing_term_of_its_snapshot_violates_append_only() {
 
 #[test]
 fn persisting_snapshot_must_keep_later_committed_entries() {
-    for (log_suffix, keeps_entry) in
+    for (log_suffix, keeps_later_entry) in
         [(&LEADER_LOG[3..], true), (&[], false), (&[(1, 9)], false), (&[(1, 9), (1, 5)], false)]
     {
         let mut harness = committed_cluster();
         harness.commit(1, 4);
         harness.assert_no_violation();
         harness.persist_snapshot(2, (3, 1), log_suffix);
-        match keeps_entry {
+        match keeps_later_entry {
             true => harness.assert_no_violation(),
             false => assert_eq!(
                 violation_lines(harness.assert_only_violation(Property::CommitDurability))[1],
@@ -203,14 +203,14 @@ fn persisting_snapshot_must_keep_later_committed_entries() {
 
 #[test]
 fn persisting_snapshot_must_keep_later_acknowledged_writes() {
-    for (log_suffix, keeps_entry) in [(&LEADER_LOG[3..], true), (&[], false)] {
+    for (log_suffix, keeps_later_entry) in [(&LEADER_LOG[3..], true), (&[], false)] {
         let mut harness = committed_cluster();
         let command = harness.invoke(1, Operation::Put { key: 1, value: 4 });
         harness.apply_with_result(1, 4, command, 0, 104);
         harness.reply(1, command, 0);
         harness.persist_snapshot(2, (3, 1), log_suffix);
         harness.crash(2);
-        match keeps_entry {
+        match keeps_later_entry {
             true => harness.assert_no_violation(),
             false => drop(harness.assert_only_violation(Property::AcknowledgedMeansKept)),
         }
@@ -315,7 +315,7 @@ fn audit_detects_unreported_snapshot_that_matches_no_nodes_log() {
         harness.node(1).snapshot_last = (3, term);
         harness.finish_step(1);
         harness.assert_no_violation();
-        harness.audit();
+        harness.audit_full_logs();
         assert_eq!(harness.checks.findings().violation_of(Property::Audit).is_none(), is_valid);
     }
 }
@@ -431,21 +431,23 @@ fn restart_with_snapshot_that_differs_from_disk_fails_audit() {
 #[test]
 fn implausible_snapshot_index_is_reported_and_ignored() {
     for index in [1 << 23, 1 << 60, Index::MAX - 1, Index::MAX] {
-        for (reported_last, first_changed) in [(4, None), (4, Some(1)), (index, None), (index, Some(index))] {
+        for (reported_last_index, first_changed_index) in
+            [(4, None), (4, Some(1)), (index, None), (index, Some(index))]
+        {
             let mut harness = committed_cluster();
             harness.persist_snapshot(2, (index, 1), &LEADER_LOG);
             harness.assert_only_violation(Property::Audit);
             let node = harness.node(2);
             (node.snapshot_last, node.last_index_override, node.first_changed_index) =
-                ((index, 1), Some(reported_last), first_changed);
+                ((index, 1), Some(reported_last_index), first_changed_index);
             node.commit_index = 1;
             harness.finish_step(2);
-            harness.audit();
+            harness.audit_full_logs();
             harness.crash(2);
             harness.start(2);
             harness.restore_snapshot(2, index, index, 1);
             harness.apply(2, 1, 1, 101);
-            harness.audit();
+            harness.audit_full_logs();
             assert_eq!(tracked_logs(&harness, 2)[0], entries(&LEADER_LOG), "and its disk is what it was");
         }
     }
@@ -453,25 +455,27 @@ fn implausible_snapshot_index_is_reported_and_ignored() {
 
 #[test]
 fn log_change_reported_below_snapshot_index_is_accepted() {
-    for first_changed in [0, 1, 3] {
+    for first_changed_index in [0, 1, 3] {
         let mut harness = committed_cluster();
         harness.compact(1, 3);
         harness.set_log(1, 4, &[(1, 4), (1, 5)]);
-        harness.node(1).first_changed_index = Some(first_changed);
+        harness.node(1).first_changed_index = Some(first_changed_index);
         harness.finish_step(1);
-        harness.audit();
+        harness.audit_full_logs();
         harness.assert_no_violation();
     }
 }
 
 #[test]
 fn last_index_below_snapshot_index_fails_audit() {
-    for (reported_last, first_changed) in [(0, None), (2, None), (2, Some(1)), (2, Some(3)), (0, Some(0))] {
+    for (reported_last_index, first_changed_index) in
+        [(0, None), (2, None), (2, Some(1)), (2, Some(3)), (0, Some(0))]
+    {
         let mut harness = committed_cluster();
-        harness.node(2).last_index_override = Some(reported_last);
-        (harness.node(2).snapshot_last, harness.node(2).first_changed_index) = ((3, 1), first_changed);
+        harness.node(2).last_index_override = Some(reported_last_index);
+        (harness.node(2).snapshot_last, harness.node(2).first_changed_index) = ((3, 1), first_changed_index);
         harness.finish_step(2);
-        harness.audit();
+        harness.audit_full_logs();
         harness.assert_only_violation(Property::Audit);
     }
 }

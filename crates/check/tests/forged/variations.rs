@@ -347,7 +347,7 @@ fn sole_voter_may_commit_addition_of_second_voter_but_no_later_entry() {
             replicate_log(&mut harness, 1, &[]);
         }
         harness.commit(1, index);
-        harness.audit();
+        harness.audit_full_logs();
         harness
     };
     commit_up_to(2, true).assert_no_violation();

@@ -143,12 +143,16 @@ fn election_triggered_by_timeout_now_message_from_old_term_is_rejected() {
     );
 }
 
-/// Node n2 receives a heartbeat from leader n3 in term 3. The callback `before_vote` then runs, after
-/// which n2 votes for n1 in term 4.
-fn vote_after_heartbeat(leader_stickiness: Option<bool>, before_vote: impl FnOnce(&mut Harness)) -> Harness {
+/// Node n2 receives a heartbeat from leader n3 in term 3. The callback `before_vote` then runs,
+/// after which n2 votes for n1 in term 4. Leader stickiness is disabled if `stickiness_survives_restart` is
+/// `None`.
+fn vote_after_heartbeat(
+    stickiness_survives_restart: Option<bool>,
+    before_vote: impl FnOnce(&mut Harness),
+) -> Harness {
     let mut harness = cluster_with_two_followers();
     harness.checks.set_min_election_timeout(NodeId(1), u64::MAX);
-    leader_stickiness
+    stickiness_survives_restart
         .into_iter()
         .for_each(|survives_restart| harness.checks.enable_leader_stickiness(NodeId(1), survives_restart));
     harness.receive(2, 3, append_entries(3, 2, 0));

@@ -143,10 +143,13 @@ impl ModelCluster {
         }
     }
 
-    pub(crate) fn run_operation(&mut self, [action, node_choice, peer_choice, variant]: RandomOperation) {
+    pub(crate) fn run_operation(
+        &mut self,
+        [action, node_choice, peer_choice, option_choice]: RandomOperation,
+    ) {
         let (n, peer) =
             (usize::from(node_choice) % self.nodes.len(), usize::from(peer_choice) % self.nodes.len());
-        self.may_trigger_bug = variant % 2 == 0;
+        self.may_trigger_bug = option_choice % 2 == 0;
         if !self.nodes[n].is_up {
             if action % 4 == 0 {
                 self.restart(n);
@@ -156,15 +159,15 @@ impl ModelCluster {
         let live_leader = self.pick_leader(usize::from(node_choice));
         let leader = live_leader.unwrap_or(n);
         match action % 32 {
-            0..3 if live_leader.is_some() && variant % 4 < 2 => self.replicate(leader, peer, 0),
-            0..3 => self.start_election(n, peer_choice, variant % 3 == 0),
+            0..3 if live_leader.is_some() && option_choice % 4 < 2 => self.replicate(leader, peer, 0),
+            0..3 => self.start_election(n, peer_choice, option_choice % 3 == 0),
             3..5 => self.count_votes(n),
             5..9 => self.propose_command(leader),
             9..12 => self.persist_log(leader),
-            12..21 => self.replicate(leader, peer, usize::from(variant)),
+            12..21 => self.replicate(leader, peer, usize::from(option_choice)),
             21..25 => self.advance_commit_index(leader),
             25..28 => {
-                let n = if variant % 4 < 2 { n } else { leader };
+                let n = if option_choice % 4 < 2 { n } else { leader };
                 self.apply_committed(n);
                 if self.takes_snapshots && peer_choice % 4 < 3 {
                     self.compact(n, peer_choice % 4 < 2);
@@ -235,7 +238,7 @@ impl ModelCluster {
         }
     }
 
-    fn start_election(&mut self, n: usize, voter_mask: u8, tallies_at_once: bool) {
+    fn start_election(&mut self, n: usize, voter_mask: u8, counts_votes_immediately: bool) {
         let node = &mut self.nodes[n];
         node.state.role = Role::Candidate;
         node.state.term += 1;
@@ -253,7 +256,7 @@ impl ModelCluster {
                 self.handle_vote_request(voter, n, term);
             }
         }
-        if tallies_at_once {
+        if counts_votes_immediately {
             self.count_votes(n);
         }
     }

@@ -50,8 +50,9 @@ pub(crate) enum Event {
         first_index: usize,
         entries: Vec<Entry>,
     },
-    /// A node persists a snapshot that covers `log`, after which its disk holds the entries in `tail`.
-    /// If `from` is set, the same write also rewrites the entries from that index onwards.
+    /// A node persists a snapshot that covers `log`, after which its disk holds the entries in
+    /// `log_suffix`. If `rewrite_from` is set, the same write also rewrites the entries from that index
+    /// onwards.
     SnapshotPersisted {
         node: usize,
         log: Vec<Entry>,
@@ -126,7 +127,7 @@ pub(crate) fn replay_history(node_count: usize, history: &[Event]) -> FirstViola
     replay_with_config(None, node_count, history)
 }
 
-/// Like `replay`, but enables membership changes if an initial configuration is given.
+/// Like `replay_history`, but enables membership changes if an initial configuration is given.
 pub(crate) fn replay_with_config(
     initial_config: Option<Membership>,
     node_count: usize,
@@ -193,9 +194,9 @@ fn report_event(checks: &mut Checks, step: usize, event: &Event) {
         Event::LogPersisted { node: n, first_index: from, entries } => {
             checks.on_durable(event_at(*n), None, Some((*from as Index, entries)));
         }
-        Event::SnapshotPersisted { node: n, log, log_suffix: tail, rewrite_from: from } => {
-            let suffix = from.map(|from| (from as Index, &tail[from - log.len() - 1..]));
-            checks.on_durable_snapshot(event_at(*n), last_index_and_term(log), suffix, tail);
+        Event::SnapshotPersisted { node: n, log, log_suffix, rewrite_from: from } => {
+            let suffix = from.map(|from| (from as Index, &log_suffix[from - log.len() - 1..]));
+            checks.on_durable_snapshot(event_at(*n), last_index_and_term(log), suffix, log_suffix);
         }
         Event::SnapshotRestored { node: n, index, applied_index: applied, state_hash: hash } => {
             let state = checks::StateMachineState { applied: *applied as Index, hash: *hash };

@@ -75,7 +75,7 @@ fn count_snapshot_events(history: &[Event], node_count: usize) -> [usize; 6] {
     let mut previous_logs = vec![vec![]; node_count];
     for event in history {
         match event {
-            Event::SnapshotPersisted { log_suffix: tail, .. } => counts[usize::from(tail.is_empty())] += 1,
+            Event::SnapshotPersisted { log_suffix, .. } => counts[usize::from(log_suffix.is_empty())] += 1,
             Event::SnapshotRestored { .. } => counts[2] += 1,
             Event::Start(_, state) => counts[3] += usize::from(state.snapshot_index > 0),
             Event::Step(n, state) if state.first_changed_index == Some(state.snapshot_index + 1) => {

@@ -1,7 +1,7 @@
 //! A slow reference checker, which re-examines the whole history after every event.
 //!
 //! This checker shares only the property names with the production checker. It compares log
-//! prefixes entry by entry, never by prefix ID.
+//! prefixes entry by entry, never by prefix hash.
 
 #![expect(clippy::wildcard_enum_match_arm, reason = "each question is about a few kinds of event only")]
 
@@ -141,11 +141,9 @@ impl<'a> HistoryPrefix<'a> {
                     log.truncate(from - 1);
                     log.extend_from_slice(entries);
                 }
-                Event::SnapshotPersisted { node: n, log: snapshot_log, log_suffix: tail, .. }
-                    if *n == node =>
-                {
+                Event::SnapshotPersisted { node: n, log: snapshot_log, log_suffix, .. } if *n == node => {
                     log.clone_from(snapshot_log);
-                    log.extend_from_slice(tail);
+                    log.extend_from_slice(log_suffix);
                 }
                 _ => {}
             }
@@ -166,7 +164,7 @@ impl<'a> HistoryPrefix<'a> {
         let prefix = state.log.get(..state.commit_index)?;
         let last_start =
             self.events.iter().rposition(|event| matches!(event, Event::Start(n, _) if *n == node))?;
-        let is_earlier_since_start = |position: usize, n: usize, observed_state: &NodeState| {
+        let is_prior_valid_observation = |position: usize, n: usize, observed_state: &NodeState| {
             position + 1 < self.events.len()
                 && position >= last_start
                 && n == node
@@ -174,7 +172,7 @@ impl<'a> HistoryPrefix<'a> {
         };
         let max_commit_index = self
             .observations()
-            .filter(|&(position, n, observed_state)| is_earlier_since_start(position, n, observed_state))
+            .filter(|&(position, n, observed_state)| is_prior_valid_observation(position, n, observed_state))
             .map(|(_, _, observed_state)| observed_state.commit_index)
             .max();
         (state.commit_index > max_commit_index.unwrap_or(0)).then_some((state.term, prefix))
@@ -487,8 +485,8 @@ fn violates_term_monotonicity(history: &HistoryPrefix<'_>) -> bool {
 fn violates_persist_before_send(history: &HistoryPrefix<'_>) -> bool {
     if let Some(event @ Event::Sent { from, message, .. }) = history.events.last() {
         let (term, voted_for, _) = history.durable_state(*from);
-        let is_unpersisted = |(_, candidate, _)| term <= message.term && voted_for != Some(candidate);
-        return (message.term > term || vote_in_event(event).is_some_and(is_unpersisted))
+        let is_vote_unpersisted = |(_, candidate, _)| term <= message.term && voted_for != Some(candidate);
+        return (message.term > term || vote_in_event(event).is_some_and(is_vote_unpersisted))
             && needs_durable_hard_state(history);
     }
     if counts_unsynced_vote(history) {
@@ -566,6 +564,8 @@ fn contacted_peers(history: &HistoryPrefix<'_>, node: usize) -> BTreeSet<usize> 
     peers
 }
 
+/// Whether the last event has a fabricated snapshot, or starts a node whose log differs from its
+/// disk in a way that the node did not report.
 fn violates_audit(history: &HistoryPrefix<'_>) -> bool {
     if has_fabricated_snapshot(history) {
         return true;

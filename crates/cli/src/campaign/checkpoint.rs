@@ -77,8 +77,8 @@ fn verify_checkpoint(
     {
         return Ok(checkpoint);
     }
-    let was_running = std::mem::take(&mut checkpoint.interrupted);
-    let is_finished = !was_running || checkpoint.status() == Status::Passed;
+    let was_interrupted = std::mem::take(&mut checkpoint.interrupted);
+    let is_finished = !was_interrupted || checkpoint.status() == Status::Passed;
     let reproduces = |group: &FailureGroup| {
         let name = group.capsule.as_ref().map(file_name);
         retried_capsules.iter().any(|retried_capsule| {

@@ -20,7 +20,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::Receiver;
 use std::time::Instant;
-use whitewater_campaign::capsule::fact_texts;
+use whitewater_campaign::capsule::violation_messages;
 use whitewater_campaign::fuzz::{Fuzz as Fuzzer, FuzzOptions, Job, Results, WorkerStatus};
 use whitewater_campaign::group::FailureGroup;
 use whitewater_campaign::shard::Shard;
@@ -137,17 +137,17 @@ impl Campaign<'_> {
     fn shrink_and_explain(&self, results: &mut Results, files: &mut CampaignFiles, threads: usize) {
         let Self { program, systems, stop_flag, .. } = *self;
         let groups = &mut results.groups;
-        let example_indexes = Suite::example_indexes(groups);
-        let worst_index = example_indexes.first().copied();
+        let representative_group_indexes = Suite::example_indexes(groups);
+        let worst_group_index = representative_group_indexes.first().copied();
         let (shrink_indexes, explain_indexes) = match self.suite {
-            Some(_) => (Vec::from_iter(worst_index), example_indexes),
+            Some(_) => (Vec::from_iter(worst_group_index), representative_group_indexes),
             None => ((0..groups.len()).collect(), (0..groups.len()).collect()),
         };
         let mut error = results.trouble.take();
         // Shrink the most severe failure first, in case the user interrupts the shrinking.
-        let shrink_order = worst_index
+        let shrink_order = worst_group_index
             .into_iter()
-            .chain(shrink_indexes.into_iter().filter(|index| Some(*index) != worst_index));
+            .chain(shrink_indexes.into_iter().filter(|index| Some(*index) != worst_group_index));
         for (position, index) in shrink_order.enumerate().filter(|_| !self.args.no_shrink) {
             let shrink_error =
                 shrink_failure_group(&mut groups[index], position == 0, program, systems, threads, stop_flag)
@@ -166,7 +166,7 @@ impl Campaign<'_> {
             capsule.and_then(|capsule| explain_capsule(capsule.as_ref(), self.program, self.systems));
         let Some((verdict, explanation)) = explained_run else { return };
         // The violation details in the report must come from the run that was explained.
-        group.facts = verdict.failure_of(group.property).map_or_else(Vec::new, fact_texts);
+        group.facts = verdict.failure_of(group.property).map_or_else(Vec::new, violation_messages);
         group.story = explanation;
     }
 }

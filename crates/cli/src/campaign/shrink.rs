@@ -15,7 +15,7 @@ use whitewater_campaign::capsule::{shrunk_capsule_with, small_capsule_with};
 use whitewater_campaign::group::FailureGroup;
 use whitewater_campaign::replay::replay as replay_plan;
 use whitewater_campaign::shrink::{
-    FailingCase, RunSize, ShrinkOptions, ShrinkResult, needed_faults_with, shrink_with,
+    FailingCase, FailingRunSize, ShrinkOptions, ShrinkResult, needed_faults_with, shrink_with,
 };
 use whitewater_check::exemptions::Exemptions;
 use whitewater_check::property::Property;
@@ -30,7 +30,7 @@ pub(crate) const WORST_FAILURE_STEP_BUDGET: u64 = 4_000_000;
 /// If the most severe failure still has more steps than this after shrinking, it is shrunk again
 /// with a larger budget.
 const MAX_READABLE_STEPS: u32 = 300;
-const RETRY_BUDGET_FACTOR: u64 = 10;
+const SECOND_ATTEMPT_BUDGET_FACTOR: u64 = 10;
 
 /// Divides the shrinking budget for every failure but the most severe, since they are usually
 /// symptoms of the same bug.
@@ -85,10 +85,12 @@ pub(crate) fn shrink_failure_group(
 /// attempt already made the run short enough to read.
 pub(crate) fn second_attempt_options(
     first_options: &ShrinkOptions,
-    shrunk_size: RunSize,
+    shrunk_size: FailingRunSize,
 ) -> Option<ShrinkOptions> {
-    (shrunk_size.steps > MAX_READABLE_STEPS)
-        .then_some(ShrinkOptions { budget: first_options.budget * RETRY_BUDGET_FACTOR, ..*first_options })
+    (shrunk_size.steps > MAX_READABLE_STEPS).then_some(ShrinkOptions {
+        budget: first_options.budget * SECOND_ATTEMPT_BUDGET_FACTOR,
+        ..*first_options
+    })
 }
 
 /// Returns true if shrinking reduced the number of steps, faults or nodes.
@@ -164,7 +166,7 @@ impl<'a> ShrinkableCapsule<'a> {
     pub(crate) fn shrink(
         &self,
         options: &ShrinkOptions,
-        may_retry: bool,
+        allows_second_attempt: bool,
         time_limit: Duration,
         stop_flag: &AtomicBool,
     ) -> std::io::Result<Option<ShrinkResult>> {
@@ -183,7 +185,7 @@ impl<'a> ShrinkableCapsule<'a> {
             // The second attempt starts again from the unshrunk run, so its intermediate results must not be
             // saved.
             let retry_options = second_attempt_options(options, first_result.to)
-                .filter(|_| may_retry && !stop_flag.load(Ordering::Relaxed));
+                .filter(|_| allows_second_attempt && !stop_flag.load(Ordering::Relaxed));
             let second_result = retry_options.and_then(|options| {
                 shrink_with(&failing_case, &self.exemptions, &options, stop_flag, &mut |_| ())
             });

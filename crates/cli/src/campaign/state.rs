@@ -36,7 +36,7 @@ pub(crate) struct CampaignState<'a> {
     retried_capsules: Vec<RetriedCapsule>,
     /// When resuming: the retry results of the failures saved after the campaign first started, mostly
     /// by the interrupted campaign itself.
-    newer_capsules: Vec<RetriedCapsule>,
+    capsules_saved_since_start: Vec<RetriedCapsule>,
     /// The folder for checkpoints. Reset to `None` after a write error.
     checkpoint_folder: Option<ReportFolder>,
     has_checkpoint: bool,
@@ -71,7 +71,7 @@ impl<'a> CampaignState<'a> {
             timed: has_time_limit,
         };
         let file_checksums = identity::from_files(&record_template.subjects, global_args);
-        let (behaviour_digest, retried_capsules, newer_capsules) = Default::default();
+        let (behaviour_digest, retried_capsules, capsules_saved_since_start) = Default::default();
         Self {
             jobs,
             options,
@@ -80,7 +80,7 @@ impl<'a> CampaignState<'a> {
             file_checksums,
             behaviour_digest,
             retried_capsules,
-            newer_capsules,
+            capsules_saved_since_start,
             checkpoint_folder: None,
             has_checkpoint: false,
             suite: None,
@@ -108,14 +108,13 @@ impl<'a> CampaignState<'a> {
                 retry_saved_failures(&store.folder, self.jobs, self.options, self.stop_flag)?;
         }
         let resume_state = if resume { self.resume(&store.folder, program) } else { None };
-        for (capsules, is_provisional) in [(&self.retried_capsules, false), (&self.newer_capsules, true)] {
+        for (capsules, compare_after_shrinking) in
+            [(&self.retried_capsules, false), (&self.capsules_saved_since_start, true)]
+        {
             let protection_for = |capsule: &RetriedCapsule| {
                 Some((
                     capsule.result.capsule.clone(),
-                    ProtectedCapsule {
-                        compare_after_shrinking: is_provisional,
-                        ..capsule.overwrite_protection.clone()?
-                    },
+                    ProtectedCapsule { compare_after_shrinking, ..capsule.overwrite_protection.clone()? },
                 ))
             };
             store.protected_capsules.extend(capsules.iter().filter_map(protection_for));
@@ -144,7 +143,7 @@ impl<'a> CampaignState<'a> {
                 .iter()
                 .any(|earlier_failure| earlier_failure.capsule == capsule.result.capsule)
         };
-        (self.retried_capsules, self.newer_capsules) =
+        (self.retried_capsules, self.capsules_saved_since_start) =
             std::mem::take(&mut self.retried_capsules).into_iter().partition(is_in_checkpoint);
         let summaries = checkpoint_record
             .summaries
@@ -189,7 +188,7 @@ impl<'a> CampaignState<'a> {
         let new_capsule_names: Vec<String> =
             results.groups.iter().filter_map(|group| group.capsule.as_ref().map(file_name)).collect();
         self.retried_capsules.extend(
-            self.newer_capsules
+            self.capsules_saved_since_start
                 .drain(..)
                 .filter(|capsule| !new_capsule_names.contains(&capsule.result.capsule)),
         );
@@ -237,8 +236,9 @@ impl<'a> CampaignState<'a> {
             Some((capsule.result.capsule.clone(), capsule.retry_description.clone()?))
         };
         report.evidence = self.retried_capsules.iter().filter_map(name_and_description).collect();
-        report.identity =
-            Some(self.file_checksums.clone().with_behaviour(self.behaviour_digest.get().copied().flatten()));
+        report.identity = Some(
+            self.file_checksums.clone().with_behaviour_digest(self.behaviour_digest.get().copied().flatten()),
+        );
         report
     }
 

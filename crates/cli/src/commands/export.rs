@@ -26,8 +26,8 @@ pub(crate) fn export(
                 .for_each(|line| output.write_text(&line));
         }
         ExportFormat::ChromeTrace => chrome::chunks(&view).for_each(|chunk| output.write_text(&chunk)),
-        ExportFormat::Svg => output.write_text(&svg::picture(&recorded_run.with_aftermath())),
-        ExportFormat::Mermaid => output.write_text(&mermaid::diagram(&recorded_run.with_aftermath())),
+        ExportFormat::Svg => output.write_text(&svg::picture(&recorded_run.view_past_violation())),
+        ExportFormat::Mermaid => output.write_text(&mermaid::diagram(&recorded_run.view_past_violation())),
     }
     output.finish()?;
     Ok(exit)

@@ -29,10 +29,10 @@ pub(crate) fn fuzz(
     let command_options = fuzz_args.runs.command_options(program);
     let scenarios = require_unique_names(load_scenarios(&fuzz_args.runs, global_args, program, systems)?)?;
     let rows = prepare_scenarios(&scenarios, Some(seed_range(fuzz_args)), &command_options, systems)?;
-    let mut before_hook =
+    let mut before_campaign_hook =
         |options: FuzzOptions| print_campaign_plan(&rows, options.shard, fuzz_args.limit, global_args);
     Campaign { args: fuzz_args, scenario_rows: &rows, suite: None, global_args, program, systems, stop_flag }
-        .run(&mut before_hook)
+        .run(&mut before_campaign_hook)
 }
 
 /// The seeds for each scenario without a fixed seed.

@@ -7,7 +7,7 @@ use crate::error::CliError;
 use crate::exit::Exit;
 use crate::files::{find_files_named, read_generated_file};
 use crate::output::campaign::{CampaignOutput, run_env};
-use crate::output::capsule_store::{CapsuleSize, file_name};
+use crate::output::capsule_store::{CapsuleSortKey, file_name};
 use crate::output::invalidate::invalidate_previous_results;
 use crate::output::report_folder::{ReportFolder, relative_schema_path};
 use crate::output::{Output, eprint, print_error, write_error};
@@ -172,7 +172,8 @@ fn copy_capsule(source_path: &str, schema: Option<String>, folder: &ReportFolder
         .map(|text| replace_schema_path(text, schema))
         .and_then(|text| match read_generated_file(&folder.failures_dir().join(&name)) {
             Ok(existing_text)
-                if CapsuleSize::of_capsule_text(&existing_text) < CapsuleSize::of_capsule_text(&text) =>
+                if CapsuleSortKey::of_capsule_text(&existing_text)
+                    < CapsuleSortKey::of_capsule_text(&text) =>
             {
                 folder.save_separate_copy(&name, &text)
             }

@@ -9,7 +9,7 @@ use crate::error::CliError;
 use crate::exit::Exit;
 use crate::files::{find_single_scenario, is_stdio};
 use crate::input::load::from_text;
-use crate::input::overrides::custom_binary_system;
+use crate::input::overrides::custom_default_system;
 use crate::output::{Output, write_error};
 use crate::project::FILE_NAME;
 use crate::project::scaffold::write_project_files;
@@ -132,7 +132,7 @@ fn create_project(args: &NewArgs, language: Language, program: &str) -> Result<(
 fn adapt_to_custom_binary(mut text: String, program: &str, systems: &[SystemEntry]) -> String {
     let about_field_end = find_top_level_field(&text, "about").map(|field| field.value.end);
     if let (Some(system), None, Some(end)) =
-        (custom_binary_system(systems), find_top_level_field(&text, "system"), about_field_end)
+        (custom_default_system(systems), find_top_level_field(&text, "system"), about_field_end)
     {
         text.insert_str(end, &format!(",\n  \"system\": {}", json_string(system)));
     }

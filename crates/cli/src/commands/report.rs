@@ -14,7 +14,7 @@ use std::fs;
 use std::iter::once;
 use std::path::{Path, PathBuf};
 use whitewater_report::format::printable;
-use whitewater_report::html::campaign::{CampaignFiles, EmbeddedRuns, campaign_page_with};
+use whitewater_report::html::campaign::{CampaignFiles, EmbeddedRuns, campaign_page_with_runs};
 use whitewater_report::html::run_page;
 use whitewater_report::restore::format_error;
 use whitewater_report::subject::shell_quote;
@@ -40,13 +40,13 @@ pub(crate) fn report(
                 let file = run_args.which.file.join("failures").join(name);
                 let recorded_run =
                     record_capsule(&folder.join("failures").join(name), &file, program, systems);
-                recorded_run.inspect(|recorded_run| runs.add(name, &recorded_run.with_aftermath()));
+                recorded_run.inspect(|recorded_run| runs.add(name, &recorded_run.view_past_violation()));
             }
-            (campaign_page_with(&files, &runs), Exit::Held)
+            (campaign_page_with_runs(&files, &runs), Exit::Held)
         }
         None => {
             let (recorded_run, exit) = record_run(&run_args, global_args, program, systems)?;
-            (run_page(&recorded_run.with_aftermath()), exit)
+            (run_page(&recorded_run.view_past_violation()), exit)
         }
     };
     let mut output = Output::open(Some(&run_args.output), ColorMode::Never)?;

@@ -49,8 +49,8 @@ pub(crate) fn bug_zoo(
         return Err(write_error(&dir.display().to_string(), &error));
     }
     let results = search.search_all(args.bug.as_deref(), global_args, stop_flag);
-    let (command, campaign_size) = (rerun_command(args), (args.campaigns, args.seeds));
-    let to_json = || document(&results, &command, campaign_size, search.options.threads);
+    let (command, campaign_and_seed_counts) = (rerun_command(args), (args.campaigns, args.seeds));
+    let to_json = || document(&results, &command, campaign_and_seed_counts, search.options.threads);
     match args.results.format {
         OutputFormat::Human => output.write_styled(&table(&results)),
         OutputFormat::Json => output.write_text(&to_json()),
@@ -62,13 +62,17 @@ pub(crate) fn bug_zoo(
     };
     let write_result =
         args.report_dir.as_deref().filter(|_| exit != Exit::Interrupted).map_or(Ok(()), |dir| {
-            write_file(&dir.join("zoo.md"), &markdown(&results, &command, campaign_size), global_args)
-                .and_then(|()| write_file(&dir.join("zoo.json"), &to_json(), global_args))
+            write_file(
+                &dir.join("zoo.md"),
+                &markdown(&results, &command, campaign_and_seed_counts),
+                global_args,
+            )
+            .and_then(|()| write_file(&dir.join("zoo.json"), &to_json(), global_args))
         });
-    // Print the error from the report files now. If writing the main output also fails, that error
-    // decides the exit code.
-    let reported_result = write_result.map_err(print_and_silence);
-    output.finish().and(reported_result).map(|()| exit)
+    // If writing the report files failed, print that error now. If writing the main output also fails,
+    // the main output's error decides the exit code.
+    let silenced_write_result = write_result.map_err(print_and_silence);
+    output.finish().and(silenced_write_result).map(|()| exit)
 }
 
 fn write_file(file: &Path, text: &str, global_args: &GlobalArgs) -> Result<(), CliError> {
@@ -189,12 +193,12 @@ impl PlantedBugSearch {
         let mut progress = RunProgress::new(search_count, global_args);
         let mut results: Vec<CheckedBugResult> = Vec::new();
         let mut record_result = |result: BugResult, campaign: &str| {
-            let explanation_totals = self.check_explanations(result.bug, campaign, stop_flag);
-            let untriggered_count = self.count_untriggered_campaigns(&result, campaign, stop_flag);
+            let explanation_check_totals = self.check_explanations(result.bug, campaign, stop_flag);
+            let misses_without_trigger = self.count_misses_without_trigger(&result, campaign, stop_flag);
             results.push(CheckedBugResult {
                 hunted: result,
-                stories: explanation_totals,
-                untried: untriggered_count,
+                stories: explanation_check_totals,
+                untried: misses_without_trigger,
             });
             let failed_count = results.iter().filter(|result| !result.hunted.is_passed()).count() as u64;
             progress.update(results.len() as u128, search_count, failed_count);
@@ -268,7 +272,7 @@ impl PlantedBugSearch {
     }
 
     /// Counts the campaigns that missed a bug because it never changed the node's behaviour.
-    fn count_untriggered_campaigns(
+    fn count_misses_without_trigger(
         &self,
         result: &BugResult,
         campaign: &str,

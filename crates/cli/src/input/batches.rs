@@ -134,20 +134,25 @@ pub(crate) fn prepare_scenarios<'a>(
     options: &'a CommandOptions,
     systems: &[SystemEntry],
 ) -> Result<Vec<PreparedScenario<'a>>, CliError> {
-    let rows: Vec<PreparedScenario<'a>> = scenarios
+    let prepared_scenarios: Vec<PreparedScenario<'a>> = scenarios
         .iter()
         .map(|scenario| PreparedScenario::new(scenario, seed_request, options, systems))
         .collect();
-    if let Some(reason) = unknown_bug_error(options, &rows) {
+    if let Some(reason) = unknown_bug_error(options, &prepared_scenarios) {
         return Err(CliError::usage(format!("--bug: {reason}")));
     }
-    let explicit_scenarios = scenarios.iter().zip(&rows).filter(|(scenario, _)| scenario.is_named_explicitly);
+    let explicit_scenarios =
+        scenarios.iter().zip(&prepared_scenarios).filter(|(scenario, _)| scenario.is_named_explicitly);
     let unsupported_errors: Vec<String> = explicit_scenarios
         .filter_map(|(scenario, row)| {
             Some(format!("error: {}: {}", scenario.file, row.batch.as_ref().err()?))
         })
         .collect();
-    if unsupported_errors.is_empty() { Ok(rows) } else { Err(CliError::diagnostics(unsupported_errors)) }
+    if unsupported_errors.is_empty() {
+        Ok(prepared_scenarios)
+    } else {
+        Err(CliError::diagnostics(unsupported_errors))
+    }
 }
 
 /// Converts `--seeds` to a range. `count` is the length of the range for `--seeds new`, which
@@ -178,8 +183,12 @@ fn resolve_seeds(declared_seeds: Seeds, seed_request: Option<SeedRange>) -> (See
 }
 
 /// Returns the error for an unknown name in `--bug`, if that is why no scenario can run.
-fn unknown_bug_error<'a>(options: &CommandOptions, rows: &'a [PreparedScenario<'_>]) -> Option<&'a String> {
+fn unknown_bug_error<'a>(
+    options: &CommandOptions,
+    prepared_scenarios: &'a [PreparedScenario<'_>],
+) -> Option<&'a String> {
     let quoted_bug_name = format!("`{}`", unknown_bug(split_bugs(options.overrides.bug.as_deref()?))?);
-    let skip_reasons: Option<Vec<&String>> = rows.iter().map(|row| row.batch.as_ref().err()).collect();
+    let skip_reasons: Option<Vec<&String>> =
+        prepared_scenarios.iter().map(|row| row.batch.as_ref().err()).collect();
     skip_reasons?.into_iter().find(|reason| reason.contains(&quoted_bug_name))
 }

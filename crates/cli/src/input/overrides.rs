@@ -40,7 +40,8 @@ impl ScenarioOverrides {
         if !invalid_settings.is_empty() {
             return Err(CliError::diagnostics(invalid_settings.into_iter().filter_map(Result::err)));
         }
-        let system_setting = custom_binary_system(systems).map(|name| format!("system={{\"{name}\": {{}}}}"));
+        let system_setting =
+            custom_default_system(systems).map(|name| format!("system={{\"{name}\": {{}}}}"));
         let system_setting = system_setting.and_then(|setting| Setting::parse(&setting).ok());
         Ok(Self {
             settings: valid_settings.into_iter().flatten().collect(),
@@ -61,7 +62,7 @@ impl ScenarioOverrides {
     /// Returns the text of a suite scenario such as `suite/small`, adapted to the system under test,
     /// or the reason why that system cannot run the scenario. `None` if `name` is not in the suite.
     pub(super) fn suite_scenario_text(&self, name: &str) -> Option<Result<String, String>> {
-        suite::adapted_text(name, &self.selected_system, has_default_conditions(&self.args))
+        suite::adapted_text(name, &self.selected_system, uses_default_config(&self.args))
     }
 
     /// Parses a scenario with all overrides applied. Also returns the reason to skip the scenario, if
@@ -74,7 +75,7 @@ impl ScenarioOverrides {
     ) -> Result<(Scenario, Option<String>), Vec<Diagnostic>> {
         let adaptation = self.project_adaptation(file, text, is_built_in)?;
         let settings = match &adaptation {
-            None => self.default_settings(text, is_built_in && !suite::has_scenario(file)),
+            None => self.settings_without_project(text, is_built_in && !suite::has_scenario(file)),
             Some(adaptation) => {
                 let project_settings =
                     adaptation.settings().into_iter().map(|setting| Setting::parse(&setting));
@@ -131,7 +132,7 @@ impl ScenarioOverrides {
     /// Returns the settings for a scenario that no project file adapts. An executable without the
     /// built-in Raft substitutes its own system in scenarios that name no system, and in built-in
     /// scenarios that plant no bug.
-    fn default_settings(&self, text: &str, is_built_in: bool) -> Vec<Setting> {
+    fn settings_without_project(&self, text: &str, is_built_in: bool) -> Vec<Setting> {
         let uses_default_system = || {
             let fields = top_level_fields(text).unwrap_or_default();
             let system = fields.iter().find(|field| field.name == "system");
@@ -144,7 +145,7 @@ impl ScenarioOverrides {
 
 /// Returns true if the system options and network settings are the defaults, under which the
 /// suite's performance bounds were measured. With other values, a correct system may be slower.
-pub(crate) fn has_default_conditions(args: &OverrideArgs) -> bool {
+pub(crate) fn uses_default_config(args: &OverrideArgs) -> bool {
     // `min_runs` and `expect` affect only how runs are checked, not how they execute.
     let affects_only_checks =
         |setting: &String| ["min_runs", "expect"].iter().any(|field| setting.starts_with(field));
@@ -165,8 +166,9 @@ fn normalize_boolean(setting: &str) -> String {
     }
 }
 
-/// The first system of an executable that does not include the built-in Raft.
-pub(crate) fn custom_binary_system(systems: &[SystemEntry]) -> Option<&'static str> {
+/// Returns the name of this executable's first system, which is its default. Returns `None` if the
+/// executable includes the built-in Raft.
+pub(crate) fn custom_default_system(systems: &[SystemEntry]) -> Option<&'static str> {
     let has_built_in = systems.iter().any(|system| system.name == SYSTEM);
     systems.first().filter(|_| !has_built_in).map(|system| system.name)
 }

@@ -34,9 +34,10 @@ impl ProjectAdaptation<'_> {
             options = adapted_options(text, self.system);
             settings.push(format!("system={}", json!({ name: options })));
         }
-        let (min_system_config, required_options) = (self.min_system_config(), self.required_features());
+        let (config_with_min_options, required_options) =
+            (self.config_with_min_options(), self.required_features());
         for (option, allowed_values) in &self.project.allowed_options {
-            let per_node_keys = min_system_config
+            let per_node_keys = config_with_min_options
                 .options
                 .keys()
                 .filter(|key| *key != option && strip_node_prefix(key) == option);
@@ -80,7 +81,7 @@ impl ProjectAdaptation<'_> {
     /// with all settings applied. `None` if the system can run it.
     pub(super) fn skip_reason(&self, adapted_scenario: &Scenario) -> Option<String> {
         let (original_config, adapted_configs) =
-            (self.min_system_config(), adapted_scenario.system_configs());
+            (self.config_with_min_options(), adapted_scenario.system_configs());
         let has_switched_system = original_config.name != self.system.name;
         if has_switched_system && adapted_scenario.plan(0).selects_nth_message() {
             let name = original_config.name;
@@ -129,17 +130,17 @@ impl ProjectAdaptation<'_> {
     }
 
     /// The original scenario's system configuration, with the lowest value of each option.
-    fn min_system_config(&self) -> SystemConfig {
+    fn config_with_min_options(&self) -> SystemConfig {
         self.original_scenario.system_configs().swap_remove(0)
     }
 
     /// Returns the feature options that the unadapted scenario enables for every seed. The scenario's
     /// expectations rely on these features.
     fn required_features(&self) -> Vec<String> {
-        let min_system_config = self.min_system_config();
-        let needs_snapshots = min_system_config.options.contains_key(SNAPSHOT_OPTION)
+        let config_with_min_options = self.config_with_min_options();
+        let needs_snapshots = config_with_min_options.options.contains_key(SNAPSHOT_OPTION)
             && self.original_scenario.plan(0).expects_snapshots();
-        let features = min_system_config.for_system(self.system.name).options.into_keys();
+        let features = config_with_min_options.for_system(self.system.name).options.into_keys();
         features.chain(needs_snapshots.then(|| SNAPSHOT_OPTION.to_owned())).collect()
     }
 }

@@ -9,7 +9,8 @@ use whitewater_systems::bugs::SYSTEM;
 /// Systems that are compiled in only if the Cargo feature of the same name is enabled.
 pub(super) const OPTIONAL_SYSTEMS: [&str; 2] = ["raft-rs", "raftbare"];
 
-/// The system that the command line names, or else the project file, or else the default of this executable.
+/// Returns the system under test: the one named on the command line, else the one in the project
+/// file, else this executable's default.
 ///
 /// # Errors
 ///

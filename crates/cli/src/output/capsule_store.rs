@@ -12,13 +12,13 @@ use whitewater_scenario::scenario::{Scenario, Seeds};
 /// Orders saved failing runs by size: shrunk runs first, then by the step of the failure, then by
 /// seed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct CapsuleSize {
+pub(crate) struct CapsuleSortKey {
     is_unshrunk: bool,
     failure_step: u64,
     seed: u64,
 }
 
-impl CapsuleSize {
+impl CapsuleSortKey {
     /// Computes the size of a saved failing run from its file contents. Text that is not such a run
     /// counts as larger than any run.
     pub(crate) fn of_capsule_text(text: &str) -> Self {
@@ -35,7 +35,7 @@ impl CapsuleSize {
 /// A capsule (saved failing run) whose file may be overwritten only by a smaller failing run.
 #[derive(Clone, Debug)]
 pub(crate) struct ProtectedCapsule {
-    pub(crate) size: CapsuleSize,
+    pub(crate) size: CapsuleSortKey,
     /// The path of the file that reproduces the failure on the current system under test.
     pub(crate) path: String,
     /// Whether a larger new failing run is shrunk first, and only then compared with this saved run.
@@ -59,7 +59,7 @@ impl CapsuleStore {
         match self
             .protected_capsules
             .get(name)
-            .filter(|protected_capsule| protected_capsule.size < CapsuleSize::of_capsule_text(text))
+            .filter(|protected_capsule| protected_capsule.size < CapsuleSortKey::of_capsule_text(text))
         {
             None => self.folder.save_capsule(name, text),
             Some(protected_capsule) if protected_capsule.compare_after_shrinking => {
@@ -79,7 +79,7 @@ impl CapsuleStore {
             return Ok(());
         };
         let text = read_generated_file(path.as_ref())?;
-        if group.shrunk.is_some() && CapsuleSize::of_capsule_text(&text) <= protected_capsule.size {
+        if group.shrunk.is_some() && CapsuleSortKey::of_capsule_text(&text) <= protected_capsule.size {
             group.capsule = Some(self.folder.save_capsule(&name, &text)?);
         } else if path != protected_capsule.path {
             (group.capsule, group.shrunk) = (Some(protected_capsule.path.clone()), None);

@@ -97,7 +97,7 @@ impl UnwrappedLine {
             text.chars().map(|c| (style, protect_space(c))).collect::<Vec<_>>()
         };
         let line: Vec<(Style, char)> = self.spans.iter().flat_map(to_styled_chars).collect();
-        let (indent, forced_break) =
+        let (indent, forced_break_index) =
             self.indent.map_or_else(|| hanging_indent(&line, width), |indent| (indent, None));
         let is_space = |index: &usize| line[*index].1 == ' ';
         let (mut position, mut column) = (0, 0);
@@ -105,7 +105,7 @@ impl UnwrappedLine {
             let end = (word_start..line.len()).find(is_space).unwrap_or(line.len());
             let should_wrap = column + display_width(&line[position..end]) > width
                 && indent + display_width(&line[word_start..end]) <= width;
-            if column > 0 && (should_wrap || forced_break == Some(word_start)) {
+            if column > 0 && (should_wrap || forced_break_index == Some(word_start)) {
                 output.end_line().plain(" ".repeat(indent));
                 column = indent;
                 position = word_start;

@@ -171,7 +171,8 @@ impl ExternalProcess {
         }
     }
 
-    /// Writes more of the events and, once all are written, reads more of the responses.
+    /// Writes as much of `request_bytes` as the pipe accepts, then appends the available output to
+    /// `self.response`. Decrements `pending_lines` for each complete response line.
     fn transfer_some_bytes(
         &mut self,
         request_bytes: &mut &[u8],

@@ -24,7 +24,7 @@ const MAX_STDERR_BYTES_PER_STEP: usize = 256 << 10;
 const MAX_QUOTED_BYTES: usize = 2_000;
 
 /// The number of bytes to read from the standard error pipe at a time.
-const CHUNK: usize = 8 << 10;
+const READ_CHUNK_BYTES: usize = 8 << 10;
 
 static HAS_WRITTEN_TO_STDERR: AtomicBool = AtomicBool::new(false);
 
@@ -48,7 +48,7 @@ pub(super) struct Stderr {
 struct CapturedStderr {
     step_bytes: Vec<u8>,
     /// Whether the first step has begun.
-    has_begun_steps: bool,
+    is_past_handshake: bool,
 }
 
 impl CapturedStderr {
@@ -61,7 +61,7 @@ impl CapturedStderr {
             self.step_bytes.drain(..MAX_STDERR_BYTES_PER_STEP);
         }
         self.step_bytes.extend_from_slice(&chunk[..length]);
-        HAS_WRITTEN_TO_STDERR.fetch_or(self.has_begun_steps, Ordering::Relaxed);
+        HAS_WRITTEN_TO_STDERR.fetch_or(self.is_past_handshake, Ordering::Relaxed);
         true
     }
 }
@@ -82,11 +82,11 @@ impl Stderr {
     /// Discards the previous step's standard error output. Returns true if `stdout` has unread data,
     /// which is checked here so that one `poll` call covers both pipes.
     pub(super) fn begin_step(&self, stdout: &Output) -> bool {
-        let has_stdout = self.drain_and_poll(stdout);
-        let CapturedStderr { step_bytes, has_begun_steps } = &mut *self.lock();
+        let has_unread_stdout = self.drain_and_check_stdout(stdout);
+        let CapturedStderr { step_bytes, is_past_handshake } = &mut *self.lock();
         step_bytes.clear();
-        *has_begun_steps = true;
-        has_stdout
+        *is_past_handshake = true;
+        has_unread_stdout
     }
 
     /// Returns what the program has written to standard error during the current step.
@@ -121,28 +121,29 @@ impl Stderr {
     /// Moves available data from the pipe to the buffer, up to a limit in case the program writes
     /// endlessly. Returns false once the pipe is closed.
     fn drain(&self) -> bool {
-        let (mut captured, mut chunk) = (self.lock(), [0; CHUNK]);
-        (0..MAX_STDERR_BYTES_PER_STEP / CHUNK)
+        let (mut captured, mut chunk) = (self.lock(), [0; READ_CHUNK_BYTES]);
+        (0..MAX_STDERR_BYTES_PER_STEP / READ_CHUNK_BYTES)
             .take_while(|_| self.is_readable(PollTimeout::ZERO))
             .all(|_| captured.append((&self.pipe).read(&mut chunk), &chunk))
     }
 
-    fn drain_and_poll(&self, stdout: &Output) -> bool {
+    /// Moves pending standard error output to the buffer. Returns true if `stdout` has unread data.
+    fn drain_and_check_stdout(&self, stdout: &Output) -> bool {
         let mut pipes = [stdout.as_fd(), self.pipe.as_fd()].map(|pipe| PollFd::new(pipe, PollFlags::POLLIN));
         let _ = poll(&mut pipes, PollTimeout::ZERO);
-        let [has_stdout, has_stderr] =
+        let [has_unread_stdout, has_unread_stderr] =
             pipes.map(|pipe| pipe.revents().is_some_and(|events| events.contains(PollFlags::POLLIN)));
-        if has_stderr {
+        if has_unread_stderr {
             self.drain();
         }
-        has_stdout
+        has_unread_stdout
     }
 }
 
 #[cfg(not(unix))]
 impl Stderr {
     fn wait_and_read(&self) -> bool {
-        let mut chunk = [0; CHUNK];
+        let mut chunk = [0; READ_CHUNK_BYTES];
         let read = (&self.pipe).read(&mut chunk);
         self.lock().append(read, &chunk)
     }
@@ -153,7 +154,7 @@ impl Stderr {
         thread::sleep(std::time::Duration::from_millis(1));
     }
 
-    fn drain_and_poll(&self, _: &Output) -> bool {
+    fn drain_and_check_stdout(&self, _: &Output) -> bool {
         false
     }
 }

@@ -32,7 +32,7 @@ const TOP_LEVEL_KEYS: [&str; 13] = [
 ];
 
 /// The keys that record how often a known failure occurs.
-const FREQUENCY_KEYS: [&str; 2] = ["runs", "budget"];
+const FAILURE_FREQUENCY_KEYS: [&str; 2] = ["runs", "budget"];
 
 /// The default folder for regression tests.
 const DEFAULT_REGRESSIONS_DIR: &str = "whitewater-regressions";
@@ -193,7 +193,7 @@ impl<'a> TomlReader<'a> {
 
     fn read_known_failure(&mut self, item: &TomlItem<'a>) -> Option<KnownFailure> {
         let [property, cause, reason] =
-            self.read_string_fields(item, ["property", "cause", "reason"], &FREQUENCY_KEYS)?;
+            self.read_string_fields(item, ["property", "cause", "reason"], &FAILURE_FREQUENCY_KEYS)?;
         let recorded_frequency = self.read_frequency(item);
         let failure = KnownFailure::new(&property?, &cause?, &reason?, ExemptionSource::Project);
         let mut failure = failure.map_err(|error| self.record_invalid_exemption(item, &error)).ok()?;
@@ -204,7 +204,7 @@ impl<'a> TomlReader<'a> {
     /// Reads how often a known failure occurs. The keys `runs` and `budget` must be both present or
     /// both absent.
     fn read_frequency(&mut self, item: &TomlItem<'a>) -> Option<FailureFrequency> {
-        FREQUENCY_KEYS.iter().find_map(|key| item.get_ref().get(*key))?;
+        FAILURE_FREQUENCY_KEYS.iter().find_map(|key| item.get_ref().get(*key))?;
         let runs = self.read_required(item, "runs").and_then(|runs| self.read_number(runs, 0));
         let budget = self.read_required(item, "budget").and_then(|budget| self.read_number(budget, 1));
         Some(FailureFrequency::new(runs?, budget?))

@@ -29,12 +29,12 @@ impl Project {
     pub(crate) fn rejected_option_errors(&self, system: &SystemEntry) -> Vec<FileError> {
         let plan = Scenario::parse("options", MINIMAL_SCENARIO).expect("the scenario is valid").plan(0);
         let mut runner = (system.runner)();
-        let mut rejection = |option: &String, value, mut options: BTreeMap<String, u64>| {
+        let mut rejection_with_options = |option: &String, value, mut options: BTreeMap<String, u64>| {
             options.insert(option.clone(), value);
             let system = SystemConfig { name: system.name.to_owned(), options, bug: None };
             runner.refusal(&Plan { system, ..plan.clone() })
         };
-        let max_options = || {
+        let options_at_max = || {
             self.allowed_options
                 .iter()
                 .map(|(name, allowed_values)| (name.clone(), allowed_values.nearest_allowed(u64::MAX)))
@@ -44,10 +44,16 @@ impl Project {
         for (option, allowed_values) in &self.allowed_options {
             // Options may depend on each other. A value counts as rejected only if the system rejects it both
             // alone and with all other options at their max.
-            let rejection_of = |value| {
-                rejection(option, value, max_options()).and(rejection(option, value, BTreeMap::new()))
+            let rejection_for_value = |value| {
+                rejection_with_options(option, value, options_at_max()).and(rejection_with_options(
+                    option,
+                    value,
+                    BTreeMap::new(),
+                ))
             };
-            if let Some(reason) = allowed_values.values_to_validate().into_iter().find_map(rejection_of) {
+            if let Some(reason) =
+                allowed_values.values_to_validate().into_iter().find_map(rejection_for_value)
+            {
                 let help = suggest_spelling(option, program::declared_options().iter().map(String::as_str));
                 errors.push(self.error_at_key(&format!("options.{option}"), &reason.0, help));
             }

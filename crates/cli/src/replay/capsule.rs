@@ -11,7 +11,7 @@ use whitewater_campaign::shrink::needed_faults_of_capsule;
 use whitewater_campaign::why::Explanation;
 use whitewater_report::shrunk::describe_faults;
 use whitewater_report::subject::{CommandOptions, Subject};
-use whitewater_scenario::ladder::{DigestLadder, decode};
+use whitewater_scenario::ladder::{DigestCheckpoints, decode};
 use whitewater_scenario::scenario::Seeds;
 use whitewater_scenario::scenario::capsule::RecordedFailure;
 use whitewater_sim::verdict::Verdict;
@@ -21,7 +21,7 @@ use whitewater_systems::SystemEntry;
 pub(crate) struct FailureCapsule {
     pub(crate) loaded_scenario: LoadedScenario,
     pub(crate) failure: RecordedFailure,
-    pub(crate) step_digests: Option<DigestLadder>,
+    pub(crate) step_digests: Option<DigestCheckpoints>,
     pub(crate) seed: u64,
 }
 

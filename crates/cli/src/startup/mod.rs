@@ -7,7 +7,7 @@ use crate::args::{CliArgs, CliCommand, GlobalArgs};
 use crate::error::CliError;
 use crate::files::error::FileError;
 use crate::files::find_single_scenario;
-use crate::input::overrides::custom_binary_system;
+use crate::input::overrides::custom_default_system;
 use crate::input::systems::select_system;
 use crate::output::eprint;
 use crate::output::invalidate::invalidate_previous_results;
@@ -97,17 +97,18 @@ pub(crate) fn start_systems(
     systems: &[SystemEntry],
 ) -> Result<Vec<SystemEntry>, CliError> {
     invocation.args.common.timeouts.make_current();
-    let extended_systems = program::start_external_program(invocation, systems);
+    let systems_with_program = program::start_external_program(invocation, systems);
     let CliArgs { command, common: global_args } = &mut invocation.args;
-    let extended_systems =
-        extended_systems.map_err(|message| match (&global_args.project, &global_args.program_folder) {
+    let systems_with_program = systems_with_program.map_err(|message| {
+        match (&global_args.project, &global_args.program_folder) {
             (Some(project), Some(_)) => CliError::usage(format!(
                 "{message}\n  = help: check `program` in {}; it runs in that folder",
                 project.file.display()
             )),
             (_, _) => CliError::usage(message),
-        })?;
-    let systems = extended_systems.unwrap_or_else(|| systems.to_vec());
+        }
+    })?;
+    let systems = systems_with_program.unwrap_or_else(|| systems.to_vec());
     if let (Some(project), Some(overrides)) = (&global_args.project, command.override_args()) {
         let errors = [
             project.missing_scenario_errors(),
@@ -142,7 +143,7 @@ pub(crate) fn find_unused_project(
         || global_args.program.is_some()
         || overrides.system.is_some()
         || !overrides.bugs.is_empty()
-        || custom_binary_system(systems).is_some();
+        || custom_default_system(systems).is_some();
     if is_system_chosen { None } else { find_project_in_subfolder() }
 }
 

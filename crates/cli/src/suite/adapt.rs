@@ -17,7 +17,7 @@ const MAX_INITIAL_ENTRIES: u64 = 1_000;
 pub(super) fn adapt_scenario(
     suite_entry: &SuiteScenario,
     probe: &mut FeatureProbe,
-    has_default_conditions: bool,
+    uses_default_config: bool,
 ) -> Result<String, String> {
     if let Some(missing_feature) = suite_entry.missing_feature(probe) {
         return Err(format!("this scenario needs {missing_feature}, which the system does not declare"));
@@ -29,7 +29,7 @@ pub(super) fn adapt_scenario(
     fields.remove("seeds");
     // A scenario's `expect` conditions are tuned to the built-in Raft, so remove them. The safety
     // properties and the liveness check apply to every Raft.
-    if !(suite_entry.has_performance_bounds(probe.system_name) && has_default_conditions) {
+    if !(suite_entry.has_performance_bounds(probe.system_name) && uses_default_config) {
         fields.remove("expect");
     }
     let mut scenario_json = Value::Object(fields);
@@ -50,7 +50,8 @@ pub(super) fn adapt_scenario(
         }
         scenario_json["system"] = json!({ probe.system_name: options });
         remove_actions(&mut scenario_json, &unsupported_actions);
-        // With CheckQuorum, a leader may step down before its successor is elected.
+        // Replace the trigger "two leaders exist", which may never fire: with CheckQuorum, a leader may
+        // step down before its successor is elected.
         for action in scenario_json.get_mut("timeline").and_then(Value::as_array_mut).into_iter().flatten() {
             if action["when"] == "count(leaders) > 1" {
                 action["when"] = "leader elected".into();
@@ -132,7 +133,8 @@ fn supported_options(options: &Value, probe: &mut FeatureProbe) -> Map<String, V
         accepted_options
             .insert(name.clone(), if min == max { json!(min) } else { json!({ spec_key: values }) });
     }
-    // A lease is only safe if the system is told how far this scenario's clocks drift.
+    // Disable lease reads if the system rejects `lease_drift`. A lease is safe only if the system is
+    // told how far this scenario's clocks drift.
     if options.get("lease_drift").is_some() && !accepted_options.contains_key("lease_drift") {
         accepted_options.remove("lease_reads");
     }

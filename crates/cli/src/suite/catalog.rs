@@ -29,7 +29,7 @@ pub(crate) struct SuiteScenario {
     forces_timeout: bool,
 }
 
-/// What a system must declare for a scenario to be worth running.
+/// The options or the action that a system must support. Otherwise the suite skips the scenario.
 #[derive(Debug)]
 enum FeatureRequirement {
     Nothing,
@@ -39,7 +39,7 @@ enum FeatureRequirement {
 }
 
 const NEEDS_MEMBERSHIP_CHANGES: FeatureRequirement = FeatureRequirement::AllOptions(&["members"]);
-const NEEDS_ANY_RAFT_EXTENSION: FeatureRequirement =
+const NEEDS_ANY_OPTIONAL_FEATURE: FeatureRequirement =
     FeatureRequirement::AnyOption(&["pre_vote", "check_quorum", "read_index", "lease_reads"]);
 
 /// Defines a scenario that scripts one situation. It gets the smallest budget share, because more
@@ -121,7 +121,7 @@ pub(crate) const SUITE_SCENARIOS: &[SuiteScenario] = &[
     randomized("campaign/leases", 8_500, 25)
         .with_backlog()
         .requiring(FeatureRequirement::AllOptions(&["lease_reads", "lease_drift"])),
-    randomized("campaign/production", 18_000, 180).with_backlog().requiring(NEEDS_ANY_RAFT_EXTENSION),
+    randomized("campaign/production", 18_000, 180).with_backlog().requiring(NEEDS_ANY_OPTIONAL_FEATURE),
     // The cost is set above the real step count, because this scenario's many actions and checks slow
     // each step.
     randomized("campaign/combined", 6_500, 160).with_backlog(),

@@ -25,14 +25,14 @@ pub(crate) fn has_scenario(name: &str) -> bool {
 
 /// Returns a suite scenario's text, adapted to `system`, or the reason why that system cannot run
 /// it. Returns `None` if the name is unknown. Performance bounds are kept only if
-/// `has_default_conditions` is set.
+/// `uses_default_config` is set.
 pub(crate) fn adapted_text(
     name: &str,
     system: &SystemEntry,
-    has_default_conditions: bool,
+    uses_default_config: bool,
 ) -> Option<Result<String, String>> {
     find_scenario(name).map(|suite_scenario| {
-        adapt::adapt_scenario(suite_scenario, &mut FeatureProbe::new(system), has_default_conditions)
+        adapt::adapt_scenario(suite_scenario, &mut FeatureProbe::new(system), uses_default_config)
     })
 }
 

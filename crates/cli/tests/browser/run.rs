@@ -187,9 +187,9 @@ fn page_of_a_passing_run_lists_faults_and_elections() {
     let is_disabled_script = "const button = document.getElementById('violation');
         return button.disabled && Number(getComputedStyle(button).opacity) < 0.6";
     assert_eq!(browser.eval(is_disabled_script), Value::Bool(true));
-    let count_red_script = "const bad = page.colours.bad;
+    let count_red_elements_script = "const bad = page.colours.bad;
         return [...document.querySelectorAll('main *')].filter((part) => getComputedStyle(part).color === bad).length";
-    assert_eq!(browser.eval(count_red_script), Value::from(0), "red is for what is wrong");
+    assert_eq!(browser.eval(count_red_elements_script), Value::from(0), "red is for what is wrong");
 }
 
 pub(crate) fn node_table_cell(browser: &Browser, node: &str, column: &str) -> String {

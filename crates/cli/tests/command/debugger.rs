@@ -71,7 +71,7 @@ fn piped_debugger_input_gives_the_same_output_as_a_script() {
 }
 
 #[test]
-fn invalid_debugger_command_is_fatal_in_a_flag_but_not_at_the_prompt() {
+fn invalid_debugger_command_is_fatal_as_an_argument_but_not_at_the_prompt() {
     let capsule_file = figure_8_failure(Settings::default()).write("debug-wrong", |_| ());
     for (option, value, reason) in [
         ("--exec", "g end; stpe", "unknown command `stpe`"),

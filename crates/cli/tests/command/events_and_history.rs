@@ -45,7 +45,7 @@ fn events_are_in_time_order_and_causes_precede_effects() {
         (&header["scenario"], &header["seed"], &header["system"]),
         (&"stormy".into(), &"3".into(), &"whitewater".into())
     );
-    let (mut previous_time, mut seen_steps, mut caused_event_count) = (0, BTreeSet::new(), 0);
+    let (mut previous_time, mut seen_steps, mut events_with_cause_count) = (0, BTreeSet::new(), 0);
     for event in events {
         assert_eq!(event["line"], "event");
         let now = event["time_ns"].as_u64().expect("it has a time");
@@ -53,16 +53,16 @@ fn events_are_in_time_order_and_causes_precede_effects() {
         previous_time = now;
         if let Some(cause_step) = event["cause"].as_u64() {
             assert!(seen_steps.contains(&cause_step), "nothing is known of the cause of {event}");
-            caused_event_count += 1;
+            events_with_cause_count += 1;
         }
         seen_steps.insert(event["step"].as_u64().expect("it has a step"));
-        let has_undecoded_field = ["a", "b"].iter().any(|name| event.get(name).is_some());
-        assert!(!has_undecoded_field && event["what"].is_string(), "{event}");
+        let has_raw_payload_field = ["a", "b"].iter().any(|name| event.get(name).is_some());
+        assert!(!has_raw_payload_field && event["what"].is_string(), "{event}");
     }
     assert_eq!(seen_steps, (1..=verdict["steps"].as_u64().unwrap()).collect(), "no step is missing");
     assert!(
-        caused_event_count > events.len() / 10,
-        "only {caused_event_count} of {} have a cause",
+        events_with_cause_count > events.len() / 10,
+        "only {events_with_cause_count} of {} have a cause",
         events.len()
     );
     assert!(events.len() > 4_096, "the whole trace and not its end");

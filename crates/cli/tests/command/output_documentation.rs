@@ -102,7 +102,7 @@ fn sample_outputs() -> Vec<String> {
 
 #[test]
 fn every_json_output_field_is_documented() {
-    let documented_set = documented_names("formats.md");
+    let documented_format_names = documented_names("formats.md");
     let names = field_names(&sample_outputs());
     assert!(names.len() > 120, "only {} fields were seen", names.len());
     for required_field in [
@@ -120,21 +120,21 @@ fn every_json_output_field_is_documented() {
     ] {
         assert!(names.contains(required_field), "no sample has `{required_field}`");
     }
-    let undocumented: Vec<&String> = names.difference(&documented_set).collect();
+    let undocumented: Vec<&String> = names.difference(&documented_format_names).collect();
     assert!(undocumented.is_empty(), "docs/reference/formats.md does not describe {undocumented:?}");
 }
 
 #[test]
 fn every_coverage_marker_fault_family_and_metric_is_documented() {
-    let documented_markers = documented_names("properties.md");
+    let documented_coverage_points = documented_names("properties.md");
     for marker in Marker::ALL.map(Marker::name) {
         assert!(
-            documented_markers.contains(marker),
+            documented_coverage_points.contains(marker),
             "docs/reference/properties.md does not describe {marker}"
         );
     }
-    let documented_set = documented_names("formats.md");
+    let documented_format_names = documented_names("formats.md");
     let names = Family::ALL.into_iter().map(Family::name).chain(Measure::ALL.map(Measure::name));
-    let undocumented: Vec<&str> = names.filter(|name| !documented_set.contains(*name)).collect();
+    let undocumented: Vec<&str> = names.filter(|name| !documented_format_names.contains(*name)).collect();
     assert!(undocumented.is_empty(), "docs/reference/formats.md does not describe {undocumented:?}");
 }

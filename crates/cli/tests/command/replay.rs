@@ -61,8 +61,8 @@ impl SavedFailureFixture {
         self.scenario.resolved_text(&self.scenario.plan(self.verdict.seed), Some(&failure))
     }
 
-    /// Applies `edit_failure` to a copy of the recorded failure, and writes the saved run to a temporary
-    /// folder named `test`. Returns the file's path.
+    /// Applies `edit_failure` to a copy of the recorded failure, and writes the saved run to a
+    /// temporary folder named `test_name`. Returns the file's path.
     pub(crate) fn write(&self, test_name: &str, edit_failure: impl FnOnce(&mut RecordedFailure)) -> PathBuf {
         write_failure_file(test_name, &self.to_json(edit_failure))
     }

@@ -12,7 +12,8 @@ use whitewater_sim::run::Settings;
 /// Arguments that allow the shrinker enough simulation steps to shorten the Figure 8 run a little.
 const SHRINK_BUDGET_ARGS: [&str; 4] = ["--budget", "100000", "-j", "2"];
 
-/// Saves a failing run of Figure 8 to a temporary folder named `test`, and returns the file's path.
+/// Saves a failing run of Figure 8 to a temporary folder named `test_name`, and returns the file's
+/// path.
 fn write_failing_run(test_name: &str) -> PathBuf {
     figure_8_failure(Settings::default()).write(test_name, |_| ())
 }
@@ -114,10 +115,10 @@ fn saved_failure_file_is_not_rewritten_if_it_does_not_shrink() {
         (fs::read_to_string(&capsule_file).expect("it is there"), stdout(&output), stderr(&output))
     };
     let (shrunk_json, _, _) = shrink_with_budget("3000000");
-    let annotated_json = shrunk_json + "// A note of somebody who has read it.\n";
-    fs::write(&capsule_file, &annotated_json).expect("it can be written");
+    let json_with_user_comment = shrunk_json + "// A note of somebody who has read it.\n";
+    fs::write(&capsule_file, &json_with_user_comment).expect("it can be written");
     let (json_after, printed, warnings) = shrink_with_budget("1");
-    assert_eq!(json_after, annotated_json, "it was written again");
+    assert_eq!(json_after, json_with_user_comment, "it was written again");
     let size_line =
         printed.lines().find_map(|line| line.trim().strip_prefix("Shrunk: ")).expect("it says how small");
     let (size_before, size_after) = size_line.split_once(" -> ").expect("it says from what");

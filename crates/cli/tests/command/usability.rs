@@ -76,12 +76,12 @@ fn fail_fast_stops_at_the_same_run_for_any_thread_count() {
             run_json(&fresh_folder(), &format!("{fuzz_command} {time_limit_flag} --fail-fast -j{threads}"), 3)
         };
         let single_thread_json = result_with_threads(1);
-        let [fault_free_runs, tight_runs] =
+        let [fault_free_runs, tight_deadline_runs] =
             [0, 1].map(|index| &single_thread_json["scenarios"][index]["runs"]);
-        let passed_count = tight_runs["held"].as_u64().unwrap();
+        let passed_count = tight_deadline_runs["held"].as_u64().unwrap();
         assert!(
             (1..20).contains(&passed_count)
-                && tight_runs["unmet"] == 1
+                && tight_deadline_runs["unmet"] == 1
                 && fault_free_runs["held"] == passed_count + 1,
             "{single_thread_json}"
         );
@@ -246,7 +246,8 @@ fn every_example_in_the_help_runs() {
         let (folder, text) = (temp_dir("help-examples"), help_text(&subcommand, "--help", "80"));
         for example in text.lines().filter_map(|line| line.strip_prefix("  whitewater ")) {
             let should_fail = example.contains("--bug") || example.starts_with("replay");
-            // Tests may be built with more systems than a default install has.
+            // An example may select only a system that a default install includes. The test binary may have
+            // more systems, so running the example would not detect this.
             assert!(!example.replace("--system noraft", "").contains("--system"), "{example}");
             assert_exit(&folder, &shorten_example(example), should_fail.into());
             example_count += 1;

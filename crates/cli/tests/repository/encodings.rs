@@ -8,8 +8,8 @@ use crate::sources::{matching_lines, rust_files};
 const PLAN_ENCODING_SNIPPETS: [&str; 8] = [
     ".bare()",
     "::bare",
-    ".unannotated()",
-    "::unannotated",
+    ".without_annotations()",
+    "::without_annotations",
     "Order::Annotated",
     "AdminRequest::Annotated",
     "RULED_OUT",
@@ -110,10 +110,10 @@ fn only_one_module_parses_the_strings_that_identify_expectations() {
         // Skip tests, which may assert the exact text of a key, and the crates that the simulator depends
         // on, which never see expectation results.
         let is_production_code = path.split('/').nth(1) == Some("src") && !path.ends_with("/tests.rs");
-        let is_below_simulator =
+        let is_simulator_dependency =
             ["raft/", "check/", "scenario/"].iter().any(|folder| path.starts_with(folder));
         if is_production_code
-            && !is_below_simulator
+            && !is_simulator_dependency
             && path != EXPECTATION_KEY_MODULE
             && !path.ends_with("/compat.rs")
         {

@@ -17,7 +17,8 @@ use crate::rules::Rules;
 use crate::state::State;
 use crate::types::{HardState, Index, Role};
 
-/// Whether the invariants apply, and the state at the last check.
+/// Asserts a node's invariants after each step, in debug builds. Keeps the state from the previous
+/// check to detect values that decrease. Disabled if the node's rules contain a planted bug.
 #[derive(Clone, Debug)]
 pub(crate) struct InvariantChecker {
     is_enabled: bool,

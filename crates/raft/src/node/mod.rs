@@ -15,7 +15,7 @@ use core::slice;
 use crate::catch_up::SnapshotTransfers;
 use crate::disk::DiskState;
 use crate::effects::{Effects, Reason, Record, Suffix, Timer};
-use crate::features::{Features, LastContact, LeadershipTransfer, PromotionRound, ReadState, Time};
+use crate::features::{Features, LastContact, LeadershipTransfer, LearnerCatchUpRound, ReadState, Time};
 use crate::log::Log;
 use crate::members::{ConfigHistory, Members};
 use crate::message::{Body, Extension, Message};
@@ -44,9 +44,9 @@ pub struct Node<C> {
     pub(crate) now: Time,
     pub(crate) last_contact: LastContact,
     /// The nodes that have granted a pre-vote for the next term, starting with this node itself.
-    pub(crate) pre_votes: Vec<NodeId>,
+    pub(crate) granted_pre_votes: Vec<NodeId>,
     pub(crate) transfer: Option<LeadershipTransfer>,
-    pub(crate) promotion_round: Option<PromotionRound>,
+    pub(crate) learner_catch_up_round: Option<LearnerCatchUpRound>,
     pub(crate) reads: ReadState,
     pub(crate) snapshot_transfers: SnapshotTransfers,
     /// The configurations in the log, if membership changes are enabled.
@@ -54,7 +54,7 @@ pub struct Node<C> {
     /// Whether every known node is a voter and the configuration is not joint.
     pub(crate) has_simple_quorum: bool,
     #[cfg(debug_assertions)]
-    pub(crate) invariants: InvariantChecker,
+    pub(crate) invariant_checker: InvariantChecker,
 }
 
 impl<C: Clone> Node<C> {
@@ -136,7 +136,7 @@ impl<C: Clone> Node<C> {
         };
         let mut node = Self {
             #[cfg(debug_assertions)]
-            invariants: InvariantChecker::new(&state, &rules),
+            invariant_checker: InvariantChecker::new(&state, &rules),
             state,
             rules,
             feature_rules: FeatureRules::THESIS,
@@ -147,9 +147,9 @@ impl<C: Clone> Node<C> {
             features,
             now,
             last_contact,
-            pre_votes: Vec::new(),
+            granted_pre_votes: Vec::new(),
             transfer: None,
-            promotion_round: None,
+            learner_catch_up_round: None,
             reads: ReadState::default(),
             snapshot_transfers: SnapshotTransfers::default(),
             config_history: ConfigHistory::default(),
@@ -172,7 +172,7 @@ impl<C: Clone> Node<C> {
     #[doc(hidden)]
     pub fn set_rules(&mut self, rules: Rules<C>) {
         #[cfg(debug_assertions)]
-        self.invariants.on_rules_replaced(&rules);
+        self.invariant_checker.on_rules_replaced(&rules);
         self.rules = rules;
     }
 
@@ -215,7 +215,7 @@ impl<C: Clone> Node<C> {
                 if !self.step_down_if_isolated(out) {
                     self.snapshot_transfers.on_heartbeat();
                     self.broadcast_heartbeat(out);
-                    self.resend_read_round(out);
+                    self.resend_or_renew_round(out);
                     self.continue_transfer(out);
                 }
             }
@@ -371,7 +371,7 @@ impl<C: Clone> Node<C> {
             // A follower cannot confirm reads or catch up other nodes, so drop the leader-only state.
             self.reject_pending_reads(leader, out);
             self.snapshot_transfers.clear_receivers();
-            self.promotion_round = None;
+            self.learner_catch_up_round = None;
         }
         // The vote is cleared only in a newer term. Otherwise the node could vote twice (§5.2).
         self.state.voted_for = (self.rules.remembered_vote)(&self.state, term);
@@ -480,9 +480,10 @@ impl<C: Clone> Node<C> {
     #[inline(always)]
     pub(crate) fn check_invariants(&mut self) {
         #[cfg(debug_assertions)]
-        self.invariants.check(&self.state, &self.disk);
+        self.invariant_checker.check(&self.state, &self.disk);
     }
 
+    /// Collects the inputs that a function in the `Rules` table gets for a message from `from`.
     pub(crate) fn rule_view<'a>(&'a self, from: NodeId, message: &'a Message<'a, C>) -> View<'a, C> {
         View { state: &self.state, from, message, durable_index: self.disk.durable_index }
     }

@@ -28,7 +28,7 @@ pub struct FeatureRules<C> {
 }
 
 impl<C> FeatureRules<C> {
-    /// The decisions of Ongaro's thesis.
+    /// The correct rules, as specified in Ongaro's thesis.
     pub const THESIS: Self =
         Self { counts_for_reads, round_start, awaits_pre_votes, change_is_complete, snapshot_patience: 10 };
 }

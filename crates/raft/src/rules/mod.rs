@@ -79,7 +79,7 @@ pub struct Rules<C> {
     pub admit_vote: fn(&View<'_, C>) -> bool,
     /// Returns how many votes elect a leader, for this number of voters.
     pub election_quorum: fn(usize) -> usize,
-    /// Returns how many copies commit an entry, for this number of voters.
+    /// Returns how many nodes must store an entry for it to commit, for this number of voters.
     pub commit_quorum: fn(usize) -> usize,
     /// Returns true if the sender of this request is the leader of the current term.
     pub heed_leader: fn(&View<'_, C>) -> bool,
@@ -102,8 +102,8 @@ pub struct Rules<C> {
     pub follower_commit: fn(&View<'_, C>) -> Index,
     /// Returns true if a leader may commit this index, which a quorum holds.
     pub commits_by_counting: fn(&State<C>, Index) -> bool,
-    /// Returns the last index of its own log that a leader counts as its own copy. The second argument is its last
-    /// durable index.
+    /// Returns the matchIndex that a leader counts for itself in the commit quorum. The second argument
+    /// is its last durable index.
     pub own_match_index: fn(&State<C>, Index) -> Index,
     /// Returns true if a leader handles this reply to an AppendEntries or an InstallSnapshot.
     pub heeds_answer: fn(&View<'_, C>) -> bool,

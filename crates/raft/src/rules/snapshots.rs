@@ -41,7 +41,8 @@ pub fn resume_at(_assumed_chunks: u32, received_chunks: u32) -> u32 {
     received_chunks
 }
 
-/// §7: a snapshot holds the state after all applied entries, so it covers exactly these.
+/// §7: returns the last index of a new snapshot. It is lastApplied, because the snapshot holds the
+/// state after all applied entries.
 #[must_use]
 pub fn snapshot_up_to<C>(state: &State<C>) -> Index {
     state.last_applied

@@ -51,7 +51,7 @@ pub(super) struct Driver<M: StateMachine, S> {
     pub(super) snapshots: SnapshotStore,
     pub(super) outputs: VecDeque<Output<M::Command, M::Output>>,
     /// The last log index of each of the leader's writes that await an fsync.
-    pub(super) unsynced_indexes: VecDeque<Index>,
+    pub(super) unsynced_last_indexes: VecDeque<Index>,
     has_unsynced_writes: bool,
     /// The commit index before this step.
     commit_index: Index,
@@ -80,7 +80,7 @@ impl<M: StateMachine, S: Storage<M::Command>> Driver<M, S> {
             timers,
             snapshots,
             outputs: VecDeque::new(),
-            unsynced_indexes: VecDeque::new(),
+            unsynced_last_indexes: VecDeque::new(),
             has_unsynced_writes: false,
             commit_index: 0,
             proposals: VecDeque::new(),
@@ -150,7 +150,7 @@ impl<M: StateMachine, S: Storage<M::Command>> Effects<Payload<M::Command>> for D
 
     fn sync_async(&mut self, last_index: Index) {
         // Defer the fsync to `Raft::poll`, so that a batch of proposals shares it.
-        self.unsynced_indexes.push_back(last_index);
+        self.unsynced_last_indexes.push_back(last_index);
     }
 
     fn send(&mut self, to: NodeId, message: Message<'_, Payload<M::Command>>) {

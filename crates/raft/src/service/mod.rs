@@ -279,13 +279,13 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
         let Self { node, driver, .. } = self;
         driver.take_fatal_error()?;
         // Sync only when no output is queued, so that messages are sent before the fsync blocks.
-        while driver.outputs.is_empty() && !driver.unsynced_indexes.is_empty() {
+        while driver.outputs.is_empty() && !driver.unsynced_last_indexes.is_empty() {
             driver.sync();
             driver.take_fatal_error()?;
             // Report only the writes that the fsync covered. A commit in this loop can append another entry.
-            for _ in 0..driver.unsynced_indexes.len() {
+            for _ in 0..driver.unsynced_last_indexes.len() {
                 driver
-                    .unsynced_indexes
+                    .unsynced_last_indexes
                     .pop_front()
                     .into_iter()
                     .for_each(|synced_index| node.durable(synced_index, driver));

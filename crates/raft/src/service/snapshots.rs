@@ -111,8 +111,8 @@ impl SnapshotStore {
         !is_last_chunk || checksum(earlier_data.iter().chain(&chunk.data)) == snapshot.state
     }
 
-    /// Appends the chunk received in this step to the earlier chunks. After the last chunk, `current`
-    /// holds the whole snapshot.
+    /// Appends the chunk received in this step to the earlier chunks. After the last chunk,
+    /// `current_chunk` holds the whole snapshot.
     pub(super) fn append_chunk(&mut self, chunk_index: u32, chunk_count: u32) {
         let Some(chunk) = &mut self.current_chunk else { return };
         // The first chunk starts a new snapshot, which replaces any partial one (figure 13).

@@ -21,7 +21,7 @@ pub(crate) struct TestCluster {
     features: Features,
     /// The number of chunks in which a snapshot is sent.
     chunks_per_snapshot: u32,
-    /// The first this many nodes are the initial voters. The others start without a configuration.
+    /// The number of initial voters, counted from n1. The other nodes start without a configuration.
     initial_voter_count: usize,
 }
 
@@ -130,12 +130,12 @@ impl TestCluster {
         envelope.to
     }
 
-    /// Crashes a node. Only the first `surviving_records` of its unsynced writes reach the disk.
+    /// Crashes a node. Only the first `surviving_record_count` of its unsynced writes reach the disk.
     /// Returns the number of writes lost.
-    pub(crate) fn crash(&mut self, id: NodeId, surviving_records: usize) -> usize {
+    pub(crate) fn crash(&mut self, id: NodeId, surviving_record_count: usize) -> usize {
         let status = &mut self.nodes[usize::from(id.0)];
         let NodeStatus::Up(server) = status else { return 0 };
-        let lost_record_count = server.sink.disk.crash(surviving_records);
+        let lost_record_count = server.sink.disk.crash(surviving_record_count);
         *status = NodeStatus::Down(server.sink.disk.durable_state.clone());
         lost_record_count
     }

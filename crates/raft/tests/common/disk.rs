@@ -65,6 +65,8 @@ pub(crate) struct TestDisk {
     pub(crate) durable_state: Stored<Command>,
     pub(crate) unsynced_records: VecDeque<WriteRecord>,
     records_written: usize,
+    /// The asynchronous fsyncs in progress, oldest first, as (`records_written` at the start of the
+    /// fsync, last log index that it covers).
     pending_syncs: VecDeque<(usize, Index)>,
 }
 
@@ -99,11 +101,11 @@ impl TestDisk {
         Some(last_index)
     }
 
-    /// Simulates power loss. Only the first `surviving_records` unsynced records reach the disk.
+    /// Simulates power loss. Only the first `surviving_record_count` unsynced records reach the disk.
     /// Returns the number of records lost.
-    pub(crate) fn crash(&mut self, surviving_records: usize) -> usize {
-        let surviving_records = surviving_records.min(self.unsynced_records.len());
-        self.sync_up_to(self.records_written - self.unsynced_records.len() + surviving_records);
+    pub(crate) fn crash(&mut self, surviving_record_count: usize) -> usize {
+        let surviving_record_count = surviving_record_count.min(self.unsynced_records.len());
+        self.sync_up_to(self.records_written - self.unsynced_records.len() + surviving_record_count);
         let lost_record_count = self.unsynced_records.len();
         *self = Self::new(self.durable_state.clone());
         lost_record_count

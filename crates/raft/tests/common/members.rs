@@ -57,6 +57,6 @@ pub(crate) fn unpack_snapshot(packed_snapshot: u64) -> (u64, Option<Members>) {
     (packed_snapshot % (1 << SNAPSHOT_STATE_BITS), (members != Members::default()).then_some(members))
 }
 
-pub(crate) fn from_snapshot(snapshot: &Snapshot) -> Option<Members> {
+pub(crate) fn members_from_snapshot(snapshot: &Snapshot) -> Option<Members> {
     unpack_snapshot(snapshot.state).1
 }

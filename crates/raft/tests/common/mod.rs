@@ -234,7 +234,7 @@ impl Effects<Command> for EffectSink {
     }
 
     fn members_of(&self, snapshot: &Snapshot) -> Option<Members> {
-        members::from_snapshot(snapshot)
+        members::members_from_snapshot(snapshot)
     }
 }
 
@@ -264,11 +264,11 @@ impl TestServer {
     /// Starts node n1 with a log of no-ops, one per element of `log_terms`. The node's current term is the
     /// term of the last entry.
     pub(crate) fn with_log(voter_count: u8, log_terms: &[Term]) -> Self {
-        Self::at_term(voter_count, log_terms, log_terms.last().copied().unwrap_or(0))
+        Self::with_log_and_term(voter_count, log_terms, log_terms.last().copied().unwrap_or(0))
     }
 
     /// Like `with_log`, but the node starts in `current_term` and has not voted.
-    pub(crate) fn at_term(voter_count: u8, log_terms: &[Term], current_term: Term) -> Self {
+    pub(crate) fn with_log_and_term(voter_count: u8, log_terms: &[Term], current_term: Term) -> Self {
         let hard_state = HardState { current_term, voted_for: None };
         let stored_state = Stored { hard_state, entries: no_ops(log_terms), ..Stored::default() };
         Self::start(config(1, voter_count), Rules::PAPER, stored_state)

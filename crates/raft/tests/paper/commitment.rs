@@ -92,7 +92,7 @@ fn follower_commit_index_is_capped_at_last_new_entry() {
         ((4, 1), vec![9], 3, 3),
         ((4, 1), vec![9, 9], 6, 6),
     ] {
-        let mut server = TestServer::at_term(3, &[1, 1, 1, 1], 9);
+        let mut server = TestServer::with_log_and_term(3, &[1, 1, 1, 1], 9);
         server.receive(2, append_entries(9, prev_entry, &no_ops(&new_terms), leader_commit));
         assert_eq!(
             server.node.commit_index(),
@@ -105,7 +105,7 @@ fn follower_commit_index_is_capped_at_last_new_entry() {
 
 #[test]
 fn lower_leader_commit_does_not_lower_commit_index() {
-    let mut server = TestServer::at_term(3, &[1, 1, 1], 2);
+    let mut server = TestServer::with_log_and_term(3, &[1, 1, 1], 2);
     server.receive(2, append_entries(2, (3, 1), &[], 3));
     server.receive(2, append_entries(2, (3, 1), &[], 1));
     assert_eq!((server.node.commit_index(), server.node.last_applied()), (3, 3));
@@ -113,7 +113,7 @@ fn lower_leader_commit_does_not_lower_commit_index() {
 
 #[test]
 fn rejected_append_does_not_advance_commit_index() {
-    let mut server = TestServer::at_term(3, &[1, 1, 1], 2);
+    let mut server = TestServer::with_log_and_term(3, &[1, 1, 1], 2);
     server.receive(2, append_entries(2, (3, 2), &[], 3));
     assert_eq!(server.node.commit_index(), 0);
 }

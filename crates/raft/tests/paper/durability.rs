@@ -23,7 +23,7 @@ fn a_vote_is_durable_before_it_is_sent() {
 
 #[test]
 fn follower_fsyncs_new_entries_before_acknowledging_them() {
-    let mut server = TestServer::at_term(3, &[], 1);
+    let mut server = TestServer::with_log_and_term(3, &[], 1);
     server.receive(2, append_entries(1, (0, 0), &no_ops(&[1]), 1));
     let expected =
         ["set election (HeardLeader)", "apply 1 1", "write log[1..]=[1]", "sync", "-> n2 Accepted@1 match=1"];
@@ -32,7 +32,7 @@ fn follower_fsyncs_new_entries_before_acknowledging_them() {
 
 #[test]
 fn new_term_and_entries_are_persisted_in_one_disk_write() {
-    let mut server = TestServer::at_term(3, &[1, 1], 1);
+    let mut server = TestServer::with_log_and_term(3, &[1, 1], 1);
     server.receive(2, append_entries(4, (1, 1), &no_ops(&[3, 4]), 0));
     let writes: Vec<String> =
         server.effects().into_iter().filter(|effect| effect.starts_with("write")).collect();

@@ -5,7 +5,7 @@ use whitewater_raft::{Index, Refused, Role, Term};
 use crate::common::{TestServer, append_entries, no_ops, node_id, request_vote, vote_reply};
 
 #[test]
-fn a_server_starts_as_a_follower_and_waits_for_a_leader() {
+fn node_starts_as_follower_and_waits_for_a_leader() {
     let server = TestServer::with_log(3, &[]);
     assert_eq!((server.node.role(), server.node.current_term()), (Role::Follower, 0));
     assert_eq!(server.effects(), ["set election (Started)"]);
@@ -139,7 +139,7 @@ fn follower_votes_only_for_first_candidate_of_a_term() {
         (Some(2), 3, false),
         (Some(3), 2, false),
     ] {
-        let mut server = TestServer::at_term(3, &[], 1);
+        let mut server = TestServer::with_log_and_term(3, &[], 1);
         if let Some(earlier_candidate) = earlier_vote {
             server.receive(earlier_candidate, request_vote(1, 0, 0));
         }
@@ -175,7 +175,7 @@ fn vote_is_granted_iff_candidate_log_is_up_to_date() {
     for voter_last_entry in &last_entries {
         for candidate_last_entry in &last_entries {
             let terms = vec![voter_last_entry.0; usize::try_from(voter_last_entry.1).unwrap()];
-            let mut server = TestServer::at_term(3, &terms, 4);
+            let mut server = TestServer::with_log_and_term(3, &terms, 4);
             server.receive(2, request_vote(5, candidate_last_entry.1, candidate_last_entry.0));
             let expected_reply = if candidate_last_entry >= voter_last_entry { "granted" } else { "refused" };
             assert_eq!(
@@ -212,7 +212,7 @@ fn candidate_that_steps_down_keeps_its_vote() {
 
 #[test]
 fn append_from_leader_resets_election_timer_even_on_log_mismatch() {
-    let mut server = TestServer::at_term(3, &[1], 2);
+    let mut server = TestServer::with_log_and_term(3, &[1], 2);
     server.receive(2, append_entries(2, (5, 2), &[], 0));
     assert_eq!(server.effects()[0], "set election (HeardLeader)");
     server.receive(2, append_entries(2, (1, 1), &no_ops(&[2]), 0));
@@ -235,7 +235,7 @@ fn refusing_a_vote_does_not_reset_election_timer() {
 
 #[test]
 fn append_from_stale_leader_does_not_reset_election_timer() {
-    let mut server = TestServer::at_term(3, &[], 5);
+    let mut server = TestServer::with_log_and_term(3, &[], 5);
     server.receive(2, append_entries(4, (0, 0), &[], 0));
     assert!(!server.effects().iter().any(|effect| effect.starts_with("set")), "{:?}", server.effects());
 }

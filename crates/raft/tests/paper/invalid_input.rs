@@ -139,5 +139,5 @@ fn voter_list_may_be_unsorted_and_contain_duplicates() {
 #[cfg(debug_assertions)]
 fn invariant_checks_are_enabled_for_unmodified_raft_rules() {
     let leader = TestServer::leader(3, &[1]);
-    assert!(format!("{:?}", leader.node).contains("Invariants { is_enabled: true"));
+    assert!(format!("{:?}", leader.node).contains("InvariantChecker { is_enabled: true"));
 }

@@ -7,7 +7,7 @@ use crate::common::{TestServer, append_accepted, append_entries, append_rejected
 /// Sends one AppendEntries to a follower whose log has the terms in `log`. Returns the terms of the
 /// follower's resulting log, and the follower's reply.
 fn append_to_follower(log: &[Term], prev_entry: (Index, Term), new_terms: &[Term]) -> (Vec<Term>, String) {
-    let mut server = TestServer::at_term(3, log, 9);
+    let mut server = TestServer::with_log_and_term(3, log, 9);
     server.receive(2, append_entries(9, prev_entry, &no_ops(new_terms), 0));
     (server.log_terms(), server.sent_messages()[0]["-> n2 ".len()..].to_owned())
 }
@@ -248,29 +248,29 @@ fn heartbeat_resends_unacknowledged_entries() {
 #[test]
 fn leader_waits_for_larger_batches_when_more_entries_are_in_flight() {
     let replicating_progress = |next_index| Progress { next_index, match_index: 10, mode: Mode::Replicate };
-    let send_threshold = |next_index, batch_size| {
+    let min_ready_last_index = |next_index, batch_size| {
         (1..200).find(|last_index| replicating_progress(next_index).is_ready(*last_index, batch_size))
     };
-    assert_eq!(send_threshold(11, 8), Some(11), "nothing is on its way");
+    assert_eq!(min_ready_last_index(11, 8), Some(11), "nothing is on its way");
     for (next_index, batch_size, last_index) in
         [(12, 8, 15), (12, 2, 13), (12, 1, 12), (14, 1, 14), (26, 8, 29)]
     {
         assert_eq!(
-            send_threshold(next_index, batch_size),
+            min_ready_last_index(next_index, batch_size),
             Some(last_index),
             "four entries, or a full message: {next_index}, {batch_size}"
         );
     }
     for (next_index, last_index) in [(27, 31), (51, 61), (91, 111)] {
         assert_eq!(
-            send_threshold(next_index, 64),
+            min_ready_last_index(next_index, 64),
             Some(last_index),
             "more than a quarter of what is on its way"
         );
     }
     for (next_index, batch_size) in [(15, 1), (19, 2), (43, 8)] {
         assert_eq!(
-            send_threshold(next_index, batch_size),
+            min_ready_last_index(next_index, batch_size),
             None,
             "four full messages are on their way: {next_index}, {batch_size}"
         );

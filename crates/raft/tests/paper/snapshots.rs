@@ -308,7 +308,7 @@ fn snapshot_ack_counts_only_for_the_entries_it_covers() {
 
 #[test]
 fn follower_persists_and_restores_snapshot_before_acknowledging_it() {
-    let mut server = TestServer::at_term(3, &[1], 1);
+    let mut server = TestServer::with_log_and_term(3, &[1], 1);
     server.receive(2, install_snapshot(4, snapshot(3, 2, 112)));
     let expected = [
         "set election (HeardLeader)",
@@ -325,7 +325,7 @@ fn follower_persists_and_restores_snapshot_before_acknowledging_it() {
 
 #[test]
 fn installing_snapshot_keeps_log_suffix_if_last_included_entry_matches() {
-    let mut server = TestServer::at_term(3, &[1, 1, 2, 2, 3], 9);
+    let mut server = TestServer::with_log_and_term(3, &[1, 1, 2, 2, 3], 9);
     server.receive(2, install_snapshot(9, snapshot(3, 2, 112)));
     assert_eq!(server.effects()[1..3], ["write snapshot=3@2:112", "sync"], "no entry is cut from the disk");
     assert_eq!((snapshot_index_and_terms(&server), server.node.durable_index()), ((3, vec![2, 3]), 5));
@@ -336,7 +336,7 @@ fn installing_snapshot_keeps_log_suffix_if_last_included_entry_matches() {
 #[test]
 fn installing_snapshot_discards_log_if_last_included_entry_differs() {
     for terms in [vec![1, 1, 1, 1, 1], vec![1, 1, 3, 3], vec![1, 1], vec![]] {
-        let mut server = TestServer::at_term(3, &terms, 9);
+        let mut server = TestServer::with_log_and_term(3, &terms, 9);
         server.receive(2, install_snapshot(9, snapshot(3, 2, 112)));
         assert_eq!(server.effects()[1], "write snapshot=3@2:112 log[4..]=[]", "{terms:?}");
         assert_eq!(
@@ -350,7 +350,7 @@ fn installing_snapshot_discards_log_if_last_included_entry_differs() {
 #[test]
 fn snapshot_at_or_below_commit_index_is_acknowledged_but_not_installed() {
     for last_index in [1, 2, 3] {
-        let mut server = TestServer::at_term(3, &[1, 1, 2, 2], 2);
+        let mut server = TestServer::with_log_and_term(3, &[1, 1, 2, 2], 2);
         server.receive(2, append_entries(2, (4, 2), &[], 3));
         server.receive(2, install_snapshot(2, snapshot(last_index, 1, 7)));
         let expected =
@@ -365,7 +365,7 @@ fn snapshot_at_or_below_commit_index_is_acknowledged_but_not_installed() {
 
 #[test]
 fn snapshot_beyond_commit_index_is_installed_even_if_log_has_its_entries() {
-    let mut server = TestServer::at_term(3, &[1, 1, 2, 2], 2);
+    let mut server = TestServer::with_log_and_term(3, &[1, 1, 2, 2], 2);
     server.receive(2, append_entries(2, (4, 2), &[], 2));
     server.receive(2, install_snapshot(2, snapshot(3, 2, 112)));
     assert_eq!(server.effects()[3], "restore 3@2:112");
@@ -374,7 +374,7 @@ fn snapshot_beyond_commit_index_is_installed_even_if_log_has_its_entries() {
 
 #[test]
 fn a_snapshot_that_arrives_twice_is_installed_once() {
-    let mut server = TestServer::at_term(3, &[], 2);
+    let mut server = TestServer::with_log_and_term(3, &[], 2);
     server.receive(2, install_snapshot(2, snapshot(3, 2, 112)));
     server.receive(2, install_snapshot(2, snapshot(3, 2, 112)));
     assert_eq!(server.effects(), ["set election (HeardLeader)", "-> n2 Accepted@2 match=3"]);
@@ -389,7 +389,7 @@ fn stale_snapshot_in_new_term_is_acked_after_term_is_durable() {
 
 #[test]
 fn snapshot_from_stale_term_is_rejected_without_timer_reset() {
-    let mut server = TestServer::at_term(3, &[1], 5);
+    let mut server = TestServer::with_log_and_term(3, &[1], 5);
     server.receive(2, install_snapshot(4, snapshot(3, 2, 112)));
     assert_eq!(server.effects(), ["-> n2 Rejected@5 prev=3 conflict=2@-"]);
     assert_eq!(snapshot_index_and_terms(&server), (0, vec![1]));
@@ -413,7 +413,7 @@ fn a_leader_ignores_a_snapshot_of_its_own_term() {
 
 #[test]
 fn new_leader_can_send_a_snapshot_that_it_installed() {
-    let mut server = TestServer::at_term(3, &[], 2);
+    let mut server = TestServer::with_log_and_term(3, &[], 2);
     server.receive(2, install_snapshot(2, snapshot(3, 2, 112)));
     server.election_timeout();
     server.receive(2, vote_reply(3, true));

@@ -63,7 +63,7 @@ fn stale_append_entries_is_rejected_with_current_term() {
 
 #[test]
 fn stale_vote_request_is_refused_with_current_term() {
-    let mut server = TestServer::at_term(3, &[1], 5);
+    let mut server = TestServer::with_log_and_term(3, &[1], 5);
     server.receive(2, request_vote(4, 9, 4));
     assert_eq!(server.effects(), ["-> n2 Vote@5 refused"]);
 }
@@ -83,7 +83,7 @@ fn replies_of_an_old_term_are_ignored() {
 
 #[test]
 fn current_term_never_decreases() {
-    let mut server = TestServer::at_term(3, &[], 5);
+    let mut server = TestServer::with_log_and_term(3, &[], 5);
     for message in
         [append_entries(3, (0, 0), &[], 0), request_vote(4, 1, 4), vote_reply(2, true), append_accepted(1, 1)]
     {

@@ -70,11 +70,12 @@ impl SafetyChecker {
 
     /// Checks state machine safety, and that a newly applied entry is durable on a majority.
     fn check_apply(&mut self, cluster: &TestCluster, id: NodeId, index: Index, entry: &Entry<Command>) {
-        let first_applied = self.applied_entries.get(usize::try_from(index).unwrap() - 1);
-        match first_applied.map(|(first_applied, _)| first_applied) {
-            Some(first_applied) if first_applied != entry => {
-                self.violations
-                    .push(format!("{id} applies {entry:?} at {index}, others applied {first_applied:?}"));
+        let first_applied_entry = self.applied_entries.get(usize::try_from(index).unwrap() - 1);
+        match first_applied_entry.map(|(first_applied_entry, _)| first_applied_entry) {
+            Some(first_applied_entry) if first_applied_entry != entry => {
+                self.violations.push(format!(
+                    "{id} applies {entry:?} at {index}, others applied {first_applied_entry:?}"
+                ));
             }
             Some(_) => {}
             None => {
@@ -104,7 +105,7 @@ impl SafetyChecker {
     /// Checks that a written snapshot matches the applied entries, and checks log matching.
     fn check_write(&mut self, server: &TestServer, id: NodeId, write_record: &WriteRecord) {
         if let Some(snapshot) = write_record.snapshot {
-            if self.state_at(snapshot.last_index)
+            if self.term_and_state_at(snapshot.last_index)
                 != (snapshot.last_term, TestStateMachine::from_snapshot(&snapshot))
             {
                 self.violations
@@ -119,7 +120,7 @@ impl SafetyChecker {
 
     /// The term of the entry applied at `index`, and the state machine after that entry. Returns
     /// default values if no entry has been applied at `index`.
-    fn state_at(&self, index: Index) -> (Term, TestStateMachine) {
+    fn term_and_state_at(&self, index: Index) -> (Term, TestStateMachine) {
         let offset = usize::try_from(index).unwrap().checked_sub(1);
         let entry_and_state = offset.and_then(|offset| self.applied_entries.get(offset));
         entry_and_state.map_or_else(Default::default, |(entry, state_machine)| (entry.term, *state_machine))
@@ -152,17 +153,17 @@ impl SafetyChecker {
     /// Checks that a node's state machine matches the applied entries, and never moves backwards.
     fn check_state_machine(&mut self, server: &TestServer, id: NodeId) {
         let state_machine = server.sink.state_machine;
-        if self.state_at(state_machine.last_applied).1 != state_machine {
+        if self.term_and_state_at(state_machine.last_applied).1 != state_machine {
             self.violations.push(format!("{id} has a {state_machine:?}, where the entries do not lead"));
         }
         if state_machine.last_applied != server.node.last_applied() {
             self.violations
                 .push(format!("{id} has a {state_machine:?} and believes {}", server.node.last_applied()));
         }
-        let previous_applied =
+        let previous_last_applied =
             self.last_applied_by_node.insert(id, state_machine.last_applied).unwrap_or_default();
-        if state_machine.last_applied < previous_applied && !has_just_started(server) {
-            self.violations.push(format!("the state machine of {id} goes back from {previous_applied}"));
+        if state_machine.last_applied < previous_last_applied && !has_just_started(server) {
+            self.violations.push(format!("the state machine of {id} goes back from {previous_last_applied}"));
         }
     }
 }

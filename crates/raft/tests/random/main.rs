@@ -67,13 +67,13 @@ impl EventCounts {
         self.config_changes += other.config_changes;
     }
 
-    /// Counts the effects of the event that a node has just handled. `last_index` is the node's last
+    /// Counts the effects of the event that a node has just handled. `previous_last_index` is the node's last
     /// log index before that event.
-    fn record_step(&mut self, server: &TestServer, last_index: Index) {
+    fn record_step(&mut self, server: &TestServer, previous_last_index: Index) {
         for effect in &server.sink.effects {
             match effect {
                 Effect::Write(WriteRecord { log_suffix: Some((first_index, _)), .. }) => {
-                    self.truncations += usize::from(*first_index <= last_index);
+                    self.truncations += usize::from(*first_index <= previous_last_index);
                 }
                 Effect::Snapshot(_) => self.snapshots += 1,
                 Effect::Restore(_) if has_just_started(server) => self.snapshot_restores += 1,
@@ -196,12 +196,12 @@ impl Simulation {
 
     fn crash(&mut self, id: NodeId) {
         let is_leader = self.cluster.leader() == Some(id);
-        let surviving_records = self.rng.next_below(4);
+        let surviving_record_count = self.rng.next_below(4);
         let unsynced_records =
             self.cluster.running_server(id).map(|server| &server.sink.disk.unsynced_records);
-        let lost_records = unsynced_records.into_iter().flatten().skip(surviving_records);
+        let lost_records = unsynced_records.into_iter().flatten().skip(surviving_record_count);
         self.event_counts.lost_snapshots += lost_records.filter(|record| record.snapshot.is_some()).count();
-        self.event_counts.lost_writes += self.cluster.crash(id, surviving_records);
+        self.event_counts.lost_writes += self.cluster.crash(id, surviving_record_count);
         self.event_counts.crashed_leaders += usize::from(is_leader);
     }
 
@@ -305,8 +305,8 @@ impl TestServer {
     }
 }
 
-/// Simulates correct Raft on each of the first `seeds` seeds, and returns the summed event counts.
-/// Panics on any violation.
+/// Simulates correct Raft on each of the first `seed_count` seeds, and returns the summed event
+/// counts. Panics on any violation.
 fn run_seeds(seed_count: u64, snapshot_interval: u64) -> EventCounts {
     let mut total_counts = EventCounts::default();
     for seed in 0..seed_count {

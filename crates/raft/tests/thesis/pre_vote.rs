@@ -100,8 +100,8 @@ fn append_from_leader_cancels_pre_vote_round() {
     assert_eq!((n1.node.role(), n1.node.current_term()), (Role::Follower, 1), "it has found a leader");
 }
 
-/// Such replies may answer a pre-vote request sent before a crash. Since then, the node may have
-/// acknowledged a leader whose lease relies on this node not starting an election.
+/// An unsolicited reply may answer a pre-vote request sent before a crash. Since then, the node may
+/// have acknowledged a leader whose lease relies on this node not starting an election.
 #[test]
 fn unsolicited_pre_vote_replies_are_ignored() {
     let mut n1 = start_follower(3, &[1, 1], with_pre_vote);

@@ -40,7 +40,7 @@ pub fn campaign_within(
     groups: &[FailureGroup],
     max_bytes: usize,
 ) -> String {
-    let scenario_counts = Tally::of_results(scenarios);
+    let scenario_counts = Tally::from_scenario_results(scenarios);
     format_summary(scenario_counts.line().to_string().trim(), Vec::new(), scenarios, groups, max_bytes)
 }
 

@@ -13,7 +13,7 @@ pub(super) fn breakpoint_lines<'a>(
 ) -> Vec<StyledText> {
     let describe_breakpoint = |breakpoint: &Breakpoint| match breakpoint {
         Breakpoint::Holds(predicate) => predicate.to_string(),
-        Breakpoint::Changes(watched) => format!("{} changes", watched_value_name(*watched)),
+        Breakpoint::Changes(watched_value) => format!("{} changes", watched_value_name(*watched_value)),
     };
     let mut rows: Vec<_> = breakpoints
         .iter()
@@ -49,19 +49,19 @@ pub(super) fn append_label<'a>(
 pub(super) fn describe_hit(breakpoint: &Breakpoint, hit: &Hit) -> String {
     match breakpoint {
         Breakpoint::Holds(predicate) => predicate.to_string(),
-        Breakpoint::Changes(watched) => {
+        Breakpoint::Changes(watched_value) => {
             format!(
                 "{} {} -> {}",
-                watched_value_name(*watched),
-                format_watched_value(*watched, hit.before),
-                format_watched_value(*watched, hit.after)
+                watched_value_name(*watched_value),
+                format_watched_value(*watched_value, hit.before),
+                format_watched_value(*watched_value, hit.after)
             )
         }
     }
 }
 
-fn watched_value_name(watched: WatchedValue) -> String {
-    match watched {
+fn watched_value_name(watched_value: WatchedValue) -> String {
+    match watched_value {
         WatchedValue::Leader => "leader".to_owned(),
         WatchedValue::Highest(field) => field_name(field).to_owned(),
         WatchedValue::OfNode(node, field) => format!("{node}.{}", field_name(field)),
@@ -70,8 +70,8 @@ fn watched_value_name(watched: WatchedValue) -> String {
     }
 }
 
-fn format_watched_value(watched: WatchedValue, value: Value) -> String {
-    match (watched, value) {
+fn format_watched_value(watched_value: WatchedValue, value: Value) -> String {
+    match (watched_value, value) {
         (WatchedValue::Leader, Some(node_index)) => NodeId(node_index as u8).to_string(),
         (WatchedValue::Leader, None) => "none".to_owned(),
         (WatchedValue::Up(_), up_value) => if up_value.is_some() { "up" } else { "down" }.to_owned(),

@@ -63,21 +63,21 @@ pub fn response(debugger: &Debugger, input: &Input, reply: &Response) -> StyledT
 #[must_use]
 pub fn format_response(debugger: &Debugger, response: &Response) -> StyledText {
     match response {
-        Response::Here(reasons) => format_current_step(debugger, reasons),
+        Response::Here(stop_reasons) => format_current_step(debugger, stop_reasons),
         Response::Breaks(breakpoints) => {
             concat_or_placeholder("no breakpoints", breakpoints::breakpoint_lines(breakpoints, []))
         }
         Response::Deleted(count) => text_line(&format!("deleted {}", pluralize(*count as u64, "breakpoint"))),
         Response::Nodes(cluster) => format_node_statuses(cluster),
-        Response::Node(cluster, node) => node_details(cluster, *node),
+        Response::Node(cluster, node) => format_node_details(cluster, *node),
         Response::Log(node, first_index) => format_log(&node.log, node.covered, *first_index, node),
-        Response::Disk(node) => disk_contents(node),
-        Response::Net(in_flight) => in_flight_messages(debugger, in_flight),
-        Response::Clients(pending) => {
+        Response::Disk(node) => format_disk_contents(node),
+        Response::Net(in_flight) => format_in_flight_messages(debugger, in_flight),
+        Response::Clients(pending_requests) => {
             let now = debugger.current_stop().time;
             concat_or_placeholder(
                 "no pending requests",
-                pending.iter().map(|request| pending_request(request, now)),
+                pending_requests.iter().map(|request| format_pending_request(request, now)),
             )
         }
         Response::Trace(count) => format_trace(debugger, *count),
@@ -138,7 +138,7 @@ fn concat_or_placeholder(placeholder: &str, parts: impl IntoIterator<Item = Styl
 }
 
 /// Formats the trace records of the current step and the reasons why the debugger stopped.
-fn format_current_step(debugger: &Debugger, reasons: &[StopReason]) -> StyledText {
+fn format_current_step(debugger: &Debugger, stop_reasons: &[StopReason]) -> StyledText {
     let records = &debugger.stop_table().verdict.trace;
     let step_records = debugger.stop_table().records_of(debugger.cursor());
     let mut text = StyledText::new();
@@ -161,7 +161,7 @@ fn format_current_step(debugger: &Debugger, reasons: &[StopReason]) -> StyledTex
     {
         append_label(&mut text, breakpoint.number, &breakpoint.condition.to_string()).end_line();
     }
-    reasons.iter().for_each(|reason| _ = text.append(format_stop_reason(debugger, reason)));
+    stop_reasons.iter().for_each(|reason| _ = text.append(format_stop_reason(debugger, reason)));
     text
 }
 
@@ -295,7 +295,7 @@ fn node_status_notes(node: &PausedNode, now: Nanos) -> Vec<String> {
     notes
 }
 
-fn node_details(cluster: &PausedCluster, node: NodeId) -> StyledText {
+fn format_node_details(cluster: &PausedCluster, node: NodeId) -> StyledText {
     let node = &cluster.nodes[node.slot()];
     let PausedNode { look: raft_state, server: process, hard_state, stored: durable_log, .. } = node;
     let last_term = node.log.last().map_or(String::new(), |entry| format!(" (term {})", entry.term));
@@ -409,7 +409,7 @@ fn format_log(log: &[Entry], snapshot_index: Index, first_index: Index, node: &P
     text
 }
 
-fn disk_contents(node: &PausedNode) -> StyledText {
+fn format_disk_contents(node: &PausedNode) -> StyledText {
     let vote = node.hard_state.vote.map_or("none".to_owned(), |vote| vote.to_string());
     let unsynced_writes = pluralize(node.unsynced as u64, "unsynced write");
     let state = describe_disk_state(node.disk);
@@ -430,7 +430,7 @@ fn describe_disk_state(state: DiskState) -> &'static str {
     }
 }
 
-fn in_flight_messages(debugger: &Debugger, in_flight: &[InFlightMessage]) -> StyledText {
+fn format_in_flight_messages(debugger: &Debugger, in_flight: &[InFlightMessage]) -> StyledText {
     let now = debugger.current_stop().time;
     let trace = &debugger.stop_table().verdict.trace;
     let message_line = |message: &InFlightMessage| {
@@ -459,8 +459,8 @@ fn in_flight_messages(debugger: &Debugger, in_flight: &[InFlightMessage]) -> Sty
     concat_or_placeholder("no messages in flight", in_flight.iter().map(message_line))
 }
 
-fn pending_request(pending: &PendingRequest, now: Nanos) -> StyledText {
-    let PendingRequest { client, serial: request_serial, since: sent_at, node, asked: attempts } = *pending;
+fn format_pending_request(request: &PendingRequest, now: Nanos) -> StyledText {
+    let PendingRequest { client, serial: request_serial, since: sent_at, node, asked: attempts } = *request;
     let attempts = if attempts > 1 { format!(", {}", pluralize(attempts, "attempt")) } else { String::new() };
     text_line(&format!(
         "c{client}#{request_serial:<4} sent to {node}, pending for {}{attempts}",

@@ -49,8 +49,8 @@ pub struct Counterexample {
 }
 
 impl Counterexample {
-    /// Formats the details of the violation and the command that replays the counterexample. `program`
-    /// is the executable name to print in that command.
+    /// Formats the details of the violation and the command that replays the counterexample.
+    /// `program_name` is the executable name to print in that command.
     #[must_use]
     pub fn render(&self, violation: &Finding, program_name: &str) -> StyledText {
         let mut text = StyledText::new();
@@ -143,9 +143,9 @@ struct CounterexampleJson {
 }
 
 impl<'a> Report<'a> {
-    /// Extends the report with the progress that the schedules made. `program` is the command line of
-    /// the external program under test, if any. `is_resumed` is true if the search was resumed from a
-    /// checkpoint.
+    /// Extends the report with the progress that the schedules made (elections, commits).
+    /// `external_program` is the command line of the external program under test, if any. `is_resumed`
+    /// is true if the search was resumed from a checkpoint.
     #[must_use]
     pub fn with_outcome(
         self,
@@ -224,17 +224,17 @@ impl<'a> Report<'a> {
     }
 
     fn unmodelled_behaviours(&self) -> Vec<&'static str> {
-        let Self { plan, bounds, explored, .. } = self;
-        let has_unused_sections = !(plan.timeline.is_empty()
+        let Self { plan, bounds, explored: search_result, .. } = self;
+        let has_ignored_scenario_sections = !(plan.timeline.is_empty()
             && plan.chaos.is_empty()
             && plan.clients.is_empty()
             && plan.expect.is_empty());
-        let conditionally_unmodelled = [
-            (!explored.repeats && bounds.copies.unwrap_or(0) == 0, "duplicate messages (see --copies)"),
+        let conditional_behaviours = [
+            (!search_result.repeats && bounds.copies.unwrap_or(0) == 0, "duplicate messages (see --copies)"),
             (bounds.heartbeats == 0, "heartbeats (see --heartbeats)"),
-            (has_unused_sections, "the timeline, chaos, clients and expectations of the scenario"),
+            (has_ignored_scenario_sections, "the timeline, chaos, clients and expectations of the scenario"),
         ];
-        conditionally_unmodelled
+        conditional_behaviours
             .into_iter()
             .filter_map(|(applies, behaviour)| applies.then_some(behaviour))
             .chain(UNMODELLED_BEHAVIOURS)
@@ -253,8 +253,8 @@ impl<'a> Report<'a> {
 
     /// Describes how many discovered states the search has not visited yet. Empty if there are none.
     fn describe_remaining_work(&self) -> String {
-        let ExploreResult { states, levels, visited, .. } = self.explored;
-        let total_visited = levels.iter().rev().skip(1).sum::<u64>() + visited;
+        let ExploreResult { states, levels: states_per_level, visited, .. } = self.explored;
+        let total_visited = states_per_level.iter().rev().skip(1).sum::<u64>() + visited;
         match states.saturating_sub(total_visited) {
             0 => String::new(),
             unvisited_states => format!("; at least {} left to visit", pluralize(unvisited_states, "state")),
@@ -383,9 +383,9 @@ impl<'a> FullReport<'a> {
     }
 
     fn json_fields(&self, exit_code: u8) -> ExplorationJson {
-        let Report { plan, bounds, explored, env, .. } = self.report;
+        let Report { plan, bounds, explored: search_result, env, .. } = self.report;
         let Bounds { timeouts, heartbeats, requests, crashes, copies } = bounds;
-        let outcome = match explored.end {
+        let outcome = match search_result.end {
             _ if self.is_inconclusive => "no_leader",
             EndReason::Complete => "complete",
             EndReason::Longest => "up_to_length",
@@ -415,10 +415,10 @@ impl<'a> FullReport<'a> {
             not_modelled: self.report.unmodelled_behaviours(),
             resumed: self.is_resumed,
             waivers: self.waivers.iter().map(WaiverJson::from_waiver).collect(),
-            states: explored.states,
-            steps: explored.steps,
-            length: explored.depth(),
-            levels: explored.levels.clone(),
+            states: search_result.states,
+            steps: search_result.steps,
+            length: search_result.depth(),
+            levels: search_result.levels.clone(),
             violations: self.report.shown.iter().map(counterexample_json).collect(),
             exit: exit_code,
             env: env.clone(),

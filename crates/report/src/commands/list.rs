@@ -17,7 +17,8 @@ pub struct Item {
     /// The path of the file that defines the item. Empty if there is no such file.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub file: String,
-    /// A short annotation, such as a property's class, a section of the Raft paper or a version.
+    /// A short label shown beside the name, such as the kind of a property, a section of the Raft paper
+    /// or a version.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub remark: String,
     /// The description of the item.
@@ -45,13 +46,13 @@ pub fn table(items: &[Item]) -> StyledText {
     let max_width = |column_text: fn(&Item) -> &str| {
         items.iter().map(|item| column_text(item).width()).max().unwrap_or(0)
     };
-    let (name_width, annotation_width) = (max_width(Item::display_name), max_width(|item| &item.remark));
+    let (name_width, remark_width) = (max_width(Item::display_name), max_width(|item| &item.remark));
     let mut output = StyledText::new();
     for item in items {
-        let Item { remark: annotation, about: description, example, .. } = item;
+        let Item { remark: remark_text, about: description, example, .. } = item;
         output.add(Style::Strong, pad_to_width(item.display_name(), name_width));
-        if annotation_width > 0 {
-            output.add(Style::Dim, format!("  {}", pad_to_width(annotation, annotation_width)));
+        if remark_width > 0 {
+            output.add(Style::Dim, format!("  {}", pad_to_width(remark_text, remark_width)));
         }
         output.plain(format!("  {}", printable(description))).end_line();
         for line in example.lines() {

@@ -135,7 +135,7 @@ impl ReplayReport<'_> {
 
     /// Returns the replay's violation of the property that the recorded run violated. Falls back to the
     /// replay's first violation of any property.
-    fn comparable_violation(&self) -> Option<Cow<'_, Finding>> {
+    fn matching_or_first_violation(&self) -> Option<Cow<'_, Finding>> {
         let verdict = &self.replay.verdict;
         matching_finding(verdict, self.found).or_else(|| verdict.failures().next().map(Cow::Borrowed))
     }
@@ -146,7 +146,7 @@ impl ReplayReport<'_> {
         let describe_violation = |violation: &Finding| {
             format!("{} at step {}", violation.property.name(), format_number(violation.at.step))
         };
-        self.comparable_violation().as_deref().map_or_else(describe_no_violation, describe_violation)
+        self.matching_or_first_violation().as_deref().map_or_else(describe_no_violation, describe_violation)
     }
 
     /// Describes the steps at which the replay diverges from the recorded run, followed by the replay's
@@ -204,7 +204,7 @@ impl ReplayReport<'_> {
 
     fn json_fields(&self, summary: &Summary, trace_mode: TraceMode, exit_code: u8) -> ReplayJson {
         let (recorded_failure, verdict, replayed_violation) =
-            (self.found, &self.replay.verdict, self.comparable_violation());
+            (self.found, &self.replay.verdict, self.matching_or_first_violation());
         let divergence_json = |divergence| match divergence {
             Divergence::Among { first: first_step, last: last_step } => DivergenceJson {
                 first: Some(first_step),

@@ -9,7 +9,7 @@ use crate::documents::histograms::{HistogramJson, PerRunHistogramsJson};
 use crate::documents::run_json::{CommandSummary, Env, ScenarioResultJson, scenario_result_json};
 use crate::encoding::big_numbers::DecimalString;
 use crate::encoding::checksum::checksum;
-use crate::encoding::exemptions::{CauseCountsJson, ExemptionsJson, OmittedProbeJson};
+use crate::encoding::exemptions::{CauseCountsJson, ExemptionsJson, SkippedLivenessCheckJson};
 use crate::encoding::tagged::json_document;
 use crate::outcome::identity::Identity;
 use crate::outcome::record::{Record, Shards};
@@ -52,7 +52,7 @@ pub(crate) struct CampaignDocumentJson {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) checks_run: Option<Vec<String>>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) omitted_probes: Vec<OmittedProbeJson>,
+    pub(crate) omitted_probes: Vec<SkippedLivenessCheckJson>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) exemptions: Option<ExemptionsJson>,
     #[serde(flatten, skip_deserializing)]
@@ -195,7 +195,7 @@ impl TestReport {
                 .causes
                 .omitted_probes
                 .iter()
-                .map(OmittedProbeJson::from_reason_and_count)
+                .map(SkippedLivenessCheckJson::from_reason_and_count)
                 .collect(),
             exemptions: ExemptionsJson::from_exemptions(&self.exemptions),
             end: Some(CommandSummary::from_report(self, false, exit_code, env)),
@@ -224,7 +224,7 @@ fn scenario_json(((subject, summary), &skipped_runs): ((&Subject, &Summary), &u1
         repeated: summary.repeated,
         failing: summary.failing.iter().copied().map(DecimalString).collect(),
         missed: unmet_expectations.collect(),
-        bounds: bounds_json(summary),
+        bounds: quantile_bounds_json(summary),
         histograms: histograms.collect(),
         per_run: PerRunHistogramsJson::from_histograms(&summary.per_run),
         text: subject.scenario.text().to_owned(),
@@ -232,7 +232,7 @@ fn scenario_json(((subject, summary), &skipped_runs): ((&Subject, &Summary), &u1
     }
 }
 
-fn bounds_json(summary: &Summary) -> Vec<QuantileBoundJson> {
+fn quantile_bounds_json(summary: &Summary) -> Vec<QuantileBoundJson> {
     let bound_json = |(&expectation_index, quantile_bound): (&usize, &QuantileBound)| {
         let (at_most, at_least) = match quantile_bound.bound {
             Bound::AtMost(max) => (Some(max), None),

@@ -14,7 +14,7 @@ use crate::documents::run_json::{
 };
 use crate::documents::totals::TotalsJson;
 use crate::encoding::checksum::has_valid_checksum;
-use crate::encoding::exemptions::{CauseCountsJson, ExemptionsJson, OmittedProbeJson};
+use crate::encoding::exemptions::{CauseCountsJson, ExemptionsJson, SkippedLivenessCheckJson};
 use crate::outcome::record::{Record, Shards};
 use crate::outcome::test_report::{Status, TestReport};
 use crate::sections::admin_requests::AdminOutcomesJson;
@@ -53,8 +53,8 @@ struct FormatHeader {
     version: u32,
 }
 
-/// Parses the campaign results from a campaign's JSON document. `program` is the prefix of the
-/// reproduction commands in the report. `capsule_path_of` maps the file name of a capsule (saved
+/// Parses the campaign results from a campaign's JSON document. `command_prefix` starts each
+/// reproduction command in the report. `capsule_path_of` maps the file name of a capsule (saved
 /// failing run) to a path.
 ///
 /// # Errors
@@ -107,7 +107,8 @@ pub fn restore_report(
     let mut cause_counts =
         document.causes.take().map(CauseCountsJson::restore).transpose()?.unwrap_or_default();
     cause_counts.exercised = document.checks_run.as_deref().map(ExercisedChecks::from_names);
-    cause_counts.omitted_probes = document.omitted_probes.drain(..).map(OmittedProbeJson::restore).collect();
+    cause_counts.omitted_probes =
+        document.omitted_probes.drain(..).map(SkippedLivenessCheckJson::restore).collect();
     let exemptions = document.exemptions.take().map(ExemptionsJson::restore).transpose()?.unwrap_or_default();
     let retry_details = document
         .earlier
@@ -165,12 +166,12 @@ fn restore_record(
         ..
     } = document;
     // Documents from older releases name the external program only in their failure groups.
-    let program_from_failure = groups
+    let program_from_failure_group = groups
         .first()
         .filter(|_| options.system.as_deref() == Some(EXTERNAL_SYSTEM))
         .map(|json| &json.system);
     let external_program =
-        options.program.as_ref().or(program_from_failure).filter(|_| !options.program_from_project);
+        options.program.as_ref().or(program_from_failure_group).filter(|_| !options.program_from_project);
     let project_program = options.program.clone().filter(|_| options.program_from_project);
     let command_prefix = &with_project_flags(command_prefix, &options.project_flags);
     let command_prefix = external_program.map_or_else(
@@ -281,7 +282,7 @@ fn restore_scenario(
         summary.missed_by.insert(expectation, RunCount { runs, seed: first_seed.0 });
     }
     for json in document.bounds {
-        summary.bounds.insert(json.place, restore_bound(&json)?);
+        summary.bounds.insert(json.place, restore_quantile_bound(&json)?);
     }
     let parse_properties =
         |names: &[String]| names.iter().map(|name| parse_property(name)).collect::<Result<Vec<_>, _>>();
@@ -294,9 +295,9 @@ fn restore_scenario(
 }
 
 fn restore_totals(json: TotalsJson) -> Result<Totals, String> {
-    let mut marker_counts = Markers::default();
+    let mut coverage_marker_counts = Markers::default();
     for (name, count) in &json.markers {
-        marker_counts
+        coverage_marker_counts
             .add_many(Marker::from_name(name).ok_or_else(|| unknown_name_error("marker", name))?, *count);
     }
     let mut faults_by_family = [0; Family::COUNT];
@@ -323,7 +324,7 @@ fn restore_totals(json: TotalsJson) -> Result<Totals, String> {
         faults,
         families: faults_by_family,
         commits,
-        markers: marker_counts,
+        markers: coverage_marker_counts,
         stalled: stalled_runs,
         impossible: unrecoverable_runs,
     })
@@ -344,7 +345,7 @@ fn restore_expectation(json: ExpectationJson) -> ((usize, String), ExpectationCo
     ((expectation_index, expectation), ExpectationCounts { over_seeds, met, unmet, first_met, first_unmet })
 }
 
-fn restore_bound(json: &QuantileBoundJson) -> Result<QuantileBound, String> {
+fn restore_quantile_bound(json: &QuantileBoundJson) -> Result<QuantileBound, String> {
     let bound = match (json.at_most, json.at_least) {
         (Some(max), None) => Bound::AtMost(max),
         (None, Some(min)) => Bound::AtLeast(min),

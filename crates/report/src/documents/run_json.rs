@@ -160,7 +160,7 @@ struct SingleRunJson {
     system: String,
     bug: Option<String>,
     time_ns: u64,
-    #[serde(with = "SettlingJson")]
+    #[serde(with = "RecoveryOutcomeJson")]
     settling: RecoveryOutcome,
     /// The random values that were sampled for this seed, by their path in the scenario.
     drawn: BTreeMap<String, String>,
@@ -181,7 +181,7 @@ pub(crate) struct FailureJson {
     pub(crate) digest: Digest,
     pub(crate) steps: u32,
     pub(crate) time_ns: u64,
-    #[serde(with = "SettlingJson")]
+    #[serde(with = "RecoveryOutcomeJson")]
     pub(crate) settling: RecoveryOutcome,
     #[serde(skip_deserializing)]
     violation: Option<ViolationJson>,
@@ -200,7 +200,7 @@ pub(crate) struct FailureJson {
 /// Whether the cluster recovered in the final phase of a run, after fault injection stopped.
 #[derive(Serialize, Deserialize)]
 #[serde(remote = "RecoveryOutcome", rename_all = "snake_case")]
-enum SettlingJson {
+enum RecoveryOutcomeJson {
     NotReached,
     Settled,
     Stalled,
@@ -294,7 +294,7 @@ impl CommandSummary {
         exit_code: u8,
         env: impl Into<Option<Env>>,
     ) -> Self {
-        let summary = scenario_counts_json(Tally::of_results(&report.record.results()));
+        let summary = scenario_counts_json(Tally::from_scenario_results(&report.record.results()));
         Self {
             result: Some(report.conclusion()),
             summary,

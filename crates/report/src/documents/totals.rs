@@ -49,7 +49,7 @@ pub(super) fn totals_json(totals: &Totals) -> TotalsJson {
         faults,
         families: faults_by_family,
         commits,
-        markers: marker_counts,
+        markers: coverage_marker_counts,
         stalled: stalled_runs,
         impossible: unrecoverable_runs,
     } = *totals;
@@ -67,7 +67,7 @@ pub(super) fn totals_json(totals: &Totals) -> TotalsJson {
         commits,
         stalled: stalled_runs,
         impossible: unrecoverable_runs,
-        markers: marker_counts
+        markers: coverage_marker_counts
             .iter()
             .map(|(coverage_marker, count)| (coverage_marker.name().to_owned(), count))
             .collect(),

@@ -156,17 +156,16 @@ impl CauseCountsJson {
     }
 }
 
-/// Counts the runs in which part of the liveness check (a stage or a probe request) was skipped for
-/// the same reason.
+/// The number of runs that skipped part of the liveness check for one reason, with an example run.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct OmittedProbeJson {
+pub(crate) struct SkippedLivenessCheckJson {
     reason: String,
     runs: u64,
     seed: Option<DecimalString>,
     scenario: Option<String>,
 }
 
-impl OmittedProbeJson {
+impl SkippedLivenessCheckJson {
     pub(crate) fn from_reason_and_count((reason, occurrences): (&String, &CauseOccurrences)) -> Self {
         let (seed, scenario) = occurrences.example.clone().unzip();
         Self { reason: reason.clone(), runs: occurrences.runs, seed: seed.map(DecimalString), scenario }

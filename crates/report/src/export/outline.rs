@@ -137,7 +137,7 @@ fn key_events(records: &[Record], timeline: &[TimelineEntry]) -> Vec<KeyEvent> {
             });
         } else if kind == RecordKind::Started
             && !started_nodes.insert(node)
-            && !actions::is_covered_by_action(records, record_index, timeline)
+            && !actions::is_described_by_action(records, record_index, timeline)
         {
             events.push(KeyEvent { record_index, node, text: format!("{node} {}", describe_event(record)) });
         }

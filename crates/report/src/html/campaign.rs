@@ -54,12 +54,12 @@ impl EmbeddedRuns {
 /// Renders the HTML page of a campaign, without embedded runs.
 #[must_use]
 pub fn campaign_page(files: &CampaignFiles) -> String {
-    campaign_page_with(files, &EmbeddedRuns::default())
+    campaign_page_with_runs(files, &EmbeddedRuns::default())
 }
 
 /// Renders the HTML page of a campaign. Each failure links to its recording in `runs`.
 #[must_use]
-pub fn campaign_page_with(files: &CampaignFiles, runs: &EmbeddedRuns) -> String {
+pub fn campaign_page_with_runs(files: &CampaignFiles, runs: &EmbeddedRuns) -> String {
     let fault_kinds_by_capsule: BTreeMap<&String, BTreeSet<&str>> =
         files.capsules.iter().map(|(name, capsule_json)| (name, fault_kinds(capsule_json))).collect();
     let mut summary = files.summary.clone();
@@ -123,12 +123,12 @@ fn page_title(files: &CampaignFiles) -> String {
 fn descriptions_by_name() -> BTreeMap<&'static str, &'static str> {
     let property_descriptions =
         Property::ALL.into_iter().map(|property| (property.name(), property.description()));
-    let marker_descriptions = Marker::ALL
+    let coverage_marker_descriptions = Marker::ALL
         .into_iter()
         .map(|coverage_marker| (coverage_marker.name(), coverage_marker.description()));
     let measure_descriptions =
         Measure::ALL.into_iter().map(|measure| (measure.name(), measure.description()));
-    property_descriptions.chain(marker_descriptions).chain(measure_descriptions).collect()
+    property_descriptions.chain(coverage_marker_descriptions).chain(measure_descriptions).collect()
 }
 
 /// Returns the kinds of faults that a capsule (saved failing run) injects: the scripted actions in

@@ -80,7 +80,7 @@ impl RecordedRun {
 
     /// Returns a view of the run that includes the steps after the violation, if those were recorded.
     #[must_use]
-    pub fn with_aftermath(&self) -> RunView<'_> {
+    pub fn view_past_violation(&self) -> RunView<'_> {
         RunView { film: self.extended_recording.as_ref().unwrap_or(&self.recording), ..self.view() }
     }
 }

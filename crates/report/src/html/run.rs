@@ -155,18 +155,18 @@ pub(super) fn encode_run(run: &RunView<'_>) -> (String, Vec<u8>) {
     let lookup_tables = write_records(&mut columns, records, &timeline);
     write_messages(&mut columns, run.film);
     write_moments(&mut columns, run.film);
-    let histories: Vec<&NodeHistory> =
+    let node_histories: Vec<&NodeHistory> =
         (0..run.film.nodes()).map(|node| run.film.history(NodeId(node))).collect();
     let mut configurations = ConfigurationIds::default();
-    write_node_states(&mut columns, &histories, &mut configurations);
+    write_node_states(&mut columns, &node_histories, &mut configurations);
     let (memory_log_changes, disk_log_changes) =
-        histories.iter().map(|history| (&history.memory.changes, &history.disk.changes)).unzip();
+        node_histories.iter().map(|history| (&history.memory.changes, &history.disk.changes)).unzip();
     write_log_changes(&mut columns, LogColumnNames::IN_MEMORY_LOG, memory_log_changes, &mut configurations);
     write_log_changes(&mut columns, LogColumnNames::DURABLE_LOG, disk_log_changes, &mut configurations);
     let row_counts = RowCounts {
-        frames: histories.iter().map(|history| history.frames.len()).collect(),
-        memory: histories.iter().map(|history| history.memory.changes.len()).collect(),
-        disk: histories.iter().map(|history| history.disk.changes.len()).collect(),
+        frames: node_histories.iter().map(|history| history.frames.len()).collect(),
+        memory: node_histories.iter().map(|history| history.memory.changes.len()).collect(),
+        disk: node_histories.iter().map(|history| history.disk.changes.len()).collect(),
     };
     let key_events = match run.story.lines.is_empty() {
         true => select_key_events(records, &timeline),
@@ -248,17 +248,17 @@ fn skipped_check_notes(verdict: &Verdict) -> impl Iterator<Item = String> {
     let is_skipped_check = |result: &&ExpectationResult| {
         matches!(result.kind(), ExpectationKind::RecoverySkipped | ExpectationKind::ProbeOmitted)
     };
-    let unmet_over_seeds = verdict
+    let unmet_cross_seed_expectations = verdict
         .expected
         .iter()
         .filter(|result| result.over_seeds && !result.held)
         .map(|result| format!("`{}`", result.what));
-    let unmet_over_seeds = Some(Vec::from_iter(unmet_over_seeds).join(", "))
+    let unmet_expectation_list = Some(Vec::from_iter(unmet_cross_seed_expectations).join(", "))
         .filter(|expectation_list| !expectation_list.is_empty());
-    let over_seeds_note = unmet_over_seeds.map(|expectation_list| {
+    let cross_seed_note = unmet_expectation_list.map(|expectation_list| {
         format!("not met in this run, and judged only over many seeds: {expectation_list}")
     });
-    verdict.expected.iter().filter(is_skipped_check).map(ExpectationResult::sentence).chain(over_seeds_note)
+    verdict.expected.iter().filter(is_skipped_check).map(ExpectationResult::sentence).chain(cross_seed_note)
 }
 
 fn violation_json(violation: &Finding) -> ViolationJson<'_> {
@@ -380,10 +380,10 @@ fn write_moments(columns: &mut EncodedColumns, recording: &Recording) {
 
 fn write_node_states(
     columns: &mut EncodedColumns,
-    histories: &[&NodeHistory],
+    node_histories: &[&NodeHistory],
     configurations: &mut ConfigurationIds,
 ) {
-    let node_states = || histories.iter().flat_map(|history| history.frames.iter());
+    let node_states = || node_histories.iter().flat_map(|history| history.frames.iter());
     let column_values =
         |extract_value: fn(&NodeState) -> u64| node_states().map(move |(_, state)| extract_value(state));
     columns.add_deltas("frame_moment", node_states().map(|(moment_index, _)| *moment_index as u64));

@@ -21,7 +21,7 @@ use whitewater_sim::verdict::{ExpectationResult, Verdict};
 /// shard.
 #[derive(Clone, Debug)]
 pub(crate) struct FailureItem {
-    /// The class of the failure.
+    /// The overall status that this failure gives the command, such as `Violated` or `Incomplete`.
     pub(crate) status: Status,
     /// What went wrong, in a few words.
     pub(crate) title: String,
@@ -125,9 +125,9 @@ pub(crate) fn failure_items(
     items.extend(results.never_met().map(|expectation| {
         builder.aggregate_expectation_item(expectation.to_owned(), "no run met this expectation".to_owned())
     }));
-    let violated_bounds = results.bound_results().filter(|(_, bound)| !bound.held);
+    let violated_quantile_bounds = results.bound_results().filter(|(_, bound)| !bound.held);
     items.extend(
-        violated_bounds
+        violated_quantile_bounds
             .map(|(_, bound)| builder.aggregate_expectation_item(bound.what.clone(), bound.sentence())),
     );
     items

@@ -30,7 +30,7 @@ pub struct Identity {
 
 impl Identity {
     /// Creates the fingerprint of a campaign over `subjects`. Add the digest of the reference runs with
-    /// [`Self::with_behaviour`].
+    /// [`Self::with_behaviour_digest`].
     #[must_use]
     pub fn new(
         subjects: &[Subject],
@@ -51,7 +51,7 @@ impl Identity {
 
     /// Adds the combined digest of the reference runs, which fingerprints the system's behaviour.
     #[must_use]
-    pub fn with_behaviour(self, digest: Option<u64>) -> Self {
+    pub fn with_behaviour_digest(self, digest: Option<u64>) -> Self {
         Self { behaviour: digest.map(Digest), ..self }
     }
 

@@ -72,7 +72,7 @@ impl Record {
 
     /// Returns the violated property of each failure that an earlier campaign saved and that still
     /// reproduces.
-    pub fn still_violated(&self) -> impl Iterator<Item = Property> {
+    pub fn still_violated_properties(&self) -> impl Iterator<Item = Property> {
         self.earlier
             .iter()
             .filter(|failure| failure.fate == RetryResult::Fails)

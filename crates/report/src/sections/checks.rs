@@ -64,7 +64,7 @@ pub(crate) const CORE_RAFT_CHECKS: [OptionalCheck; 4] = [
 ];
 
 /// Returns two phrases: what `check` verifies, and what the system must report for it to run.
-fn subject_and_required_input(check: OptionalCheck) -> (&'static str, &'static str) {
+fn purpose_and_required_input(check: OptionalCheck) -> (&'static str, &'static str) {
     match check {
         OptionalCheck::Votes => {
             ("granted votes", "messages of the kind `request_vote_reply`, with `granted`")
@@ -102,7 +102,7 @@ fn subject_and_required_input(check: OptionalCheck) -> (&'static str, &'static s
 
 /// Returns a message that says that `check` never ran, and names the input that it needs.
 pub(crate) fn check_not_run_message(check: OptionalCheck) -> String {
-    let (subject, required_input) = subject_and_required_input(check);
+    let (subject, required_input) = purpose_and_required_input(check);
     // Two more properties also depend on the `granted` field of vote replies, so name them too.
     let other_properties =
         if check == OptionalCheck::Votes { ", one_vote_a_term, persist_before_send" } else { "" };
@@ -111,7 +111,7 @@ pub(crate) fn check_not_run_message(check: OptionalCheck) -> String {
 
 /// Returns one sentence for each check that applies to every Raft but received no input.
 #[must_use]
-pub fn unexercised_basic_checks(exercised_checks: ExercisedChecks) -> Vec<String> {
+pub fn unexercised_core_check_messages(exercised_checks: ExercisedChecks) -> Vec<String> {
     CORE_RAFT_CHECKS
         .into_iter()
         .filter(|check| !exercised_checks.contains(*check))

@@ -58,15 +58,17 @@ fn reason_suffix(reason: &str) -> String {
 }
 
 /// Suggests a `--waive` flag if a correct Raft may violate `property` by design. The flag also
-/// covers each property in `other_violated` for which the same is true. Returns `None` if a violation of
+/// covers each property in `other_violated_properties` for which the same is true. Returns `None` if a violation of
 /// `property` is always a bug.
 pub(crate) fn waiver_hint(
     property: Property,
-    other_violated: impl IntoIterator<Item = Property>,
+    other_violated_properties: impl IntoIterator<Item = Property>,
 ) -> Option<String> {
     let is_suggested = |candidate: &Property| DESIGN_DEPENDENT_INVARIANTS.contains(candidate);
-    let other_violated = other_violated.into_iter().filter(|other| *other != property).filter(is_suggested);
-    let names: Vec<&str> = [property].into_iter().chain(other_violated).map(Property::name).collect();
+    let other_violated_properties =
+        other_violated_properties.into_iter().filter(|other| *other != property).filter(is_suggested);
+    let names: Vec<&str> =
+        [property].into_iter().chain(other_violated_properties).map(Property::name).collect();
     is_suggested(&property).then(|| format!("If by design: --waive {}", names.join(",")))
 }
 
@@ -86,10 +88,14 @@ pub(crate) fn hint_line(hint: Option<String>) -> StyledText {
 /// Suggests a waiver or setting for a failure group that a correct Raft could produce by design.
 pub(crate) fn failure_group_hint(
     group: &FailureGroup,
-    other_violated: impl IntoIterator<Item = Property>,
+    other_violated_properties: impl IntoIterator<Item = Property>,
 ) -> Option<String> {
     let is_stall = group.property == Property::Progress && !group.is_unmet_expectation();
-    if is_stall { Some(SLOW_RECOVERY_HINT.to_owned()) } else { waiver_hint(group.property, other_violated) }
+    if is_stall {
+        Some(SLOW_RECOVERY_HINT.to_owned())
+    } else {
+        waiver_hint(group.property, other_violated_properties)
+    }
 }
 
 /// Formats a `[[known_failure]]` entry for `whitewater.toml` that accepts failures with `cause`.

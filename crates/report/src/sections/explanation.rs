@@ -6,7 +6,7 @@ use crate::sections::headline::{
     UNMET_EXPECTATION_HEADING, fail_line, property_heading, replay_line, system_line,
     unmet_expectation_lines, violation_detail_lines,
 };
-use crate::sections::shrunk::{required_faults_text, scenario_origin_line};
+use crate::sections::shrunk::{required_faults_text, scenario_seed_caption};
 use crate::subject::Subject;
 use crate::text::format::{format_number, pluralize, printable};
 use crate::text::styled::{Style, StyledText, Wrap};
@@ -72,8 +72,8 @@ impl ExplainedRun<'_> {
     #[must_use]
     pub fn render(&self) -> StyledText {
         let mut output = system_line(self.subject);
-        let origin_line = scenario_origin_line(&self.subject.scenario, self.verdict.seed, self.story);
-        output.append(explanation_with_origin(self.verdict, self.story, origin_line));
+        let seed_caption = scenario_seed_caption(&self.subject.scenario, self.verdict.seed, self.story);
+        output.append(explanation_with_caption(self.verdict, self.story, seed_caption));
         if run_passed(self.verdict) {
             return output;
         }
@@ -126,14 +126,14 @@ impl ExplainedRun<'_> {
 
 /// Formats the result of a run and its explanation, without the reproduction command.
 pub(crate) fn explanation_text(verdict: &Verdict, explanation: &Explanation) -> StyledText {
-    explanation_with_origin(verdict, explanation, StyledText::new())
+    explanation_with_caption(verdict, explanation, StyledText::new())
 }
 
-/// Like [`explanation_text`], but prints `origin_line`, a line that names the seed, above the event table.
-fn explanation_with_origin(
+/// Like [`explanation_text`], but prints `seed_caption`, a line that names the seed, above the event table.
+fn explanation_with_caption(
     verdict: &Verdict,
     explanation: &Explanation,
-    origin_line: StyledText,
+    seed_caption: StyledText,
 ) -> StyledText {
     let mut output = StyledText::new();
     let violation = violation_to_explain(verdict);
@@ -150,7 +150,7 @@ fn explanation_with_origin(
         }
         None => _ = output.append(unmet_expectations_section(verdict)),
     }
-    output.append(origin_line).append(explanation_table(explanation));
+    output.append(seed_caption).append(explanation_table(explanation));
     if explanation.lines.is_empty() {
         output.plain("  no explanation: the trace does not show a cause").end_line();
     }

@@ -6,7 +6,7 @@ use crate::sections::headline::{
     Severity, UNMET_EXPECTATION_HEADING, detail_line, fail_line, join_by_severity, property_heading,
     replay_line, short_property_heading, unmet_expectation_lines, violation_detail_lines,
 };
-use crate::sections::shrunk::scenario_origin_line;
+use crate::sections::shrunk::scenario_seed_caption;
 use crate::subject::Subject;
 use crate::text::format::{format_number, pluralize};
 use crate::text::styled::{Style, StyledText, labeled_list};
@@ -86,7 +86,7 @@ pub(crate) struct ScenarioFailures<'a> {
 impl ScenarioFailures<'_> {
     /// Formats the end of a failure heading, such as `3 runs of basic`. The run count is omitted if
     /// only one run was requested, and the scenario name if only one scenario was tested.
-    pub(crate) fn heading_suffix(&self, runs: u64) -> String {
+    pub(crate) fn run_count_suffix(&self, runs: u64) -> String {
         match (self.summary.wanted > 1, self.shows_scenario_name) {
             (true, true) => format!("{} of {}", pluralize(runs, "run"), self.subject.name),
             (true, false) => pluralize(runs, "run"),
@@ -104,7 +104,7 @@ impl ScenarioFailures<'_> {
         let (first_violation, no_explanation) = (verdict.violations().next()?, Explanation::default());
         let explanation = self.summary.stories.get(&verdict.seed).unwrap_or(&no_explanation);
         let runs = self.summary.found.get(&first_violation.property).map_or(1, |count| count.runs);
-        let mut output = fail_line(&property_heading(first_violation.property), &self.heading_suffix(runs));
+        let mut output = fail_line(&property_heading(first_violation.property), &self.run_count_suffix(runs));
         output.append(violation_detail_lines(
             first_violation,
             if trace_mode == TraceMode::LastLines { &no_explanation } else { explanation },
@@ -118,7 +118,7 @@ impl ScenarioFailures<'_> {
             output.append(unmet_expectations(verdict));
         }
         output
-            .append(scenario_origin_line(&self.subject.scenario, verdict.seed, explanation))
+            .append(scenario_seed_caption(&self.subject.scenario, verdict.seed, explanation))
             .append(explanation::explanation_table(explanation));
         output
             .append(self.other_violations(verdict, trace_mode))
@@ -132,7 +132,10 @@ impl ScenarioFailures<'_> {
             ));
         } else if first_violation.property == Property::Panicked {
             let lines = last_log_lines(&verdict.trace, &log_source(self.subject, verdict), first_violation);
-            output.append(titled_lines(&format!("Last log lines of {}", first_violation.at.node), &lines));
+            output.append(titled_trace_lines(
+                &format!("Last log lines of {}", first_violation.at.node),
+                &lines,
+            ));
         }
         output.append(hint_line(waiver_hint(first_violation.property, self.summary.found.keys().copied())));
         output.append(replay_line(&self.subject.reproduce_command(verdict.seed)));
@@ -183,10 +186,10 @@ impl ScenarioFailures<'_> {
         };
         let stalled_runs = self.summary.totals.stalled.min(self.summary.unmet);
         let runs = if verdict.stalled.is_some() { stalled_runs } else { self.summary.unmet };
-        let mut output = fail_line(&title, &self.heading_suffix(runs));
+        let mut output = fail_line(&title, &self.run_count_suffix(runs));
         output.append(unmet_expectation_lines(verdict));
         output
-            .append(scenario_origin_line(&self.subject.scenario, verdict.seed, explanation))
+            .append(scenario_seed_caption(&self.subject.scenario, verdict.seed, explanation))
             .append(explanation::explanation_table(explanation));
         if trace_mode != TraceMode::Story {
             output.append(random_parameters(verdict));
@@ -209,19 +212,19 @@ impl ScenarioFailures<'_> {
 
     fn unmet_cross_seed_section(&self) -> Option<(Severity, StyledText)> {
         let evaluation = self.summary.evaluate(&self.subject.scenario);
-        let never_met_messages = evaluation
+        let unmet_coverage_messages = evaluation
             .never_met()
             .map(|expectation| format!("no run met `{expectation}`; this coverage goal may need more seeds"));
         let failed_bounds = evaluation.bound_results().filter(|(_, bound)| !bound.held);
         let mut messages =
-            never_met_messages.chain(failed_bounds.map(|(_, bound)| bound.sentence())).peekable();
+            unmet_coverage_messages.chain(failed_bounds.map(|(_, bound)| bound.sentence())).peekable();
         messages.peek()?;
         let title = if self.summary.wanted > 1 {
             "expectation over all seeds not met"
         } else {
             UNMET_EXPECTATION_HEADING
         };
-        let mut output = fail_line(title, &self.heading_suffix(self.summary.totals.runs));
+        let mut output = fail_line(title, &self.run_count_suffix(self.summary.totals.runs));
         messages.for_each(|message| _ = output.append(detail_line(message)));
         output.append(replay_line(&self.subject.rerun_all_command()));
         Some((Severity::Expectation, output))
@@ -230,7 +233,7 @@ impl ScenarioFailures<'_> {
     fn nondeterminism_section(&self, divergence: &Difference) -> (Severity, StyledText) {
         let (first_digest, second_digest) = divergence.digests;
         let mut output =
-            fail_line("system is nondeterministic", &self.heading_suffix(self.summary.differing));
+            fail_line("system is nondeterministic", &self.run_count_suffix(self.summary.differing));
         output.append(detail_line(describe_divergence(divergence)));
         output.append(detail_line(format!("Digests: {first_digest:#018x} and {second_digest:#018x}")));
         output.append(detail_line(
@@ -301,14 +304,14 @@ fn trace_text(
     let count_text = pluralize(last_lines.len() as u64, "line");
     let nodes_suffix =
         if node_names.is_empty() { String::new() } else { format!(" for {node_names} and the cluster") };
-    let mut output = titled_lines("Trace of the violating steps", &violating_steps);
+    let mut output = titled_trace_lines("Trace of the violating steps", &violating_steps);
     let title = format!("Last {count_text}{nodes_suffix}, without routine messages");
-    output.append(titled_lines(&title, &last_lines));
+    output.append(titled_trace_lines(&title, &last_lines));
     output
 }
 
 /// Formats trace lines below a title and the column headings. Empty if there are no lines.
-fn titled_lines(title: &str, lines: &[String]) -> StyledText {
+fn titled_trace_lines(title: &str, lines: &[String]) -> StyledText {
     let mut output = StyledText::new();
     if !lines.is_empty() {
         output.add(Style::Dim, format!("  {title}:\n  {TRACE_COLUMN_HEADINGS}")).end_line();

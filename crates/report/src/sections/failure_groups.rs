@@ -7,12 +7,12 @@ use crate::sections::exemptions::{failure_group_hint, hint_line};
 use crate::sections::explanation::explanation_table;
 use crate::sections::failure::{ScenarioFailures, TraceMode};
 use crate::sections::headline::{
-    Severity, UNMET_EXPECTATION_HEADING, adds_information, detail_line, fail_line, failure_group_details,
-    join_by_severity, property_heading, replay_line, short_property_heading,
+    Severity, UNMET_EXPECTATION_HEADING, detail_line, fail_line, failure_group_details, join_by_severity,
+    property_heading, replay_line, short_property_heading, should_print_detail,
 };
 use crate::sections::scenario::{Verbosity, scenario_result};
 use crate::sections::scenario_line::Columns;
-use crate::sections::shrunk::{seed_origin_line, summary_text};
+use crate::sections::shrunk::{seed_caption, summary_text};
 use crate::sections::totals::determinism_line;
 use crate::subject::{Subject, shell_quote};
 use crate::text::format::{format_number, pluralize};
@@ -131,7 +131,7 @@ pub(crate) fn failure_sections(
     for representative in candidates {
         match representatives
             .iter_mut()
-            .find(|existing| !verbose && existing.represents(representative.group))
+            .find(|existing| !verbose && existing.is_same_failure_as(representative.group))
         {
             Some(existing) => existing.similar_groups.push(representative.group),
             None => representatives.push(representative),
@@ -147,7 +147,7 @@ pub(crate) fn failure_sections(
         failures.push((
             representative.severity(),
             if is_brief {
-                representative.summary_text()
+                representative.brief_text()
             } else {
                 representative.full_text(retried_failures, verbose)
             },
@@ -168,7 +168,7 @@ fn ungrouped_failures(
             !groups.iter().any(|group| group.reports_unmet_expectation(expectation))
         })
     {
-        let mut output = fail_line(UNMET_EXPECTATION_HEADING, &scenario.heading_suffix(count.runs));
+        let mut output = fail_line(UNMET_EXPECTATION_HEADING, &scenario.run_count_suffix(count.runs));
         output.append(detail_line(format!("expected: {}", ExpectationResult::title_for_key(expectation))));
         output.append(replay_line(&scenario.subject.rerun_command(count.seed, "")));
         failures.push((Severity::Expectation, output));
@@ -177,7 +177,7 @@ fn ungrouped_failures(
     // If that second run was interrupted or passed, the violation has no group.
     if scenario.summary.violated > 0 && groups.iter().all(|group| group.property == Property::Progress) {
         for (property, count) in &scenario.summary.found {
-            let mut output = fail_line(&property_heading(*property), &scenario.heading_suffix(count.runs));
+            let mut output = fail_line(&property_heading(*property), &scenario.run_count_suffix(count.runs));
             output.append(replay_line(&scenario.subject.rerun_command(count.seed, "")));
             failures.push((Severity::from_property(*property), output));
         }
@@ -221,7 +221,9 @@ impl RepresentativeGroup<'_> {
         self.group.shrunk.as_ref().map_or(self.group.step, |shrink_summary| shrink_summary.to.steps)
     }
 
-    fn represents(&self, other: &FailureGroup) -> bool {
+    /// Returns true if `other` violates the same property with the same system and planted bug.
+    /// Groups of unmet expectations never match.
+    fn is_same_failure_as(&self, other: &FailureGroup) -> bool {
         let group = self.group;
         (group.property, &group.system, &group.bug) == (other.property, &other.system, &other.bug)
             && !group.is_unmet_expectation()
@@ -240,7 +242,7 @@ impl RepresentativeGroup<'_> {
 
     /// Formats any hints, then the command that reproduces the failure. The command runs `subcommand` on
     /// the group's capsule (saved failing run), or reruns the seed if the group has no capsule.
-    fn command_lines(&self, subcommand: &str) -> StyledText {
+    fn hints_and_replay_command(&self, subcommand: &str) -> StyledText {
         let capsule_command = |capsule_path: &String| {
             format!("{} {subcommand} {}", self.subject.asked.program, shell_quote(capsule_path))
         };
@@ -259,9 +261,9 @@ impl RepresentativeGroup<'_> {
         output
     }
 
-    fn summary_text(&self) -> StyledText {
+    fn brief_text(&self) -> StyledText {
         let mut output = fail_line(&short_property_heading(self.group.property), &self.heading_suffix());
-        output.append(self.command_lines("why"));
+        output.append(self.hints_and_replay_command("why"));
         output
     }
 
@@ -281,18 +283,18 @@ impl RepresentativeGroup<'_> {
         let mut output = fail_line(&title, &self.heading_suffix());
         let details = failure_group_details(self.group)
             .into_iter()
-            .filter(|detail_text| verbose || adds_information(explanation, *property, detail_text));
+            .filter(|detail_text| verbose || should_print_detail(explanation, *property, detail_text));
         details.for_each(|detail_text| _ = output.append(detail_line(detail_text)));
         // The explanation may describe a different run: if an earlier campaign saved a shorter run with
         // the same failure, that capsule was kept instead of this group's run.
-        let is_saved = retried_failures.iter().any(|failure| {
+        let is_previously_saved = retried_failures.iter().any(|failure| {
             failure.fate == RetryResult::Fails && Some(&failure.path) == capsule_path.as_ref()
         });
-        let other_seed = self.capsule_seed.filter(|found_seed| found_seed != seed);
+        let other_seed = self.capsule_seed.filter(|capsule_seed| capsule_seed != seed);
         output.append(
             match shrink_summary.as_ref().map(|summary| (summary.from.steps.into(), summary.to.steps.into()))
             {
-                None if (is_saved || other_seed.is_some()) && !explanation.lines.is_empty() => {
+                None if (is_previously_saved || other_seed.is_some()) && !explanation.lines.is_empty() => {
                     let seed_prefix = match (self.capsule_seed, other_seed) {
                         (_, Some(saved_seed)) => {
                             format!("Seed {saved_seed}, saved earlier, fails like seed {seed}. ")
@@ -305,7 +307,7 @@ impl RepresentativeGroup<'_> {
                 None if explanation.lines.is_empty() => {
                     detail_line(format!("Seed {seed}. Failed at step {}.", format_number(self.group.step)))
                 }
-                step_counts => seed_origin_line(*seed, step_counts, explanation),
+                step_counts => seed_caption(*seed, step_counts, explanation),
             },
         );
         output.append(explanation_table(explanation));
@@ -316,7 +318,7 @@ impl RepresentativeGroup<'_> {
                 causal_trail.iter().map(|event| (*event).to_owned()),
             ));
         }
-        output.append(self.command_lines("replay"));
+        output.append(self.hints_and_replay_command("replay"));
         output
     }
 }

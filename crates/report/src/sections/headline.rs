@@ -77,18 +77,20 @@ pub(crate) fn system_line(subject: &Subject) -> StyledText {
     output
 }
 
-/// Returns true if `detail_text`, one detail of a violation, should be printed beside the explanation.
+/// Returns true if `detail_text`, one detail of a violation, should be printed beside the
+/// explanation.
 ///
 /// An explanation that identifies a rule-breaking step already lists the violating events, so the
-/// details would repeat it. Stalls, panics, failed audits and non-linearizable histories have no
-/// such events, so their details are printed unless the explanation contains the same text.
-pub(crate) fn adds_information(explanation: &Explanation, property: Property, detail_text: &str) -> bool {
-    let is_eventless_failure = matches!(
+/// details would repeat it. Stalls, panics, non-linearizable histories and logs that differ from
+/// what their node reported (`Property::Audit`) have no such events, so their details are printed
+/// unless the explanation contains the same text.
+pub(crate) fn should_print_detail(explanation: &Explanation, property: Property, detail_text: &str) -> bool {
+    let has_no_violating_events = matches!(
         property,
         Property::Progress | Property::Panicked | Property::Linearizability | Property::Audit
     );
     let has_blamed_step = explanation.lines.iter().any(|line| line.broken);
-    (is_eventless_failure || !has_blamed_step)
+    (has_no_violating_events || !has_blamed_step)
         && !explanation.lines.iter().any(|line| line.text.contains(detail_text))
 }
 
@@ -98,8 +100,9 @@ pub(crate) fn violation_detail_lines(violation: &Finding, explanation: &Explanat
     let mut details: Vec<_> = violation.facts.iter().collect();
     details.sort_by_key(|detail| detail.at.time);
     let mut latest_step = 0;
-    for detail in
-        details.into_iter().filter(|detail| adds_information(explanation, violation.property, &detail.text))
+    for detail in details
+        .into_iter()
+        .filter(|detail| should_print_detail(explanation, violation.property, &detail.text))
     {
         output.plain(format!("  {}", detail.text));
         // A fault carries the step number of the affected node's last step, which may be lower than that

@@ -134,7 +134,7 @@ fn passed_run_trace(
 }
 
 fn expectation_label(expectation: &str) -> String {
-    // A skipped liveness probe is recorded in the list of expectation results, but the scenario did
+    // A skipped liveness check is recorded in the list of expectation results, but the scenario did
     // not declare it as an expectation, so it gets no `expect` prefix.
     let prefix =
         if ExpectationKind::from_key(expectation) == ExpectationKind::ProbeOmitted { "" } else { "expect " };
@@ -149,10 +149,10 @@ fn expectation_lines(subject: &Subject, summary: &Summary) -> StyledText {
     let bound_results: BTreeMap<usize, ExpectationResult> = summary.bound_results().collect();
     match &summary.only {
         Some(verdict) => verdict.expected.iter().enumerate().for_each(|(expectation_index, result)| {
-            let is_decidable = !result.over_seeds
+            let has_enough_runs = !result.over_seeds
                 || bound_results.contains_key(&expectation_index)
                 || subject.scenario.single_run_can_fail();
-            let suffix = if is_decidable { "" } else { " (needs more seeds)" };
+            let suffix = if has_enough_runs { "" } else { " (needs more seeds)" };
             add_line(format!("{}: {}{suffix}", expectation_label(&result.what), result.measured));
         }),
         None => {

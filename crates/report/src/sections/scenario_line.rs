@@ -116,20 +116,20 @@ fn status_note(subject: &Subject, summary: &Summary) -> Option<(Style, String)> 
             Some((Style::Notice, with_run_count(summary.totals.impossible, reason)))
         }
         ScenarioStatus::Held if summary.omitted_probes() > 0 => {
-            let omission_reason = summary.only.as_ref().and_then(|verdict| verdict.omitted_probe());
-            let text = omission_reason
+            let liveness_skip_reason = summary.only.as_ref().and_then(|verdict| verdict.omitted_probe());
+            let text = liveness_skip_reason
                 .map_or("liveness probe omitted".to_owned(), |reason| format!("not probed: {reason}"));
             Some((Style::Notice, with_run_count(summary.omitted_probes(), &text)))
         }
         ScenarioStatus::Held if summary.wanted < subject.seeds.count() => {
             Some((Style::Notice, format!("{} of these seeds ran", format_number(summary.totals.runs))))
         }
-        ScenarioStatus::Held => expected_violation(subject).map(|text| (Style::Good, text)),
+        ScenarioStatus::Held => expected_violation_note(subject).map(|text| (Style::Good, text)),
         ScenarioStatus::Refused => None,
     }
 }
 
-pub(crate) fn expected_violation(subject: &Subject) -> Option<String> {
+pub(crate) fn expected_violation_note(subject: &Subject) -> Option<String> {
     let plan = subject.scenario.plan(subject.seeds.first());
     let expected_property = |expectation: &Expect| {
         if let Expect::Violates(property) = expectation { Some(*property) } else { None }

@@ -7,7 +7,7 @@ use crate::text::format::{format_number, pluralize};
 use crate::text::styled::{StyledText, labeled_list};
 use serde::{Deserialize, Serialize};
 use whitewater_campaign::group::ShrinkSummary;
-use whitewater_campaign::shrink::{RunSize, ShrinkResult};
+use whitewater_campaign::shrink::{FailingRunSize, ShrinkResult};
 use whitewater_campaign::why::Explanation;
 use whitewater_check::property::Property;
 use whitewater_scenario::plan::{Plan, TimelineEntry, Trigger};
@@ -70,7 +70,7 @@ pub(crate) fn required_faults_text(required_faults: &[String], property: Propert
 /// Formats the line above an explanation, which names the seed and says whether the step numbers
 /// refer to the original or the shrunk run. `step_counts` is the number of steps before and after
 /// shrinking, if the run was shrunk.
-pub(crate) fn seed_origin_line(
+pub(crate) fn seed_caption(
     seed: u64,
     step_counts: Option<(u64, u64)>,
     explanation: &Explanation,
@@ -99,19 +99,17 @@ pub(crate) fn seed_origin_line(
     detail_line(format!("Seed {seed}{size_note}.{steps_caption}"))
 }
 
-/// Like [`seed_origin_line`], but takes the step counts from `scenario` if it is a saved, shrunk failing run.
-pub(crate) fn scenario_origin_line(scenario: &Scenario, seed: u64, explanation: &Explanation) -> StyledText {
+/// Like [`seed_caption`], but takes the step counts from `scenario` if it is a saved, shrunk failing run.
+pub(crate) fn scenario_seed_caption(scenario: &Scenario, seed: u64, explanation: &Explanation) -> StyledText {
     match scenario.recorded_failure().and_then(|failure| Some((failure.shrunk_from.as_ref()?, failure.step)))
     {
-        Some((original, steps)) => {
-            seed_origin_line(original.seed, Some((original.steps, steps)), explanation)
-        }
-        None => seed_origin_line(seed, None, explanation),
+        Some((original, steps)) => seed_caption(original.seed, Some((original.steps, steps)), explanation),
+        None => seed_caption(seed, None, explanation),
     }
 }
 
 /// Formats the line that compares the numbers of steps, faults and nodes before and after shrinking.
-fn size_change_line(before: &RunSize, after: &RunSize, property: Property) -> StyledText {
+fn size_change_line(before: &FailingRunSize, after: &FailingRunSize, property: Property) -> StyledText {
     let steps_suffix = if property == Property::Progress { " until the stall" } else { "" };
     detail_line(format!(
         "Shrunk: {} -> {}{steps_suffix}, {} -> {}, {} -> {}",
@@ -176,8 +174,8 @@ pub(crate) struct RunSizeJson {
     nodes: u8,
 }
 
-impl From<RunSize> for RunSizeJson {
-    fn from(size: RunSize) -> Self {
+impl From<FailingRunSize> for RunSizeJson {
+    fn from(size: FailingRunSize) -> Self {
         Self { steps: size.steps, faults: size.faults, nodes: size.nodes }
     }
 }
@@ -192,7 +190,7 @@ impl ShrinkSummaryJson {
 impl From<ShrinkSummaryJson> for ShrinkSummary {
     fn from(json: ShrinkSummaryJson) -> Self {
         let to_run_size =
-            |size: RunSizeJson| RunSize { steps: size.steps, faults: size.faults, nodes: size.nodes };
+            |size: RunSizeJson| FailingRunSize { steps: size.steps, faults: size.faults, nodes: size.nodes };
         Self { from: to_run_size(json.from), to: to_run_size(json.to), needs: json.needs }
     }
 }
@@ -212,9 +210,8 @@ mod tests {
         ] {
             let position = At { step, ..At::default() };
             let line = Line { at: position, text: String::new(), section: "".into(), broken: false };
-            let text =
-                seed_origin_line(7, Some(step_counts), &Explanation { lines: vec![line], needs: None })
-                    .to_string();
+            let text = seed_caption(7, Some(step_counts), &Explanation { lines: vec![line], needs: None })
+                .to_string();
             assert_eq!(text, format!("  {expected} Steps of the shrunk run:\n"));
         }
     }

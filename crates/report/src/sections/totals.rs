@@ -13,7 +13,7 @@ use whitewater_check::markers::Marker;
 pub use crate::compat::totals::*;
 
 /// The coverage markers that the `Total:` line counts, each with the noun that is printed for it.
-const HEADLINE_COVERAGE_MARKERS: [(Marker, &str); 4] = [
+const TOTAL_LINE_EVENTS: [(Marker, &str); 4] = [
     (Marker::LeaderElected, "leader"),
     (Marker::Crashes, "crash"),
     (Marker::Restarts, "restart"),
@@ -46,8 +46,9 @@ impl Tally {
         Self::from_statuses(summaries.into_iter().map(Summary::status))
     }
 
-    /// Like [`Self::of`], but takes the `min_runs` of each scenario into account.
-    pub(crate) fn of_results(results: &[(&Subject, &Summary)]) -> Self {
+    /// Like [`Self::of`], but an expectation over all seeds counts as unmet only once its scenario has
+    /// finished `min_runs` runs.
+    pub(crate) fn from_scenario_results(results: &[(&Subject, &Summary)]) -> Self {
         Self::from_statuses(
             results.iter().map(|(subject, summary)| summary.evaluate(&subject.scenario).status()),
         )
@@ -124,18 +125,18 @@ pub(crate) fn determinism_line(runs: u64, diverged_runs: u64) -> StyledText {
 /// Formats the totals over all runs: counters, faults, coverage markers and liveness checks.
 #[must_use]
 pub fn totals_text(totals: &Totals) -> StyledText {
-    let mut headline_counts =
+    let mut total_line_counts =
         vec![pluralize(totals.runs, "run"), pluralize(totals.commits, "client command")];
-    headline_counts.extend(
-        HEADLINE_COVERAGE_MARKERS
+    total_line_counts.extend(
+        TOTAL_LINE_EVENTS
             .map(|(coverage_marker, noun)| pluralize_with_es(totals.markers.count(coverage_marker), noun)),
     );
-    headline_counts.push(pluralize(totals.faults, "fault"));
-    headline_counts.push(pluralize(totals.steps, "step"));
+    total_line_counts.push(pluralize(totals.faults, "fault"));
+    total_line_counts.push(pluralize(totals.steps, "step"));
     let other_markers = totals.markers.iter().filter(|(coverage_marker, _)| {
-        !HEADLINE_COVERAGE_MARKERS.iter().any(|(headline_marker, _)| headline_marker == coverage_marker)
+        !TOTAL_LINE_EVENTS.iter().any(|(total_line_event, _)| total_line_event == coverage_marker)
     });
-    let mut output = labeled_list("Total:   ", headline_counts);
+    let mut output = labeled_list("Total:   ", total_line_counts);
     output.append(fault_counts_line("Faults:  ", totals));
     output.append(labeled_list(
         "Markers: ",

@@ -30,7 +30,7 @@ pub(crate) fn describe_action(action_number: u32, timeline: &[TimelineEntry], ta
     text
 }
 
-/// Returns the bitmask of the nodes affected by the timeline action recorded at `records[index]`.
+/// Returns the bitmask of the nodes affected by the timeline action recorded at `record_index`.
 /// An action's effects are recorded just before the action, with the same timestamp.
 pub(crate) fn target_node_mask(records: &[Record], record_index: usize, timeline: &[TimelineEntry]) -> u64 {
     let action_record = &records[record_index];
@@ -51,7 +51,7 @@ fn timeline_action<'a>(record: &Record, timeline: &'a [TimelineEntry]) -> Option
 
 /// Returns true if the record at `record_index` is an effect of the next timeline action, whose description
 /// therefore already covers the record.
-pub(crate) fn is_covered_by_action(
+pub(crate) fn is_described_by_action(
     records: &[Record],
     record_index: usize,
     timeline: &[TimelineEntry],

@@ -66,7 +66,7 @@ struct EventJson {
 
 /// The header line of a trace whose events include node state.
 #[derive(Debug, Serialize)]
-struct DetailedHeader<'a> {
+struct StateTraceHeader<'a> {
     #[serde(flatten)]
     run: RunHeader<'a>,
     /// The event fields that are missing from this trace because the system under test does not report
@@ -113,7 +113,7 @@ pub fn lines_with_state<'a>(
     recording: &'a Recording,
 ) -> impl Iterator<Item = String> + use<'a> {
     let state_index = NodeStateIndex::from_recording(recording);
-    let header_fields = DetailedHeader {
+    let header_fields = StateTraceHeader {
         run: RunHeader::from_verdict(verdict),
         not_observed: state_index.unreported_fields(),
     };

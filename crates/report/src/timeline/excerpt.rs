@@ -27,7 +27,7 @@ pub(crate) struct TraceExcerpt {
     pub(crate) violating_step_lines: Vec<String>,
     /// The last trace lines before the violation, excluding the lines of the violating steps.
     pub(crate) preceding_lines: Vec<String>,
-    /// The names of the nodes to which `last` was restricted. Empty if it covers all nodes.
+    /// The names of the nodes to which `preceding_lines` was restricted. Empty if it covers all nodes.
     pub(crate) node_names: String,
 }
 
@@ -44,10 +44,10 @@ impl TraceExcerpt {
         };
         let locations: Vec<At> = violation.into_iter().flat_map(violation_locations).collect();
         let violating_steps: BTreeSet<u32> = locations.iter().map(|location| location.step).collect();
-        let involved_mask = locations.iter().fold(0, |mask, location| mask | location.node.bit());
+        let involved_node_mask = locations.iter().fold(0, |mask, location| mask | location.node.bit());
         let is_in_violating_step = |index: &usize| violating_steps.contains(&records[*index].step);
-        let step_indexes: Vec<usize> = (0..records.len()).filter(is_in_violating_step).collect();
-        let max_lines = MAX_EXCERPT_LINES.saturating_sub(step_indexes.len());
+        let violating_record_indexes: Vec<usize> = (0..records.len()).filter(is_in_violating_step).collect();
+        let max_lines = MAX_EXCERPT_LINES.saturating_sub(violating_record_indexes.len());
         let violation_time = violation.map_or(Nanos::MAX, |violation| violation.at.time);
         let earlier_records = &records[..records.partition_point(|record| record.time <= violation_time)];
         let is_relevant = |index: &usize| {
@@ -56,19 +56,19 @@ impl TraceExcerpt {
         let candidate_indexes: Vec<usize> =
             short_trace_indexes(earlier_records).filter(is_relevant).collect();
         let is_involved =
-            |record: &Record| is_cluster_wide(record.what) || record.node.bit() & involved_mask != 0;
+            |record: &Record| is_cluster_wide(record.what) || record.node.bit() & involved_node_mask != 0;
         let involved_indexes: Vec<usize> =
             candidate_indexes.iter().copied().filter(|&index| is_involved(&earlier_records[index])).collect();
         let only_involved_nodes =
             involved_indexes.len() >= max_lines && involved_indexes.len() < candidate_indexes.len();
         let shown_indexes = if only_involved_nodes { involved_indexes } else { candidate_indexes };
         Self {
-            violating_step_lines: step_indexes.iter().flat_map(lines_of_record).collect(),
+            violating_step_lines: violating_record_indexes.iter().flat_map(lines_of_record).collect(),
             preceding_lines: shown_indexes[shown_indexes.len().saturating_sub(max_lines)..]
                 .iter()
                 .flat_map(lines_of_record)
                 .collect(),
-            node_names: if only_involved_nodes { node_names(involved_mask) } else { String::new() },
+            node_names: if only_involved_nodes { node_names(involved_node_mask) } else { String::new() },
         }
     }
 }

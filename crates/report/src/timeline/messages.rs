@@ -36,8 +36,8 @@ pub enum Delivery {
 pub struct MessageTrip {
     /// The trace index of the record in which the message was sent.
     pub sent: usize,
-    /// The trace index of the record in which the message was delivered or dropped. Equals `send_index` if the
-    /// trace has no such later record.
+    /// The trace index of the record in which the message was delivered or dropped. Equals `sent` if
+    /// the trace has no such later record.
     pub end: usize,
     /// The delivery outcome.
     pub fate: Delivery,

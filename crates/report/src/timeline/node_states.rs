@@ -159,7 +159,8 @@ impl<'a> NodeStateIndex<'a> {
         let Some(index) = (0..record_count).rev().find(is_in_step) else { return };
         let node_state = self.recording.state(node, point_index);
         let has_restarted = std::mem::replace(&mut tracker.incarnation, node_state.life) != node_state.life;
-        let (first_changed_index, removed_entries) = tracker.advance_log(self.recording, node, point_index);
+        let (first_changed_index, removed_entries) =
+            tracker.apply_log_changes(self.recording, node, point_index);
         let log_from = if has_restarted { Some(1) } else { first_changed_index };
         let log_from = log_from.map(|first_index| first_index.max(node_state.covered + 1));
         let vote = tracker.hard_state.vote.filter(|_| tracker.hard_state.term == node_state.term);
@@ -237,23 +238,24 @@ impl<'a> NodeStateIndex<'a> {
 impl NodeTracker {
     /// Applies the node's recorded log changes up to the recording point `point_index`. Returns the lowest log
     /// index that changed, and the entries that the log held from that index on before the changes.
-    fn advance_log(
+    fn apply_log_changes(
         &mut self,
         recording: &Recording,
         node: NodeId,
         point_index: Moment,
     ) -> (Option<Index>, Vec<LogEntryJson>) {
         let pending_changes = &recording.history(node).memory.changes[self.applied_log_changes..];
-        let due_count = pending_changes.partition_point(|log_change| log_change.moment <= point_index);
-        let first_changed_index = pending_changes[..due_count].iter().map(|log_change| log_change.from).min();
+        let changes_to_apply = pending_changes.partition_point(|log_change| log_change.moment <= point_index);
+        let first_changed_index =
+            pending_changes[..changes_to_apply].iter().map(|log_change| log_change.from).min();
         let removed_entries = first_changed_index.map_or(Vec::new(), |first_index| {
             LogEntryJson::from_entries(self.log.get(first_index as usize - 1..).unwrap_or_default())
         });
-        for log_change in &pending_changes[..due_count] {
+        for log_change in &pending_changes[..changes_to_apply] {
             self.log.truncate(log_change.from as usize - 1);
             self.log.extend_from_slice(&log_change.entries);
         }
-        self.applied_log_changes += due_count;
+        self.applied_log_changes += changes_to_apply;
         (first_changed_index, removed_entries)
     }
 }

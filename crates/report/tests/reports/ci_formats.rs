@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 use whitewater_campaign::determinism::Difference;
 use whitewater_campaign::group::{FailureGroup, ShrinkSummary};
 use whitewater_campaign::seeds::SeedRange;
-use whitewater_campaign::shrink::RunSize;
+use whitewater_campaign::shrink::FailingRunSize;
 use whitewater_campaign::summary::Summary;
 use whitewater_campaign::why::Explanation;
 use whitewater_check::property::Property;
@@ -44,8 +44,8 @@ fn failure_group(scenario_file: &str, seed: u64, causal_trail: &[&'static str]) 
         facts: vec!["n4 held [129]".to_owned(), "n1 leads without it".to_owned()],
         capsule: Some("reports/failures/leader-completeness-9f3c.json".to_owned()),
         shrunk: Some(ShrinkSummary {
-            from: RunSize { steps: 7_837, faults: 41, nodes: 5 },
-            to: RunSize { steps: 87, faults: 1, nodes: 3 },
+            from: FailingRunSize { steps: 7_837, faults: 41, nodes: 5 },
+            to: FailingRunSize { steps: 87, faults: 1, nodes: 3 },
             needs: vec!["isolate n1 @30ms".to_owned()],
         }),
         story: Explanation::default(),
@@ -63,13 +63,13 @@ fn sample_campaign() -> (Vec<(Subject, Summary)>, Vec<FailureGroup>) {
     let passed_summary =
         summary_of_runs(seeds, vec![verdict_with_elections(1, &[150]), verdict_with_elections(2, &[250])]);
     let failed_summary = summary_of_runs(seed_range("1..4"), (1..=4).map(violated_verdict).collect());
-    let mut mixed_summary = summary_with_election_bound(
+    let mut nondeterministic_summary = summary_with_election_bound(
         seed_range("1..3"),
         Bound::AtMost(1),
         vec![verdict_with_elections(1, &[100]), passing_verdict(3)],
     );
-    mixed_summary.add(unmet_expectation_verdict(2));
-    mixed_summary.add_difference(Difference { seed: 3, step: Some(1_200), digests: (1, 2) });
+    nondeterministic_summary.add(unmet_expectation_verdict(2));
+    nondeterministic_summary.add_difference(Difference { seed: 3, step: Some(1_200), digests: (1, 2) });
     let mut skipped_summary = Summary::new(seeds);
     skipped_summary.record_rejection(SPECIAL_CHARS.to_owned());
     let groups = vec![
@@ -82,7 +82,7 @@ fn sample_campaign() -> (Vec<(Subject, Summary)>, Vec<FailureGroup>) {
         vec![
             ("held", passed_summary),
             ("bad", failed_summary),
-            ("odd", mixed_summary),
+            ("odd", nondeterministic_summary),
             ("refused", skipped_summary),
         ]
         .into_iter()

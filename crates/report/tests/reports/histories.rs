@@ -2,6 +2,7 @@
 
 use whitewater_report::history_import::{CheckResult, ImportedHistory, Report};
 
+/// The limit on the linearizability checker's search work for one history.
 const CHECKER_BUDGET: u64 = 100_000;
 const PASSED_RESULT_JSON: &str = r#""result":"held""#;
 const FAILED_RESULT_JSON: &str = r#""result":"violated""#;

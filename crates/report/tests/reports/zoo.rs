@@ -4,7 +4,7 @@
 
 use serde_json::{Value, json};
 use whitewater_campaign::blame_check::BlameCheckTotals;
-use whitewater_campaign::shrink::RunSize;
+use whitewater_campaign::shrink::FailingRunSize;
 use whitewater_campaign::smallest::SmallestRun;
 use whitewater_campaign::zoo::{CampaignResult, Detection, DetectionResults};
 use whitewater_check::property::Property;
@@ -13,6 +13,8 @@ use whitewater_report::zoo::{BugResult, CheckedBugResult, document, json_lines, 
 /// The terminal width that the tables must fit.
 const SCREEN_WIDTH: usize = 120;
 
+/// The number of seeds that a campaign needed to detect a bug, and the name of the violation.
+/// `None` if the campaign detected nothing.
 type SeedsAndViolation = Option<(u64, &'static str)>;
 
 fn detection_results(campaigns: &[(SeedsAndViolation, SeedsAndViolation)]) -> DetectionResults {
@@ -55,15 +57,16 @@ fn bug_result(
 /// to test column widths), a liveness bug, an undetected bug, and Raft without a planted bug.
 fn sample_results() -> Vec<BugResult> {
     use Property::{AcknowledgedMeansKept, CommittedByTheRule, LogMatching, Progress};
-    let both_detected = (Some((9, "committed_by_the_rule")), Some((1_029, "acknowledged_means_kept")));
+    let safety_bug_detections =
+        (Some((9, "committed_by_the_rule")), Some((1_029, "acknowledged_means_kept")));
     let safety_properties = [CommittedByTheRule, AcknowledgedMeansKept];
     let shrunk_run = SmallestRun {
         seed: 1_029,
         property: AcknowledgedMeansKept,
-        from: RunSize { steps: 12_340, faults: 107, nodes: 5 },
-        to: RunSize { steps: 31, faults: 2, nodes: 3 },
+        from: FailingRunSize { steps: 12_340, faults: 107, nodes: 5 },
+        to: FailingRunSize { steps: 31, faults: 2, nodes: 3 },
     };
-    let latency_detected = (None, Some((20, "commit latency p50 at most 150.0ms")));
+    let latency_bug_detections = (None, Some((20, "commit latency p50 at most 150.0ms")));
     vec![
         BugResult {
             smallest: Some(shrunk_run),
@@ -72,14 +75,14 @@ fn sample_results() -> Vec<BugResult> {
                 Some("forgets-sessions-with-the-leader"),
                 "small",
                 &safety_properties,
-                detection_results(&[both_detected; 2]),
+                detection_results(&[safety_bug_detections; 2]),
             )
         },
         bug_result(
             Some("redirects-to-itself"),
             "liveness",
             &[Progress],
-            detection_results(&[latency_detected; 2]),
+            detection_results(&[latency_bug_detections; 2]),
         ),
         bug_result(
             Some("skips-replay"),
@@ -208,9 +211,9 @@ fn planted_bug_markdown_notes_bugs_with_fewer_campaigns_than_requested() {
 
 #[test]
 fn planted_bug_markdown_marks_bugs_with_no_known_real_world_report() {
-    let unreported_bugs: Vec<BugResult> =
+    let bugs_without_known_report: Vec<BugResult> =
         sample_results().into_iter().map(|bug| BugResult { seen: &[], ..bug }).collect();
-    let text = markdown(&unreported_bugs, "whitewater zoo", (2, 1_000));
+    let text = markdown(&bugs_without_known_report, "whitewater zoo", (2, 1_000));
     assert_eq!(text.matches("| §5.3 | none known |").count(), 3, "{text}");
     assert!(text.contains("and 0 with a public report"), "{text}");
 }

@@ -80,7 +80,7 @@ impl ShrunkFrom {
 }
 
 impl RecordedFailure {
-    /// The prefix that marks a line of evidence in `facts` as an unmet scenario expectation.
+    /// The prefix of a failure detail (an element of `facts`) that describes an unmet expectation.
     pub const EXPECTATION_PREFIX: &str = "expected ";
 
     /// Returns true if the run failed because one of the scenario's `expect` assertions was not met.

@@ -30,14 +30,15 @@ impl ConditionSpec {
         self.parsed_condition().as_predicate().cloned()
     }
 
-    /// Returns the condition if it uses syntax that [`Predicate`] cannot represent. A plan stores such a
-    /// condition as an annotation on an action.
-    pub(crate) fn extended_condition(&self) -> Option<predicate::Condition> {
+    /// Returns the condition if it uses syntax that [`Predicate`] cannot represent. A plan stores such
+    /// a condition in the `AnnotatedAction` that wraps the triggered action.
+    pub(crate) fn non_predicate_condition(&self) -> Option<predicate::Condition> {
         Some(self.parsed_condition()).filter(|condition| condition.as_predicate().is_none()).cloned()
     }
 
     /// The predicate to store in a plan's trigger. If [`Predicate`] cannot represent the condition,
-    /// returns an always-true placeholder, and an annotation on the action holds the real condition.
+    /// returns an always-true placeholder, and the action's `AnnotatedAction` wrapper holds the real
+    /// condition.
     pub(crate) fn trigger_predicate(&self) -> Predicate {
         self.as_predicate().unwrap_or(Predicate::Count(NodeGroup::Up, CompareOp::AtLeast, 0))
     }

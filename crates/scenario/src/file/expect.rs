@@ -91,7 +91,7 @@ impl MeasureLimit {
 
 impl Expectation {
     /// Converts the expectation to a `plan::Expect`. Returns `None` if that type cannot represent the
-    /// expectation, in which case `to_annotation_entry` stores it in the plan's timeline.
+    /// expectation, in which case `to_timeline_entry` stores it in the plan's timeline.
     pub(crate) fn resolve(&self) -> Option<plan::Expect> {
         Some(match self {
             Self::Violates(property) => plan::Expect::Violates(property.0),
@@ -107,8 +107,8 @@ impl Expectation {
 
     /// Wraps the expectation in a no-op timeline entry if `plan::Expect` cannot represent it. Otherwise
     /// returns `None`.
-    pub(crate) fn to_annotation_entry(&self) -> Option<TimelineEntry> {
-        let (quantifier, condition) = self.quantified_condition().filter(|_| self.resolve().is_none())?;
+    pub(crate) fn to_timeline_entry(&self) -> Option<TimelineEntry> {
+        let (quantifier, condition) = self.quantifier_and_condition().filter(|_| self.resolve().is_none())?;
         let expectation = Some((quantifier, condition.parsed_condition().clone()));
         let action =
             AnnotatedAction { action: Action::Nothing, id: None, trigger_condition: None, expectation }
@@ -116,7 +116,7 @@ impl Expectation {
         Some(TimelineEntry { due: Trigger::At(0), act: action, lasts: None, standing: false, note: None })
     }
 
-    pub(crate) fn quantified_condition(&self) -> Option<(Quantifier, &ConditionSpec)> {
+    pub(crate) fn quantifier_and_condition(&self) -> Option<(Quantifier, &ConditionSpec)> {
         match self {
             Self::Finally(condition) => Some((Quantifier::Finally, condition)),
             Self::Sometimes(condition) => Some((Quantifier::Sometimes, condition)),

@@ -266,7 +266,7 @@ pub(crate) struct InitialStateSpec {
 impl InitialStateSpec {
     /// Returns the term of each initial log entry: the listed terms, followed by `entry_count` entries of the
     /// current term.
-    pub(crate) fn extended_log(&self, entry_count: u64) -> Vec<Term> {
+    pub(crate) fn initial_log_terms(&self, entry_count: u64) -> Vec<Term> {
         let mut log = self.log.clone();
         log.resize(log.len() + entry_count as usize, self.term);
         log

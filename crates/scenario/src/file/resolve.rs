@@ -91,12 +91,12 @@ impl ScenarioFile {
                 .expect
                 .iter()
                 .filter_map(Expectation::resolve)
-                .filter(|expectation| self.network.can_satisfy(expectation))
+                .filter(|expectation| self.network.can_meet_expectation(expectation))
                 .collect(),
             free: self.seeds == SeedMode::Free,
             drawn: Vec::new(),
         };
-        plan.timeline.extend(self.expect.iter().filter_map(Expectation::to_annotation_entry));
+        plan.timeline.extend(self.expect.iter().filter_map(Expectation::to_timeline_entry));
         plan.drawn = std::mem::replace(sampler, Sampler::new(seed)).into_sampled_values();
         plan
     }
@@ -174,7 +174,7 @@ impl NetworkSpec {
     /// Returns false if the network is ordered (like TCP) and the expectation requires a reordered or
     /// duplicated message. The caller drops such expectations, so that any scenario can also run over
     /// ordered connections.
-    fn can_satisfy(&self, expectation: &plan::Expect) -> bool {
+    fn can_meet_expectation(&self, expectation: &plan::Expect) -> bool {
         !self.in_order || !expectation.expects_coverage_marker(&[Marker::Overtaken, Marker::Duplicate])
     }
 }
@@ -232,7 +232,7 @@ impl InitialStateSpec {
             .entries
             .as_ref()
             .map_or(0, |entry_count| sampler.sample(&path.field("entries"), entry_count));
-        InitialState { nodes: self.node.0, term: self.term, log: self.extended_log(entry_count) }
+        InitialState { nodes: self.node.0, term: self.term, log: self.initial_log_terms(entry_count) }
     }
 }
 
@@ -255,7 +255,7 @@ impl TimelineEntrySpec {
             .act
             .as_ref()
             .map_or(plan::Action::Nothing, |action| action.resolve(sampler, &path.field("do")));
-        let condition = self.when.as_ref().and_then(ConditionSpec::extended_condition);
+        let condition = self.when.as_ref().and_then(ConditionSpec::non_predicate_condition);
         let action =
             AnnotatedAction { action, id: self.id.clone(), trigger_condition: condition, expectation: None }
                 .into_action();
@@ -288,7 +288,7 @@ impl ChaosSpec {
         if self.swarm {
             apply_swarm_testing(&mut fault_choices, sampler, &path.field("swarm"));
         }
-        if let Some(condition) = self.when.as_ref().and_then(ConditionSpec::extended_condition) {
+        if let Some(condition) = self.when.as_ref().and_then(ConditionSpec::non_predicate_condition) {
             for plan::FaultChoice { act: action, .. } in &mut fault_choices {
                 *action = AnnotatedAction {
                     action: action.clone(),

@@ -41,7 +41,7 @@ pub fn timeline_entries(plan: &Plan) -> impl Iterator<Item = DecodedEntry<'_>> {
         Some((quantifier, condition)) => DecodedEntry::Expectation(*quantifier, condition),
         None => DecodedEntry::Action(DecodedAction {
             index,
-            action: timeline_entry.act.unannotated(),
+            action: timeline_entry.act.without_annotations(),
             id: timeline_entry.id(),
             entry: timeline_entry,
         }),
@@ -62,7 +62,7 @@ pub fn chaos_actions(plan: &Plan) -> impl Iterator<Item = (&FaultChoice, &Action
     plan.chaos
         .iter()
         .flat_map(|chaos| &chaos.pick)
-        .map(|fault_choice| (fault_choice, fault_choice.act.unannotated()))
+        .map(|fault_choice| (fault_choice, fault_choice.act.without_annotations()))
 }
 
 impl Plan {
@@ -112,8 +112,8 @@ impl Plan {
     pub fn without_annotations(mut self) -> Self {
         self.timeline.retain(|timeline_entry| timeline_entry.expectation().is_none());
         self.actions_mut()
-            .filter(|action| action.as_annotated().is_some())
-            .for_each(|action| *action = action.unannotated().clone());
+            .filter(|action| action.as_annotated_action().is_some())
+            .for_each(|action| *action = action.without_annotations().clone());
         self
     }
 
@@ -131,7 +131,7 @@ impl Plan {
         let known_ids: Vec<&str> = self.timeline.iter().filter_map(TimelineEntry::id).collect();
         let mut plan = self.clone();
         for action in plan.actions_mut() {
-            if let Some(annotated_action) = action.as_annotated_mut() {
+            if let Some(annotated_action) = action.as_annotated_action_mut() {
                 annotated_action
                     .trigger_condition
                     .iter_mut()
@@ -156,18 +156,18 @@ impl TimelineEntry {
     /// The ID by which conditions refer to this timeline entry, as in `completed(ID)`.
     #[must_use]
     pub fn id(&self) -> Option<&str> {
-        self.act.as_annotated()?.id.as_deref()
+        self.act.as_annotated_action()?.id.as_deref()
     }
 
     /// The condition that triggers the timeline entry, or `None` if the entry runs at a fixed time.
     #[must_use]
     pub fn trigger(&self) -> Option<Condition> {
         let (predicate, _) = self.due.condition()?;
-        annotated_trigger(&self.act).or_else(|| Some(predicate.clone().into()))
+        attached_trigger_condition(&self.act).or_else(|| Some(predicate.clone().into()))
     }
 
     fn expectation(&self) -> Option<&(Quantifier, Condition)> {
-        self.act.as_annotated()?.expectation.as_ref()
+        self.act.as_annotated_action()?.expectation.as_ref()
     }
 }
 
@@ -176,14 +176,14 @@ impl Chaos {
     #[must_use]
     pub fn trigger(&self) -> Option<Condition> {
         let ChaosTrigger::When(predicate, _) = &self.pace else { return None };
-        let annotated_condition =
-            self.pick.iter().find_map(|fault_choice| annotated_trigger(&fault_choice.act));
-        annotated_condition.or_else(|| Some(predicate.clone().into()))
+        let attached_condition =
+            self.pick.iter().find_map(|fault_choice| attached_trigger_condition(&fault_choice.act));
+        attached_condition.or_else(|| Some(predicate.clone().into()))
     }
 }
 
-fn annotated_trigger(action: &Action) -> Option<Condition> {
-    action.as_annotated()?.trigger_condition.clone()
+fn attached_trigger_condition(action: &Action) -> Option<Condition> {
+    action.as_annotated_action()?.trigger_condition.clone()
 }
 
 #[cfg(test)]
@@ -192,7 +192,7 @@ mod tests {
     use crate::model::plan::Target;
     use crate::scenario::Scenario;
 
-    fn annotated_plan() -> Plan {
+    fn plan_with_annotations() -> Plan {
         let text = r#"{ version: 1, name: "a", about: "A.", nodes: 3, run_for: "5s",
             timeline: [{ at: "1s", do: "ring" },
                        { id: "write", at: "2s", do: { request: { node: "n3" } } },
@@ -204,8 +204,8 @@ mod tests {
 
     #[test]
     fn decoded_timeline_actions_keep_their_id_and_trigger_condition() {
-        let plan = annotated_plan();
-        let to_fields = |decoded_action: DecodedAction<'_>| {
+        let plan = plan_with_annotations();
+        let decoded_action_fields = |decoded_action: DecodedAction<'_>| {
             (
                 decoded_action.index,
                 decoded_action.action.clone(),
@@ -218,12 +218,12 @@ mod tests {
             (1, Action::Request(Target::Nodes(0b100), 1), Some("write".to_owned()), None),
             (2, Action::Heal, None, Some("n1.last > n2.last".to_owned())),
         ];
-        assert_eq!(Vec::from_iter(timeline_actions(&plan).map(to_fields)), expected_fields);
+        assert_eq!(Vec::from_iter(timeline_actions(&plan).map(decoded_action_fields)), expected_fields);
     }
 
     #[test]
     fn expectation_stored_in_timeline_is_not_listed_as_an_action() {
-        let mut plan = annotated_plan();
+        let mut plan = plan_with_annotations();
         plan.timeline.rotate_right(1);
         let decoded_entries = Vec::from_iter(timeline_entries(&plan));
         let [DecodedEntry::Expectation(Quantifier::BeforeRecovery, condition), ..] = decoded_entries[..]
@@ -236,7 +236,7 @@ mod tests {
 
     #[test]
     fn random_fault_actions_are_listed_without_their_trigger_conditions() {
-        let plan = annotated_plan();
+        let plan = plan_with_annotations();
         assert!(chaos_actions(&plan).any(|(fault_choice, action)| fault_choice.act != *action));
         assert_eq!(
             Vec::from_iter(chaos_actions(&plan).map(|(_, action)| action)),

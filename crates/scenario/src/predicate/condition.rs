@@ -42,14 +42,15 @@ pub(super) struct Operand {
     pub offset: i128,
 }
 
+/// A number that a comparison can use: a constant, a node count, or a field of a node's state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Quantity {
     Number(u64),
-    GroupCount(NodeGroup),
+    NodeCount(NodeGroup),
     MemberCount(MemberRole),
     MaxOverLiveNodes(NodeField),
-    NodeValue(NodeId, NodeField),
-    LeaderValue(NodeField),
+    FieldOfNode(NodeId, NodeField),
+    FieldOfLeader(NodeField),
 }
 
 /// The role of a node in the committed configuration.
@@ -96,8 +97,7 @@ impl Condition {
     #[must_use]
     pub fn highest_node(&self) -> Option<NodeId> {
         let mut highest_node = None;
-        self.0
-            .visit(&mut |subexpression| highest_node = highest_node.max(subexpression.directly_named_node()));
+        self.0.visit(&mut |subexpression| highest_node = highest_node.max(subexpression.highest_own_node()));
         highest_node
     }
 
@@ -138,14 +138,14 @@ impl Expression {
             return general_comparison;
         };
         match left.quantity {
-            Quantity::GroupCount(group) => Self::SimplePredicate(Predicate::Count(group, operator, number)),
+            Quantity::NodeCount(group) => Self::SimplePredicate(Predicate::Count(group, operator, number)),
             Quantity::MaxOverLiveNodes(field) => {
                 Self::SimplePredicate(Predicate::Highest(field, operator, number))
             }
-            Quantity::NodeValue(node, field) => {
+            Quantity::FieldOfNode(node, field) => {
                 Self::SimplePredicate(Predicate::OfNode(node, field, operator, number))
             }
-            Quantity::Number(_) | Quantity::MemberCount(_) | Quantity::LeaderValue(_) => general_comparison,
+            Quantity::Number(_) | Quantity::MemberCount(_) | Quantity::FieldOfLeader(_) => general_comparison,
         }
     }
 
@@ -201,7 +201,9 @@ impl Expression {
         }
     }
 
-    fn directly_named_node(&self) -> Option<NodeId> {
+    /// The highest node ID that this expression mentions, ignoring the operands of `Not`, `All` and
+    /// `Any`.
+    fn highest_own_node(&self) -> Option<NodeId> {
         match self {
             Self::SimplePredicate(predicate) => predicate.highest_node(),
             Self::Comparison(left, _, right) => left.quantity.named_node().max(right.quantity.named_node()),
@@ -253,21 +255,21 @@ impl Quantity {
     pub(super) fn evaluate(self, cluster: &impl ClusterView) -> Option<u64> {
         Some(match self {
             Self::Number(number) => number,
-            Self::GroupCount(group) => group.count_nodes(cluster),
+            Self::NodeCount(group) => group.count_nodes(cluster),
             Self::MemberCount(role) => {
                 let nodes = (0..cluster.nodes() as u8).map(NodeId);
                 nodes.filter(|node| MemberRole::of_node(*node, cluster) == role).count() as u64
             }
             Self::MaxOverLiveNodes(field) => field.max_over_live_nodes(cluster),
-            Self::NodeValue(node, field) => field.value_of(live_node(cluster, node)?),
-            Self::LeaderValue(field) => field.value_of(
+            Self::FieldOfNode(node, field) => field.value_of(live_node(cluster, node)?),
+            Self::FieldOfLeader(field) => field.value_of(
                 live_nodes(cluster).filter(|node| node.role == Role::Leader).max_by_key(|node| node.term)?,
             ),
         })
     }
 
     pub(super) fn named_node(self) -> Option<NodeId> {
-        if let Self::NodeValue(node, _) = self { Some(node) } else { None }
+        if let Self::FieldOfNode(node, _) = self { Some(node) } else { None }
     }
 }
 

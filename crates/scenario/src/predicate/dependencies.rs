@@ -53,9 +53,11 @@ impl Predicate {
             }
             Self::LogsEqual | Self::Highest(..) | Self::OfNode(..) => StateDependencies::TERMS_AND_LOGS,
             Self::Not(inner) => inner.dependencies(),
-            Self::All(operands) | Self::Any(operands) => operands
-                .iter()
-                .fold(StateDependencies::NOTHING, |combined, operand| combined | operand.dependencies()),
+            Self::All(operands) | Self::Any(operands) => {
+                operands.iter().fold(StateDependencies::NOTHING, |combined_dependencies, operand| {
+                    combined_dependencies | operand.dependencies()
+                })
+            }
         }
     }
 }

@@ -153,11 +153,11 @@ impl fmt::Display for Quantity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Number(number) => write!(f, "{number}"),
-            Self::GroupCount(group) => write!(f, "count({})", keyword_for(&GROUP_KEYWORDS, group)),
+            Self::NodeCount(group) => write!(f, "count({})", keyword_for(&GROUP_KEYWORDS, group)),
             Self::MemberCount(role) => write!(f, "count({})", keyword_for(&MEMBER_GROUP_KEYWORDS, role)),
             Self::MaxOverLiveNodes(field) => f.write_str(keyword_for(&FIELD_KEYWORDS, field)),
-            Self::NodeValue(node, field) => write!(f, "{node}.{}", keyword_for(&FIELD_KEYWORDS, field)),
-            Self::LeaderValue(field) => write!(f, "leader.{}", keyword_for(&FIELD_KEYWORDS, field)),
+            Self::FieldOfNode(node, field) => write!(f, "{node}.{}", keyword_for(&FIELD_KEYWORDS, field)),
+            Self::FieldOfLeader(field) => write!(f, "leader.{}", keyword_for(&FIELD_KEYWORDS, field)),
         }
     }
 }
@@ -168,7 +168,7 @@ impl Condition {
     pub fn describe_values(&self, cluster: &impl ClusterView) -> Vec<String> {
         let mut descriptions = Vec::new();
         self.0.visit(&mut |subexpression| {
-            for description in subexpression.describe_direct_values(cluster) {
+            for description in subexpression.describe_own_values(cluster) {
                 if !descriptions.contains(&description) {
                     descriptions.push(description);
                 }
@@ -179,7 +179,7 @@ impl Condition {
 }
 
 impl Expression {
-    fn describe_direct_values(&self, cluster: &impl ClusterView) -> Vec<String> {
+    fn describe_own_values(&self, cluster: &impl ClusterView) -> Vec<String> {
         let describe_quantity = |quantity: Quantity| match (quantity.evaluate(cluster), quantity.named_node())
         {
             (Some(value), _) => format!("{quantity} is {value}"),

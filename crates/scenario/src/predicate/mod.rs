@@ -82,8 +82,8 @@ pub trait ClusterView {
         Membership::with_first_voters(self.nodes() as u32)
     }
 
-    /// Returns the reason why the request made by the timeline entry `id` has not completed, or `None`
-    /// if the reason is unknown.
+    /// Returns the reason why the request made by the timeline entry with this ID has not completed, or
+    /// `None` if the reason is unknown.
     fn obstacle(&self, _entry_id: &str) -> Option<String> {
         None
     }

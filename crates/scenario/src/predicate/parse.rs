@@ -197,7 +197,7 @@ impl Parser<'_> {
             "count" => self.parse_count().map(Some),
             "leader" => {
                 self.expect_token(".")?;
-                Ok(Some(Quantity::LeaderValue(self.parse_keyword(&FIELD_KEYWORDS, "a field")?)))
+                Ok(Some(Quantity::FieldOfLeader(self.parse_keyword(&FIELD_KEYWORDS, "a field")?)))
             }
             word if looks_like_node_name(word) => self.parse_node_field(parse_node(token)?).map(Some),
             word => Ok(FIELD_KEYWORDS
@@ -208,7 +208,7 @@ impl Parser<'_> {
     }
 
     fn parse_count(&mut self) -> Result<Quantity, SyntaxError> {
-        let group_quantities = GROUP_KEYWORDS.map(|(name, group)| (name, Quantity::GroupCount(group)));
+        let group_quantities = GROUP_KEYWORDS.map(|(name, group)| (name, Quantity::NodeCount(group)));
         let member_quantities = MEMBER_GROUP_KEYWORDS.map(|(name, role)| (name, Quantity::MemberCount(role)));
         self.expect_token("(")?;
         let quantity = self
@@ -227,7 +227,7 @@ impl Parser<'_> {
         FIELD_KEYWORDS
             .iter()
             .find(|(name, _)| token.is_text(name))
-            .map(|field_keyword| Quantity::NodeValue(node, field_keyword.1))
+            .map(|field_keyword| Quantity::FieldOfNode(node, field_keyword.1))
             .ok_or_else(|| {
                 let message = format!("expected role, {}, found {token}", join_with_or(known_words.clone()));
                 token.error(message).with_suggestion(closest_match(token.text, known_words.chain(["role"])))

@@ -34,14 +34,15 @@ pub enum Distribution {
         /// The maximum minus the minimum.
         width: Nanos,
     },
-    /// A distribution with a long tail.
+    /// An exponential or lognormal distribution, sampled from a table of quantiles.
     Quantiles(Box<Quantiles>),
 }
 
-/// A distribution with a long tail, as a table of quantiles.
+/// An exponential or lognormal distribution, as a table of quantiles.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Quantiles {
     parameters: DistributionParams,
+    /// The duration at each interpolation point (knot) of the table, in ascending order.
     knot_values: [Nanos; KNOT_COUNT],
 }
 

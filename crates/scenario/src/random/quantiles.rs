@@ -16,7 +16,7 @@ pub(crate) const MEDIAN_KNOT: usize = 128;
 /// The number of fractional bits in a table value.
 pub(crate) const FRACTION_BITS: u32 = 32;
 
-/// The 0.99-quantile of the standard normal distribution.
+/// The 0.99-quantile of the standard normal distribution, in units of 2^-32.
 pub(crate) const NORMAL_P99: u64 = 9_991_588_038;
 
 /// The quantiles of the exponential distribution with mean 1: `-ln(1 - u)`.

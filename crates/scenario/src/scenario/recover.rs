@@ -105,7 +105,7 @@ impl<'t> Repairer<'t> {
             };
             let message = simplify_serde_message(&error.inner().to_string());
             let location = ErrorLocation::new(self.text.text(), &span_tree, error.path(), &message);
-            self.report_and_repair(&location, location.reword_message(self.text.text(), message))?;
+            self.report_and_repair(&location, location.reword_serde_message(self.text.text(), message))?;
         }
         None
     }
@@ -297,7 +297,7 @@ impl<'a> ErrorLocation<'a> {
     }
 
     /// Rewrites serde's confusing error messages about `[min, max]` pairs and enum variant arguments.
-    fn reword_message(&self, text: &str, message: String) -> String {
+    fn reword_serde_message(&self, text: &str, message: String) -> String {
         let snippet = &text[self.highlight_range.clone()];
         match (message.as_str(), &self.located_value.node.contents) {
             ("expected value", JsonContents::Scalar) => {
@@ -324,7 +324,7 @@ impl<'a> ErrorLocation<'a> {
 fn to_path_step(segment: &Segment) -> Option<PathStep<'_>> {
     match segment {
         Segment::Seq { index } => Some(PathStep::Item(*index)),
-        Segment::Map { key: key_range } => Some(PathStep::Field(key_range)),
+        Segment::Map { key: field_name } => Some(PathStep::Field(field_name)),
         Segment::Enum { variant } => Some(PathStep::Field(variant)),
         Segment::Unknown => None,
     }

@@ -26,6 +26,7 @@ struct TextFragment {
 }
 
 impl TextFragment {
+    /// Returns true if each byte of the fragment maps to one byte of `source_range`.
     fn is_verbatim(&self) -> bool {
         self.length == self.source_range.len()
     }

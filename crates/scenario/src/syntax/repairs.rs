@@ -53,7 +53,8 @@ impl Repairs {
         self.placeholders.iter_mut().for_each(|range| shift_range(range, inserted_range));
     }
 
-    /// Returns true if a direct child was removed from the container that starts at `parent_offset`.
+    /// Returns true if error recovery removed a field or element directly from the object or list that
+    /// starts at `parent_offset`.
     pub(crate) fn has_removal_in(&self, parent_offset: usize) -> bool {
         self.removals.iter().any(|removal| removal.parent_offset == Some(parent_offset))
     }

@@ -78,7 +78,7 @@ impl Validator<'_> {
             return;
         }
         for (index, expectation) in file.expect.iter().enumerate() {
-            if let Some((quantifier, condition)) = expectation.quantified_condition()
+            if let Some((quantifier, condition)) = expectation.quantifier_and_condition()
                 && condition.0.as_ref().is_ok_and(predicate::Condition::reads_configuration)
             {
                 let message = "all nodes are always voters; set the system option `members` to allow changes";
@@ -88,6 +88,7 @@ impl Validator<'_> {
     }
 }
 
+/// Returns true if the action is a request whose completion `completed(ID)` can test.
 fn is_completable_request(action: &Action) -> bool {
     matches!(
         action,

@@ -152,7 +152,7 @@ fn longest_possible_log(initial_state: &InitialStateSpec) -> Vec<Term> {
         .as_ref()
         .and_then(MaybeRandom::possible_range)
         .map_or(0, |(_, max_entries)| max_entries);
-    initial_state.extended_log(max_entries.min(MAX_APPENDED_ENTRIES))
+    initial_state.initial_log_terms(max_entries.min(MAX_APPENDED_ENTRIES))
 }
 
 /// Finds a Log Matching violation: returns the first 0-based position at which the logs' terms differ,

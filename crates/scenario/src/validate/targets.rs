@@ -11,18 +11,21 @@ use crate::validate::Validator;
 impl Validator<'_> {
     /// Checks the target of every action for likely mistakes. Also warns if the `beyond_raft` flag is set
     /// although no action is outside Raft's fault model.
-    pub(super) fn warn_targets(&mut self, file: &ScenarioFile, root_path: &JsonPath<'_>) {
+    pub(super) fn warn_suspicious_targets(&mut self, file: &ScenarioFile, root_path: &JsonPath<'_>) {
         let timeline_path = root_path.field("timeline");
         for (index, timeline_entry) in file.timeline.iter().enumerate() {
             let entry_path = timeline_path.item(index);
-            timeline_entry.act.iter().for_each(|action| self.warn_target(action, &entry_path.field("do")));
+            timeline_entry
+                .act
+                .iter()
+                .for_each(|action| self.warn_suspicious_target(action, &entry_path.field("do")));
         }
         let chaos_path = root_path.field("chaos");
         for (index, chaos_spec) in file.chaos.iter().enumerate() {
             let chaos_spec_path = chaos_path.item(index);
             let choices_path = chaos_spec_path.field("pick");
             for (index, fault_choice) in chaos_spec.pick.iter().enumerate() {
-                self.warn_target(&fault_choice.act, &choices_path.item(index).field("do"));
+                self.warn_suspicious_target(&fault_choice.act, &choices_path.item(index).field("do"));
             }
         }
         let exceeds_fault_model =
@@ -61,7 +64,7 @@ impl Validator<'_> {
         }
     }
 
-    fn warn_target(&mut self, action: &Action, path: &JsonPath<'_>) {
+    fn warn_suspicious_target(&mut self, action: &Action, path: &JsonPath<'_>) {
         self.warn_misspelled_message_kind(action, path);
         let Some(target) = action.target() else { return };
         let path = path.field(action.name());

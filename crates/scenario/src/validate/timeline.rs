@@ -26,7 +26,7 @@ impl Validator<'_> {
         if let Some(condition) = &timeline_entry.when {
             self.check_condition(&path.field("when"), condition);
         }
-        self.check_entry_body(timeline_entry, path);
+        self.check_timeline_entry_action(timeline_entry, path);
     }
 
     /// Requires a timeline entry to have exactly one trigger: `"at"` (a time) or `"when"` (a condition). A
@@ -48,7 +48,7 @@ impl Validator<'_> {
     }
 
     /// Validates a timeline entry's action, trace comment (`"note"`) and duration.
-    fn check_entry_body(&mut self, timeline_entry: &TimelineEntrySpec, path: &JsonPath<'_>) {
+    fn check_timeline_entry_action(&mut self, timeline_entry: &TimelineEntrySpec, path: &JsonPath<'_>) {
         let has_action = timeline_entry.act.is_some() || self.field_was_removed(path, "do");
         let has_note = timeline_entry.note.is_some() || self.field_was_removed(path, "note");
         if let Some(action) = &timeline_entry.act {

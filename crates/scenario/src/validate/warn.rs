@@ -24,7 +24,7 @@ impl Validator<'_> {
         self.warn_unreachable_action(file, &root_path.field("timeline"));
         self.warn_slow_disk(file, root_path);
         self.warn_endless_split_vote(file, root_path);
-        self.warn_targets(file, root_path);
+        self.warn_suspicious_targets(file, root_path);
         self.warn_fixed_membership(file, &root_path.field("expect"));
         let network_path = root_path.field("network");
         self.check_each(&file.network.links, &network_path.field("links"), Self::warn_empty_link_override);
@@ -123,12 +123,12 @@ impl Validator<'_> {
         {
             return;
         }
-        let recovery_windows: Vec<(Nanos, Nanos)> =
-            file.timeline.iter().filter_map(recovery_window).collect();
+        let restart_time_ranges: Vec<(Nanos, Nanos)> =
+            file.timeline.iter().filter_map(restart_time_range).collect();
         let outages: Vec<Outage> = file
             .timeline
             .iter()
-            .filter_map(|timeline_entry| Outage::from_timeline_entry(timeline_entry, &recovery_windows))
+            .filter_map(|timeline_entry| Outage::from_timeline_entry(timeline_entry, &restart_time_ranges))
             .collect();
         let Some(run_end) = file.run_for.possible_range().map(|(_, high)| high) else { return };
         let election_timeout = min_value(&file.election_timeout.0);
@@ -233,7 +233,7 @@ impl Outage {
     /// crashes or pauses known nodes, or a majority, at a fixed time.
     fn from_timeline_entry(
         timeline_entry: &TimelineEntrySpec,
-        recovery_windows: &[(Nanos, Nanos)],
+        restart_time_ranges: &[(Nanos, Nanos)],
     ) -> Option<Self> {
         let (_, start_time) = timeline_entry.at.as_ref()?.possible_range()?;
         let (Action::Crash(CrashArgs { node, after_effects: None }) | Action::Pause(NodeArgs { node })) =
@@ -255,8 +255,8 @@ impl Outage {
             | Target::Outsider
             | Target::Learner => return None,
         };
-        let later_recoveries = recovery_windows.iter().filter(|(_, latest_time)| *latest_time >= start_time);
-        let end_time = later_recoveries.map(|(earliest_time, _)| *earliest_time).min().unwrap_or(Nanos::MAX);
+        let later_restarts = restart_time_ranges.iter().filter(|(_, latest_time)| *latest_time >= start_time);
+        let end_time = later_restarts.map(|(earliest_time, _)| *earliest_time).min().unwrap_or(Nanos::MAX);
         Some(Self { start_time, end_time, node_mask })
     }
 }
@@ -277,7 +277,7 @@ fn may_restart_or_resume_nodes(action: &Action) -> bool {
 
 /// The earliest and latest time at which a timeline entry may restart or resume nodes. Returns `None`
 /// if the entry never does so, or is not scheduled at a fixed time.
-fn recovery_window(timeline_entry: &TimelineEntrySpec) -> Option<(Nanos, Nanos)> {
+fn restart_time_range(timeline_entry: &TimelineEntrySpec) -> Option<(Nanos, Nanos)> {
     let (earliest_time, latest_time) = timeline_entry.at.as_ref()?.possible_range()?;
     let action = timeline_entry.act.as_ref().filter(|action| may_restart_or_resume_nodes(action))?;
     if !action.can_be_undone() {
@@ -294,11 +294,11 @@ fn majority_stays_up_long_enough(
     run_end: Nanos,
     election_timeout: Nanos,
 ) -> bool {
-    let mut boundary_times: Vec<Nanos> =
+    let mut outage_boundary_times: Vec<Nanos> =
         outages.iter().flat_map(|outage| [outage.start_time, outage.end_time]).chain([0, run_end]).collect();
-    boundary_times.sort_unstable();
+    outage_boundary_times.sort_unstable();
     let mut majority_up_since = None;
-    for time in boundary_times.into_iter().filter(|&time| time <= run_end) {
+    for time in outage_boundary_times.into_iter().filter(|&time| time <= run_end) {
         if majority_up_since.is_some_and(|majority_up_since| time - majority_up_since >= election_timeout) {
             return true;
         }

@@ -39,7 +39,7 @@ impl ClusterView for FakeCluster {
 }
 
 #[test]
-fn extended_conditions_evaluate_against_cluster_state() {
+fn membership_and_cross_node_conditions_evaluate_against_cluster_state() {
     for (text, expected_value) in [
         ("n4.role == learner and n4.role == follower", true),
         ("n3.role == voter and n5.role == outsider and joint", true),

@@ -50,9 +50,14 @@ fn lognormal_matches_expected_mean_median_and_p99() {
         assert_close(quantile(&distribution, 0.01), median as f64 / p99_to_median_ratio as f64, 0.005, "p01");
         assert_close(sample_mean(&distribution), median as f64 * (sigma * sigma / 2.0).exp(), 0.005, "mean");
     }
-    let heavy_tailed = Distribution::lognormal(4 * MS, 400 * MS);
+    let heavy_tailed_distribution = Distribution::lognormal(4 * MS, 400 * MS);
     let sigma = 100_f64.ln() / 2.326_347_874;
-    assert_close(sample_mean(&heavy_tailed), 4e6 * (sigma * sigma / 2.0).exp(), 0.02, "mean of a steep one");
+    assert_close(
+        sample_mean(&heavy_tailed_distribution),
+        4e6 * (sigma * sigma / 2.0).exp(),
+        0.02,
+        "mean of a steep one",
+    );
 }
 
 #[test]

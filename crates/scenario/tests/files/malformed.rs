@@ -103,10 +103,10 @@ fn non_scenario_input_is_rejected_with_position() {
 fn huge_invalid_files_yield_bounded_diagnostics() {
     let text_with_duplicate_keys = format!("{{{}}}", "\"a\":1,".repeat(150_000));
     let text_with_malformed_entries = format!("{{\"timeline\": [{}]}}", "{\"at\":1},".repeat(100_000));
-    let late_entries_json = "{ \"at\": \"99s\", \"do\": \"heal\" },".repeat(25_000);
-    let text_with_late_entries =
-        SCRIPTED_SCENARIO.replace("{ \"at\": \"3s\"", &format!("{late_entries_json}{{ \"at\": \"3s\""));
-    for text in [text_with_duplicate_keys, text_with_malformed_entries, text_with_late_entries] {
+    let entries_past_end_json = "{ \"at\": \"99s\", \"do\": \"heal\" },".repeat(25_000);
+    let text_past_run_end =
+        SCRIPTED_SCENARIO.replace("{ \"at\": \"3s\"", &format!("{entries_past_end_json}{{ \"at\": \"3s\""));
+    for text in [text_with_duplicate_keys, text_with_malformed_entries, text_past_run_end] {
         let diagnostics = parse_errors(&text);
         assert!((1..=60).contains(&diagnostics.len()), "{}", diagnostics.len());
         assert!(diagnostics.iter().all(|diagnostic| diagnostic.to_string().len() < 2_000));

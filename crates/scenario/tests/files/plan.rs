@@ -285,14 +285,14 @@ fn swarm_testing_disables_each_fault_kind_independently_in_half_of_seeds() {
 
 #[test]
 fn swarm_testing_disables_a_fault_kind_based_only_on_seed_and_kind() {
-    let reduced_text = SWARM_TESTING_FIELDS
+    let text_with_fewer_faults = SWARM_TESTING_FIELDS
         .replace(r#"{"do": {"pause": {"node": "n1"}}, "weight": 3}, {"do": "ring"},"#, "");
-    let (swarm_scenario, reduced_scenario) =
-        (scenario_with_fields(SWARM_TESTING_FIELDS), scenario_with_fields(&reduced_text));
+    let (swarm_scenario, scenario_with_fewer_faults) =
+        (scenario_with_fields(SWARM_TESTING_FIELDS), scenario_with_fields(&text_with_fewer_faults));
     for seed in 0..200 {
         let plan = swarm_scenario.plan(seed);
         let weight_of =
-            |stream_index: usize, choice_index: usize| plan.chaos[stream_index].pick[choice_index].weight;
+            |chaos_index: usize, choice_index: usize| plan.chaos[chaos_index].pick[choice_index].weight;
         assert!(
             weight_of(0, 0) == weight_of(0, 1) && weight_of(0, 0) == weight_of(1, 0),
             "all crashes of swarms agree"
@@ -300,7 +300,7 @@ fn swarm_testing_disables_a_fault_kind_based_only_on_seed_and_kind() {
         assert!([0, 3].contains(&weight_of(0, 2)) && weight_of(0, 6) == 1 && weight_of(2, 0) == 1);
         let disabled_by_kind = disabled_fault_kinds(&swarm_scenario, seed);
         assert!(
-            disabled_fault_kinds(&reduced_scenario, seed)
+            disabled_fault_kinds(&scenario_with_fewer_faults, seed)
                 .iter()
                 .all(|(kind, is_disabled)| disabled_by_kind[kind] == *is_disabled),
             "{seed}"

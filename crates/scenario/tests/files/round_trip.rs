@@ -25,7 +25,7 @@ fn parse_scenario(text: &str) -> Scenario {
     Scenario::parse("written.json", text).unwrap_or_else(|errors| panic!("{}\n{text}", errors[0]))
 }
 
-fn without_sampled_value_log(plan: Plan) -> Plan {
+fn without_sampled_values(plan: Plan) -> Plan {
     Plan { drawn: Vec::new(), ..plan }
 }
 
@@ -33,8 +33,8 @@ fn assert_round_trips(plan: Plan) {
     let text = Scenario::format_plan(&plan, None, "It shows something.");
     let reparsed_scenario = parse_scenario(&text);
     assert_eq!(
-        without_sampled_value_log(reparsed_scenario.plan(plan.seed)),
-        without_sampled_value_log(plan),
+        without_sampled_values(reparsed_scenario.plan(plan.seed)),
+        without_sampled_values(plan),
         "{text}"
     );
 }

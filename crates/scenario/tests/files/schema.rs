@@ -91,10 +91,10 @@ fn validate_children(
 ) -> Vec<String> {
     let prefix_item_count = schema_keywords.get("prefixItems").and_then(Value::as_array).map_or(0, Vec::len);
     let is_declared = |name: &String| {
-        let fields_under =
+        let entries_of_keyword =
             |keyword| schema_keywords.get(keyword).and_then(Value::as_object).into_iter().flatten();
-        fields_under("properties").any(|(field, _)| field == name)
-            || fields_under("patternProperties").any(|(pattern, _)| regex_matches(pattern, name))
+        entries_of_keyword("properties").any(|(field, _)| field == name)
+            || entries_of_keyword("patternProperties").any(|(pattern, _)| regex_matches(pattern, name))
     };
     let fields = value.as_object().into_iter().flatten();
     let elements = value.as_array().into_iter().flatten().enumerate();
@@ -399,10 +399,10 @@ fn schema_and_parser_reject_null_fields() {
     assert_eq!(nullable_fields, [""; 0], "by the schema");
     let field_names: BTreeSet<&str> = fields.iter().map(|(name, _)| *name).collect();
     let object_pointers = object_paths(&feature_rich_scenario(), "");
-    let null_placements = object_pointers
+    let fields_to_set_null = object_pointers
         .iter()
         .flat_map(|json_pointer| field_names.iter().map(move |name| (json_pointer, *name)));
-    let accepted_nulls: Vec<(&String, &str)> = null_placements
+    let accepted_nulls: Vec<(&String, &str)> = fields_to_set_null
         .filter(|(json_pointer, name)| {
             let mut value = feature_rich_scenario();
             value.pointer_mut(json_pointer).expect("it is there")[name] = Value::Null;

@@ -30,7 +30,7 @@ const TIMEOUTS_BEFORE_GIVING_UP: u64 = 10;
 /// Indexes into a client's keyed random stream. Each kind of random decision has its own index, so
 /// that the decisions are independent of each other.
 const START_DELAY_DRAW_INDEX: u64 = 0;
-const REQUEST_GAP_DRAW_INDEX: u64 = 2;
+const REQUEST_INTERVAL_DRAW_INDEX: u64 = 2;
 const NETWORK_DRAW_INDEX: u64 = 3;
 
 /// A client request in flight to a node.
@@ -98,10 +98,10 @@ enum ClientKind {
     Workload(u32),
     /// A client of the liveness check, whose single write must succeed once the cluster has recovered.
     /// Holds the client's response timeout.
-    WriteProbe(Nanos),
+    LivenessWriter(Nanos),
     /// A client of the liveness check that sends a single read. It ignores leader hints and never
     /// retries.
-    ReadProbe,
+    LivenessReader,
     /// The client that sends the writes scripted by `Action::Request` in a scenario.
     ScriptedWriter,
     /// The client that `Action::Ask` addresses by the given ID. It sends only scripted requests and
@@ -135,8 +135,8 @@ pub(crate) struct Clients {
     first_open_client: u32,
     pub read_tracker: ReadTracker,
     scripted_writer: Option<u32>,
-    answer_count: u64,
-    pending_count: u32,
+    completed_operation_count: u64,
+    pending_operation_count: u32,
 }
 
 impl Clients {
@@ -148,7 +148,8 @@ impl Clients {
         self.sessions.clear();
         self.read_tracker.reset(node_count);
         (self.node_count, self.scripted_writer) = (node_count, None);
-        (self.answer_count, self.pending_count, self.has_dynamic_membership) = (0, 0, false);
+        (self.completed_operation_count, self.pending_operation_count, self.has_dynamic_membership) =
+            (0, 0, false);
         self.open_workload_clients(keys);
     }
 
@@ -174,14 +175,14 @@ impl Clients {
         self.clients.len() as u32
     }
 
-    /// How many answers all clients together have received.
-    pub(crate) fn answer_count(&self) -> u64 {
-        self.answer_count
+    /// The number of operations, over all clients, that have received their result.
+    pub(crate) fn completed_operation_count(&self) -> u64 {
+        self.completed_operation_count
     }
 
     /// The number of operations that are still waiting for a response.
-    pub(crate) fn pending_count(&self) -> u32 {
-        self.pending_count
+    pub(crate) fn pending_operation_count(&self) -> u32 {
+        self.pending_operation_count
     }
 
     /// Returns true if a client has ever issued `command`.
@@ -194,14 +195,14 @@ impl Clients {
     /// lockstep.
     pub(crate) fn first_request_delay(&self, client: u32) -> Nanos {
         let ClientKind::Workload(plan_index) = self.clients[client as usize].kind else { return 0 };
-        let (ClientPacing::Every(request_gap) | ClientPacing::Think(request_gap)) =
+        let (ClientPacing::Every(request_interval) | ClientPacing::Think(request_interval)) =
             &self.plans[plan_index as usize].pace;
         // Sampling at `1 << 31`, the middle of the `u32` range, gives the median time between requests,
         // which is the upper limit of the delay.
         uniform_between(
             self.clients[client as usize].rng_key.draw_pair(0, START_DELAY_DRAW_INDEX),
             0,
-            request_gap.sample(1 << 31),
+            request_interval.sample(1 << 31),
         )
     }
 
@@ -223,7 +224,7 @@ impl Clients {
         let next_request_delay = match &plan.pace {
             // At least 1 ns, or the client would send requests forever without time advancing.
             ClientPacing::Every(interval) => {
-                Some(interval.sample(draw_request_gap_bits(rng_key, op_number)).max(1))
+                Some(interval.sample(draw_request_interval_bits(rng_key, op_number)).max(1))
             }
             ClientPacing::Think(_) => None,
         };
@@ -233,19 +234,24 @@ impl Clients {
 
     /// Adds a client for the liveness check, which retries a single write until the write is answered.
     /// Works even after `close` has stopped the other clients.
-    pub(crate) fn start_write_probe(
+    pub(crate) fn start_liveness_write(
         &mut self,
         timeout: Nanos,
         now: Nanos,
         keys: &KeyGenerator,
     ) -> NewOperation {
-        let client = self.add_client(ClientKind::WriteProbe(timeout), keys);
+        let client = self.add_client(ClientKind::LivenessWriter(timeout), keys);
         self.start_write(client, now)
     }
 
-    /// Adds a client that sends one read to `node`.
-    pub(crate) fn start_read_probe(&mut self, node: NodeId, now: Nanos, keys: &KeyGenerator) -> NewOperation {
-        let client = self.add_client(ClientKind::ReadProbe, keys);
+    /// Adds a client for the liveness check, which sends one read to `node`.
+    pub(crate) fn start_liveness_read(
+        &mut self,
+        node: NodeId,
+        now: Nanos,
+        keys: &KeyGenerator,
+    ) -> NewOperation {
+        let client = self.add_client(ClientKind::LivenessReader, keys);
         self.clients[client as usize].presumed_leader = node;
         let (session_id, operation) = (self.acquire_idle_session(client), Operation::Get { key: 0 });
         NewOperation {
@@ -301,7 +307,7 @@ impl Clients {
     /// Sets the response deadline for `command`. Returns when `check_timeout` must be called, or `None`
     /// if that call is already scheduled or the client has no timeout.
     pub(crate) fn arm_timeout(&mut self, command: Command, now: Nanos) -> Option<Nanos> {
-        let timeout = self.timeout_of(command.client());
+        let timeout = self.response_timeout(command.client());
         let session = &mut self.sessions[command.client() as usize];
         session.deadline = now.saturating_add(timeout?);
         // A session has at most one timeout event queued. If that event fires before the new deadline,
@@ -313,19 +319,21 @@ impl Clients {
 
     /// Checks whether the client of a session has waited too long for an answer.
     pub(crate) fn check_timeout(&mut self, session_id: u32, now: Nanos) -> TimeoutAction {
-        let Some(timeout) = self.timeout_of(session_id) else { return TimeoutAction::Idle };
-        let is_probe = matches!(self.session_owner(session_id).kind, ClientKind::WriteProbe(_));
+        let Some(timeout) = self.response_timeout(session_id) else { return TimeoutAction::Idle };
+        let is_liveness_writer = matches!(self.session_owner(session_id).kind, ClientKind::LivenessWriter(_));
         let session = &mut self.sessions[session_id as usize];
         session.is_timeout_scheduled = false;
-        if !session.is_pending || session.client < self.first_open_client && !is_probe {
+        if !session.is_pending || session.client < self.first_open_client && !is_liveness_writer {
             return TimeoutAction::Idle;
         }
         if session.deadline > now {
             session.is_timeout_scheduled = true;
             return TimeoutAction::WaitUntil(session.deadline);
         }
-        // The liveness check waits for the probe's write, so a probe client never gives up.
-        if !is_probe && now - session.invoked_at >= timeout.saturating_mul(TIMEOUTS_BEFORE_GIVING_UP) {
+        // The liveness check waits for its write to succeed, so the client that sends it never gives up.
+        if !is_liveness_writer
+            && now - session.invoked_at >= timeout.saturating_mul(TIMEOUTS_BEFORE_GIVING_UP)
+        {
             return self.abandon_request(session_id);
         }
         session.redirect_count = 0;
@@ -359,8 +367,8 @@ impl Clients {
         let (client_id, invoked_at, op_number, operation) =
             (session.client, session.invoked_at, session.op_number, session.operation?);
         session.is_pending = false;
-        self.answer_count += 1;
-        self.pending_count -= 1;
+        self.completed_operation_count += 1;
+        self.pending_operation_count -= 1;
         let client = &mut self.clients[client_id as usize];
         client.presumed_leader = responder;
         client.idle_sessions.push(command.client());
@@ -385,13 +393,14 @@ impl Clients {
         let may_redirect = session.waits_for(command) && session.redirect_count < MAX_REDIRECTS;
         let ignores_hints = matches!(
             self.clients[session.client as usize].kind,
-            ClientKind::Scripted(_) | ClientKind::ReadProbe
+            ClientKind::Scripted(_) | ClientKind::LivenessReader
         );
         let is_closed = session.client < self.first_open_client;
         // Without the redirect limit, nodes with stale hints could bounce a request between them.
         if !may_redirect
             || ignores_hints
-            || is_closed && !matches!(self.session_owner(command.client()).kind, ClientKind::WriteProbe(_))
+            || is_closed
+                && !matches!(self.session_owner(command.client()).kind, ClientKind::LivenessWriter(_))
         {
             return None;
         }
@@ -399,7 +408,8 @@ impl Clients {
         Some(self.send(command.client(), to))
     }
 
-    /// Stops all clients from starting or retrying requests. Liveness probe clients keep retrying.
+    /// Stops all clients from starting or retrying requests. The liveness check's write is still
+    /// retried.
     pub(crate) fn close(&mut self) {
         self.first_open_client = u32::MAX;
     }
@@ -420,7 +430,7 @@ impl Clients {
         client_id
     }
 
-    /// Starts a single write for a probe client or a scripted client.
+    /// Starts a single write for the liveness check or for `Action::Request`.
     fn start_write(&mut self, client_id: u32, now: Nanos) -> NewOperation {
         let session_id = self.acquire_idle_session(client_id);
         let client = &mut self.clients[client_id as usize];
@@ -454,7 +464,7 @@ impl Clients {
     ) -> Request {
         let to = self.session_owner(session_id).presumed_leader;
         self.sessions[session_id as usize].begin(operation, op_number, now);
-        self.pending_count += 1;
+        self.pending_operation_count += 1;
         self.send(session_id, to)
     }
 
@@ -472,7 +482,7 @@ impl Clients {
         // The session is not reused, because the abandoned operation may still take effect.
         session.is_pending = false;
         let (client, op_number) = (session.client, session.op_number);
-        self.pending_count -= 1;
+        self.pending_operation_count -= 1;
         TimeoutAction::GiveUp(self.think_time(client, op_number).map(|delay| (client, delay)))
     }
 
@@ -483,17 +493,17 @@ impl Clients {
         match &self.plans[plan_index as usize].pace {
             ClientPacing::Every(_) => None,
             ClientPacing::Think(think_time) => {
-                Some(think_time.sample(draw_request_gap_bits(client.rng_key, op_number)).max(1))
+                Some(think_time.sample(draw_request_interval_bits(client.rng_key, op_number)).max(1))
             }
         }
     }
 
     /// The response timeout of the session's client; `None` if it waits indefinitely.
-    fn timeout_of(&self, session_id: u32) -> Option<Nanos> {
+    fn response_timeout(&self, session_id: u32) -> Option<Nanos> {
         match self.session_owner(session_id).kind {
             ClientKind::Workload(plan_index) => Some(self.plans[plan_index as usize].timeout),
-            ClientKind::WriteProbe(timeout) => Some(timeout),
-            ClientKind::ScriptedWriter | ClientKind::Scripted(_) | ClientKind::ReadProbe => None,
+            ClientKind::LivenessWriter(timeout) => Some(timeout),
+            ClientKind::ScriptedWriter | ClientKind::Scripted(_) | ClientKind::LivenessReader => None,
         }
     }
 
@@ -502,8 +512,8 @@ impl Clients {
     }
 }
 
-fn draw_request_gap_bits(rng_key: Key, op_number: u64) -> u32 {
-    (rng_key.subkey(op_number).draw(REQUEST_GAP_DRAW_INDEX) >> 32) as u32
+fn draw_request_interval_bits(rng_key: Key, op_number: u64) -> u32 {
+    (rng_key.subkey(op_number).draw(REQUEST_INTERVAL_DRAW_INDEX) >> 32) as u32
 }
 
 #[cfg(test)]

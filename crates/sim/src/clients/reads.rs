@@ -19,14 +19,14 @@ pub(crate) struct ReadTracker {
     /// Bitmask of the nodes that have rejected or forwarded a request while not being leader. Other
     /// followers are not expected to respond, because an implementation may ignore requests on
     /// followers and rely on client timeouts.
-    responsive_nodes: u64,
+    responding_followers_mask: u64,
 }
 
 impl ReadTracker {
     pub(super) fn reset(&mut self, node_count: u8) {
         self.pending_reads.clear();
         self.pending_reads.resize(usize::from(node_count), None);
-        self.responsive_nodes = 0;
+        self.responding_followers_mask = 0;
     }
 
     pub(crate) fn record_read_received(&mut self, node: NodeId, command: Command, observation: &Observation) {
@@ -37,8 +37,10 @@ impl ReadTracker {
         });
     }
 
-    pub(crate) fn mark_responsive(&mut self, node: NodeId) {
-        self.responsive_nodes |= node.bit();
+    /// Records that `node` rejected or forwarded a request while it was not leader. From now on, the
+    /// node is expected to respond to every read.
+    pub(crate) fn mark_follower_responds(&mut self, node: NodeId) {
+        self.responding_followers_mask |= node.bit();
     }
 
     /// Clears the node's pending read if `response` answers it. A rejection counts as an answer, unless
@@ -53,6 +55,6 @@ impl ReadTracker {
     /// Returns the last read that `node` received, if the node is expected to respond and has not.
     pub(crate) fn unanswered_read(&self, node: NodeId) -> Option<PendingRead> {
         self.pending_reads[node.slot()]
-            .filter(|read| read.received_as_leader || self.responsive_nodes & node.bit() != 0)
+            .filter(|read| read.received_as_leader || self.responding_followers_mask & node.bit() != 0)
     }
 }

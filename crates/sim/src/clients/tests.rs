@@ -6,9 +6,9 @@ use whitewater_scenario::draws::Chance;
 
 const MS: Nanos = 1_000_000;
 
-fn new_clients(make_pace: fn(Distribution) -> ClientPacing) -> Clients {
+fn new_clients(make_pacing: fn(Distribution) -> ClientPacing) -> Clients {
     let mut clients = Clients::default();
-    let plan = ClientPlan { pace: make_pace(Distribution::constant(10 * MS)), ..ClientPlan::writers(2, 1) };
+    let plan = ClientPlan { pace: make_pacing(Distribution::constant(10 * MS)), ..ClientPlan::writers(2, 1) };
     clients.reset(&[plan], 3, &KeyGenerator::new(1));
     clients
 }
@@ -26,7 +26,7 @@ fn open_loop_client_opens_new_session_only_when_all_sessions_are_busy() {
     clients.complete(first.request.command, NodeId(0), 0).expect("it waits");
     let third_command = start_operation(&mut clients, 0, 20 * MS).request.command;
     assert_eq!((third_command.client(), third_command.serial()), (first.request.command.client(), 2));
-    assert_eq!((clients.answer_count(), clients.pending_count()), (1, 2));
+    assert_eq!((clients.completed_operation_count(), clients.pending_operation_count()), (1, 2));
 }
 
 #[test]
@@ -97,11 +97,15 @@ fn only_liveness_check_client_retries_after_clients_are_stopped() {
     clients.close();
     assert!(clients.start_next_operation(0, 0).is_none());
     assert_eq!(clients.check_timeout(command.client(), 500 * MS), TimeoutAction::Idle);
-    let probe_command = clients.start_write_probe(100 * MS, 0, &KeyGenerator::new(1)).request.command;
-    clients.arm_timeout(probe_command, 0);
-    assert!(matches!(clients.check_timeout(probe_command.client(), 5_000 * MS), TimeoutAction::Retry(_)));
-    clients.complete(probe_command, NodeId(0), 0);
-    assert!(clients.is_answered(probe_command) && !clients.is_answered(command));
+    let liveness_check_command =
+        clients.start_liveness_write(100 * MS, 0, &KeyGenerator::new(1)).request.command;
+    clients.arm_timeout(liveness_check_command, 0);
+    assert!(matches!(
+        clients.check_timeout(liveness_check_command.client(), 5_000 * MS),
+        TimeoutAction::Retry(_)
+    ));
+    clients.complete(liveness_check_command, NodeId(0), 0);
+    assert!(clients.is_answered(liveness_check_command) && !clients.is_answered(command));
 }
 
 #[test]

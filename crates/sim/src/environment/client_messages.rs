@@ -98,7 +98,7 @@ impl Environment {
         let Request { command, to, .. } = operation.request;
         let at = At { time: self.now, step: self.step_count, node: to };
         self.checks.on_invoke(at, command, operation.operation);
-        self.gauges.on_request(self.now);
+        self.metrics.on_request(self.now);
         self.digest.add_words(self.now << 8 | u64::from(to.0), command.word());
         self.trace_client_event(RecordKind::Asked, to, command);
     }
@@ -143,7 +143,11 @@ impl Environment {
                     let at = At { time: self.now, step: self.step_count, node: from };
                     self.checks.on_response(at, command, result, read_at_index);
                 }
-                self.gauges.on_response(completed.invoked_at, self.clients.pending_count(), self.now);
+                self.metrics.on_response(
+                    completed.invoked_at,
+                    self.clients.pending_operation_count(),
+                    self.now,
+                );
                 self.digest.add_words(self.now, mix(command.word(), result));
                 self.trace_client_event(RecordKind::Answered, from, command);
                 if let Some(delay) = completed.next_request_delay {

@@ -55,7 +55,7 @@ pub(crate) struct ResponseInFlight {
     pub response: Response,
 }
 
-/// The statistics of a run, apart from the counts of coverage markers.
+/// The statistics of a run, except for the coverage counters.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct RunCounters {
     /// Events taken from the queue.
@@ -67,7 +67,7 @@ pub(crate) struct RunCounters {
     pub faults_by_kind: [u32; Family::COUNT],
     /// Client commands that at least one node has applied.
     pub commits: u64,
-    /// The highest index that any node has applied.
+    /// The highest log index that any node has applied.
     pub max_applied: Index,
     /// The time at which `max_applied` was first applied.
     pub last_commit_at: Nanos,
@@ -120,7 +120,7 @@ pub(crate) struct Environment {
     pub breakpoint: (u32, fn(At)),
     pub digest: Digest,
     pub counters: RunCounters,
-    pub gauges: RunMetrics,
+    pub metrics: RunMetrics,
     /// The total number of log entries in all nodes' logs and all stored messages.
     pub stored_entry_count: u64,
     /// The run's events, logged as scenario actions that reproduce the run. `None` unless the run's
@@ -166,7 +166,7 @@ impl Environment {
             breakpoint: (0, drop),
             digest: Digest::default(),
             counters: RunCounters::default(),
-            gauges: RunMetrics::default(),
+            metrics: RunMetrics::default(),
             stored_entry_count: 0,
             action_log: None,
             changed_predicate_inputs: StateDependencies::ALL,
@@ -221,7 +221,7 @@ impl Environment {
         self.digest = Digest::default();
         self.counters = RunCounters::default();
         (self.stored_entry_count, self.changed_predicate_inputs) = (0, StateDependencies::ALL);
-        self.gauges.reset(plan.timing.election_timeout_min);
+        self.metrics.reset(plan.timing.election_timeout_min);
     }
 
     /// The current time, and the current step of `node`.
@@ -307,8 +307,8 @@ impl Environment {
             DeferredEffect::Halt => self.halt(node),
             DeferredEffect::Reply(command, index) => self.reply(node, command, index),
             DeferredEffect::RejectRequest(command, reason) => self.reject_request(node, command, reason.hint),
-            DeferredEffect::ReportTransfer(to, outcome, transfer_claim) => {
-                self.record_transfer_result(node, to, outcome, transfer_claim)
+            DeferredEffect::ReportTransfer(to, outcome, reported_outcome) => {
+                self.record_transfer_result(node, to, outcome, reported_outcome)
             }
             DeferredEffect::ReportMembership(members) => self.record_membership_result(node, members),
         }
@@ -443,7 +443,7 @@ fn estimate_mean(distribution: &Distribution) -> Nanos {
 /// Encodes a command as a trace record's `RecordDetail`: `a` is the client ID plus 1, `b` is the serial
 /// number, and `term` holds the log index.
 pub(crate) fn command_trace_detail(command: Option<Command>, index: Index) -> RecordDetail {
-    let (client_number, serial) =
+    let (client_id_plus_one, serial) =
         command.map_or((0, 0), |command| (u64::from(command.client()) + 1, command.serial()));
-    RecordDetail { term: index, a: client_number, b: serial, ..RecordDetail::default() }
+    RecordDetail { term: index, a: client_id_plus_one, b: serial, ..RecordDetail::default() }
 }

@@ -271,7 +271,7 @@ pub(crate) fn message_trace_detail(peer: NodeId, sent_step: u32, info: &MessageI
     let is_ack = info.kind == Kind::AppendEntriesReply && info.granted == Some(true);
     let log_index = info.acknowledged.unwrap_or(if is_ack { 0 } else { info.prev_log_index });
     let is_reply = matches!(info.kind, Kind::RequestVoteReply | Kind::AppendEntriesReply);
-    let value_without_granted = if is_reply { REPLY_RESULT_UNKNOWN } else { u64::from(info.entries) };
-    let granted_or_entry_count = info.granted.map_or(value_without_granted, u64::from);
+    let fallback_value = if is_reply { REPLY_RESULT_UNKNOWN } else { u64::from(info.entries) };
+    let granted_or_entry_count = info.granted.map_or(fallback_value, u64::from);
     RecordDetail { cause_step: sent_step, peer, term: info.term, a: log_index, b: granted_or_entry_count }
 }

@@ -1,8 +1,8 @@
 //! Records the event that each simulation step handles, and the changes that the step makes to the
 //! node's state.
 //!
-//! The recorded data goes to the run's digest, the trace, the checker and the gauges (run metrics).
-//! The latest observation of each node is stored in `observations`.
+//! The recorded data goes to the run's digest, the trace, the checker and the run's metrics. The
+//! latest observation of each node is stored in `observations`.
 
 use crate::contract_types::{HardState, TimerId, Transferred};
 use crate::environment::node_messages::{Envelope, message_trace_detail};
@@ -73,7 +73,7 @@ impl Environment {
     pub(crate) fn record_message_received(&mut self, at: At, message_slot: u32) -> NodeId {
         let Envelope { from, sequence, sent_step, ref info, .. } = self.messages[message_slot];
         let processes = &self.processes;
-        self.gauges.on_message(info, (from, at.node), self.now, || running_nodes(processes));
+        self.metrics.on_message(info, (from, at.node), self.now, || running_nodes(processes));
         if self.checks_enabled {
             self.checks.on_deliver(at, from, sent_step, info);
         }
@@ -89,7 +89,7 @@ impl Environment {
     /// Records that a step handles a timer that has fired.
     pub(crate) fn record_timer(&mut self, at: At, timer: TimerId) {
         let set_in_step = self.processes[at.node.slot()].timer_state_mut(timer).set_in_step;
-        let (kind, timer_operand, digest_word) = match timer.custom_id() {
+        let (kind, custom_id_plus_one, digest_word) = match timer.custom_id() {
             None if timer == TimerId::ELECTION => (RecordKind::ElectionTimeout, 0, 0),
             None => (RecordKind::Interval, 0, 1),
             Some(id) => (RecordKind::Interval, u64::from(id) + 1, u64::from(id) << 4 | 4),
@@ -98,7 +98,7 @@ impl Environment {
         self.trace.record(
             at,
             kind,
-            RecordDetail { cause_step: set_in_step, a: timer_operand, ..RecordDetail::default() },
+            RecordDetail { cause_step: set_in_step, a: custom_id_plus_one, ..RecordDetail::default() },
         );
     }
 
@@ -157,11 +157,11 @@ impl Environment {
         node: NodeId,
         to: NodeId,
         outcome: Transferred,
-        transfer_claim: ReportedTransferOutcome,
+        reported_outcome: ReportedTransferOutcome,
     ) {
         let at = self.current_step_of(node);
         if self.checks_enabled {
-            self.checks.on_transfer_end(at, to, transfer_claim);
+            self.checks.on_transfer_end(at, to, reported_outcome);
         }
         self.digest.add_words(pack_time_and_node(at), (outcome as u64) << 12 | u64::from(to.0) << 4 | 8);
         let detail = RecordDetail { peer: to, ..RecordDetail::default() };
@@ -248,7 +248,7 @@ impl Environment {
             );
             if old_observation.role != observation.role {
                 self.changed_predicate_inputs |= StateDependencies::ROLES;
-                self.gauges.on_role_change(observation.role, self.now);
+                self.metrics.on_role_change(observation.role, self.now);
             }
             if observation.role == Role::Leader {
                 self.counters.first_election_at.get_or_insert(self.now);
@@ -259,13 +259,18 @@ impl Environment {
         }
         // A log change at or below the previous last index overwrote entries. A change above that index is
         // a plain append.
-        if let Some(changed_index) =
-            observation.changed_from.filter(|&changed_index| changed_index <= old_observation.last_index)
+        if let Some(first_changed_index) = observation
+            .changed_from
+            .filter(|&first_changed_index| first_changed_index <= old_observation.last_index)
         {
             self.record(
                 node,
                 RecordKind::Truncated,
-                RecordDetail { a: changed_index.saturating_sub(1), b: old_observation.last_index, ..detail },
+                RecordDetail {
+                    a: first_changed_index.saturating_sub(1),
+                    b: old_observation.last_index,
+                    ..detail
+                },
             );
         }
         if observation.commit_index > old_observation.commit_index {

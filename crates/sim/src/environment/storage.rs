@@ -27,7 +27,7 @@ impl Environment {
         }
         process.disk.write(hard_state, suffix);
         if self.crash_mode == CrashMode::All {
-            self.report_durable_without_sync(node, hard_state, None, suffix);
+            self.report_write_as_durable(node, hard_state, None, suffix);
         }
         let (term, first_index, entry_count) = self.add_write_to_digest(node, hard_state, suffix);
         self.record(
@@ -140,7 +140,7 @@ impl Environment {
             }
         }
         if self.crash_mode == CrashMode::All {
-            self.report_durable_without_sync(node, hard_state, Some(snapshot), suffix);
+            self.report_write_as_durable(node, hard_state, Some(snapshot), suffix);
         }
         self.add_write_to_digest(node, hard_state, suffix);
         self.digest.add_words(last_index << 8 | u64::from(node.0), last_term << 32 ^ handle.0);
@@ -211,7 +211,7 @@ impl Environment {
     /// Tells the checker that a write is durable immediately. Used with `CrashMode::All`, in which a
     /// crash keeps even unsynced writes.
     #[cold]
-    fn report_durable_without_sync(
+    fn report_write_as_durable(
         &mut self,
         node: NodeId,
         hard_state: Option<HardState>,

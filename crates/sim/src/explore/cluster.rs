@@ -40,7 +40,7 @@ pub(super) struct StepResult {
     pub trace_record_count: usize,
 }
 
-/// A cluster that has executed the schedule in `path`.
+/// A simulated cluster that has executed the choices in `schedule`.
 pub(super) struct ReplayCluster<S: System> {
     /// The simulator. `None` only while `restart` replaces it.
     world: Option<World<S>>,
@@ -137,7 +137,8 @@ impl<S: System> ReplayCluster<S> {
         self.collect_sent_messages(0);
     }
 
-    /// Returns the cluster's current abstract state, with `facts` and `symmetric_nodes` left empty.
+    /// Returns the cluster's current abstract state, with `history_hashes` and `symmetric_nodes` left
+    /// empty.
     pub(super) fn state(&self, remaining_budget: Bounds) -> ExplorerState {
         let in_flight = self.in_flight.iter().map(|(_, in_flight)| *in_flight).collect();
         ExplorerState {
@@ -280,27 +281,31 @@ impl<S: System> ReplayCluster<S> {
     }
 
     /// Returns the event that delivers the first in-flight message with the given fingerprint. If no
-    /// other message matches and `needed_later` is set, the event delivers a duplicate and leaves the
+    /// other message matches and `is_delivered_again_later` is set, the event delivers a duplicate and leaves the
     /// original in flight.
-    pub(super) fn delivery_event(&self, message_fingerprint: u64, needed_later: bool) -> ExploreEvent {
+    pub(super) fn delivery_event(
+        &self,
+        message_fingerprint: u64,
+        is_delivered_again_later: bool,
+    ) -> ExploreEvent {
         let mut matching_messages = (0..=u8::MAX)
             .zip(&self.in_flight)
             .filter(|(_, (_, other_message))| other_message.fingerprint == message_fingerprint);
         let message_index = matching_messages.next().map_or(0, |(message_index, _)| message_index);
-        if needed_later && matching_messages.next().is_none() {
+        if is_delivered_again_later && matching_messages.next().is_none() {
             ExploreEvent::CopyArrives(message_index)
         } else {
             ExploreEvent::Arrives(message_index)
         }
     }
 
-    /// The messages in flight.
+    /// Returns the envelopes of the messages in flight, in send order.
     pub(super) fn envelopes(&self) -> Vec<Envelope> {
         self.in_flight.iter().map(|(slot, _)| self.world().environment.messages[*slot]).collect()
     }
 
-    /// Calls `run`, then dispatches all zero-latency events (fsync completions and client responses). A
-    /// panic in the system under test counts as a violation.
+    /// Calls `operation`, then dispatches all zero-latency events (fsync completions and client
+    /// responses). A panic in the system under test counts as a violation.
     fn run_to_quiescence(&mut self, operation: impl FnOnce(&mut World<S>)) {
         let world = self.world_mut();
         world.environment.trace.reset(TraceRetention::All);

@@ -51,12 +51,12 @@ pub(super) fn observe_node<S: System>(
     let (is_leader, can_time_out) = (observation.role == Role::Leader, world.can_force_election_timeout(id));
     // The checker cannot see a node's private in-memory state, so the checker-visible fingerprint
     // excludes that state.
-    let visible_fingerprint = hasher.finish();
+    let checker_fingerprint = hasher.finish();
     let memory_fingerprint =
         replicas[id.slot()].as_ref().map(|replica| replica.fingerprint().unwrap_or(event_history_hash));
     NodeSummary {
-        fingerprint: fingerprint(&(visible_fingerprint, memory_fingerprint)),
-        checker_fingerprint: visible_fingerprint,
+        fingerprint: fingerprint(&(checker_fingerprint, memory_fingerprint)),
+        checker_fingerprint,
         is_up: process.is_up,
         is_leader,
         can_time_out,
@@ -64,16 +64,16 @@ pub(super) fn observe_node<S: System>(
     }
 }
 
-/// Summarizes the message in `message_slot`. If the system has no fingerprints, `origin_hash` (a hash of the
+/// Summarizes the message in `message_slot`. If the system has no fingerprints, `sending_step_hash` (a hash of the
 /// sending step) stands in for the message's content.
 pub(super) fn observe_message<S: System>(
     world: &World<S>,
     message_slot: u32,
-    origin_hash: u64,
+    sending_step_hash: u64,
 ) -> InFlightMessage {
     let Envelope { from, to, info, .. } = &world.environment.messages[message_slot];
     let content_hash =
-        world.payloads.get(message_slot).and_then(S::Replica::fingerprint_of).unwrap_or(origin_hash);
+        world.payloads.get(message_slot).and_then(S::Replica::fingerprint_of).unwrap_or(sending_step_hash);
     let header_fields = (info.kind.name(), info.term, info.granted, info.acknowledged);
     let log_fields = (info.commit_index, info.prev_log_index, info.entries);
     InFlightMessage::new(*from, *to, fingerprint(&(content_hash, header_fields, log_fields)))

@@ -72,9 +72,9 @@ impl SharedHistory {
                 self.progress.commits = u64::from(commit_index);
             }
         }
-        let answers = checks.history().operations().filter_map(|operation| operation.answer);
+        let responses = checks.history().operations().filter_map(|operation| operation.answer);
         let mut hash =
-            answers.fold(self.client_history_hash, |hash, answer| fingerprint(&(hash, answer.result)));
+            responses.fold(self.client_history_hash, |hash, response| fingerprint(&(hash, response.result)));
         for applied_entry in (1..=checks.last_applied()).filter_map(|index| checks.first_applied(index)) {
             hash =
                 fingerprint(&(hash, applied_entry.command, applied_entry.result, applied_entry.state_hash));

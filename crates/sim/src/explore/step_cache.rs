@@ -27,7 +27,7 @@ pub(super) struct StepCache<S: System> {
     /// Whether delivered messages stay in flight, so that they can be delivered again.
     allows_redelivery: bool,
     step_results: Vec<StepResult>,
-    /// Maps a cache key to an index into `steps`.
+    /// Maps a cache key to an index into `step_results`.
     step_indexes: FingerprintMap<u32>,
     /// The crash points of each (node state, event) pair, by cache key. A crash point is a number of
     /// effects after which crashing has a distinct outcome.
@@ -84,7 +84,7 @@ impl<S: System> StepCache<S> {
         self.step_results.get(step_index as usize)
     }
 
-    /// Executes `choice` and caches the result. Returns the result's index in `steps`, or
+    /// Executes `choice` and caches the result. Returns the result's index in `step_results`, or
     /// [`NO_OP_STEP_INDEX`] if the step changes nothing.
     #[cold]
     fn execute_and_cache(
@@ -241,7 +241,7 @@ impl<S: System> StepCache<S> {
         ) else {
             return Vec::new();
         };
-        let subsumes = |step: &StepResult, other: &StepResult| {
+        let makes_redundant = |step: &StepResult, other: &StepResult| {
             step.node == other.node
                 && step.shared_state == other.shared_state
                 && step.sent_messages.starts_with(&other.sent_messages)
@@ -260,7 +260,7 @@ impl<S: System> StepCache<S> {
             // The step's effect count is unknown, so stop once a crash gives the same result as crashing after
             // the last effect.
             let reached_last_effect = crash_after != AFTER_LAST_EFFECT && step == crash_after_last_effect;
-            if !distinct_outcomes.iter().any(|other| subsumes(other, &step)) {
+            if !distinct_outcomes.iter().any(|other| makes_redundant(other, &step)) {
                 crash_points.push(crash_after);
                 distinct_outcomes.push(step);
             }

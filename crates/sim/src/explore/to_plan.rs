@@ -28,7 +28,7 @@ pub(super) fn schedule_to_plan<S: System>(
     };
     let message_fingerprints: Vec<Option<u64>> = (0..path.len()).map(message_fingerprint_at).collect();
     // Turn off redelivery, because in a scenario a delivered message does not stay in flight.
-    let allowed_redelivery = std::mem::replace(&mut cluster.allows_redelivery, false);
+    let saved_allows_redelivery = std::mem::replace(&mut cluster.allows_redelivery, false);
     cluster.restart();
     for (time_ms, (choice, message)) in (1..).zip(path.iter().zip(&message_fingerprints)) {
         let later_messages = &message_fingerprints[time_ms as usize..];
@@ -47,7 +47,7 @@ pub(super) fn schedule_to_plan<S: System>(
             cluster.step(choice);
         }
     }
-    cluster.allows_redelivery = allowed_redelivery;
+    cluster.allows_redelivery = saved_allows_redelivery;
     cluster.restart();
     plan
 }

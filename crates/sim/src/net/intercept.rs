@@ -33,8 +33,9 @@ struct Interception {
 
 /// The criteria that decide whether the active interceptions make a link unusable for Raft.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct BlockingCriteria {
-    /// A link counts as blocked if scripted delays add up to at least this much per round trip.
+pub(crate) struct LinkBlockingCriteria {
+    /// A link counts as blocked if scripted delays add up to at least this many nanoseconds per round
+    /// trip.
     pub max_round_trip: Nanos,
     /// Whether intercepting RequestVote messages or their replies blocks a link. Log replication works
     /// without votes.
@@ -66,7 +67,7 @@ impl Interception {
     /// Returns true if this interception covers the link and selects a message kind that the system
     /// needs there. Every leader needs RequestVote and AppendEntries, so for those kinds a match on any
     /// link shows that the kind is needed on all links.
-    fn disrupts_link(&self, from: NodeId, to: NodeId, criteria: BlockingCriteria) -> bool {
+    fn disrupts_link(&self, from: NodeId, to: NodeId, criteria: LinkBlockingCriteria) -> bool {
         let is_kind_in_use = || {
             criteria.assume_raft_messages_used
                 || self.intercepted_links.iter().any(|receivers| *receivers != 0)
@@ -168,7 +169,12 @@ impl Interceptor {
     }
 
     /// Activates an interception that applies to the n-th matching message and all later matches.
-    pub(crate) fn begin_from_nth(&mut self, id: u32, filter: MessageFilter, interference: Interference) {
+    pub(crate) fn intercept_from_nth_match(
+        &mut self,
+        id: u32,
+        filter: MessageFilter,
+        interference: Interference,
+    ) {
         self.active_interceptions.push(Interception::new(id, filter, interference, true));
     }
 
@@ -256,7 +262,12 @@ impl Interceptor {
 
     /// Returns true if the link between the two nodes is unusable for Raft: all messages, or all
     /// messages of a kind that the system needs, are dropped, held or delayed for too long.
-    pub(crate) fn makes_link_unusable(&self, from: NodeId, to: NodeId, criteria: BlockingCriteria) -> bool {
+    pub(crate) fn makes_link_unusable(
+        &self,
+        from: NodeId,
+        to: NodeId,
+        criteria: LinkBlockingCriteria,
+    ) -> bool {
         self.blocks_all_messages(from, to)
             || self.active_interceptions.iter().any(|interception| {
                 interception.drops_or_holds() && interception.disrupts_link(from, to, criteria)
@@ -273,7 +284,7 @@ impl Interceptor {
         &self,
         from: NodeId,
         to: NodeId,
-        criteria: BlockingCriteria,
+        criteria: LinkBlockingCriteria,
     ) -> Option<Nanos> {
         let max_delay = |from, to| {
             let delays =
@@ -347,15 +358,15 @@ impl Interceptor {
 
     /// Ends the interception `id`. Returns the messages that are released, in the order in which they were held.
     pub(crate) fn end_interception(&mut self, id: u32) -> Vec<HeldMessage> {
-        self.end_matching(|other_id| other_id == id)
+        self.end_matching_interceptions(|other_id| other_id == id)
     }
 
     /// Ends all interceptions except those in `permanent_ids`. Returns the released messages.
-    pub(crate) fn end_all_but(&mut self, permanent_ids: &[u32]) -> Vec<HeldMessage> {
-        self.end_matching(|id| !permanent_ids.contains(&id))
+    pub(crate) fn end_interceptions_except(&mut self, permanent_ids: &[u32]) -> Vec<HeldMessage> {
+        self.end_matching_interceptions(|id| !permanent_ids.contains(&id))
     }
 
-    fn end_matching(&mut self, should_end: impl Fn(u32) -> bool) -> Vec<HeldMessage> {
+    fn end_matching_interceptions(&mut self, should_end: impl Fn(u32) -> bool) -> Vec<HeldMessage> {
         self.active_interceptions.retain(|interception| !should_end(interception.id));
         self.late_message_faults
             .active_faults
@@ -387,8 +398,8 @@ mod tests {
 
     const ANY_MESSAGE: MessageFilter =
         MessageFilter { kind: None, from: u64::MAX, to: u64::MAX, term: None, nth: None };
-    const OBSERVED_TRAFFIC_CRITERIA: BlockingCriteria =
-        BlockingCriteria { max_round_trip: 100, include_votes: true, assume_raft_messages_used: false };
+    const OBSERVED_TRAFFIC_CRITERIA: LinkBlockingCriteria =
+        LinkBlockingCriteria { max_round_trip: 100, include_votes: true, assume_raft_messages_used: false };
 
     fn intercept(
         interceptor: &mut Interceptor,
@@ -437,7 +448,7 @@ mod tests {
             Interference::Drop,
         );
         intercept(&mut interceptor, 0, 1, Kind::RequestVote, 1);
-        let replication_criteria = BlockingCriteria { include_votes: false, ..OBSERVED_TRAFFIC_CRITERIA };
+        let replication_criteria = LinkBlockingCriteria { include_votes: false, ..OBSERVED_TRAFFIC_CRITERIA };
         let is_link_unusable = |from, to| {
             let (from, to) = (NodeId(from), NodeId(to));
             (
@@ -465,7 +476,7 @@ mod tests {
     fn drop_starting_at_third_message_also_drops_all_later_messages() {
         let nth_message_filter = |nth| MessageFilter { nth: Some(nth), ..ANY_MESSAGE };
         let mut interceptor = Interceptor::default();
-        interceptor.begin_from_nth(1, nth_message_filter(3), Interference::Drop);
+        interceptor.intercept_from_nth_match(1, nth_message_filter(3), Interference::Drop);
         let mut send_one_message = || {
             let dropped = intercept(&mut interceptor, 0, 1, Kind::AppendEntries, 1).dropped;
             (dropped, interceptor.blocks_all_messages(NodeId(0), NodeId(1)))
@@ -538,6 +549,6 @@ mod tests {
         interceptor.begin_interception(2, ANY_MESSAGE, Interference::Drop);
         assert_eq!(interceptor.release_all_held(), []);
         assert!(intercept(&mut interceptor, 0, 1, Kind::Other, 0).dropped, "drops stay in force");
-        assert!(interceptor.end_all_but(&[]).is_empty() && interceptor.is_idle());
+        assert!(interceptor.end_interceptions_except(&[]).is_empty() && interceptor.is_idle());
     }
 }

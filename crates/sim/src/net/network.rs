@@ -50,7 +50,7 @@ struct Link {
     latency_scale_ppm: u32,
     /// For each message kind: the term of the last message sent, and how many messages of the kind were
     /// sent in that term.
-    sent_in_term: [(Term, u32); Kind::COUNT],
+    send_counts_by_kind: [(Term, u32); Kind::COUNT],
     /// The sequence number of the last message sent, and the highest one that has arrived.
     last_sent_sequence: u32,
     highest_delivered_sequence: u32,
@@ -79,7 +79,7 @@ pub(crate) struct Network {
 }
 
 impl Network {
-    /// Resets to a healthy network of `nodes` nodes.
+    /// Resets to a healthy network of `node_count` nodes.
     pub(crate) fn reset(&mut self, node_count: usize, plan: &NetworkPlan, keys: &KeyGenerator) {
         self.node_count = node_count;
         self.random_faults_stopped = false;
@@ -99,7 +99,7 @@ impl Network {
                     rng_key,
                     latency_scale_ppm: draw_latency_scale(plan.asymmetry, rng_key),
                     plan_index: override_index.map_or(0, |override_index| override_index as u16 + 1),
-                    sent_in_term: [(0, 0); Kind::COUNT],
+                    send_counts_by_kind: [(0, 0); Kind::COUNT],
                     last_sent_sequence: 0,
                     highest_delivered_sequence: 0,
                 });
@@ -120,7 +120,7 @@ impl Network {
     pub(crate) fn send(&mut self, from: NodeId, to: NodeId, info: &MessageInfo) -> (SendOutcome, u32) {
         let link = &mut self.links[from.slot() * self.node_count + to.slot()];
         link.last_sent_sequence += 1;
-        let (term, count) = &mut link.sent_in_term[info.kind.table_index()];
+        let (term, count) = &mut link.send_counts_by_kind[info.kind.table_index()];
         // Count messages per kind and term, so that sending one extra message does not change the random
         // outcomes for other kinds or later terms.
         if *term != info.term {
@@ -167,7 +167,7 @@ impl Network {
     }
 
     /// Adds a partition fault with the given `id`, under which each node can send only to the nodes in
-    /// the bitmask `reaches(node)`. Returns true if the fault cuts at least one link.
+    /// the bitmask `reachable_from(node)`. Returns true if the fault cuts at least one link.
     pub(crate) fn add_cut(&mut self, id: u32, reachable_from: impl Fn(NodeId) -> u64) -> bool {
         let all_nodes = node_mask_where(self.node_count, |_| true);
         let mut blocked_receivers = [0; 64];
@@ -180,8 +180,10 @@ impl Network {
         if blocked_receivers.iter().all(|&blocked_receivers| blocked_receivers == 0) {
             return false;
         }
-        for (all_blocked, blocked_receivers) in self.blocked_receivers.iter_mut().zip(blocked_receivers) {
-            *all_blocked |= blocked_receivers;
+        for (blocked_by_any_cut, blocked_receivers) in
+            self.blocked_receivers.iter_mut().zip(blocked_receivers)
+        {
+            *blocked_by_any_cut |= blocked_receivers;
         }
         self.cuts.push(LinkCut { id, blocked_receivers });
         true
@@ -224,10 +226,10 @@ impl Network {
         self.blocked_receivers.clear();
         self.blocked_receivers.resize(self.node_count, 0);
         for cut in &self.cuts {
-            for (all_blocked, blocked_receivers) in
+            for (blocked_by_any_cut, blocked_receivers) in
                 self.blocked_receivers.iter_mut().zip(cut.blocked_receivers)
             {
-                *all_blocked |= blocked_receivers;
+                *blocked_by_any_cut |= blocked_receivers;
             }
         }
     }

@@ -261,7 +261,7 @@ impl Process {
         !(self.is_blocked_on_sync | self.disk_failed | self.is_halting) && self.effects_until_crash.is_none()
     }
 
-    /// The state of a timer.
+    /// Returns the state of `timer`, which may be a built-in or a custom timer.
     #[inline]
     pub(crate) fn timer_state_mut(&mut self, timer: TimerId) -> &mut TimerState {
         match timer.custom_id() {
@@ -314,7 +314,7 @@ impl Process {
 
     /// Returns true if the process may execute one more effect, and counts that effect toward a planned
     /// mid-step crash.
-    pub(crate) fn try_count_effect(&mut self) -> bool {
+    pub(crate) fn try_begin_effect(&mut self) -> bool {
         // A disk error or a halt discards the remaining effects of the step.
         if self.disk_failed || self.is_halting {
             return false;
@@ -376,7 +376,7 @@ mod tests {
     fn process_set_to_crash_after_two_effects_executes_exactly_two() {
         let mut process = Process::new(NodeId(0), &KeyGenerator::new(3));
         process.effects_until_crash = Some(2);
-        let executed: Vec<bool> = (0..4).map(|_| process.try_count_effect()).collect();
+        let executed: Vec<bool> = (0..4).map(|_| process.try_begin_effect()).collect();
         assert_eq!(executed, [true, true, false, false]);
     }
 }

@@ -57,7 +57,8 @@ pub(crate) struct EventQueue {
     current_bucket_heap: BinaryHeap<Reverse<QueuedEvent>>,
     /// The number of the timing wheel's current bucket, counted from time 0.
     current_bucket: u64,
-    /// The timing wheel: the head of a linked list of events for each of the next `SLOTS - 1` buckets.
+    /// The timing wheel: the head of a linked list of events for each of the next `WHEEL_BUCKETS - 1`
+    /// buckets.
     bucket_heads: Box<[u32; WHEEL_BUCKETS]>,
     /// One bit per bucket, set if the bucket holds events. In a busy cluster, the next occupied bucket
     /// is nearly always in the same bitmap word as the current bucket.
@@ -148,7 +149,7 @@ impl EventQueue {
         is_due.then(|| self.pop()).flatten().map(|(_, packed_event)| packed_event)
     }
 
-    /// Removes the first event after `prefetched_event`.
+    /// Removes and returns the earliest event other than `prefetched_event`.
     #[inline(always)]
     fn pop_after_prefetched(&mut self) -> Option<QueuedEvent> {
         if self.current_bucket_heap.is_empty() {
@@ -228,7 +229,7 @@ impl EventQueue {
         self.drain_bucket(next_bucket as usize % WHEEL_BUCKETS)
     }
 
-    /// The slow path of `advance_bucket`: the next event is in `overflow`, or the queue is empty.
+    /// The slow path of `advance_bucket`: the next event is in `overflow_heap`, or the queue is empty.
     #[inline(never)]
     fn advance_to_overflow(&mut self, next_bucket: u64) -> Option<QueuedEvent> {
         let Reverse(earliest_event) = self.overflow_heap.pop()?;

@@ -16,7 +16,7 @@ pub(crate) struct RunMetrics {
     election_started_at: Option<Nanos>,
     /// The time and term of the last leader crash. Cleared when a node hears from a leader of a later
     /// term.
-    leader_crash: Option<(Nanos, Term)>,
+    last_leader_crash: Option<(Nanos, Term)>,
     /// Tracks which nodes have heard from the new leader. Cleared once every live node has heard from
     /// the new leader.
     failover: Option<FailoverProgress>,
@@ -34,7 +34,7 @@ struct FailoverProgress {
     /// The term of the new leader.
     term: Term,
     /// Bitmask of the new leader and the nodes that have received AppendEntries from the new leader.
-    informed_nodes: u64,
+    nodes_aware_of_leader: u64,
 }
 
 impl RunMetrics {
@@ -78,8 +78,8 @@ impl RunMetrics {
     pub(crate) fn on_leader_crash(&mut self, term: Term, now: Nanos) {
         // If a stale leader from an older term crashes, keep measuring failover time from the newer
         // leader's crash.
-        if self.leader_crash.is_none_or(|(_, crashed_term)| term > crashed_term) {
-            self.leader_crash = Some((now, term));
+        if self.last_leader_crash.is_none_or(|(_, crashed_term)| term > crashed_term) {
+            self.last_leader_crash = Some((now, term));
         }
     }
 
@@ -96,13 +96,13 @@ impl RunMetrics {
         if info.kind != Kind::AppendEntries {
             return;
         }
-        if let Some((crashed_at, term)) = self.leader_crash.filter(|(_, term)| info.term > *term) {
-            self.leader_crash = None;
+        if let Some((crashed_at, term)) = self.last_leader_crash.filter(|(_, term)| info.term > *term) {
+            self.last_leader_crash = None;
             self.add_sample(Measure::FailoverTime, now - crashed_at);
             // If the previous failover is unfinished because the new leader crashed too, keep measuring from
             // the first crash.
             let crashed_at = self.failover.map_or(crashed_at, |failover| failover.crashed_at);
-            self.failover = Some(FailoverProgress { crashed_at, term, informed_nodes: 0 });
+            self.failover = Some(FailoverProgress { crashed_at, term, nodes_aware_of_leader: 0 });
         }
         if self.failover.is_some() {
             self.mark_leader_known(info.term, from.bit() | to.bit(), now, running_nodes);
@@ -113,13 +113,13 @@ impl RunMetrics {
     /// leader.
     fn mark_leader_known(&mut self, term: Term, nodes: u64, now: Nanos, running_nodes: impl FnOnce() -> u64) {
         let Some(failover) = self.failover.as_mut().filter(|failover| term >= failover.term) else { return };
-        // A leader of an even later term has taken over, so start counting informed nodes again.
+        // A leader of an even later term has taken over, so start over: no node has heard from it yet.
         if term > failover.term {
-            (failover.term, failover.informed_nodes) = (term, 0);
+            (failover.term, failover.nodes_aware_of_leader) = (term, 0);
         }
-        failover.informed_nodes |= nodes;
-        let (crashed_at, informed_nodes) = (failover.crashed_at, failover.informed_nodes);
-        if running_nodes() & !informed_nodes == 0 {
+        failover.nodes_aware_of_leader |= nodes;
+        let (crashed_at, nodes_aware_of_leader) = (failover.crashed_at, failover.nodes_aware_of_leader);
+        if running_nodes() & !nodes_aware_of_leader == 0 {
             self.failover = None;
             self.add_sample(Measure::ReplacementTime, now - crashed_at);
         }

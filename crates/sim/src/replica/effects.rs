@@ -421,7 +421,7 @@ impl<'w, R: Replica> Effects<'w, R> {
             // A planned crash happens after a given number of effects. A deferred effect is counted
             // when it is executed, not when it is queued.
             EffectTiming::Later
-        } else if process.try_count_effect() {
+        } else if process.try_begin_effect() {
             EffectTiming::Now
         } else {
             EffectTiming::Never

@@ -278,7 +278,7 @@ pub struct StartState<'a> {
     /// [`Effects::set_election_timer`] picks its own timeout.
     pub election_timeout: (Nanos, Nanos),
     /// The node's random seed, and the only source of randomness that the node may use. The value
-    /// depends on the run's seed and is unchanged by restarts. Derive more values with `chance_to_json::mix`.
+    /// depends on the run's seed and is unchanged by restarts. Derive more values with `draws::mix`.
     pub luck: u64,
     /// The persisted term and vote, or the default on an empty disk.
     pub hard_state: HardState,

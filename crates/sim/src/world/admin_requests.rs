@@ -151,7 +151,7 @@ impl<S: System> World<S> {
     /// last step. Called before and after each request, and after every step while a timeline action
     /// with an ID is pending.
     pub(crate) fn record_admin_responses(&mut self) {
-        self.admin_requests.attribute_responses(
+        self.admin_requests.match_responses_to_requests(
             self.current_node,
             self.environment.counters.admin_request_counts,
             self.environment.now,
@@ -159,19 +159,21 @@ impl<S: System> World<S> {
     }
 
     /// Explains why an admin request could not be sent. Returns `None` if `action` is of another kind.
-    pub(crate) fn admin_request_blocker(&self, action: &Action, key: Key) -> Option<&'static str> {
+    pub(crate) fn admin_request_blocked_reason(&self, action: &Action, key: Key) -> Option<&'static str> {
         let Action::Administer(recipient, request) = action else { return None };
         Some(match self.select_nodes(*recipient, key) {
             None => "no node could take the request",
             Some(_) if !self.admin_targets_exist(action) => "no node matched the role that it names",
-            Some(nodes) if *request == AdminRequest::ReplaceDisk && self.includes_sole_voter(nodes) => {
+            Some(nodes)
+                if *request == AdminRequest::ReplaceDisk && self.includes_former_sole_voter(nodes) =>
+            {
                 "the node was once the only voter and could elect itself with an empty disk; use `replace`"
             }
             Some(_) => "it would leave the cluster without voters",
         })
     }
 
-    fn includes_sole_voter(&self, nodes: u64) -> bool {
+    fn includes_former_sole_voter(&self, nodes: u64) -> bool {
         nodes_in_mask(nodes).any(|node| self.membership.committed_configs.was_sole_voter(node))
     }
 
@@ -190,7 +192,7 @@ impl<S: System> World<S> {
     /// in its former role. Returns `None` if no voter would remain, or a wiped node could elect itself.
     fn replace_disks(&mut self, nodes: u64) -> Option<()> {
         let members = self.current_members();
-        if members.voters & !nodes == 0 || self.includes_sole_voter(nodes) {
+        if members.voters & !nodes == 0 || self.includes_former_sole_voter(nodes) {
             return None;
         }
         for node in nodes_in_mask(nodes) {

@@ -34,8 +34,9 @@ impl<S: System> World<S> {
             .collect();
         let plan_expectations = self.plan.expect.iter().enumerate();
         indexed_results.extend(
-            plan_expectations
-                .filter_map(|(index, expectation)| Some((index, self.evaluate_non_condition(expectation)?))),
+            plan_expectations.filter_map(|(index, expectation)| {
+                Some((index, self.evaluate_run_expectation(expectation)?))
+            }),
         );
         // Conditions and other expectations were evaluated separately, so restore the scenario's order.
         indexed_results.sort_by_key(|(index, _)| *index);
@@ -45,7 +46,7 @@ impl<S: System> World<S> {
             held: true,
             ..unmet_expectation(ExpectationKind::RecoverySkipped, reason)
         }));
-        let omitted_reason = self.probes.omitted_reason.map(str::to_owned);
+        let omitted_reason = self.probes.first_skipped_check.map(str::to_owned);
         results.extend(omitted_reason.map(|reason| ExpectationResult {
             held: true,
             ..unmet_expectation(ExpectationKind::ProbeOmitted, reason)
@@ -73,7 +74,7 @@ impl<S: System> World<S> {
     /// The metrics that the plan requests, each with a histogram of its samples.
     pub(crate) fn requested_metrics(&self) -> Vec<(Measure, Histogram)> {
         let with_histogram =
-            |&measure: &Measure| (measure, self.environment.gauges.histogram(measure).clone());
+            |&measure: &Measure| (measure, self.environment.metrics.histogram(measure).clone());
         self.plan.measures.iter().map(with_histogram).collect()
     }
 
@@ -97,7 +98,7 @@ impl<S: System> World<S> {
 
     /// Evaluates an expectation on a violation, a counter or a metric. Returns `None` for an
     /// expectation on a cluster condition, which `condition_result` evaluates.
-    fn evaluate_non_condition(&self, expectation: &Expect) -> Option<ExpectationResult> {
+    fn evaluate_run_expectation(&self, expectation: &Expect) -> Option<ExpectationResult> {
         let counters = &self.environment.counters;
         let make_result = |passed: bool, kind: ExpectationKind<'_>, measured: String| ExpectationResult {
             what: kind.to_string(),
@@ -109,10 +110,10 @@ impl<S: System> World<S> {
             Expect::Violates(property) => {
                 let violated_properties = self.violated_properties();
                 let passed = violated_properties.contains(property);
-                let shown_property = if passed { Some(property) } else { violated_properties.first() };
+                let reported_property = if passed { Some(property) } else { violated_properties.first() };
                 let measured = match S::waives().contains(property) {
                     true => "the system waives it",
-                    false => shown_property.map_or("no property was violated", |property| property.name()),
+                    false => reported_property.map_or("no property was violated", |property| property.name()),
                 };
                 make_result(passed, ExpectationKind::Violation(property.name()), measured.to_owned())
             }
@@ -132,7 +133,7 @@ impl<S: System> World<S> {
                 )
             }
             Expect::Measured { measure, percent, bound } => {
-                let histogram = self.environment.gauges.histogram(*measure);
+                let histogram = self.environment.metrics.histogram(*measure);
                 check_bound(*measure, *percent, *bound, histogram, self.plan.free)
             }
             Expect::Finally(_) | Expect::Sometimes(_) | Expect::Never(_) => return None,
@@ -153,7 +154,8 @@ impl<S: System> World<S> {
     pub(crate) fn condition_result(&self, expectation: &WatchedExpectation) -> ExpectationResult {
         let before_recovery = expectation.result_before_recovery.as_ref();
         let saved_result = before_recovery.filter(|_| expectation.quantifier == Quantifier::BeforeRecovery);
-        // Prefer a saved result, because the recovery phase and its probes have changed the cluster.
+        // Prefer a saved result, because the recovery phase and its liveness checks have changed the
+        // cluster.
         if let Some(result) = saved_result.or(self.probes.result_before_probes(expectation.expectation_index))
         {
             return result.clone();
@@ -180,13 +182,13 @@ impl<S: System> World<S> {
 
     fn evaluate_condition(&self, expectation: &WatchedExpectation) -> ExpectationResult {
         let WatchedExpectation { quantifier, condition, first_true_at: first_seen, .. } = expectation;
-        let first_seen_text = |prefix: &str| {
+        let describe_first_true_time = |prefix: &str| {
             first_seen.map_or("never".to_owned(), |time| format!("{prefix} {}", format_duration(time)))
         };
         let (passed, measured) = if *quantifier == Quantifier::Sometimes {
-            (first_seen.is_some(), first_seen_text("first at"))
+            (first_seen.is_some(), describe_first_true_time("first at"))
         } else if *quantifier == Quantifier::Never {
-            (first_seen.is_none(), first_seen_text("at"))
+            (first_seen.is_none(), describe_first_true_time("at"))
         } else if condition.holds(&self.cluster_view()) {
             (true, "yes".to_owned())
         } else if condition.as_predicate().is_some() {

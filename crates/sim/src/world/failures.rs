@@ -14,7 +14,7 @@ use whitewater_check::property::{Property, PropertyClass};
 use whitewater_scenario::plan::{Expect, Plan, Quantifier};
 
 /// The failures of a run that remain after waived properties and known failures are removed.
-pub(crate) struct Failures {
+pub(crate) struct ReportableFailures {
     pub(crate) violation: Option<Finding>,
     pub(crate) stall_violation: Option<Finding>,
     pub(crate) expectations: Vec<ExpectationResult>,
@@ -35,13 +35,14 @@ impl<S: System> World<S> {
         panic_finding: Option<Finding>,
         ended_normally: bool,
         exemptions: &Exemptions,
-    ) -> Failures {
+    ) -> ReportableFailures {
         let findings = self.environment.checks.findings();
         let mut causes: Vec<Cause> = findings.causes().cloned().collect();
         let is_known_safety_failure = causes
             .iter()
             .any(|cause| cause.property().class() == PropertyClass::Outcome && exemptions.is_known(cause));
-        let mut record_and_check_is_new = |cause: Cause| {
+        // Records `cause`, and returns true if it is not a known failure.
+        let mut record_cause = |cause: Cause| {
             let is_new = !exemptions.is_known(&cause);
             causes.push(cause);
             is_new
@@ -50,7 +51,7 @@ impl<S: System> World<S> {
             .safety_violation()
             .filter(|finding| finding.property != Property::Panicked && !is_known_safety_failure);
         let violation = panic_finding
-            .filter(|finding| record_and_check_is_new(panic_cause(finding)))
+            .filter(|finding| record_cause(panic_cause(finding)))
             .or_else(|| safety_violation.cloned());
         let stall = self.stall_finding().filter(|_| !exemptions.waives(Property::Progress));
         let stopped_by_failure = findings.safety_violation().is_some() || stall.is_some();
@@ -58,7 +59,7 @@ impl<S: System> World<S> {
             // Use `fold` rather than `any`, which would short-circuit before every cause is recorded.
             self.reportable_stall_causes(exemptions)
                 .into_iter()
-                .map(&mut record_and_check_is_new)
+                .map(&mut record_cause)
                 .fold(false, BitOr::bitor)
         });
         let mut expectations = self.evaluate_expectations(ended_normally);
@@ -79,9 +80,7 @@ impl<S: System> World<S> {
                     matches!(result.kind(), ExpectationKind::Condition(Quantifier::Never, _));
                 result.held = match stopped_by_failure && !is_never_expectation {
                     true => violation.is_none() && reported_stall.is_none(),
-                    false => !record_and_check_is_new(
-                        self.scenario_specific_cause(&format!("unmet `{}`", result.what)),
-                    ),
+                    false => !record_cause(self.scenario_specific_cause(&format!("unmet `{}`", result.what))),
                 };
                 result.measured += if result.held { " (known failure)" } else { "" };
             }
@@ -92,7 +91,7 @@ impl<S: System> World<S> {
         }
         causes.sort();
         causes.dedup();
-        Failures { violation, stall_violation: reported_stall, expectations, causes }
+        ReportableFailures { violation, stall_violation: reported_stall, expectations, causes }
     }
 
     fn reportable_stall_causes(&self, exemptions: &Exemptions) -> Vec<Cause> {

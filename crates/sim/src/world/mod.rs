@@ -61,12 +61,15 @@ pub(crate) struct World<S: System> {
     /// The payloads of the messages in flight.
     pub payloads: Payloads<Message<S>>,
     pub timeline: Timeline,
+    /// The state of the random fault injector.
     pub nemesis: Nemesis,
     pub expectation_watcher: ExpectationWatcher,
     pub step_down_monitor: StepDownMonitor,
     pub recovery: Option<RecoveryState>,
+    /// The state of the `UnderLoad` and `Idle` recovery stages, in which the simulator sends no write.
     pub passive_stages: PassiveStageState,
     pub delivery_times: DeliveryTimes,
+    /// The state of the liveness probes, which retry unfinished requests on the recovered cluster.
     pub probes: LivenessProbeState,
     pub admin_requests: AdminRequestLog,
     pub membership: MembershipTracker,
@@ -78,7 +81,8 @@ pub(crate) struct World<S: System> {
     pub is_in_system_code: bool,
     /// The node that handles the current step.
     pub current_node: NodeId,
-    /// The run's digest (a hash of its events so far) after each step, if the settings request these.
+    /// The run's digest (a hash of its events so far) after each step. `None` unless the settings
+    /// request per-step digests.
     pub step_digests: Option<Vec<StepDigest>>,
     pub observer: Option<Box<dyn RunObserver>>,
     /// Whether the observer has stopped the run.
@@ -120,7 +124,8 @@ impl<S: System> World<S> {
             step_digests: None,
             observer: None,
             stop_requested: false,
-            // Remove the plan's annotations last, because the initializers above read them.
+            // Strip the plan's annotations (action IDs, extended trigger conditions and timeline
+            // expectations) last, because the initializers above read them.
             plan: plan.without_annotations(),
             environment,
             payloads,
@@ -323,15 +328,15 @@ impl<S: System> World<S> {
                 return;
             }
             let Some(effect) = process.deferred_effects.pop() else { break };
-            if process.try_count_effect() {
+            if process.try_begin_effect() {
                 // Attribute a panic here to the node, because it means that the node requested an invalid effect.
                 self.is_in_system_code = true;
-                if let Some(sent_slots) = self.environment.execute_effect(node, effect) {
+                if let Some(sent_message_slots) = self.environment.execute_effect(node, effect) {
                     // The payload was stored when the send was deferred. The network decides only now whether
                     // to duplicate the message, so store the duplicate's payload too.
-                    self.payloads.store_duplicate(sent_slots);
+                    self.payloads.store_duplicate(sent_message_slots);
                     if self.environment.trace_contents.is_enabled() {
-                        let message = self.payloads.get(sent_slots.slot);
+                        let message = self.payloads.get(sent_message_slots.slot);
                         self.environment.trace_contents.attach_entries(message.and_then(S::Replica::entries));
                     }
                 }
@@ -449,7 +454,7 @@ impl<S: System> World<S> {
         self.call_replica(node, |replica, effects| replica.handle(request, effects));
         // If the node forwards or rejects any request, the liveness check expects it to handle reads too.
         if count_in_flight(&self.environment) > in_flight_before {
-            self.environment.clients.read_tracker.mark_responsive(node);
+            self.environment.clients.read_tracker.mark_follower_responds(node);
         }
     }
 

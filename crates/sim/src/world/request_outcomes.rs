@@ -90,15 +90,16 @@ pub(crate) struct AdminRequestLog {
     pub disk_replacements: Vec<DiskReplacement>,
     /// The number of transfers, from the start of the list, that a later election can no longer
     /// complete.
-    closed_transfer_count: usize,
+    finalized_transfer_count: usize,
     /// The number of membership changes, from the start of the list, that have all completed.
     completed_prefix_len: usize,
     /// The target and term of the last leadership transfer from a leader to a live voter. `None` if
     /// that transfer has completed.
     pub unfinished_transfer: Option<(NodeId, Term)>,
+    /// Whether a liveness probe has already retried a membership change in this run.
     pub has_probed_membership_change: bool,
     /// The response counters as of the last time that responses were matched to requests.
-    attributed_counts: AdminCounts,
+    last_seen_counts: AdminCounts,
 }
 
 impl AdminRequestLog {
@@ -128,8 +129,8 @@ impl AdminRequestLog {
 
     /// Matches the refusals and aborts that are new in `counts` to the requests that `node` received.
     /// Refusals are matched to the most recent requests.
-    pub(crate) fn attribute_responses(&mut self, node: NodeId, counts: AdminCounts, now: Nanos) {
-        let previous_counts = std::mem::replace(&mut self.attributed_counts, counts);
+    pub(crate) fn match_responses_to_requests(&mut self, node: NodeId, counts: AdminCounts, now: Nanos) {
+        let previous_counts = std::mem::replace(&mut self.last_seen_counts, counts);
         let is_unrefused_by_node =
             |request: &&mut TransferRequest| request.recipient == node && !request.refused;
         let new_refusals =
@@ -164,18 +165,19 @@ impl AdminRequestLog {
     #[cold]
     pub(crate) fn on_leader_elected(&mut self, node: NodeId) {
         // Only the first election after a transfer request can complete the transfer.
-        for transfer in
-            self.transfers[self.closed_transfer_count..].iter_mut().filter(|request| request.target == node)
+        for transfer in self.transfers[self.finalized_transfer_count..]
+            .iter_mut()
+            .filter(|request| request.target == node)
         {
             transfer.completed = true;
             self.unfinished_transfer.take_if(|(target, _)| *target == node);
         }
-        self.close_transfers();
+        self.finalize_transfers();
     }
 
     /// Finalizes the transfers requested so far, so that later elections do not complete them.
-    pub(crate) fn close_transfers(&mut self) {
-        self.closed_transfer_count = self.transfers.len();
+    pub(crate) fn finalize_transfers(&mut self) {
+        self.finalized_transfer_count = self.transfers.len();
     }
 
     /// Records a newly committed configuration, and marks the membership changes and disk replacements

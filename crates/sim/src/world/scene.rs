@@ -70,7 +70,7 @@ pub trait ClusterState {
     /// The number of steps started so far. The last step may still be blocked on a disk sync.
     fn step(&self) -> u32;
 
-    /// The number of trace records so far.
+    /// The number of trace records written so far.
     fn noted(&self) -> usize;
 
     /// Virtual time in nanoseconds.
@@ -441,7 +441,7 @@ fn messages_in_flight(environment: &Environment) -> Vec<MessageInFlight> {
 
 impl fmt::Debug for dyn ClusterState + '_ {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Scene")
+        f.debug_struct("ClusterState")
             .field("step", &self.step())
             .field("time", &self.time())
             .finish_non_exhaustive()

@@ -30,7 +30,7 @@ fn skipping_a_log_index_when_applying_violates_state_machine_safety() {
 
 /// Writes and syncs the node's log at startup, which takes 5 ms. Returns true when the node should
 /// apply the log: 20 ms later on n1, 40 ms later on n2, and on n3 after 60 ms and another 5 ms sync.
-fn prepare_log_and_check_apply_due(
+fn prepare_log_for_apply(
     node: &mut ScriptedNode,
     event: Option<&Event<'_, u64>>,
     effects: &mut Effects<'_, ScriptedNode>,
@@ -58,7 +58,7 @@ pub(super) fn applies_entries_one_by_one(
     event: Option<Event<'_, u64>>,
     effects: &mut Effects<'_, ScriptedNode>,
 ) {
-    if prepare_log_and_check_apply_due(node, event.as_ref(), effects) {
+    if prepare_log_for_apply(node, event.as_ref(), effects) {
         (1..=ENTRIES_TO_APPLY).for_each(|index| effects.apply(index, None));
     }
 }
@@ -68,7 +68,7 @@ pub(super) fn applies_entries_in_one_batch(
     event: Option<Event<'_, u64>>,
     effects: &mut Effects<'_, ScriptedNode>,
 ) {
-    if prepare_log_and_check_apply_due(node, event.as_ref(), effects) {
+    if prepare_log_for_apply(node, event.as_ref(), effects) {
         effects.apply_all(1, (1..=ENTRIES_TO_APPLY).map(|_| None));
     }
 }

@@ -16,7 +16,7 @@ use whitewater_sim::verdict::Verdict;
 /// declares no limit and never steps down.
 const CHECK_QUORUM_LIMIT_MS: u64 = 110;
 
-/// Step-down delays in milliseconds that are too long for n1 to step down in time. With
+/// Step-down delays, in milliseconds, that far exceed the limit that n1 declares. With
 /// `NEVER_STEPS_DOWN_AND_SYNCS`, n1 also syncs its disk every 20 ms.
 const NEVER_STEPS_DOWN: u64 = 1_000;
 const NEVER_STEPS_DOWN_AND_SYNCS: u64 = 1_001;

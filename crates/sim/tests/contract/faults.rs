@@ -497,11 +497,11 @@ fn stalled_cluster_is_a_liveness_failure_timestamped_when_faults_end() {
         "{stall_violation:?}"
     );
     assert_eq!(verdict.outcome(), Outcome::Unmet);
-    let stall_expected_run = run_expecting(vec![Expect::Violates(Property::Progress)]);
-    assert_eq!(stall_expected_run.outcome(), Outcome::Held, "{:?}", stall_expected_run.expected);
-    let other_expected_run = run_expecting(vec![Expect::Violates(Property::LogMatching)]);
+    let run_expecting_stall = run_expecting(vec![Expect::Violates(Property::Progress)]);
+    assert_eq!(run_expecting_stall.outcome(), Outcome::Held, "{:?}", run_expecting_stall.expected);
+    let run_expecting_other_violation = run_expecting(vec![Expect::Violates(Property::LogMatching)]);
     assert_eq!(
-        (other_expected_run.outcome(), &other_expected_run.expected[0].measured[..]),
+        (run_expecting_other_violation.outcome(), &run_expecting_other_violation.expected[0].measured[..]),
         (Outcome::Unmet, "progress")
     );
 }

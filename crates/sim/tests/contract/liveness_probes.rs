@@ -2,8 +2,8 @@
 //! changes must complete on a healthy cluster, and followers must catch up under client load.
 //!
 //! The system under test is primary-backup without failover. Each scenario is therefore set up so that
-//! the recovery check skips its second stage, which crashes the leader. Safety checks are off, because
-//! the system is not Raft.
+//! the recovery phase skips the stage that crashes the leader. Safety checks are off, because the
+//! system is not Raft.
 
 use crate::MS;
 use whitewater_check::membership::Membership;

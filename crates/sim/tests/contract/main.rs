@@ -167,10 +167,10 @@ static REGISTERED_SCRIPTS: RwLock<Vec<NodeScript>> = RwLock::new(Vec::new());
 /// Runs a node script for 400 ms with constant network and disk latency. Each action comes with its
 /// start time in milliseconds.
 fn run_script(script: NodeScript, actions: &[(u64, Action)]) -> Verdict {
-    run_script_on(&mut Simulation::<ScriptedSystem>::new(), script, actions)
+    run_script_in_simulation(&mut Simulation::<ScriptedSystem>::new(), script, actions)
 }
 
-fn run_script_on(
+fn run_script_in_simulation(
     simulation: &mut Simulation<ScriptedSystem>,
     script: NodeScript,
     actions: &[(u64, Action)],
@@ -179,7 +179,7 @@ fn run_script_on(
     run_with_durations(simulation, script, &actions.iter().map(without_duration).collect::<Vec<_>>())
 }
 
-/// Like `run_script_on`, but each action may have a duration in milliseconds.
+/// Like `run_script_in_simulation`, but each action may have a duration in milliseconds.
 fn run_with_durations(
     simulation: &mut Simulation<ScriptedSystem>,
     script: NodeScript,
@@ -440,13 +440,13 @@ fn panics_on_n2(
 #[test]
 fn node_panic_is_reported_as_a_violation_without_affecting_the_next_run() {
     let mut simulation = Simulation::new();
-    let violation = run_script_on(&mut simulation, panics_on_n2, &[]).violation.unwrap();
+    let violation = run_script_in_simulation(&mut simulation, panics_on_n2, &[]).violation.unwrap();
     assert_eq!(
         (violation.property, violation.at.time, violation.at.node),
         (Property::Panicked, 20 * MS, NodeId(1))
     );
     assert!(violation.facts[0].text.contains("the probe of n2 gives up"), "{violation:?}");
-    let rerun = run_script_on(&mut simulation, sync_then_send, &[]);
+    let rerun = run_script_in_simulation(&mut simulation, sync_then_send, &[]);
     assert_eq!(rerun.digest, run_script(sync_then_send, &[]).digest);
 }
 

@@ -11,7 +11,7 @@ use whitewater_sim::run::{Runner, Settings, Simulation};
 use whitewater_sim::trace::{RecordKind, TraceRetention};
 use whitewater_sim::verdict::Verdict;
 
-/// The message value that is named `NAMES[0]`. The values that follow take the next names in `MESSAGE_NAMES`.
+/// The message value whose name is the first in `MESSAGE_NAMES`. Higher values take the next names.
 pub(super) const FIRST_NAMED_MESSAGE: u64 = 4_000_000_000;
 
 /// Custom names of message kinds. `not a name` is deliberately invalid.

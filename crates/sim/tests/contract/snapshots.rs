@@ -3,7 +3,7 @@
 
 use crate::{
     MS, NODE_1, NodeScript, ScriptedNode, ScriptedSystem, node_records, record_times, run_script,
-    run_script_on, script_plan, sync_then_send,
+    run_script_in_simulation, script_plan, sync_then_send,
 };
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -64,7 +64,7 @@ fn snapshot_at(last_index: Index, state: StateName) -> Snapshot {
 }
 
 /// At its first start n1 writes and syncs five entries. Returns true on n1's timer event, 20 ms later.
-fn prepare_log_and_check_timer(
+fn prepare_log_until_timer(
     node: &mut ScriptedNode,
     event: Option<&Event<'_, u64>>,
     effects: &mut Effects<'_, ScriptedNode>,
@@ -85,7 +85,7 @@ pub(super) fn captures_and_restores(
     event: Option<Event<'_, u64>>,
     effects: &mut Effects<'_, ScriptedNode>,
 ) {
-    if !prepare_log_and_check_timer(node, event.as_ref(), effects) {
+    if !prepare_log_until_timer(node, event.as_ref(), effects) {
         return;
     }
     effects.apply_all(1, [None, None]);
@@ -158,7 +158,7 @@ pub(super) fn writes_unsynced_snapshot(
         effects.apply_all(node.snapshot.last_index + 1, node.log.iter().map(|entry| entry.command));
         node.last_applied = node.last_index();
     }
-    if prepare_log_and_check_timer(node, event.as_ref(), effects) {
+    if prepare_log_until_timer(node, event.as_ref(), effects) {
         effects.apply_all(1, [None; 3]);
         let new_snapshot = snapshot_at(3, effects.capture());
         effects.apply_all(4, [None; 2]);
@@ -196,9 +196,9 @@ fn unsynced_snapshot_is_lost_or_kept_atomically_in_a_crash() {
     );
 }
 
-/// A pair of inputs and expected result. Each input is a snapshot to write: its last index, and an
-/// optional log suffix as (first index, entry count). The result is the (last log index, snapshot index)
-/// that the node must recover after a restart.
+/// A test case: the snapshots to write, and the expected result. Each snapshot is given by its last
+/// index and an optional log suffix as (first index, entry count). The result is the (last log
+/// index, snapshot index) that the node must recover after a restart.
 type SnapshotWriteCase = (&'static [(Index, Option<(Index, usize)>)], (u32, u32));
 
 const SNAPSHOT_WRITE_CASES: [SnapshotWriteCase; 11] = [
@@ -222,7 +222,7 @@ pub(super) fn writes_snapshots(
     event: Option<Event<'_, u64>>,
     effects: &mut Effects<'_, ScriptedNode>,
 ) {
-    if !prepare_log_and_check_timer(node, event.as_ref(), effects) {
+    if !prepare_log_until_timer(node, event.as_ref(), effects) {
         return;
     }
     if node.script_case % 2 == 1 {
@@ -389,7 +389,8 @@ fn snapshot_run_digest_is_independent_of_checks_and_tracing() {
 #[test]
 fn snapshot_state_ids_reset_between_runs() {
     let mut simulation = Simulation::new();
-    let [first_run, second_run] = [(); 2].map(|()| run_script_on(&mut simulation, sends_a_snapshot, &[]));
+    let [first_run, second_run] =
+        [(); 2].map(|()| run_script_in_simulation(&mut simulation, sends_a_snapshot, &[]));
     assert!(first_run.markers.count(Marker::SnapshotTaken) > 0);
     assert_eq!((first_run.digest, first_run.trace), (second_run.digest, second_run.trace));
 }
@@ -401,7 +402,7 @@ pub(super) fn uses_invalid_snapshot(
     event: Option<Event<'_, u64>>,
     effects: &mut Effects<'_, ScriptedNode>,
 ) {
-    if !prepare_log_and_check_timer(node, event.as_ref(), effects) {
+    if !prepare_log_until_timer(node, event.as_ref(), effects) {
         return;
     }
     if node.script_case % 2 == 1 {
@@ -409,8 +410,8 @@ pub(super) fn uses_invalid_snapshot(
     }
     match node.script_case / 2 {
         0 => effects.restore(snapshot_at(3, StateName(77))),
-        index_choice => {
-            let last_index = [1 << 60, Index::MAX - 1, Index::MAX][index_choice as usize - 1];
+        huge_index_case => {
+            let last_index = [1 << 60, Index::MAX - 1, Index::MAX][huge_index_case as usize - 1];
             let state = effects.capture();
             effects.write_snapshot(None, snapshot_at(last_index, state), None);
             effects.sync();
@@ -431,8 +432,8 @@ fn restoring_an_unknown_snapshot_state_fails_only_the_current_run() {
         assert!(error_text.contains("unknown snapshot state 77"), "{error_text}");
     }
     let mut simulation = Simulation::new();
-    assert!(run_script_on(&mut simulation, uses_invalid_snapshot, &[]).violation.is_some());
-    let rerun = run_script_on(&mut simulation, sync_then_send, &[]);
+    assert!(run_script_in_simulation(&mut simulation, uses_invalid_snapshot, &[]).violation.is_some());
+    let rerun = run_script_in_simulation(&mut simulation, sync_then_send, &[]);
     assert_eq!(rerun.digest, run_script(sync_then_send, &[]).digest);
 }
 
@@ -481,7 +482,7 @@ pub(super) fn writes_snapshot_then_sends(
     if matches!(event, Some(Event::DiskFailed)) {
         effects.halt();
     }
-    if prepare_log_and_check_timer(node, event.as_ref(), effects) {
+    if prepare_log_until_timer(node, event.as_ref(), effects) {
         effects.write_snapshot(None, snapshot_at(3, StateName(0)), None);
         effects.sync();
         effects.send(NodeId(1), &0);

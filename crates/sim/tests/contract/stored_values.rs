@@ -11,6 +11,7 @@ use whitewater_sim::replica::Event;
 use whitewater_sim::run::{Runner, Settings, Simulation};
 use whitewater_sim::trace::TraceRetention;
 
+/// Values of the "case" option, which selects how n1 writes its two key-value pairs.
 const SEPARATE_RECORDS: u64 = 0;
 const SINGLE_RECORD: u64 = 1;
 const SYNC_EACH_VALUE: u64 = 2;

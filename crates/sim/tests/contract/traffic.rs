@@ -173,9 +173,9 @@ fn in_flight_message_can_be_delivered_immediately() {
         receive_times(&[(43, deliver_action(NODE_2, Nth::Every))]),
         [vec![30, 43, 70, 90, 110], vec![30, 50, 70, 90, 110]]
     );
-    let deferred_times = receive_times(&[(3, deliver_action(Target::Nodes(0b100), Nth::Every))]);
+    let deferred_delivery_times = receive_times(&[(3, deliver_action(Target::Nodes(0b100), Nth::Every))]);
     assert_eq!(
-        deferred_times,
+        deferred_delivery_times,
         [vec![30, 50, 70, 90, 110], vec![20, 50, 70, 90, 110]],
         "it waits until there is one"
     );

@@ -38,7 +38,8 @@ thread_local! {
     static NEXT_TASK: Cell<Option<RunTask>> = const { Cell::new(None) };
 }
 
-/// The number of concurrent runs that the program declares in `slots`.
+/// The maximum number of runs that one process can host at a time, as the program declares in the
+/// `slots` field of its `hello` response.
 #[derive(Debug)]
 pub(super) struct MaxConcurrentRuns(pub(super) u32);
 
@@ -161,7 +162,7 @@ struct SharedEventBatch {
     /// Serialized events waiting to be sent. `waiting_run_ids` lists the run that each belongs to.
     serialized_events: Vec<u8>,
     waiting_run_ids: Vec<usize>,
-    /// The byte offset in `events` of the last event's `more` value.
+    /// The byte offset in `serialized_events` of the last event's `more` value.
     last_more_flag_offset: usize,
     /// The response for the run that is being resumed.
     response: String,

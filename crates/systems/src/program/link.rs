@@ -87,7 +87,7 @@ pub fn declared_options() -> &'static [String] {
 
 thread_local! {
     static THREAD_LINK: RefCell<Option<Box<ProcessLink>>> = const { RefCell::new(None) };
-    static PAUSE_REQUESTED: Cell<bool> = const { Cell::new(false) };
+    static DEBUGGER_PAUSE_REQUESTED: Cell<bool> = const { Cell::new(false) };
     static CLUSTER_SIZE: Cell<u8> = const { Cell::new(0) };
 }
 
@@ -98,7 +98,7 @@ pub(super) fn cluster_size() -> u8 {
 
 /// Makes this thread's program stop for a debugger before it handles its next event.
 pub fn pause_at_next_event() {
-    PAUSE_REQUESTED.set(true);
+    DEBUGGER_PAUSE_REQUESTED.set(true);
 }
 
 /// A connection to a process that hosts nodes, and the state of its current run.
@@ -112,9 +112,9 @@ pub(super) struct ProcessLink {
     captured_states: BTreeMap<String, StateName>,
     /// The number of nodes in this run.
     node_count: u8,
-    /// Whether [`ProcessLink::responses_are_aligned`] is called after the run. If so, the check that responses match
+    /// Whether [`ProcessLink::responses_match_events`] is called after the run. If so, the check that responses match
     /// their events is skipped at the start of the run.
-    checks_alignment_after_run: bool,
+    checks_responses_after_run: bool,
 }
 
 /// Marks the start of a new run on this thread.
@@ -151,7 +151,7 @@ pub(super) fn send_event<R: Replica, T>(
     if let Line::Start(start_event) = event {
         link.node_count = start_event.voters;
     }
-    if PAUSE_REQUESTED.take() {
+    if DEBUGGER_PAUSE_REQUESTED.take() {
         link.pause_for_debugger().unwrap_or_else(|error| fail_step(error));
     }
     if let Some(extra_output) = link.peer.unasked() {
@@ -201,9 +201,9 @@ pub(super) fn without_link<T>(resume_runs: impl FnOnce() -> T) -> T {
 /// or belonged to another event.
 pub(super) fn run_with_peer(peer: Box<dyn Peer>, run: impl FnOnce()) -> bool {
     THREAD_LINK
-        .set(Some(Box::new(ProcessLink { checks_alignment_after_run: true, ..ProcessLink::new(peer) })));
+        .set(Some(Box::new(ProcessLink { checks_responses_after_run: true, ..ProcessLink::new(peer) })));
     run();
-    THREAD_LINK.take().is_some_and(|mut link| link.responses_are_aligned())
+    THREAD_LINK.take().is_some_and(|mut link| link.responses_match_events())
 }
 
 impl ProcessLink {
@@ -215,7 +215,7 @@ impl ProcessLink {
             event_count: None,
             captured_states: BTreeMap::new(),
             node_count: 0,
-            checks_alignment_after_run: false,
+            checks_responses_after_run: false,
         }
     }
 
@@ -240,7 +240,7 @@ impl ProcessLink {
 
     /// Returns true if each response still belongs to the event just sent. The check sends `hello`,
     /// whose response is the only one with a `name` field.
-    fn responses_are_aligned(&mut self) -> bool {
+    fn responses_match_events(&mut self) -> bool {
         self.round_trip(&Line::Hello { protocol: PROTOCOL_VERSION }).is_ok()
             && parse_response::<Hello>(&self.response).is_ok()
     }
@@ -266,7 +266,7 @@ impl ProcessLink {
     /// Announces a new run to the process, and checks that the process has printed no extra lines.
     fn announce_run(&mut self) -> Result<(), String> {
         self.round_trip(&Line::Run {})?;
-        if self.checks_alignment_after_run {
+        if self.checks_responses_after_run {
             return Ok(());
         }
         let run_response = self.response.clone();

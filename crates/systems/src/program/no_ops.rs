@@ -9,9 +9,9 @@ use std::ops::Range;
 use whitewater_check::membership::Membership;
 use whitewater_check::types::{Entry, Index};
 
-/// The most compacted entries that are assumed to be skipped no-ops at once. Limits the work if a
-/// program reports an implausibly high snapshot index.
-const MAX_SNAPSHOT_GAP: Index = 1 << 16;
+/// The maximum number of compacted entries that are treated as skipped no-ops at once. Limits the
+/// work if a program reports an implausibly high snapshot index.
+const MAX_COMPACTED_NO_OPS: Index = 1 << 16;
 
 /// A node's log while the adapter is partway through executing the effects of one response.
 pub(super) struct LogView<'a> {
@@ -78,8 +78,8 @@ impl NoOpTracker {
         }
         // A received snapshot can compact entries that this node has not applied. Treat them as
         // no-ops: the snapshot's sender applied them, so the checkers can detect a skipped command.
-        let is_compacted =
-            apply_batch.from <= log.snapshot_index.min(self.last_applied.saturating_add(MAX_SNAPSHOT_GAP));
+        let is_compacted = apply_batch.from
+            <= log.snapshot_index.min(self.last_applied.saturating_add(MAX_COMPACTED_NO_OPS));
         let skipped_indexes =
             self.skip_no_ops(|index| index < apply_batch.from && (is_compacted || log.is_no_op(index)));
         if let Some(last_offset) = apply_batch.commands.len().checked_sub(1) {

@@ -83,9 +83,9 @@ impl Replica for ProgramNode {
         message.info
     }
 
-    fn fingerprint_of(packet: &ProgramMessage) -> Option<u64> {
-        (!packet.may_contain_snapshot_name)
-            .then(|| fingerprint(&packet.payload.as_deref().map(RawValue::get)))
+    fn fingerprint_of(message: &ProgramMessage) -> Option<u64> {
+        (!message.may_contain_snapshot_name)
+            .then(|| fingerprint(&message.payload.as_deref().map(RawValue::get)))
     }
 
     fn timer(&mut self, id: u8, effects: &mut Effects<'_, Self>) {

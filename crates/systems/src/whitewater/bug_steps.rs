@@ -155,7 +155,7 @@ impl Server {
         rules.install_in(&mut self.node);
         self.driver_state.driver = driver;
         rules.install_in(&mut shadow_nodes.buggy_node);
-        if self.driver_state.fault_state.has_write_failed {
+        if self.driver_state.faulty_driver_state.has_write_failed {
             effects.mark_bug_triggered();
         }
         let (buggy_node, correct_node) = (&mut shadow_nodes.buggy_node, &mut shadow_nodes.correct_node);

@@ -115,6 +115,7 @@ pub(super) struct FaultyDriverState {
     /// The serial number of each client's latest applied request, for deduplication. Cleared when
     /// the term changes, the sessions expire or a snapshot is restored.
     last_serial_by_client: BTreeMap<u32, u64>,
+    /// The term in which the requests in `last_serial_by_client` were applied.
     sessions_term: Term,
     /// When an entry was last applied, on this node's clock.
     last_apply_time: Option<Nanos>,

@@ -32,7 +32,7 @@ const SLOW_HEARTBEAT_FACTOR: Nanos = 8;
 pub(super) struct DriverState {
     pub(super) driver: Driver,
     pub(super) heartbeat_interval: Nanos,
-    pub(super) fault_state: FaultyDriverState,
+    pub(super) faulty_driver_state: FaultyDriverState,
     pub(super) options: Options,
     entry_buffer: Vec<Entry>,
     /// A hard state that a faulty driver has not written yet.
@@ -46,7 +46,7 @@ impl DriverState {
         Self {
             driver,
             heartbeat_interval,
-            fault_state: FaultyDriverState::default(),
+            faulty_driver_state: FaultyDriverState::default(),
             options,
             entry_buffer: Vec::new(),
             delayed_hard_state: None,
@@ -62,13 +62,15 @@ impl DriverState {
         effects: &mut Effects<'_, Server>,
     ) {
         let last_index = snapshot_index + log.len() as Index;
-        self.fault_state.last_written_index = last_index;
+        self.faulty_driver_state.last_written_index = last_index;
         if self.driver == Driver::ResurrectsTruncated {
-            self.fault_state.disk_log.resize(snapshot_index as usize, Entry { term: 0, command: None });
-            self.fault_state.disk_log.extend_from_slice(log);
+            self.faulty_driver_state
+                .disk_log
+                .resize(snapshot_index as usize, Entry { term: 0, command: None });
+            self.faulty_driver_state.disk_log.extend_from_slice(log);
         }
         if matches!(self.driver, Driver::SkipsReplay | Driver::AppliesLogAtStart) {
-            self.fault_state.skip_apply_up_to = last_index;
+            self.faulty_driver_state.skip_apply_up_to = last_index;
         }
         if self.driver == Driver::AppliesLogAtStart && !log.is_empty() {
             effects.mark_bug_triggered();
@@ -79,7 +81,7 @@ impl DriverState {
     /// Records an AppendEntries reply of the current term, for the faulty drivers that track replies.
     pub(super) fn record_reply(&mut self, from: raft::NodeId, effects: &Effects<'_, Server>) {
         if matches!(self.driver, Driver::TrustsItsLease | Driver::GivesUpOnFollowers) {
-            self.fault_state.record_reply(from, effects.clock());
+            self.faulty_driver_state.record_reply(from, effects.clock());
         }
     }
 
@@ -110,7 +112,7 @@ impl DriverState {
                 | Driver::ExpiresSessions
                 | Driver::SnapshotsWithoutSessions
         );
-        !has_session_bug && self.fault_state.skip_apply_up_to == 0
+        !has_session_bug && self.faulty_driver_state.skip_apply_up_to == 0
     }
 
     /// Returns true if membership changes are enabled, so the log may contain configuration entries.
@@ -133,13 +135,13 @@ impl NodeEffects<Command> for DriverEffects<'_, '_> {
     fn write(&mut self, record: Record<'_, Command>) {
         let DriverState {
             driver,
-            fault_state,
+            faulty_driver_state,
             entry_buffer: entries,
             delayed_hard_state,
             has_delayed_fsync,
             ..
         } = &mut *self.driver_state;
-        let last_written_index = fault_state.last_written_index;
+        let last_written_index = faulty_driver_state.last_written_index;
         let hard_state = record.hard_state.map(|state| HardState {
             term: state.current_term,
             vote: state.voted_for.map(|node| NodeId(node.0)).filter(|_| *driver != Driver::NeverStoresVote),
@@ -153,13 +155,13 @@ impl NodeEffects<Command> for DriverEffects<'_, '_> {
                 |entry: &raft::Entry<Command>| Entry { term: entry.term, command: entry.command };
             entries.clear();
             entries.extend(suffix.iter().map(to_sim_entry));
-            fault_state.last_written_index = from - 1 + entries.len() as Index;
+            faulty_driver_state.last_written_index = from - 1 + entries.len() as Index;
             if *driver == Driver::ResurrectsTruncated {
-                if fault_state.write_keeping_old_suffix(from, entries) {
+                if faulty_driver_state.write_keeping_old_suffix(from, entries) {
                     self.effects.mark_bug_triggered();
                 }
-            } else if !fault_state.disk_log.is_empty() {
-                fault_state.replace_disk_suffix(from, entries);
+            } else if !faulty_driver_state.disk_log.is_empty() {
+                faulty_driver_state.replace_disk_suffix(from, entries);
             }
             (from, &entries[..])
         });
@@ -167,7 +169,7 @@ impl NodeEffects<Command> for DriverEffects<'_, '_> {
             (Some(snapshot), suffix) => {
                 let snapshot = to_sim_snapshot(&snapshot);
                 *has_delayed_fsync |= *driver == Driver::SnapshotsBeforeSync;
-                let previous_state = fault_state.snapshot_state.replace(snapshot.state);
+                let previous_state = faulty_driver_state.snapshot_state.replace(snapshot.state);
                 if *driver == Driver::CutsTailApart
                     && let Some((from, suffix_entries)) =
                         suffix.filter(|(from, _)| *from <= last_written_index)
@@ -250,7 +252,7 @@ impl NodeEffects<Command> for DriverEffects<'_, '_> {
                 self.effects.cancel_timer(Timer::Interval);
             }
             NodeTimer::Election => {
-                self.driver_state.fault_state.on_become_leader();
+                self.driver_state.faulty_driver_state.on_become_leader();
                 self.effects.cancel_timer(Timer::Election);
             }
             NodeTimer::Heartbeat => self.effects.cancel_timer(Timer::Interval),
@@ -268,16 +270,16 @@ impl NodeEffects<Command> for DriverEffects<'_, '_> {
                 }
             };
         }
-        let DriverState { driver, fault_state, .. } = self.driver_state;
+        let DriverState { driver, faulty_driver_state, .. } = self.driver_state;
         let resets_sessions_per_term = *driver == Driver::ForgetsSessions;
         let have_sessions_expired =
-            *driver == Driver::ExpiresSessions && fault_state.expire_sessions(self.effects.clock());
+            *driver == Driver::ExpiresSessions && faulty_driver_state.expire_sessions(self.effects.clock());
         let tracks_sessions =
             resets_sessions_per_term || have_sessions_expired || *driver == Driver::SnapshotsWithoutSessions;
         for (index, entry) in (first_index..).zip(entries) {
             let term = if resets_sessions_per_term { entry.term } else { 0 };
             match entry.command.filter(is_client_command) {
-                _ if index <= fault_state.skip_apply_up_to => {
+                _ if index <= faulty_driver_state.skip_apply_up_to => {
                     if *driver == Driver::SkipsReplay {
                         self.effects.mark_bug_triggered();
                     }
@@ -286,7 +288,7 @@ impl NodeEffects<Command> for DriverEffects<'_, '_> {
                     self.effects.apply_always(index, command);
                 }
                 Some(command)
-                    if tracks_sessions && !fault_state.record_and_check_duplicate(term, command) =>
+                    if tracks_sessions && !faulty_driver_state.record_and_check_duplicate(term, command) =>
                 {
                     self.effects.apply_always(index, command);
                 }
@@ -308,11 +310,11 @@ impl NodeEffects<Command> for DriverEffects<'_, '_> {
     }
 
     fn restore(&mut self, snapshot: &raft::Snapshot) {
-        let DriverState { driver, fault_state, .. } = &mut *self.driver_state;
+        let DriverState { driver, faulty_driver_state, .. } = &mut *self.driver_state;
         let snapshot = to_sim_snapshot(snapshot);
-        fault_state.snapshot_state = Some(snapshot.state);
-        fault_state.clear_sessions();
-        if fault_state.is_startup_complete || *driver != Driver::RestoresNothingAtStart {
+        faulty_driver_state.snapshot_state = Some(snapshot.state);
+        faulty_driver_state.clear_sessions();
+        if faulty_driver_state.is_startup_complete || *driver != Driver::RestoresNothingAtStart {
             self.effects.restore(snapshot);
         } else {
             self.effects.mark_bug_triggered();

@@ -18,7 +18,7 @@ impl DriverState {
         current_term: Term,
         effects: &mut Effects<'_, Server>,
     ) -> Option<Message<'m, Command>> {
-        self.fault_state.inflated_match_index = None;
+        self.faulty_driver_state.inflated_match_index = None;
         match &mut message.body {
             Body::AppendEntries { prev_log_index, entries, .. } => {
                 let kept_entry_count = if self.driver == Driver::CountsEntriesInAByte {
@@ -30,7 +30,8 @@ impl DriverState {
                 };
                 if kept_entry_count < entries.len() {
                     effects.mark_bug_triggered();
-                    self.fault_state.inflated_match_index = Some(*prev_log_index + entries.len() as Index);
+                    self.faulty_driver_state.inflated_match_index =
+                        Some(*prev_log_index + entries.len() as Index);
                     *entries = &entries[..kept_entry_count];
                 }
             }
@@ -67,16 +68,16 @@ impl DriverState {
         match &mut message.body {
             Body::AppendEntriesReply(Verdict::Accepted { match_index })
                 if self.driver == Driver::AcknowledgesLogEnd
-                    && *match_index < self.fault_state.last_written_index =>
+                    && *match_index < self.faulty_driver_state.last_written_index =>
             {
                 effects.mark_bug_triggered();
-                *match_index = self.fault_state.last_written_index;
+                *match_index = self.faulty_driver_state.last_written_index;
             }
             Body::AppendEntriesReply(Verdict::Accepted { match_index }) => {
-                *match_index = self.fault_state.inflated_match_index.take().unwrap_or(*match_index);
+                *match_index = self.faulty_driver_state.inflated_match_index.take().unwrap_or(*match_index);
             }
             Body::AppendEntries { .. } if self.driver == Driver::GivesUpOnFollowers => {
-                if !self.fault_state.should_send_to(to) {
+                if !self.faulty_driver_state.should_send_to(to) {
                     effects.mark_bug_triggered();
                     return None;
                 }

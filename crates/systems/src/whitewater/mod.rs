@@ -143,7 +143,7 @@ impl System for Whitewater {
             node.mark_log_seen();
         }
         driver_state.finish_step(effects);
-        driver_state.fault_state.is_startup_complete = true;
+        driver_state.faulty_driver_state.is_startup_complete = true;
         let shadow_nodes = shadow_nodes.map(|shadow_nodes| shadow_nodes.with_buggy_node(&node));
         Server {
             node,
@@ -244,7 +244,7 @@ impl Replica for Server {
         match event {
             Event::Timer(timer) => self.handle_timeout(timer, effects),
             Event::DiskFailed if driver == Driver::IgnoresWriteErrors => {
-                self.driver_state.fault_state.has_write_failed = true;
+                self.driver_state.faulty_driver_state.has_write_failed = true;
                 effects.mark_bug_triggered();
             }
             Event::DiskFailed => effects.halt(),
@@ -304,7 +304,7 @@ impl Replica for Server {
         let votes_and_progress = self.has_custom_rules.then(|| (&node.state().votes, &node.state().progress));
         Some(fingerprint(&(
             node,
-            &driver_state.fault_state,
+            &driver_state.faulty_driver_state,
             driver_state.delayed_hard_state,
             driver_state.has_delayed_fsync,
             last_index_by_client,
@@ -315,7 +315,7 @@ impl Replica for Server {
     }
 
     fn fingerprint_of(message: &Wire) -> Option<u64> {
-        Some(fingerprint(&(&message.header, &message.sim_entries)))
+        Some(fingerprint(&(&message.header, &message.entries)))
     }
 
     fn describe(message: &Wire) -> MessageInfo {
@@ -323,7 +323,7 @@ impl Replica for Server {
     }
 
     fn entries(message: &Wire) -> Option<Vec<Entry>> {
-        matches!(message.header.body, Body::AppendEntries { .. }).then(|| message.sim_entries())
+        matches!(message.header.body, Body::AppendEntries { .. }).then(|| message.to_sim_entries())
     }
 }
 
@@ -332,7 +332,7 @@ impl Server {
     fn assumed_durable_index(&self, synced_index: Index) -> Index {
         let assumes_all_writes_synced = self.driver_state.driver == Driver::SyncCoversLaterWrites;
         if assumes_all_writes_synced {
-            self.driver_state.fault_state.last_written_index
+            self.driver_state.faulty_driver_state.last_written_index
         } else {
             synced_index
         }
@@ -438,7 +438,7 @@ impl Server {
         let Self { node, driver_state, .. } = self;
         let lease_window_start =
             now.saturating_sub(OVERLONG_LEASE_IN_HEARTBEATS * driver_state.heartbeat_interval);
-        let reply_count = driver_state.fault_state.count_replied_since(lease_window_start);
+        let reply_count = driver_state.faulty_driver_state.count_replied_since(lease_window_start);
         let has_committed_in_term = node.log().term_at(node.commit_index()) == Some(node.current_term());
         has_committed_in_term && reply_count + 1 >= majority(node.state().voters.len())
     }

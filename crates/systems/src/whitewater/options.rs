@@ -32,7 +32,7 @@ pub(super) struct Options {
     /// shortened to allow for this drift.
     pub(super) lease_drift_percent: u32,
     pub(super) max_entries_in_flight: u64,
-    /// Initial cluster size if membership changes are enabled; otherwise 0.
+    /// The initial number of voters if membership changes are enabled; otherwise 0.
     pub(super) initial_voter_count: u8,
     /// Whether adding or removing one voter uses a single log entry instead of joint consensus.
     pub(super) uses_single_server_changes: bool,

@@ -12,26 +12,26 @@ use whitewater_raft::types as raft;
 #[derive(Debug)]
 pub struct Wire {
     pub(super) header: Message<'static, Command>,
-    pub(super) sim_entries: Vec<raft::Entry<Command>>,
+    pub(super) entries: Vec<raft::Entry<Command>>,
 }
 
 impl Default for Wire {
     fn default() -> Self {
         Self {
             header: Message { term: 0, body: Body::RequestVoteReply { granted: false } },
-            sim_entries: Vec::new(),
+            entries: Vec::new(),
         }
     }
 }
 
 impl Clone for Wire {
     fn clone(&self) -> Self {
-        Self { header: self.header, sim_entries: self.sim_entries.clone() }
+        Self { header: self.header, entries: self.entries.clone() }
     }
 
     fn clone_from(&mut self, other: &Self) {
         self.header = other.header;
-        self.sim_entries.clone_from(&other.sim_entries);
+        self.entries.clone_from(&other.entries);
     }
 }
 
@@ -39,11 +39,11 @@ impl Wire {
     /// Overwrites this message with a copy of `message`, reusing the allocation for the entries.
     #[inline]
     pub(super) fn copy_from(&mut self, message: &Message<'_, Command>) {
-        self.sim_entries.clear();
+        self.entries.clear();
         self.header.term = message.term;
         match message.body {
             Body::AppendEntries { prev_log_index, prev_log_term, entries, leader_commit } => {
-                self.sim_entries.extend(entries.iter().copied());
+                self.entries.extend(entries.iter().copied());
                 self.header.body =
                     Body::AppendEntries { prev_log_index, prev_log_term, entries: &[], leader_commit };
             }
@@ -59,21 +59,21 @@ impl Wire {
         }
     }
 
-    /// The entries that the message carries.
-    pub(super) fn sim_entries(&self) -> Vec<Entry> {
-        self.sim_entries.iter().map(|entry| Entry { term: entry.term, command: entry.command }).collect()
+    /// The entries that the message carries, converted to the simulator's type.
+    pub(super) fn to_sim_entries(&self) -> Vec<Entry> {
+        self.entries.iter().map(|entry| Entry { term: entry.term, command: entry.command }).collect()
     }
 
     /// Replaces the term of each entry by the term of the message.
     pub(super) fn overwrite_entry_terms(&mut self) {
-        self.sim_entries.iter_mut().for_each(|entry| entry.term = self.header.term);
+        self.entries.iter_mut().for_each(|entry| entry.term = self.header.term);
     }
 
     /// Borrows the contents as a message for the node.
     pub(super) fn as_message(&self) -> Message<'_, Command> {
         match self.header.body {
             Body::AppendEntries { prev_log_index, prev_log_term, leader_commit, .. } => {
-                let entries = &self.sim_entries;
+                let entries = &self.entries;
                 let body = Body::AppendEntries { prev_log_index, prev_log_term, entries, leader_commit };
                 Message { term: self.header.term, body }
             }

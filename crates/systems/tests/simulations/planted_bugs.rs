@@ -389,8 +389,12 @@ fn buggy_and_correct_teaching_scenarios_differ_only_in_the_planted_bug() {
             "{bug}"
         );
         let (_, digest, violated_property) = run_with_bug(buggy_scenario, Some(&bug));
-        let correct_with_bug = run_with_bug(correct_scenario, Some(&bug));
-        assert_eq!((correct_with_bug.1, correct_with_bug.2), (digest, violated_property), "{bug}");
+        let correct_scenario_with_bug = run_with_bug(correct_scenario, Some(&bug));
+        assert_eq!(
+            (correct_scenario_with_bug.1, correct_scenario_with_bug.2),
+            (digest, violated_property),
+            "{bug}"
+        );
         let listed_properties = find(&bug).expect("it is planted").properties;
         assert!(
             violated_property.is_some_and(|property| listed_properties.contains(&property)),

@@ -74,9 +74,10 @@ fn had_split_vote(verdict: &Verdict, latency_nanos: u64) -> bool {
     }
 }
 
-/// The probability of a split vote (thesis chapter 9) when `live_nodes` of `nodes` are running, with
-/// `latency_fraction` as a fraction of the timeout range. A split vote needs so many candidates that none can win
-/// a majority, and each of them must time out before the first candidate's vote request arrives.
+/// The probability of a split vote (thesis chapter 9) when `live_nodes` of `cluster_size` nodes are
+/// running. `latency_fraction` is the latency as a fraction of the timeout range. A split vote needs
+/// so many candidates that none can win a majority, and each of them must time out before the first
+/// candidate's vote request arrives.
 fn split_vote_probability(cluster_size: u64, live_nodes: u64, latency_fraction: f64) -> f64 {
     let min_candidates = live_nodes - cluster_size / 2 + 1;
     let probability_of_exactly = |timeout_count: u64| {
@@ -91,7 +92,7 @@ fn split_vote_probability(cluster_size: u64, live_nodes: u64, latency_fraction: 
 
 /// The split vote probabilities published in the thesis. Each row holds the cluster size, the number of
 /// live nodes, the latency in thousandths of the election timeout range, and the probability.
-const PUBLISHED_SPLIT_RATES: [(u64, u64, u64, f64); 7] = [
+const PUBLISHED_SPLIT_VOTE_RATES: [(u64, u64, u64, f64); 7] = [
     (5, 4, 10, 0.0006),
     (5, 4, 100, 0.0523),
     (5, 4, 200, 0.1808),
@@ -103,7 +104,7 @@ const PUBLISHED_SPLIT_RATES: [(u64, u64, u64, f64); 7] = [
 
 #[test]
 fn split_vote_formula_matches_published_values() {
-    for (cluster_size, live_nodes, latency_permille, published_rate) in PUBLISHED_SPLIT_RATES {
+    for (cluster_size, live_nodes, latency_permille, published_rate) in PUBLISHED_SPLIT_VOTE_RATES {
         let computed_rate =
             split_vote_probability(cluster_size, live_nodes, latency_permille as f64 / 1_000.0);
         assert!(
@@ -119,14 +120,14 @@ const MAX_EVENTS_PER_ELECTION: u64 = 250;
 
 #[test]
 fn split_vote_rate_matches_the_raft_thesis() {
-    for (cluster_size, live_nodes, latency_ms, _) in PUBLISHED_SPLIT_RATES {
+    for (cluster_size, live_nodes, latency_ms, _) in PUBLISHED_SPLIT_VOTE_RATES {
         let scenario = election_scenario(cluster_size, live_nodes, latency_ms);
-        let is_split = |verdict: &Verdict| had_split_vote(verdict, latency_ms * MS);
-        let split_count = run_elections(&scenario, MAX_EVENTS_PER_ELECTION, TraceRetention::Nothing)
-            .filter(is_split)
+        let is_split_vote = |verdict: &Verdict| had_split_vote(verdict, latency_ms * MS);
+        let split_vote_count = run_elections(&scenario, MAX_EVENTS_PER_ELECTION, TraceRetention::Nothing)
+            .filter(is_split_vote)
             .count() as f64;
         let probability = split_vote_probability(cluster_size, live_nodes, latency_ms as f64 / 1_000.0);
-        let measured_rate = split_count / SAMPLED_ELECTIONS as f64;
+        let measured_rate = split_vote_count / SAMPLED_ELECTIONS as f64;
         let standard_error = (probability * (1.0 - probability) / SAMPLED_ELECTIONS as f64).sqrt();
         assert!(
             (measured_rate - probability).abs() <= 3.0 * standard_error,

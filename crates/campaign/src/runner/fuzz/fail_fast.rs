@@ -70,7 +70,7 @@ impl<T> FailFastBuffer<T> {
             // A failed run closes the buffer, which discards all runs that started after it.
             state.is_closed = record_run(run);
         }
-        // Wake the threads blocked in `start`: either more runs may start, or the buffer has closed.
+        // Wake the threads blocked in `start_run`: either more runs may start, or the buffer has closed.
         self.window_advanced.notify_all();
     }
 

@@ -30,7 +30,7 @@ pub(super) struct SharedState {
     /// The buffer that records runs in start order. `Some` only if the campaign stops at its first failure.
     pub(super) fail_fast_buffer: Option<FailFastBuffer<FinishedRun>>,
     /// For each job, the number of seeds that the system refused.
-    pub(super) rejected_counts: Mutex<Vec<u64>>,
+    pub(super) rejected_seed_counts: Mutex<Vec<u64>>,
     /// For each job, its groups of failures.
     pub(super) failure_groups: Mutex<Vec<FailureGroups>>,
     /// The failure groups of the interrupted campaign, with their job indexes. Workers rerun each group's
@@ -60,9 +60,9 @@ pub(super) struct ThreadState {
     /// The number of finished runs.
     pub(super) runs_done: AtomicU64,
     /// The total virtual time of this thread's finished runs, in nanoseconds.
-    pub(super) virtual_time: AtomicU64,
+    pub(super) total_virtual_time: AtomicU64,
     /// The number of runs with an unmet expectation and no stall.
-    pub(super) unmet_runs: AtomicU64,
+    pub(super) unmet_expectation_runs: AtomicU64,
 }
 
 impl SharedState {
@@ -78,18 +78,18 @@ impl SharedState {
             current_run: Mutex::default(),
             monitor: Arc::default(),
             runs_done: AtomicU64::default(),
-            virtual_time: AtomicU64::default(),
-            unmet_runs: AtomicU64::default(),
+            total_virtual_time: AtomicU64::default(),
+            unmet_expectation_runs: AtomicU64::default(),
         };
         let thread_count = options.threads.max(1);
         let thread_states: Vec<ThreadState> = (0..thread_count).map(new_thread_state).collect();
         let mut seed_queue = SeedQueue::new(jobs.iter().map(|job| job.seeds), options.shard);
-        let mut rejected_counts = vec![0; jobs.len()];
+        let mut rejected_seed_counts = vec![0; jobs.len()];
         for (job_index, summary) in resume_state.summaries.iter().enumerate() {
-            rejected_counts[job_index] =
+            rejected_seed_counts[job_index] =
                 u64::try_from(summary.skipped_of(jobs[job_index].seeds)).unwrap_or(u64::MAX);
             // Rejected seeds were taken from the queue too, although they do not count as runs.
-            seed_queue.skip(job_index, summary.totals.runs.saturating_add(rejected_counts[job_index]));
+            seed_queue.skip(job_index, summary.totals.runs.saturating_add(rejected_seed_counts[job_index]));
             // All threads' results are merged in the end, so any thread can hold the resumed totals.
             thread_states[0].add_resumed_summary(job_index, summary, options.named);
         }
@@ -107,7 +107,7 @@ impl SharedState {
             // If the interrupted campaign had already failed, no further run may start.
             fail_fast_buffer: is_fail_fast
                 .then(|| FailFastBuffer::new(has_failed_run(&resume_state.summaries))),
-            rejected_counts: Mutex::new(rejected_counts),
+            rejected_seed_counts: Mutex::new(rejected_seed_counts),
             resumed_groups: Mutex::new(resumed_groups),
             failure_groups: Mutex::new(vec![FailureGroups::default(); jobs.len()]),
             jobs,
@@ -139,12 +139,12 @@ impl SharedState {
     fn queue_up_to_recorded_runs(&self, summaries: &[Summary]) -> SeedQueue {
         let mut seed_queue = SeedQueue::new(self.jobs.iter().map(|job| job.seeds), self.options.shard);
         for (job_index, (summary, rejected_count)) in
-            summaries.iter().zip(locked(&self.rejected_counts).iter()).enumerate()
+            summaries.iter().zip(locked(&self.rejected_seed_counts).iter()).enumerate()
         {
-            let finished_seeds = summary.totals.runs.saturating_add(*rejected_count);
+            let finished_seed_count = summary.totals.runs.saturating_add(*rejected_count);
             let has_more_seeds =
-                self.options.shard.seed(self.jobs[job_index].seeds, finished_seeds).is_some();
-            seed_queue.skip(job_index, finished_seeds.saturating_add(has_more_seeds.into()));
+                self.options.shard.seed(self.jobs[job_index].seeds, finished_seed_count).is_some();
+            seed_queue.skip(job_index, finished_seed_count.saturating_add(has_more_seeds.into()));
         }
         seed_queue
     }
@@ -166,11 +166,11 @@ impl SharedState {
     /// The progress so far.
     pub(super) fn progress(&self) -> Progress {
         let mut progress = Progress { total: locked(&self.seed_queue).total(), ..Progress::default() };
-        progress.done = locked(&self.rejected_counts).iter().copied().map(u128::from).sum();
+        progress.done = locked(&self.rejected_seed_counts).iter().copied().map(u128::from).sum();
         for thread_state in &self.thread_states {
             progress.done += u128::from(thread_state.runs_done.load(Ordering::Relaxed));
-            progress.time += thread_state.virtual_time.load(Ordering::Relaxed);
-            progress.unmet += thread_state.unmet_runs.load(Ordering::Relaxed);
+            progress.time += thread_state.total_virtual_time.load(Ordering::Relaxed);
+            progress.unmet += thread_state.unmet_expectation_runs.load(Ordering::Relaxed);
         }
         for group in locked(&self.failure_groups).iter().flat_map(FailureGroups::iter) {
             // Unmet expectations are grouped under the `progress` property without violating it, and
@@ -205,7 +205,8 @@ impl SharedState {
                 summary.merge(thread_summary, self.options.named);
             }
         }
-        for (summary, &rejected_count) in summaries.iter_mut().zip(locked(&self.rejected_counts).iter()) {
+        for (summary, &rejected_count) in summaries.iter_mut().zip(locked(&self.rejected_seed_counts).iter())
+        {
             summary.skip_runs(rejected_count.into());
             // Drop the summary's example runs. A fuzzing campaign reports failure groups instead, which
             // have more detail and the same form for any number of seeds.
@@ -231,15 +232,15 @@ impl ThreadState {
     fn add_resumed_summary(&self, job_index: usize, summary: &Summary, max_failing_seeds: usize) {
         locked(&self.summaries)[job_index].merge(summary, max_failing_seeds);
         self.runs_done.fetch_add(summary.totals.runs, Ordering::Relaxed);
-        self.virtual_time.fetch_add(summary.totals.time, Ordering::Relaxed);
-        let stalled_runs = summary.unmet_runs(ExpectationKind::Recovery);
-        self.unmet_runs.fetch_add(summary.unmet.saturating_sub(stalled_runs), Ordering::Relaxed);
+        self.total_virtual_time.fetch_add(summary.totals.time, Ordering::Relaxed);
+        let stalled_runs = summary.runs_missing_expectation(ExpectationKind::Recovery);
+        self.unmet_expectation_runs.fetch_add(summary.unmet.saturating_sub(stalled_runs), Ordering::Relaxed);
     }
 }
 
 impl fmt::Debug for SharedState {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Shared")
+        f.debug_struct("SharedState")
             .field("how", &self.options)
             .field("jobs", &self.jobs.len())
             .finish_non_exhaustive()

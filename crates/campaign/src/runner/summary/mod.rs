@@ -336,17 +336,18 @@ impl Summary {
         if self.refused.is_some() { seeds.count().saturating_sub(self.wanted) } else { 0 }
     }
 
-    /// The number of runs in which a liveness probe was needed but could not run.
+    /// The number of runs in which a liveness probe (a retry of an unfinished request on the recovered
+    /// cluster) was needed but could not run.
     #[must_use]
     pub fn omitted_probes(&self) -> u64 {
-        let probe_expectations = self.expectations.iter().filter(|((_, expectation_text), _)| {
+        let skipped_liveness_checks = self.expectations.iter().filter(|((_, expectation_text), _)| {
             ExpectationKind::from_key(expectation_text) == ExpectationKind::ProbeOmitted
         });
-        probe_expectations.map(|(_, counts)| counts.met).sum()
+        skipped_liveness_checks.map(|(_, counts)| counts.met).sum()
     }
 
     /// The number of runs that did not meet the expectation of this kind.
-    pub(crate) fn unmet_runs(&self, kind: ExpectationKind<'_>) -> u64 {
+    pub(crate) fn runs_missing_expectation(&self, kind: ExpectationKind<'_>) -> u64 {
         let unmet_entry = self
             .missed_by
             .iter()

@@ -54,7 +54,7 @@ impl Explainer<'_> {
     /// Adds an explanation line for each running node that says how many elections the node started
     /// after trace position `since_pos`, or that it started none.
     fn report_candidacies(&mut self, since_pos: usize) {
-        let since_text = self.describe_counting_start(since_pos);
+        let since_text = self.describe_period_start(since_pos);
         let is_role_change_to = |role: Role| move |record: &Record| record.what == RecordKind::Became(role);
         let has_elected_leader =
             self.records(since_pos, usize::MAX).any(|(_, record)| is_role_change_to(Role::Leader)(record));
@@ -125,7 +125,7 @@ impl Explainer<'_> {
         let last_pre_vote = self.records(since_pos, usize::MAX).rfind(|(_, record)| is_pre_vote(record));
         let Some((pos, _)) = last_pre_vote else { return false };
         let (ordinal_text, since_text) =
-            (format_ordinal(pre_vote_steps.len() as u32), self.describe_counting_start(since_pos));
+            (format_ordinal(pre_vote_steps.len() as u32), self.describe_period_start(since_pos));
         let text =
             format!("{node} starts its {ordinal_text} pre-vote since {since_text}; none led to an election");
         self.add_line(Priority::FAILED_ELECTION, pos, "thesis §9.6", text);
@@ -143,14 +143,14 @@ impl Explainer<'_> {
     /// configurations of all nodes are checked.
     fn is_non_voter_everywhere(&self, node: NodeId, last_moment: Moment) -> bool {
         let leaders = self.leaders_at(last_moment);
-        let mut judging_nodes = self.node_ids().filter(|other_node| {
+        let mut config_holders = self.node_ids().filter(|other_node| {
             leaders.is_empty() || leaders.iter().any(|(leader, _)| leader == other_node)
         });
         let has_voters = self.node_ids().any(|other_node| self.is_final_voter(other_node));
         has_voters
-            && !judging_nodes.any(|judging_node| {
-                let latest_config = self.latest_config(judging_node, Index::MAX, last_moment);
-                is_voter_in(self.recording.state(judging_node, last_moment).members, node)
+            && !config_holders.any(|config_holder| {
+                let latest_config = self.latest_config(config_holder, Index::MAX, last_moment);
+                is_voter_in(self.recording.state(config_holder, last_moment).members, node)
                     || latest_config.is_some_and(|(_, config)| is_voter_in(config, node))
             })
     }
@@ -366,7 +366,7 @@ impl Explainer<'_> {
 
     /// Describes the event at trace position `since_pos`, to complete a sentence such as "n1 starts its 3rd
     /// election since ...". Position 0 stands for the start of the run.
-    fn describe_counting_start(&self, since_pos: usize) -> String {
+    fn describe_period_start(&self, since_pos: usize) -> String {
         match self.record_at(since_pos) {
             _ if since_pos == 0 => "the run began".to_owned(),
             record if record.what == RecordKind::Crashed => format!("{}'s crash", record.node),

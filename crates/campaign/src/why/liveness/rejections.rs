@@ -124,9 +124,9 @@ impl Explainer<'_> {
             } else {
                 self.add_line(Priority::REPEATED_APPEND, pos, "§5.3", text);
             }
-            let reached_moment =
+            let index_appended_moment =
                 recording.history(node).first_moment_where(0, |state| state.last_index >= index);
-            return reached_moment
+            return index_appended_moment
                 .into_iter()
                 .for_each(|moment| self.enqueue(ExplainTask::EntryLoss(node, index, moment)));
         }

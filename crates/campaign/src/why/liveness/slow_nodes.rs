@@ -100,10 +100,11 @@ impl Explainer<'_> {
             .history(leader)
             .state_matches_since(end, |state| state.term == recording.state(leader, end).term)
             .unwrap_or(end);
-        let earliest = start.max(leader_up_since).max(follower_up_since).max(term_start);
+        let earliest_start = start.max(leader_up_since).max(follower_up_since).max(term_start);
         // A node's log is recorded only when a step ends, so measure between the ends of the follower's
         // steps.
-        let Some(start) = self.step_end_moments(follower).find(|moment| (earliest..end).contains(moment))
+        let Some(start) =
+            self.step_end_moments(follower).find(|moment| (earliest_start..end).contains(moment))
         else {
             return;
         };

@@ -29,7 +29,7 @@ impl Explainer<'_> {
         let since_pos = self.recovery_phase_start().unwrap_or(0);
         self.recovery_phase_start().into_iter().for_each(|start_pos| self.add_recovery_start_line(start_pos));
         self.show_recovery_check_crashes();
-        let unresolved_since_pos = self.last_recovery_check_crash().unwrap_or(since_pos);
+        let stall_start_pos = self.last_recovery_check_crash().unwrap_or(since_pos);
         self.node_ids().for_each(|node| self.report_permanent_faults(node, last_moment));
         self.node_ids().for_each(|node| self.report_halt(node, since_pos, last_moment));
         self.node_ids().for_each(|node| _ = self.check_configuration(node, last_moment));
@@ -37,13 +37,13 @@ impl Explainer<'_> {
             return;
         }
         self.explain_no_leader(
-            unresolved_since_pos.max(self.stable_leader_election_pos(last_moment).unwrap_or(0)),
+            stall_start_pos.max(self.stable_leader_election_pos(last_moment).unwrap_or(0)),
         );
         self.node_ids().for_each(|node| self.check_ignored_term(node, last_moment));
         self.node_ids().for_each(|node| self.check_apply_stall(node, last_moment));
         self.node_ids().for_each(|node| self.check_skipped_applies_at_end(node, last_moment));
         self.node_ids().for_each(|node| self.report_inbox_backlog(node, last_moment));
-        self.check_append_rejections(unresolved_since_pos);
+        self.check_append_rejections(stall_start_pos);
         self.check_heartbeats(since_pos);
         for (node, term) in self.leaders_at(last_moment) {
             let state = recording.state(node, last_moment);
@@ -59,12 +59,7 @@ impl Explainer<'_> {
             self.check_missed_commit(node, last_moment);
             self.report_follower_progress(node, last_moment);
             self.peers(node, last_moment).for_each(|peer| {
-                self.report_slow_follower(
-                    node,
-                    peer,
-                    recording.moment_before(unresolved_since_pos),
-                    last_moment,
-                )
+                self.report_slow_follower(node, peer, recording.moment_before(stall_start_pos), last_moment)
             });
             self.check_endless_transfer(node);
         }
@@ -151,12 +146,18 @@ impl Explainer<'_> {
     /// `end_pos`.
     fn overdue_timer_pos(&self, start_pos: usize, end_pos: usize) -> Option<usize> {
         let Record { node, step, .. } = *self.record_at(start_pos);
-        let deadline =
-            self.recording.leader_clock(node, step)?.saturating_add(self.recording.election_timeout_max);
+        let deadline = self
+            .recording
+            .leader_clock_reading(node, step)?
+            .saturating_add(self.recording.election_timeout_max);
         let is_overdue = |record: &Record| {
             let is_timer = record.node == node
                 && matches!(record.what, RecordKind::Interval | RecordKind::ElectionTimeout);
-            is_timer && self.recording.leader_clock(node, record.step).is_some_and(|clock| clock > deadline)
+            is_timer
+                && self
+                    .recording
+                    .leader_clock_reading(node, record.step)
+                    .is_some_and(|clock| clock > deadline)
         };
         self.records(start_pos, end_pos).find(|(_, record)| is_overdue(record)).map(|(pos, _)| pos)
     }
@@ -268,7 +269,9 @@ impl Explainer<'_> {
         let remaining_time = moments
             .last()
             .zip(moments.get(since_moment))
-            .map_or(0, |(last_info, since_info)| last_info.time - since_info.time);
+            .map_or(0, |(last_moment_info, since_moment_info)| {
+                last_moment_info.time - since_moment_info.time
+            });
         let is_custom_timer =
             |record: &Record| matches!(record.event(), TraceEvent::Interval { timer: Some(_) });
         remaining_time < self.recording.election_timeout_min()
@@ -281,54 +284,56 @@ impl Explainer<'_> {
         let recording = self.recording;
         let end_time = recording.moments().last().map_or(0, |moment_info| moment_info.time);
         let is_election = |record: &Record| record.what == RecordKind::Became(Role::Leader);
-        let (mut timer_blamed, mut silence_blamed) = (false, false);
+        let (mut is_heartbeat_timer_blamed, mut is_missing_heartbeat_blamed) = (false, false);
         for (pos, record) in
             self.records(since_pos, usize::MAX).rev().filter(|(_, record)| is_election(record))
         {
             let (leader, term) = (record.node, record.term);
-            let term_end = self.records(pos + 1, usize::MAX).find(|(_, event)| {
+            let leadership_end = self.records(pos + 1, usize::MAX).find(|(_, event)| {
                 let steps_down = matches!(event.what, RecordKind::Became(_) | RecordKind::Crashed);
                 event.node == leader && steps_down
             });
-            let time_as_leader = term_end.map_or(end_time, |(_, event)| event.time) - record.time;
-            let elected_at = recording.step_end(record.step, leader);
-            let timers = recording.timers(leader, elected_at);
+            let time_as_leader = leadership_end.map_or(end_time, |(_, event)| event.time) - record.time;
+            let election_moment = recording.step_end(record.step, leader);
+            let timers = recording.timers(leader, election_moment);
             let heartbeat_delay = timers.interval.map_or(0, |deadline| deadline.saturating_sub(record.time));
             // Some leaders start the heartbeat timer only when a follower replies, so check the whole
             // leadership.
-            let has_no_timer = (elected_at..recording.moments().len())
+            let has_no_timer = (election_moment..recording.moments().len())
                 .take_while(|moment| recording.state(leader, *moment).role == Role::Leader)
                 .map(|moment| recording.timers(leader, moment))
                 .all(|timers| timers.interval.is_none() && timers.election.is_none());
-            let is_leader = recording.state(leader, elected_at).role == Role::Leader;
+            let is_leader = recording.state(leader, election_moment).role == Role::Leader;
             // A node that uses a single timer for all its deadlines may reschedule the timer to fire earlier,
             // so check when it actually fired.
             let fires_in_time = self
                 .records(pos, usize::MAX)
                 .take_while(|(_, event)| event.time <= record.time + recording.election_timeout_min())
                 .any(|(_, event)| event.node == leader && event.what == RecordKind::Interval);
-            if has_no_timer && is_leader && !timer_blamed && !self.may_await_custom_timer(elected_at) {
-                let text = (
-                    Topic::Election,
-                    format!("{leader} never starts its heartbeat timer as leader in term {term}"),
+            if has_no_timer
+                && is_leader
+                && !is_heartbeat_timer_blamed
+                && !self.may_await_custom_timer(election_moment)
+            {
+                let text = format!("{leader} never starts its heartbeat timer as leader in term {term}");
+                self.blame_at(pos, "§5.2", (Topic::Election, text));
+                is_heartbeat_timer_blamed = true;
+            } else if heartbeat_delay > recording.election_timeout_min()
+                && !fires_in_time
+                && !is_heartbeat_timer_blamed
+            {
+                let text = format!(
+                    "{leader} becomes leader of term {term} with its next heartbeat due in {} (min \
+                     election timeout {})",
+                    format_millis(heartbeat_delay),
+                    format_millis(recording.election_timeout_min())
                 );
-                self.blame_at(pos, "§5.2", text);
-                timer_blamed = true;
-            } else if heartbeat_delay > recording.election_timeout_min() && !fires_in_time && !timer_blamed {
-                let text = (
-                    Topic::Election,
-                    format!(
-                        "{leader} becomes leader of term {term} with its next heartbeat due in {} (min \
-                 election timeout {})",
-                        format_millis(heartbeat_delay),
-                        format_millis(recording.election_timeout_min())
-                    ),
-                );
-                self.blame_at(pos, "§5.6", text);
-                timer_blamed = true;
+                self.blame_at(pos, "§5.6", (Topic::Election, text));
+                is_heartbeat_timer_blamed = true;
             }
-            let start_pos = recording.trace_len(elected_at.saturating_sub(1));
-            let leadership_records = || self.records(start_pos, term_end.map_or(usize::MAX, |(pos, _)| pos));
+            let start_pos = recording.trace_len(election_moment.saturating_sub(1));
+            let leadership_records =
+                || self.records(start_pos, leadership_end.map_or(usize::MAX, |(pos, _)| pos));
             let sends_to = |peer: NodeId| {
                 let is_to_peer =
                     |(_, send): (usize, &Record)| (send.node, send.peer) == (leader, peer) && is_sent(send);
@@ -338,14 +343,14 @@ impl Explainer<'_> {
             let ignored_peers: Vec<NodeId> = peers.filter(|peer| !sends_to(*peer)).collect();
             if time_as_leader > recording.election_timeout_min()
                 && !ignored_peers.is_empty()
-                && !silence_blamed
+                && !is_missing_heartbeat_blamed
             {
                 let text = format!(
                     "{leader} sends nothing to {} while leader of term {term}",
                     join_list(ignored_peers)
                 );
                 self.blame_at(pos, "§5.2", text);
-                silence_blamed = true;
+                is_missing_heartbeat_blamed = true;
             }
         }
     }
@@ -484,11 +489,9 @@ impl Explainer<'_> {
         else {
             return;
         };
-        if recording
-            .moments()
-            .last()
-            .is_none_or(|last_info| last_info.time - last_send.time <= recording.election_timeout_min())
-        {
+        if recording.moments().last().is_none_or(|last_moment_info| {
+            last_moment_info.time - last_send.time <= recording.election_timeout_min()
+        }) {
             return;
         }
         let is_timer = |record: &Record| record.node == leader && record.what == RecordKind::Interval;

@@ -140,15 +140,15 @@ impl Explainer<'_> {
             let sent_requests = node_records().filter(|(pos, record)| {
                 *pos >= first_pos && request_name.split(" or ").any(|rpc_name| is_send_of(record, rpc_name))
             });
-            let requested_mask =
+            let asked_voter_mask =
                 sent_requests.fold(node.bit(), |node_mask, (_, record)| node_mask | record.peer.bit());
             if self.is_quorum(QuorumKind::Election, members, live_voter_mask)
-                && !self.is_quorum(QuorumKind::Election, members, requested_mask & live_voter_mask)
+                && !self.is_quorum(QuorumKind::Election, members, asked_voter_mask & live_voter_mask)
                 && self.is_leaderless(recording.moment_before(first_pos))
             {
                 let text = format!(
                     "{node} sends no {request_name} to {}{}, or later, so it cannot reach a quorum of {}",
-                    format_nodes(live_voter_mask & !requested_mask),
+                    format_nodes(live_voter_mask & !asked_voter_mask),
                     self.describe_trigger(node, recording.step_end(self.record_at(first_pos).step, node)),
                     self.describe_config_at(node, first_pos)
                 );
@@ -334,7 +334,7 @@ impl Explainer<'_> {
             .first_of_sustained_failures(&positions)
             .filter(|pos| self.is_leaderless(recording.moment_before(*pos)))
         {
-            let (tally_noun, next_action, paper_section) =
+            let (supporter_label, next_action, paper_section) =
                 match is_receipt_of(self.record_at(pos), "PreVoteReply") {
                     true => ("pre-votes", "start an election", "thesis §9.6"),
                     false => ("votes", "become leader", "§5.2"),
@@ -342,7 +342,7 @@ impl Explainer<'_> {
             let (moment, supporter_mask) = (recording.moment_before(pos), ignored_quorums[0].1);
             let tally_text = self.describe_quorum_tally(
                 QuorumKind::Election,
-                tally_noun,
+                supporter_label,
                 (node, moment),
                 self.config_for_counting_quorum(QuorumKind::Election, node, moment, supporter_mask),
                 supporter_mask,

@@ -18,7 +18,7 @@ impl Explainer<'_> {
     pub(in crate::why) fn describe_quorum_tally(
         &self,
         quorum_kind: QuorumKind,
-        tally_noun: &str,
+        supporter_label: &str,
         (node, moment): (NodeId, Moment),
         members: Membership,
         supporter_mask: u64,
@@ -27,19 +27,19 @@ impl Explainer<'_> {
         let supporter_names = format_node_list(supporter_mask);
         let config_text = || self.describe_config(node, members, moment);
         match (self.is_quorum(quorum_kind, members, supporter_mask), all_nodes_vote) {
-            (true, true) => format!("({tally_noun}: {supporter_names})"),
-            (true, false) => format!("({tally_noun}: {supporter_names}; {})", config_text()),
-            (false, _) if supporter_mask == 0 => format!("with no {tally_noun}"),
+            (true, true) => format!("({supporter_label}: {supporter_names})"),
+            (true, false) => format!("({supporter_label}: {supporter_names}; {})", config_text()),
+            (false, _) if supporter_mask == 0 => format!("with no {supporter_label}"),
             (false, true) => {
                 format!(
-                    "with only {} of {} {tally_noun} ({supporter_names})",
+                    "with only {} of {} {supporter_label} ({supporter_names})",
                     supporter_mask.count_ones(),
                     self.recording.nodes()
                 )
             }
             (false, false) => {
                 format!(
-                    "without a quorum ({tally_noun}: {supporter_names}; {}; {})",
+                    "without a quorum ({supporter_label}: {supporter_names}; {}; {})",
                     format_quorum_shortfall(members, supporter_mask),
                     config_text()
                 )
@@ -49,7 +49,7 @@ impl Explainer<'_> {
 
     /// Returns the cluster configuration under which `node` won an election or committed an entry, in
     /// the step that ended at `moment`. A configuration adopted during that step is returned only if
-    /// `supporter_mask` form a quorum in it.
+    /// the nodes in `supporter_mask` form a quorum in it.
     pub(in crate::why) fn config_for_quorum_decision(
         &self,
         quorum_kind: QuorumKind,
@@ -185,7 +185,7 @@ impl Explainer<'_> {
         supporter_mask: u64,
     ) {
         let previous_moment = moment.saturating_sub(1);
-        self.config_check_points.push((node, previous_moment));
+        self.configs_to_check.push((node, previous_moment));
         if let Some(index) = self.config_source_index(node, members, previous_moment) {
             self.add_config_append_line(node, index, previous_moment);
         }
@@ -223,7 +223,7 @@ impl Explainer<'_> {
                 "{text}, and neither entry {previous_index} nor entry {index} makes {} a quorum",
                 format_nodes(supporter_mask)
             );
-            self.stale_config_suspect.get_or_insert((node, moment, text));
+            self.stale_config_step.get_or_insert((node, moment, text));
         }
     }
 

@@ -14,11 +14,10 @@ impl Explainer<'_> {
     /// For every node whose cluster configuration affected the failure, checks that the configuration
     /// matches the node's log and snapshot.
     pub(in crate::why) fn check_configurations(&mut self) {
-        for (node, moment) in std::mem::take(&mut self.config_check_points) {
+        for (node, moment) in std::mem::take(&mut self.configs_to_check) {
             self.check_configuration(node, moment);
         }
-        if let Some((node, moment, text)) =
-            self.stale_config_suspect.take().filter(|_| !self.has_blamed_step())
+        if let Some((node, moment, text)) = self.stale_config_step.take().filter(|_| !self.has_blamed_step())
         {
             self.blame_step(node, moment, "§6", (Topic::Configuration, text));
         }

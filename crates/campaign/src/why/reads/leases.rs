@@ -27,12 +27,12 @@ impl Explainer<'_> {
         renewal_pos: Option<usize>,
         text: &str,
     ) {
-        let read_line_with = |reason: &str| (Topic::Read, format!("{text} {reason}"));
+        let line_text_with_reason = |reason: &str| (Topic::Read, format!("{text} {reason}"));
         if self.recording.leases() == LeaseStatus::Off {
             return self.blame_at(
                 pos,
                 self.read_rule_section(),
-                read_line_with("without confirming its leadership with a quorum"),
+                line_text_with_reason("without confirming its leadership with a quorum"),
             );
         }
         self.depends_on_clocks = true;
@@ -42,7 +42,7 @@ impl Explainer<'_> {
             Priority::SERVED_READ,
             pos,
             LEASE_THESIS_SECTION,
-            read_line_with("with no quorum check (leases are on)"),
+            line_text_with_reason("with no quorum check (leases are on)"),
         );
         let timeout_now_send = self.records(0, pos).rfind(|(_, record)| {
             (record.node, Term::from(record.term)) == (read_record.node, term)
@@ -56,7 +56,7 @@ impl Explainer<'_> {
         self.enqueue(ExplainTask::Election(next_leader, next_term));
         if timeout_now_send.is_some() {
             let reason = "with no quorum check, although its TimeoutNow allows an election during its lease";
-            return self.blame_at(pos, LEASE_THESIS_SECTION, read_line_with(reason));
+            return self.blame_at(pos, LEASE_THESIS_SECTION, line_text_with_reason(reason));
         }
         self.add_vote_ending_lease_line(term, next_leader, next_term);
         let election_pos = self.election_start_pos(next_leader, next_term);
@@ -75,7 +75,7 @@ impl Explainer<'_> {
                 Priority::LEASE_CLOCK_DRIFT,
                 pos,
                 LEASE_THESIS_SECTION,
-                read_line_with(reason),
+                line_text_with_reason(reason),
             );
         }
         let timeout_text = format_millis(self.recording.election_timeout_min());
@@ -88,7 +88,11 @@ impl Explainer<'_> {
                 format_millis(lease_age)
             )
         });
-        self.blame_at(pos, LEASE_THESIS_SECTION, read_line_with(&format!("with no quorum check, {reason}")));
+        self.blame_at(
+            pos,
+            LEASE_THESIS_SECTION,
+            line_text_with_reason(&format!("with no quorum check, {reason}")),
+        );
     }
 
     /// If the leader aborted its leadership transfer after sending the TimeoutNow at trace position

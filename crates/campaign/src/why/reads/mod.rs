@@ -84,7 +84,7 @@ impl Explainer<'_> {
         if self.record_at(read_pos).step != step {
             self.add_line(Priority::READ_REQUEST, read_pos, "", format!("{node} receives read {command}"));
         }
-        self.config_check_points.push((node, pre_read_moment));
+        self.configs_to_check.push((node, pre_read_moment));
         let arrival_commit_index =
             self.recording.state(node, self.recording.moment_before(read_pos)).commit_index;
         let index = self.record_at(pos).event().log_index();
@@ -100,8 +100,8 @@ impl Explainer<'_> {
             return self.blame_at(pos, "thesis §6.4", (Topic::Read, text));
         }
         if !self.is_leadership_confirmed(read_pos, pos) {
-            let renewal_pos = self.report_last_quorum_contact(pos, read_pos);
-            self.report_partial_quorum(read_pos, renewal_pos, pos);
+            let lease_renewal_pos = self.report_last_quorum_contact(pos, read_pos);
+            self.report_partial_quorum(read_pos, lease_renewal_pos, pos);
             // A lease read is served without waiting. If this read was served on the arrival of a message, the
             // leader must have mistaken that message for a quorum confirmation.
             let event = self
@@ -118,10 +118,10 @@ impl Explainer<'_> {
                 );
                 return self.blame_at(pos, "thesis §6.4", (Topic::Read, text));
             }
-            if self.check_acks_from_later_term(renewal_pos.unwrap_or(read_pos), pos, term) {
+            if self.check_acks_from_later_term(lease_renewal_pos.unwrap_or(read_pos), pos, term) {
                 return self.add_line(Priority::SERVED_READ, pos, "", (Topic::Read, text));
             }
-            return self.explain_unconfirmed_read(pos, renewal_pos, &text);
+            return self.explain_unconfirmed_read(pos, lease_renewal_pos, &text);
         }
         self.check_acks_from_later_term(read_pos, pos, term);
         self.add_line(Priority::SERVED_READ, pos, "§8", (Topic::Read, text + " after a quorum check"));
@@ -163,16 +163,16 @@ impl Explainer<'_> {
 
     /// Adds an explanation line if some followers, but fewer than a quorum, sent replies that could
     /// confirm the read or renew the lease.
-    fn report_partial_quorum(&mut self, read_pos: usize, renewal_pos: Option<usize>, pos: usize) {
+    fn report_partial_quorum(&mut self, read_pos: usize, lease_renewal_pos: Option<usize>, pos: usize) {
         let (node, moment) = (self.record_at(pos).node, self.recording.moment_before(pos));
-        let (first_counted_step, period_text) = match (self.recording.leases(), renewal_pos) {
+        let (first_counted_step, period_text) = match (self.recording.leases(), lease_renewal_pos) {
             (LeaseStatus::Off, _) => (self.record_at(read_pos).step, "since the read arrived".to_owned()),
             (_, Some(send_pos)) => {
                 (self.record_at(send_pos).step + 1, format!("after step {}", self.record_at(send_pos).step))
             }
             (_, None) => (0, "in this term".to_owned()),
         };
-        let mut replies = self.leadership_acks(renewal_pos.unwrap_or(0), pos);
+        let mut replies = self.leadership_acks(lease_renewal_pos.unwrap_or(0), pos);
         replies.retain(|reply| {
             reply.request_pos.is_some_and(|send_pos| self.record_at(send_pos).step >= first_counted_step)
         });

@@ -142,7 +142,7 @@ impl ConfigHistory<'_> {
             findings.report(Property::OnlyVotersLead, at, || {
                 vec![
                     Evidence::new(
-                        step.before_at,
+                        step.before_state_since,
                         Statement::KnewMembers { members: self.config_at(commit_index).1 },
                     ),
                     Evidence::new(at, Statement::Stood { term: step.after.term }),
@@ -160,15 +160,15 @@ fn voter_sets(members: Membership) -> impl Iterator<Item = u64> {
 /// quorum of the other set.
 fn quorums_overlap(sizes: &QuorumSizes, a: u64, b: u64) -> bool {
     let shared_voters = a & b;
-    let min_shared =
+    let min_shared_quorum_members =
         |voters: u64, quorum_size: u32| quorum_size.saturating_sub((voters & !shared_voters).count_ones());
     [(a, b), (b, a)].into_iter().all(|(electing_voters, other_voters)| {
         let min_quorum_size =
             sizes.election(other_voters.count_ones()).min(sizes.commit(other_voters.count_ones()));
         // Two quorums must intersect if, together, they need more nodes from the intersection of the two
         // voter sets than it contains.
-        min_shared(electing_voters, sizes.election(electing_voters.count_ones()))
-            + min_shared(other_voters, min_quorum_size)
+        min_shared_quorum_members(electing_voters, sizes.election(electing_voters.count_ones()))
+            + min_shared_quorum_members(other_voters, min_quorum_size)
             > shared_voters.count_ones()
     })
 }

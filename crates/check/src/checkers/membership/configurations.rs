@@ -35,7 +35,7 @@ impl ConfigEntries {
         prefix_hash: impl FnOnce() -> Option<PrefixHash>,
     ) -> Option<Membership> {
         let members = Membership::from_command(entry.command?)?;
-        let (new_entry, insert_position) = ((index, prefix_hash()?, members), self.count_up_to(index));
+        let (new_entry, insert_position) = ((index, prefix_hash()?, members), self.entry_count_up_to(index));
         // Every replica reports the same entry; store it only once.
         if !self.entries[..insert_position]
             .iter()
@@ -63,7 +63,7 @@ impl ConfigEntries {
 
     /// The last configuration entry of `log` at or before `index`.
     pub(crate) fn last_config_at(&self, log: &PrefixHashes, index: Index) -> Option<IndexedConfig> {
-        configs_in_log(&self.entries[..self.count_up_to(index)], log).next_back()
+        configs_in_log(&self.entries[..self.entry_count_up_to(index)], log).next_back()
     }
 
     /// The configuration entries of `log` after `index`.
@@ -72,10 +72,10 @@ impl ConfigEntries {
         log: &PrefixHashes,
         index: Index,
     ) -> impl DoubleEndedIterator<Item = IndexedConfig> {
-        configs_in_log(&self.entries[self.count_up_to(index)..], log)
+        configs_in_log(&self.entries[self.entry_count_up_to(index)..], log)
     }
 
-    fn count_up_to(&self, index: Index) -> usize {
+    fn entry_count_up_to(&self, index: Index) -> usize {
         match self.entries.last() {
             // Most lookups are at or after the last configuration, and need no binary search.
             Some(last_entry) if last_entry.0 > index => {

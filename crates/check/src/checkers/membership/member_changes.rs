@@ -56,7 +56,7 @@ impl MembershipChangeChecker {
     }
 
     /// Updates the node's truncation state. Returns true if this step completes a log truncation.
-    fn ends_truncation(&mut self, step: &ObservedStep) -> bool {
+    fn update_truncation_state(&mut self, step: &ObservedStep) -> bool {
         let node = step.at.node;
         if !self.is_truncating(node) && !step.log_change.is_some_and(logs::LogChange::removes_entries) {
             return false;
@@ -104,7 +104,7 @@ impl MembershipChangeChecker {
                 }
             }
         }
-        let truncation_ended = self.ends_truncation(step);
+        let truncation_ended = self.update_truncation_state(step);
         // Compacted logs are checked in `configuration_use.rs` instead.
         if replica.snapshot().0 == 0 && !self.is_truncating(step.at.node) {
             let initial_config = quorums.initial_config;
@@ -156,18 +156,18 @@ impl MembershipChangeChecker {
         let term = step.after.term;
         // A removed leader's grace period for stepping down starts once per term, not at every step.
         if non_voter_since.0 != term {
-            *non_voter_since = (term, step.before_at);
+            *non_voter_since = (term, step.before_state_since);
         }
-        let (_, grace_start) = *non_voter_since;
+        let (_, grace_period_start) = *non_voter_since;
         // A removed leader gets one election timeout to broadcast its commit index.
-        if step.is_leader() && step.at.time - grace_start.time < election_timeout {
+        if step.is_leader() && step.at.time - grace_period_start.time < election_timeout {
             return;
         }
         findings.report(Property::OnlyVotersLead, step.at, || {
             let role_statement =
                 if step.is_leader() { Statement::Leads { term } } else { Statement::Stood { term } };
             vec![
-                Evidence::new(grace_start, Statement::KnewMembers { members: current_config }),
+                Evidence::new(grace_period_start, Statement::KnewMembers { members: current_config }),
                 Evidence::new(step.at, role_statement),
             ]
         });

@@ -24,8 +24,9 @@ pub(crate) struct PreVoteQuorumChecker {
     highest_received_term: Vec<Term>,
     /// A bitmask of the nodes that have ever requested a pre-vote.
     nodes_using_pre_vote: u64,
-    /// A bitmask of the nodes that may be holding back a pre-vote request until an fsync completes.
-    nodes_deferring_sends: u64,
+    /// A bitmask of the nodes that have started a non-blocking fsync as follower. Such a node may hold
+    /// back a pre-vote request until the fsync completes.
+    nodes_with_background_fsync: u64,
     /// A bitmask of the leadership transfer targets that have not started an election yet.
     transfer_targets: u64,
     /// Whether the system under test exposes if a pre-vote reply is a grant.
@@ -49,8 +50,12 @@ impl PreVoteQuorumChecker {
         self.rounds.resize(node_count, PreVoteRound::default());
         self.highest_received_term.clear();
         self.highest_received_term.resize(node_count, 0);
-        (self.nodes_using_pre_vote, self.nodes_deferring_sends, self.transfer_targets, self.exposes_grants) =
-            (0, 0, 0, false);
+        (
+            self.nodes_using_pre_vote,
+            self.nodes_with_background_fsync,
+            self.transfer_targets,
+            self.exposes_grants,
+        ) = (0, 0, 0, false);
     }
 
     pub(crate) fn on_request(&mut self, at: At) {
@@ -58,8 +63,8 @@ impl PreVoteQuorumChecker {
         self.rounds[at.node.slot()].request_step = Some(at.step);
     }
 
-    pub(crate) fn mark_deferring_sends(&mut self, node: NodeId) {
-        self.nodes_deferring_sends |= node.bit();
+    pub(crate) fn on_follower_background_fsync(&mut self, node: NodeId) {
+        self.nodes_with_background_fsync |= node.bit();
     }
 
     pub(crate) fn mark_transfer_target(&mut self, node: NodeId) {
@@ -115,8 +120,11 @@ impl PreVoteQuorumChecker {
         let replier = last_reply.filter(|last_reply| last_reply.0 == at.step).map(|last_reply| last_reply.1);
         // A node may adopt a message's term and request pre-votes, either in the same step or while it
         // persists the term. Such a node is still a pre-candidate and has not started an election.
-        let is_requesting = request_step.is_some_and(|step| step == at.step || replier.is_none());
-        if is_requesting && !observed_step.is_leader() && term <= self.highest_received_term[at.node.slot()] {
+        let is_requesting_pre_votes = request_step.is_some_and(|step| step == at.step || replier.is_none());
+        if is_requesting_pre_votes
+            && !observed_step.is_leader()
+            && term <= self.highest_received_term[at.node.slot()]
+        {
             self.rounds[at.node.slot()].request_step = request_step;
             return;
         }
@@ -139,7 +147,7 @@ impl PreVoteQuorumChecker {
             |reason| [Evidence::new(at, Statement::Stood { term }), Evidence::new(at, reason)];
         // A node may have queued its pre-vote request behind an fsync. The request has not been observed
         // then, but the node did not skip PreVote.
-        let evidence = if request_step.is_none() && self.nodes_deferring_sends & node_bit == 0 {
+        let evidence = if request_step.is_none() && self.nodes_with_background_fsync & node_bit == 0 {
             election_evidence(Statement::SkippedPreVote)
         } else if !quorums.is_election_quorum(at.node, grant_mask | node_bit) {
             election_evidence(Statement::PreVotesFrom {

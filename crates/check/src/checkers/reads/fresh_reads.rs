@@ -39,7 +39,7 @@ struct InvokedRead {
     command: Command,
     highest_commit: HighestCommit,
     /// The leader of the latest commit's term, and the lowest index at which it may serve the read.
-    leader_read_floor: Option<(NodeId, Index)>,
+    leader_min_read_index: Option<(NodeId, Index)>,
 }
 
 /// The highest index that any node knew to be committed, and which node knew it first.
@@ -80,10 +80,10 @@ impl ReadFreshnessChecker {
         // Only the leader of the latest commit's term may serve a read below the commit index. It must
         // still have applied everything that was committed in earlier terms (thesis §6.4).
         let leader_node = nodes.leaders_above_term(0).find(|&node| state_of(node).term == self.commit_term);
-        let leader_read_floor =
+        let leader_min_read_index =
             leader_node.map(|node| (node, state_of(node).last_applied.max(self.earlier_terms_commit_index)));
         self.last_reads[session] =
-            Some(InvokedRead { command, highest_commit: self.highest_commit, leader_read_floor });
+            Some(InvokedRead { command, highest_commit: self.highest_commit, leader_min_read_index });
     }
 
     /// Checks the first response to a read that bypassed the log.
@@ -95,14 +95,14 @@ impl ReadFreshnessChecker {
         let command = record.command;
         let last_read = self.last_reads.get(command.client() as usize).copied().flatten();
         // Only each session's latest read is tracked, so a response to an older read cannot be checked.
-        let Some(InvokedRead { highest_commit, leader_read_floor, .. }) =
+        let Some(InvokedRead { highest_commit, leader_min_read_index, .. }) =
             last_read.filter(|read| read.command == command)
         else {
             return;
         };
         findings.mark_checked(Property::FreshReads);
         // A leader that applies in the background may read behind its commit index; see the module docs.
-        let is_allowed_leader_read = leader_read_floor
+        let is_allowed_leader_read = leader_min_read_index
             .is_some_and(|(node, min_index)| node == response.at.node && read_index >= min_index);
         if read_index < highest_commit.index && !is_allowed_leader_read {
             findings.report(Property::FreshReads, response.at, || {

@@ -138,9 +138,9 @@ impl ReadQuorumChecker {
             (0..self.nodes.len() as u8).map(NodeId).filter(has_confirmed).map(|node| quorums.config_of(node));
         // A configuration also counts if a confirming node used it at any time since the read began.
         let earlier_configs =
-            self.past_configs.iter().rev().take_while(|(retired_at, _)| retired_at.time >= invoked_at.time);
+            self.past_configs.iter().rev().take_while(|(replaced_at, _)| replaced_at.time >= invoked_at.time);
         let earlier_configs = earlier_configs
-            .filter(|(retired_at, _)| has_confirmed(&retired_at.node))
+            .filter(|(replaced_at, _)| has_confirmed(&replaced_at.node))
             .map(|(_, members)| *members);
         let mut configs = current_configs.chain(earlier_configs).filter(|members| members.voters != 0);
         let members = configs.clone().next().unwrap_or(quorums.initial_config);
@@ -201,7 +201,7 @@ impl ReadQuorumChecker {
             first_timeout_now.filter(|(sent_at, _)| has_lease && sent_at.step <= invoked_at.step);
         let has_valid_lease = has_lease && lease_voiding_transfer.is_none();
         // A message sent before the read began proves nothing about leadership, except through a lease.
-        let is_confirming = |link: &PeerLink| {
+        let confirms_leadership = |link: &PeerLink| {
             link.last_send_step > invoked_at.step
                 || has_valid_lease && link.lease_held_until >= invoked_at.time
         };
@@ -209,7 +209,7 @@ impl ReadQuorumChecker {
         let confirmers = peer_links
             .iter()
             .enumerate()
-            .fold(at.node.bit(), |mask, (peer, link)| mask | u64::from(is_confirming(link)) << peer);
+            .fold(at.node.bit(), |mask, (peer, link)| mask | u64::from(confirms_leadership(link)) << peer);
         // A lease outlives the configuration that granted it, so also accept recent configurations. Look
         // back two election timeouts, to allow for a change of the clock rate.
         let window_start = invoked_at.time.saturating_sub(if has_valid_lease {
@@ -218,11 +218,11 @@ impl ReadQuorumChecker {
             0
         });
         let mut earlier_configs =
-            self.past_configs.iter().rev().take_while(|(retired_at, _)| retired_at.time >= window_start);
+            self.past_configs.iter().rev().take_while(|(replaced_at, _)| replaced_at.time >= window_start);
         // The read is safe if every election quorum includes at least one confirming node.
         if quorums.sizes.blocks_elections(members, confirmers)
-            || earlier_configs.any(|(retired_at, old_config)| {
-                retired_at.node == at.node && quorums.sizes.blocks_elections(*old_config, confirmers)
+            || earlier_configs.any(|(replaced_at, old_config)| {
+                replaced_at.node == at.node && quorums.sizes.blocks_elections(*old_config, confirmers)
             })
         {
             return;

@@ -24,8 +24,8 @@ pub enum ReportedTransferOutcome {
 /// The pending transfers, and the last term in which each node was leader.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct TransferOutcomeChecker {
-    /// The pending transfers, oldest first: the requested node, the target, and that node's term at the
-    /// time.
+    /// The pending transfers, oldest first, as `(node that received the request, transfer target, the
+    /// receiving node's term at the time)`.
     pending_transfers: Vec<(NodeId, NodeId, Term)>,
     /// The highest term that each node has led.
     last_leader_terms: Vec<Option<Term>>,

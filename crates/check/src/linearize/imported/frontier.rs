@@ -111,19 +111,20 @@ impl Frontier {
     pub(super) fn insert(
         &mut self,
         state: ValueClass,
-        new_set: &ConstraintSet,
+        new_constraints: &ConstraintSet,
         limits: &mut SweepLimits<'_>,
     ) -> Result<Option<&ConstraintSet>, BudgetExhausted> {
         let stored_sets = self.constraints_by_state.entry(state).or_default();
         limits.budget.spend(
-            WORK_UNITS_PER_VISIT + (stored_sets.len() + 1) * new_set.0.len().div_ceil(WORDS_PER_WORK_UNIT),
+            WORK_UNITS_PER_VISIT
+                + (stored_sets.len() + 1) * new_constraints.0.len().div_ceil(WORDS_PER_WORK_UNIT),
         )?;
         // The new partial linearization is redundant if a stored one has a subset of its constraints.
-        if stored_sets.iter().any(|old_set| old_set.is_subset(new_set)) {
+        if stored_sets.iter().any(|stored_constraints| stored_constraints.is_subset(new_constraints)) {
             return Ok(None);
         }
-        stored_sets.retain(|old_set| !new_set.is_subset(old_set));
-        let mut new_set = new_set.clone();
+        stored_sets.retain(|stored_constraints| !new_constraints.is_subset(stored_constraints));
+        let mut new_constraints = new_constraints.clone();
         if stored_sets.len() >= limits.max_per_state {
             limits.has_overflowed = true;
             let positions = 0..stored_sets.len();
@@ -131,29 +132,34 @@ impl Frontier {
                 OverflowPolicy::Merge => {
                     // Merge with the most similar constraint set, which discards the fewest constraints.
                     let nearest_position = positions
-                        .min_by_key(|&position| stored_sets[position].hamming_distance(&new_set))
+                        .min_by_key(|&position| stored_sets[position].hamming_distance(&new_constraints))
                         .expect("width > 0");
-                    new_set.0.iter_mut().zip(&stored_sets[nearest_position].0).for_each(|(a, b)| *a &= b);
-                    stored_sets.retain(|old_set| !new_set.is_subset(old_set));
+                    new_constraints
+                        .0
+                        .iter_mut()
+                        .zip(&stored_sets[nearest_position].0)
+                        .for_each(|(a, b)| *a &= b);
+                    stored_sets.retain(|stored_constraints| !new_constraints.is_subset(stored_constraints));
                 }
                 OverflowPolicy::Drop => {
                     let most_constrained = positions
                         .max_by_key(|&position| stored_sets[position].constraint_count())
                         .expect("width > 0");
                     // If the new constraint set is the most constrained, drop it instead of a stored set.
-                    if stored_sets[most_constrained].constraint_count() <= new_set.constraint_count() {
+                    if stored_sets[most_constrained].constraint_count() <= new_constraints.constraint_count()
+                    {
                         return Ok(None);
                     }
                     stored_sets.swap_remove(most_constrained);
                 }
             }
         }
-        self.total_words += new_set.0.len();
+        self.total_words += new_constraints.0.len();
         // Give up rather than exhaust memory.
         if self.total_words > MAX_FRONTIER_WORDS {
             return Err(BudgetExhausted);
         }
-        stored_sets.push(new_set);
+        stored_sets.push(new_constraints);
         Ok(stored_sets.last())
     }
 

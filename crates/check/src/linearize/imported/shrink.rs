@@ -59,7 +59,11 @@ pub(super) fn minimal_required_ops(
             return None;
         }
         let mut attempt_budget = WorkBudget::new(attempt_steps);
-        let result = sweep::find_failing_op(initial_value, &require_only(ops, kept_ops), &mut attempt_budget);
+        let result = sweep::find_failing_op(
+            initial_value,
+            &with_only_required_ops(ops, kept_ops),
+            &mut attempt_budget,
+        );
         remaining_steps -= attempt_steps - attempt_budget.remaining_steps();
         // Treat an attempt that ran out of steps as linearizable, so that the result is always a real
         // violation.
@@ -101,7 +105,7 @@ fn ops_from_first_write(ops: &[TimedOp<'_>], positions: &[usize]) -> Option<Vec<
 }
 
 /// The history with all operations optional except `kept_ops`.
-pub(super) fn require_only<'a>(ops: &[TimedOp<'a>], kept_ops: &[usize]) -> Vec<TimedOp<'a>> {
+pub(super) fn with_only_required_ops<'a>(ops: &[TimedOp<'a>], kept_ops: &[usize]) -> Vec<TimedOp<'a>> {
     let mut ops: Vec<TimedOp<'a>> = ops.iter().map(|&op| TimedOp { is_required: false, ..op }).collect();
     kept_ops.iter().for_each(|&position| ops[position].is_required = true);
     ops
@@ -113,9 +117,9 @@ fn write_of_observed_value(ops: &[TimedOp<'_>], failing_op: usize) -> Option<usi
     let value = ops[failing_op].action.observed_value()?;
     let writes = (0..ops.len())
         .filter(|&position| position != failing_op && ops[position].action.written_value() == Some(value));
-    let timely_writes =
+    let writes_invoked_before_failure =
         writes.clone().filter(|&write_position| ops[write_position].invoked_at < ops[failing_op].deadline());
-    timely_writes
+    writes_invoked_before_failure
         .max_by_key(|&write_position| ops[write_position].deadline())
         .or(writes.min_by_key(|&write_position| ops[write_position].invoked_at))
 }

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The max number of lookups spent on computing the last time at which a value can still be
 /// observed.
-const MAX_EXPIRY_LOOKUPS: usize = 256;
+const MAX_SUFFIX_LOOKUPS: usize = 256;
 
 /// A class of values of a key that no operation in the history can tell apart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -37,7 +37,9 @@ pub(super) struct ValueClasses<'a> {
     /// The last time at which each suffix can be appended.
     append_deadlines: BTreeMap<&'a [u8], u64>,
     suffix_lengths: BTreeSet<usize>,
-    expiry_times: BTreeMap<ValueClass, u64>,
+    /// Caches, for each value class, the last time at which an append can extend it towards an observed
+    /// value.
+    extendable_until_by_class: BTreeMap<ValueClass, u64>,
 }
 
 impl<'a> ValueClasses<'a> {
@@ -57,7 +59,7 @@ impl<'a> ValueClasses<'a> {
             observed_values: observed_values.into_iter().collect(),
             append_deadlines,
             suffix_lengths,
-            expiry_times: BTreeMap::new(),
+            extendable_until_by_class: BTreeMap::new(),
         }
     }
 
@@ -98,19 +100,18 @@ impl<'a> ValueClasses<'a> {
     pub(super) fn class_at_time(&mut self, state: ValueClass, time: u64) -> ValueClass {
         let ValueClass::Prefix { range_start, range_end, prefix_len } = state else { return state };
         let values = &self.observed_values[range_start..range_end];
-        let mut expiry = if values[0].0.len() == prefix_len { values[0].1 } else { 0 };
+        let mut observable_until = if values[0].0.len() == prefix_len { values[0].1 } else { 0 };
         // The value itself can no longer be observed, but an append may extend it to one that can.
-        if expiry < time && !self.append_deadlines.is_empty() {
-            expiry = *self.expiry_times.entry(state).or_insert_with(|| {
-                // The expiry time is too expensive to compute. Assuming that the value never expires is always
-                // sound.
-                if values.len() * self.suffix_lengths.len() > MAX_EXPIRY_LOOKUPS {
+        if observable_until < time && !self.append_deadlines.is_empty() {
+            observable_until = *self.extendable_until_by_class.entry(state).or_insert_with(|| {
+                // Too many suffixes to look up. Assuming that the value stays observable forever is always sound.
+                if values.len() * self.suffix_lengths.len() > MAX_SUFFIX_LOOKUPS {
                     return u64::MAX;
                 }
                 let possible_suffixes = values.iter().flat_map(|(value, _)| {
                     self.suffix_lengths
                         .iter()
-                        .filter_map(move |extra_len| value.get(prefix_len..prefix_len + extra_len))
+                        .filter_map(move |suffix_len| value.get(prefix_len..prefix_len + suffix_len))
                 });
                 possible_suffixes
                     .filter_map(|suffix| self.append_deadlines.get(suffix).copied())
@@ -118,7 +119,7 @@ impl<'a> ValueClasses<'a> {
                     .unwrap_or(0)
             });
         }
-        if expiry < time { ValueClass::Unobserved } else { state }
+        if observable_until < time { ValueClass::Unobserved } else { state }
     }
 
     fn append(&self, state: ValueClass, suffix: &str) -> ValueClass {
@@ -151,10 +152,11 @@ pub(super) fn relevant_ops(ops: &[TimedOp<'_>]) -> Vec<usize> {
     // A write that completes before any value is observed overwrites all earlier operations, so skip
     // those.
     let required_ops = ops.iter().filter(|op| op.is_required);
-    let first_observation =
+    let first_observation_time =
         required_ops.clone().filter(|op| op.action.observed_value().is_some()).map(|op| op.invoked_at).min();
-    let initial_writes = required_ops
-        .filter(|op| matches!(op.action, RegisterAction::Write(_)) && op.completed_at < first_observation);
+    let initial_writes = required_ops.filter(|op| {
+        matches!(op.action, RegisterAction::Write(_)) && op.completed_at < first_observation_time
+    });
     let start_time = initial_writes.map(|op| op.invoked_at).max().unwrap_or(0);
     for (position, op) in ops.iter().enumerate().filter(|(_, op)| op.deadline() >= start_time) {
         if op.is_required || matches!(op.action, RegisterAction::Append(_, None)) {

@@ -206,10 +206,10 @@ impl<'a> HistorySweep<'a> {
         });
     }
 
-    /// Extends each partial linearization in every way that allows `target_op` to complete.
+    /// Extends each partial linearization in every way that allows `completing_op` to complete.
     fn on_completion(
         &mut self,
-        target_op: &TrackedOp<'a>,
+        completing_op: &TrackedOp<'a>,
         time: u64,
         frontier: Vec<(ValueClass, ConstraintSet)>,
         limits: &mut SweepLimits<'_>,
@@ -217,7 +217,7 @@ impl<'a> HistorySweep<'a> {
         let mut search = CompletionSearch::default();
         for (state, constraints) in frontier {
             search.visit(
-                target_op,
+                completing_op,
                 self.value_classes.class_at_time(state, time),
                 constraints,
                 true,
@@ -225,9 +225,9 @@ impl<'a> HistorySweep<'a> {
             )?;
         }
         while let Some((state, old_constraints)) = search.queue.pop_front() {
-            let had_to_apply = old_constraints.contains(target_op.must_apply_bit());
+            let target_must_apply = old_constraints.contains(completing_op.must_apply_bit());
             // Skip a queued partial linearization that has since been replaced by a less constrained one.
-            if !search.visited[usize::from(had_to_apply)].contains(state, &old_constraints) {
+            if !search.visited[usize::from(target_must_apply)].contains(state, &old_constraints) {
                 continue;
             }
             limits.budget.spend(2 * self.ops_by_transition.len() + self.completing_ops.len())?;
@@ -240,9 +240,9 @@ impl<'a> HistorySweep<'a> {
                     required_op.into_iter().chain(optional_op.filter(|_| state != ValueClass::Unobserved))
                 {
                     limits.budget.spend(WORK_UNITS_PER_VISIT + self.completing_ops.len() / 2)?;
-                    let cannot_postpone = had_to_apply || op.position == target_op.position;
+                    let cannot_postpone = target_must_apply || op.position == completing_op.position;
                     search.visit(
-                        target_op,
+                        completing_op,
                         state,
                         self.constraints_after(op, state, &old_constraints),
                         cannot_postpone,
@@ -292,19 +292,19 @@ struct CompletionSearch {
 }
 
 impl CompletionSearch {
-    /// Queues a partial linearization, and adds it to the next frontier if it lets `target_op` complete.
-    /// `cannot_postpone` is false if its last operation could equally be linearized after `target_op` completes.
+    /// Queues a partial linearization, and adds it to the next frontier if it lets `completing_op` complete.
+    /// `cannot_postpone` is false if its last operation could equally be linearized after `completing_op` completes.
     fn visit(
         &mut self,
-        target_op: &TrackedOp<'_>,
+        completing_op: &TrackedOp<'_>,
         state: ValueClass,
         mut constraints: ConstraintSet,
         cannot_postpone: bool,
         limits: &mut SweepLimits<'_>,
     ) -> Result<(), BudgetExhausted> {
-        let must_apply = constraints.contains(target_op.must_apply_bit());
-        let may_write = !matches!(target_op.transition, RegisterAction::Read(_))
-            && !constraints.contains(target_op.applied_bit);
+        let must_apply = constraints.contains(completing_op.must_apply_bit());
+        let may_write = !matches!(completing_op.transition, RegisterAction::Read(_))
+            && !constraints.contains(completing_op.applied_bit);
         // Keep searching only while the completing operation must, or still may, take effect.
         if (must_apply || may_write)
             && let Some(stored_constraints) =
@@ -314,7 +314,7 @@ impl CompletionSearch {
         }
         if cannot_postpone && !must_apply {
             // Later operations reuse the completing operation's constraint bits, so clear them.
-            constraints.remove(target_op.applied_bit);
+            constraints.remove(completing_op.applied_bit);
             self.next_frontier.insert(state, &constraints, limits)?;
         }
         Ok(())

@@ -1,7 +1,7 @@
 //! Compares the search with brute force, on seeded random histories.
 
 use super::frontier::{OverflowPolicy, SweepLimits, WorkBudget};
-use super::shrink::{minimal_required_ops, require_only};
+use super::shrink::{minimal_required_ops, with_only_required_ops};
 use super::sweep::{HistorySweep, find_failing_op};
 use super::{BudgetExhausted, RegisterAction, RegisterValue, TimedOp, find_violation};
 
@@ -161,10 +161,10 @@ fn shrunk_history_is_minimal_and_still_not_linearizable() {
             continue;
         };
         let kept_ops = minimal_required_ops(initial_value, &ops, failing_op, STEP_BUDGET);
-        assert!(!is_linearizable(initial_value, &require_only(&ops, &kept_ops)), "seed {seed}");
+        assert!(!is_linearizable(initial_value, &with_only_required_ops(&ops, &kept_ops)), "seed {seed}");
         for omitted_position in 0..kept_ops.len() {
             let subset = [&kept_ops[..omitted_position], &kept_ops[omitted_position + 1..]].concat();
-            assert!(is_linearizable(initial_value, &require_only(&ops, &subset)), "seed {seed}");
+            assert!(is_linearizable(initial_value, &with_only_required_ops(&ops, &subset)), "seed {seed}");
         }
     }
 }
@@ -178,7 +178,10 @@ fn small_search_budget_never_gives_wrong_linearizability_verdict() {
             Ok(None) => assert!(is_linearizable(initial_value, &ops), "seed {seed}"),
             Ok(Some(mut kept_ops)) => {
                 kept_ops.retain(|&position| ops[position].is_required);
-                assert!(!is_linearizable(initial_value, &require_only(&ops, &kept_ops)), "seed {seed}");
+                assert!(
+                    !is_linearizable(initial_value, &with_only_required_ops(&ops, &kept_ops)),
+                    "seed {seed}"
+                );
             }
             Err(BudgetExhausted) => undecided_count += 1,
         }

@@ -94,9 +94,9 @@ impl ModelCluster {
         if state.role == Role::Leader || state.log.is_empty() {
             return;
         }
-        let (mut log, is_in_memory) = (state.log.clone(), state.term.is_multiple_of(2));
+        let (mut log, installs_in_memory) = (state.log.clone(), state.term.is_multiple_of(2));
         log.last_mut().expect("it has one").term += 1000;
-        if is_in_memory {
+        if installs_in_memory {
             (state.snapshot_index, state.first_changed_index, state.log) =
                 (log.len(), Some(log.len() + 1), log);
         } else {

@@ -100,7 +100,7 @@ impl ModelCluster {
         Self { history, nodes, bug, committed_log: vec![] }
     }
 
-    pub(crate) fn run_operation(&mut self, [action, node_choice, peer_bits, variant]: RandomOperation) {
+    pub(crate) fn run_operation(&mut self, [action, node_choice, peer_bits, option_choice]: RandomOperation) {
         let n = usize::from(node_choice) % self.nodes.len();
         if !self.nodes[n].is_up {
             if action % 4 == 0 && !self.nodes[n].is_decommissioned {
@@ -112,13 +112,13 @@ impl ModelCluster {
         let leaders: Vec<_> = (0..self.nodes.len()).filter(is_leader).collect();
         let leader = leaders.get(usize::from(node_choice) % leaders.len().max(1)).copied();
         match (action % 32, leader) {
-            (0..3, Some(leader)) if variant % 4 < 3 => self.replicate(leader, peer_bits, 0),
-            (0..3, _) | (_, None) => self.start_election(n, peer_bits, variant % 4 > 0),
+            (0..3, Some(leader)) if option_choice % 4 < 3 => self.replicate(leader, peer_bits, 0),
+            (0..3, _) | (_, None) => self.start_election(n, peer_bits, option_choice % 4 > 0),
             (3..5, _) => self.count_votes(n),
             (5..7, Some(leader)) => self.append_entry(leader, None),
-            (7..13, Some(leader)) => self.propose_config_change(leader, peer_bits, variant),
-            (13..21, Some(leader)) => self.replicate(leader, peer_bits, variant),
-            (21..28, Some(leader)) => self.advance_commit_index(leader, peer_bits, variant % 8 == 0),
+            (7..13, Some(leader)) => self.propose_config_change(leader, peer_bits, option_choice),
+            (13..21, Some(leader)) => self.replicate(leader, peer_bits, option_choice),
+            (21..28, Some(leader)) => self.advance_commit_index(leader, peer_bits, option_choice % 8 == 0),
             (28, _) => self.crash(n),
             (29, _) => self.decommission_node(n),
             (30, _) => self.lose_last_entry(n),
@@ -195,7 +195,7 @@ impl ModelCluster {
 
     /// Node `n` starts an election, provided that it is a voter in its latest committed configuration
     /// or in a later, uncommitted configuration.
-    fn start_election(&mut self, n: usize, voter_mask: u8, tallies_at_once: bool) {
+    fn start_election(&mut self, n: usize, voter_mask: u8, counts_votes_immediately: bool) {
         let ModelNode { state, .. } = &self.nodes[n];
         let configs = self.configurations(n, &state.log);
         let last_committed_position = configs
@@ -220,7 +220,7 @@ impl ModelCluster {
                 self.handle_vote_request(voter, n, term);
             }
         }
-        if tallies_at_once {
+        if counts_votes_immediately {
             self.count_votes(n);
         }
     }

@@ -128,8 +128,8 @@ impl ReferenceChecker {
                 // A removed node never votes again, so count it as if it still stored the entries.
                 let removed_nodes =
                     (0..self.nodes.len()).filter(|n| self.committed_config.all_nodes() >> n & 1 == 0);
-                let replicas_and_removed = replicas.iter().copied().chain(removed_nodes).collect();
-                let is_still_on_quorum = is_quorum(self.last_quorum_config, &replicas_and_removed)
+                let replica_or_removed_nodes = replicas.iter().copied().chain(removed_nodes).collect();
+                let is_still_on_quorum = is_quorum(self.last_quorum_config, &replica_or_removed_nodes)
                     || is_quorum(self.committed_config, &replicas);
                 let is_lost = overwrites_committed && !is_still_on_quorum;
                 is_lost.then_some(Property::CommitDurability).into_iter().collect()

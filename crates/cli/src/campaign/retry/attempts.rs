@@ -30,7 +30,7 @@ const VARIATION_COUNT_RANGE: (u64, u64) = (2, 48);
 /// seeds.
 const OTHER_SEEDS_STEP_BUDGET: u64 = 30_000;
 /// The min and max number of other seeds with which a failure's scenario is rerun.
-const SEED_COUNT_RANGE: (u64, u64) = (2, 32);
+const OTHER_SEED_COUNT_RANGE: (u64, u64) = (2, 32);
 
 /// A strategy for reproducing a saved failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,7 +65,7 @@ pub(crate) struct SavedFailure {
     /// run.
     pub(crate) failure: Option<RecordedFailure>,
     pub(crate) recorded_plan: Plan,
-    pub(crate) original_plan: Option<Plan>,
+    pub(crate) unshrunk_plan: Option<Plan>,
     pub(crate) runner_factory: RunnerFactory,
     /// The waivers and known failures that apply now, rather than those recorded with the failure.
     pub(crate) exemptions: Exemptions,
@@ -186,14 +186,14 @@ impl SavedFailure {
     pub(crate) fn has_outdated_scenario(&self) -> bool {
         self.failure.as_ref().is_some_and(RecordedFailure::is_unmet_expectation)
             && self
-                .original_plan
+                .unshrunk_plan
                 .as_ref()
                 .is_some_and(|plan| single_run_plan(plan) != single_run_plan(&self.recorded_plan))
     }
 
     /// Returns true if the recorded run equals the run that first found the failure.
     fn is_unshrunk_run(&self) -> bool {
-        self.original_plan
+        self.unshrunk_plan
             .as_ref()
             .is_some_and(|plan| single_run_plan(plan) == single_run_plan(&self.recorded_plan))
     }
@@ -210,7 +210,7 @@ impl SavedFailure {
         let plan = match strategy {
             _ if !matches!(results.outcome, RetryOutcome::Passed) => None,
             RetryStrategy::AsRecorded => (!self.has_outdated_scenario()).then(|| plan.clone()),
-            RetryStrategy::OriginalSeed => self.original_plan.clone().filter(|_| !self.is_unshrunk_run()),
+            RetryStrategy::OriginalSeed => self.unshrunk_plan.clone().filter(|_| !self.is_unshrunk_run()),
             RetryStrategy::ExtendedDuration | RetryStrategy::NearbySchedules if !can_vary_schedule => None,
             RetryStrategy::ExtendedDuration => {
                 let run_for = plan.run_for.saturating_add(plan.run_for.max(plan.timing.election_timeout_max));
@@ -237,17 +237,17 @@ impl SavedFailure {
         };
         let variations =
             (0..count).filter_map(|index| self.job_for_plan(&vary_plan(&self.recorded_plan, index)).ok());
-        let reusable_original = self
-            .original_plan
+        let plan_for_other_seeds = self
+            .unshrunk_plan
             .iter()
             .filter(|plan| is_within_fault_model(plan) && (plan.free || !is_liveness_failure));
-        let other_seed_jobs = reusable_original.filter_map(|plan| {
+        let other_seed_jobs = plan_for_other_seeds.filter_map(|plan| {
             let count = results.runs_within_budget(
                 RetryStrategy::OriginalSeed,
                 OTHER_SEEDS_STEP_BUDGET,
-                SEED_COUNT_RANGE,
+                OTHER_SEED_COUNT_RANGE,
             );
-            let first_seed = plan.seed % (u64::MAX - SEED_COUNT_RANGE.1) + 1;
+            let first_seed = plan.seed % (u64::MAX - OTHER_SEED_COUNT_RANGE.1) + 1;
             let job = self.job_for_plan(&Plan { free: true, ..plan.clone() }).ok()?;
             Some(Job { seeds: SeedRange::new(first_seed, first_seed + count - 1)?, ..job })
         });
@@ -359,7 +359,7 @@ impl SavedFailure {
     }
 
     fn original_seed(&self) -> u64 {
-        self.original_plan.as_ref().unwrap_or(&self.recorded_plan).seed
+        self.unshrunk_plan.as_ref().unwrap_or(&self.recorded_plan).seed
     }
 
     /// Describes which retry failed, and how. `violated_property` is the property that the retry violated.

@@ -7,7 +7,7 @@ use crate::campaign::retry::attempts::{
 };
 use crate::error::CliError;
 use crate::files::{find_scenarios, read};
-use crate::output::capsule_store::{CapsuleSize, ProtectedCapsule, file_name};
+use crate::output::capsule_store::{CapsuleSortKey, ProtectedCapsule, file_name};
 use crate::output::eprint;
 use crate::output::report_folder::ReportFolder;
 use std::collections::BTreeSet;
@@ -41,7 +41,7 @@ pub(crate) struct RetriedCapsule {
 struct StoredCapsule {
     path: String,
     failure: RecordedFailure,
-    size: CapsuleSize,
+    size: CapsuleSortKey,
 }
 
 /// Retries each saved failure whose scenario, system and planted bugs match one of `jobs`. The
@@ -82,7 +82,7 @@ impl StoredCapsule {
         let saved_failure = SavedFailure {
             failure: Some(failure.clone()),
             recorded_plan,
-            original_plan: Some(unshrunk_plan),
+            unshrunk_plan: Some(unshrunk_plan),
             runner_factory: origin_job.runner,
             exemptions: origin_job.scenario.exemptions().clone(),
         };
@@ -91,7 +91,7 @@ impl StoredCapsule {
                 Self {
                     path: path.display().to_string(),
                     failure,
-                    size: CapsuleSize::of_capsule_text(scenario.text()),
+                    size: CapsuleSortKey::of_capsule_text(scenario.text()),
                 },
                 saved_failure,
             )
@@ -123,18 +123,19 @@ impl StoredCapsule {
             }
             RetryOutcome::Failed(strategy, failed_run) => {
                 let (_, run) = &**failed_run;
-                let current_capsule = saved_failure.capsule_of_failed_run(*strategy, run);
-                let current_property = current_capsule.as_ref().map(|(failure, _)| failure.property);
-                if let Some(path_and_property) = current_capsule
-                    .and_then(|(failure, text)| self.store_current_run(&failure, &text, folder))
+                let failed_retry_capsule = saved_failure.capsule_of_failed_run(*strategy, run);
+                let failed_retry_property =
+                    failed_retry_capsule.as_ref().map(|(failure, _)| failure.property);
+                if let Some(path_and_property) = failed_retry_capsule
+                    .and_then(|(failure, text)| self.save_failed_retry(&failure, &text, folder))
                 {
                     (path, property) = path_and_property;
                 }
-                let is_protected = current_property.is_none()
+                let is_protected = failed_retry_property.is_none()
                     || saved_failure.shows_same_failure(run) && *strategy != RetryStrategy::OriginalSeed;
                 (
                     RetryResult::Fails,
-                    Some(saved_failure.describe_failed_retry(*strategy, run, current_property)),
+                    Some(saved_failure.describe_failed_retry(*strategy, run, failed_retry_property)),
                     is_protected,
                 )
             }
@@ -150,7 +151,7 @@ impl StoredCapsule {
 
     /// Saves the run of a failed retry as a separate file, unless it is identical to the run already
     /// saved. Returns the path of the new file and the violated property.
-    fn store_current_run(
+    fn save_failed_retry(
         &self,
         failure: &RecordedFailure,
         text: &str,

@@ -49,11 +49,11 @@ pub(crate) fn is_within_fault_model(plan: &Plan) -> bool {
 pub(crate) fn vary_plan(recorded_plan: &Plan, variation_index: u64) -> Plan {
     let mut rng = Rng(mix(recorded_plan.seed, variation_index));
     let mut plan = Plan { seed: rng.next_below(1 << 32), ..recorded_plan.clone() };
-    let (cycle, stretch_percent) = (
+    let (stretch_round, stretch_percent) = (
         variation_index / TIMELINE_STRETCH_PERCENTS.len() as u64,
         TIMELINE_STRETCH_PERCENTS[variation_index as usize % TIMELINE_STRETCH_PERCENTS.len()],
     );
-    let jitter_percent = if cycle % 2 == 1 { 30 } else { 0 };
+    let jitter_percent = if stretch_round % 2 == 1 { 30 } else { 0 };
     rescale_timeline(&mut plan, |time| {
         scale_by_percent(
             scale_by_percent(time, stretch_percent),
@@ -65,7 +65,7 @@ pub(crate) fn vary_plan(recorded_plan: &Plan, variation_index: u64) -> Plan {
     if let Distribution::Constant(fsync_latency) = &mut plan.disk.sync {
         *fsync_latency /= [1, 1, 2, 10][rng.next_below(4) as usize];
     }
-    if cycle % 4 >= 2 {
+    if stretch_round % 4 >= 2 {
         plan.timeline
             .iter_mut()
             .for_each(|timeline_entry| shift_trigger_count(&mut timeline_entry.act, &mut rng));

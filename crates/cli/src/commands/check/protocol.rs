@@ -10,7 +10,7 @@ use whitewater_campaign::batch::Overrides;
 use whitewater_check::internal::exercised::ExercisedChecks;
 use whitewater_check::property::Property;
 use whitewater_report::format::format_number;
-use whitewater_report::internal::unexercised_basic_checks;
+use whitewater_report::internal::unexercised_core_check_messages;
 use whitewater_scenario::plan::Plan;
 use whitewater_sim::replica::Unsupported;
 use whitewater_sim::run::{Runner, Settings};
@@ -76,7 +76,7 @@ pub(crate) fn check_protocol(
         0 => "nothing was committed".to_owned(),
         commit_count => format!("{} entries were committed", format_number(commit_count)),
     };
-    let untested_lines: String = unexercised_basic_checks(exercised_checks)
+    let untested_lines: String = unexercised_core_check_messages(exercised_checks)
         .iter()
         .map(|untested_check| format!("  not tested: {untested_check}\n"))
         .collect();

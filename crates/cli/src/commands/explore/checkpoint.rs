@@ -47,7 +47,7 @@ impl<'a> CheckpointFile<'a> {
         let next_write_ms = AtomicU64::new(MIN_CHECKPOINT_INTERVAL.as_millis() as u64);
         let checkpoint = Self { file, identity, opened_at: Instant::now(), next_write_ms };
         let resume_from = match saved_state {
-            Ok(saved_state) => saved_state.map_err(|reason| checkpoint.warn_of_restart(reason)).ok(),
+            Ok(saved_state) => saved_state.map_err(|reason| checkpoint.warn_search_restarts(reason)).ok(),
             Err(error) if error.kind() == ErrorKind::NotFound => None,
             Err(error) => {
                 return Err(CliError::usage(format!(
@@ -59,7 +59,7 @@ impl<'a> CheckpointFile<'a> {
         Ok((checkpoint, resume_from))
     }
 
-    pub(super) fn warn_of_restart(&self, reason: impl Display) {
+    pub(super) fn warn_search_restarts(&self, reason: impl Display) {
         eprint(format_args!("warning: {}: {reason}; restarting the search", self.file.display()));
     }
 

@@ -11,7 +11,7 @@ use crate::replay::capsule::explain_capsule;
 use std::fs;
 use std::path::Path;
 use whitewater_campaign::batch::RunnerFactory;
-use whitewater_campaign::capsule::{explored_capsule_with, fact_texts};
+use whitewater_campaign::capsule::{explored_capsule_with, violation_messages};
 use whitewater_campaign::explore::Violation;
 use whitewater_check::exemptions::Exemptions;
 use whitewater_check::property::Property;
@@ -51,7 +51,7 @@ pub(super) fn save_capsule(
                 "the search found a violation of {} that did not reproduce; the system \
                  is nondeterministic or sensitive to millisecond timing\n  {}",
                 property.name(),
-                fact_texts(&violation.finding).join("\n  ")
+                violation_messages(&violation.finding).join("\n  ")
             ),
         ));
     };
@@ -68,8 +68,8 @@ pub(super) fn save_capsule(
     Ok(Counterexample { property, step: violation_step, capsule })
 }
 
-/// Returns true if the saved run `old_capsule` must not be overwritten by `new`: it is smaller, and either
-/// still reproduces or was recorded with another system.
+/// Returns true if the saved run `old_capsule` must not be overwritten by `new_capsule`: it is
+/// smaller, and either still reproduces or was recorded with another system.
 fn must_keep_old_capsule(
     old_capsule: &str,
     new_capsule: &str,

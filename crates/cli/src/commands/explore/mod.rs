@@ -129,7 +129,7 @@ struct SearchSession<'a> {
 }
 
 impl SearchSession<'_> {
-    /// Runs a search until it ends, is stopped, or has `max_states` states.
+    /// Runs a search until it ends, is stopped, or has found `max_states` states.
     fn run(
         &self,
         search: &Search,
@@ -174,7 +174,7 @@ impl SearchSession<'_> {
             // different state than the stored one, the checkpoint is invalid and the search restarts.
             match self.run(search, resume_from, checkpoint, u64::MAX) {
                 Ok(outcome) => return Ok((outcome, true)),
-                Err(reason) => checkpoint_file.warn_of_restart(reason),
+                Err(reason) => checkpoint_file.warn_search_restarts(reason),
             }
         }
         Ok((self.run(search, None, checkpoint, u64::MAX)?, false))

@@ -43,7 +43,7 @@ pub(crate) fn wants_debugger(args: &ReplayArgs) -> bool {
 }
 
 impl DebuggerScript {
-    /// Parses the arguments, for a cluster with `nodes` nodes.
+    /// Parses the arguments, for a cluster with `node_count` nodes.
     ///
     /// # Errors
     ///

@@ -56,7 +56,7 @@ impl TestBudget {
         if budget_factor.is_none() && find_profile(name).is_none() {
             return Err(unknown_profile_error(name, project));
         }
-        let TestProfile { step_budget: budget, uses_random_seeds: new_seeds, skipped_scenarios } =
+        let TestProfile { step_budget: budget, uses_random_seeds, skipped_scenarios } =
             find_profile(name).cloned().unwrap_or_default();
         let default_steps =
             if system == EXTERNAL_SYSTEM { DEFAULT_EXTERNAL_STEP_BUDGET } else { DEFAULT_STEP_BUDGET };
@@ -64,7 +64,7 @@ impl TestBudget {
             find_profile("default").and_then(|profile| profile.step_budget).unwrap_or(default_steps);
         let steps =
             args.budget.or(budget).unwrap_or(default_steps.saturating_mul(budget_factor.unwrap_or(1)));
-        let random_by_default = new_seeds.unwrap_or(name == "nightly") && !args.regressions;
+        let random_by_default = uses_random_seeds.unwrap_or(name == "nightly") && !args.regressions;
         let (first_seed, has_random_seeds) = args.first_seed(random_by_default);
         if has_random_seeds && (args.resume || args.shard.is_some_and(|shard| shard.total() > 1)) {
             let message = "--shard and --resume need the same seeds in every process, but these are random";
@@ -75,7 +75,7 @@ impl TestBudget {
     }
 
     /// Returns how many runs of `steps_per_run` steps each fit into `share / total_shares` of the step budget.
-    pub(super) fn affordable_runs(&self, steps_per_run: u64, share: u64, total_shares: u64) -> u64 {
+    pub(super) fn runs_within_budget_share(&self, steps_per_run: u64, share: u64, total_shares: u64) -> u64 {
         self.steps / total_shares * share / steps_per_run
     }
 
@@ -95,7 +95,7 @@ impl TestBudget {
         let steps_per_run = run_seconds * u64::from(plan.nodes) * STEPS_PER_NODE_SECOND;
         self.seed_range(
             scenario,
-            self.affordable_runs(steps_per_run, 1, PROJECT_BUDGET_DIVISOR * scenario_count),
+            self.runs_within_budget_share(steps_per_run, 1, PROJECT_BUDGET_DIVISOR * scenario_count),
         )
     }
 }

@@ -43,25 +43,32 @@ pub(super) fn record_untested_features(
         } else {
             format!("if implemented, accept in `System::configure`: {options}")
         };
-        suite.omit(features.join(", "), hint);
+        suite.add_coverage_gap(features.join(", "), hint);
     }
     if !probe.supports_action("transfer") {
-        let declaration = if is_external_program { "`transfer` in `hello`" } else { "`Ability::Transfer`" };
-        suite.omit("leadership transfer", format!("if implemented, declare {declaration}"));
+        let transfer_declaration_hint =
+            if is_external_program { "`transfer` in `hello`" } else { "`Ability::Transfer`" };
+        suite.add_coverage_gap(
+            "leadership transfer",
+            format!("if implemented, declare {transfer_declaration_hint}"),
+        );
     }
     if probe.rejects_forced_timeouts() {
-        suite.omit("forced election timeouts", "the election timer is declared unforceable");
+        suite.add_coverage_gap("forced election timeouts", "the election timer is declared unforceable");
     }
     for (option, feature) in
         FEATURES_BY_OPTION.into_iter().filter(|(option, _)| used_options.get(*option) == Some(&(0, 0)))
     {
-        suite.omit(feature, format!("{option} is always 0; allow other values"));
+        suite.add_coverage_gap(feature, format!("{option} is always 0; allow other values"));
     }
     let mut unused_options = declared_options(system, probe);
     unused_options.retain(|option| !used_options.contains_key(*option));
     if !unused_options.is_empty() {
-        let gap_description = format!("other values of {}", unused_options.join(", "));
-        suite.omit(gap_description, "list values or a range under [options] in whitewater.toml");
+        let untested_description = format!("other values of {}", unused_options.join(", "));
+        suite.add_coverage_gap(
+            untested_description,
+            "list values or a range under [options] in whitewater.toml",
+        );
     }
 }
 

@@ -59,7 +59,7 @@ fn update_known_failure_tables(
         Some(Err(item)) if item.as_array().is_some_and(toml_edit::Array::is_empty) => ArrayOfTables::new(),
         Some(Err(_)) => return Err(format!("write each known failure as a table `[[{KNOWN_FAILURE_KEY}]]`")),
     };
-    let mut unlisted_causes: BTreeMap<&Cause, u64> = cause_counts
+    let mut causes_without_table: BTreeMap<&Cause, u64> = cause_counts
         .new
         .iter()
         .chain(&cause_counts.known)
@@ -67,11 +67,11 @@ fn update_known_failure_tables(
         .collect();
     let superseded_causes: BTreeSet<&Cause> = cause_counts.replaces.values().flatten().collect();
     let (mut superseded_reasons, mut change_lines) = (BTreeMap::new(), Vec::new());
-    let runs_by_cause = unlisted_causes.clone();
-    let is_appended_at_end = tables.iter().all(|table| table.position().is_none());
+    let runs_by_cause = causes_without_table.clone();
+    let has_only_new_tables = tables.iter().all(|table| table.position().is_none());
     for table in tables.iter_mut() {
         let Some(cause) = parse_cause(table) else { continue };
-        unlisted_causes.remove(&cause);
+        causes_without_table.remove(&cause);
         let runs = runs_by_cause.get(&cause).copied();
         if superseded_causes.contains(&cause) {
             change_lines.push(format!("replaced {cause}"));
@@ -87,7 +87,9 @@ fn update_known_failure_tables(
         set_frequency(table, runs.unwrap_or(0), step_budget);
     }
     tables.retain(|table| parse_cause(table).is_none_or(|cause| !superseded_causes.contains(&cause)));
-    for (cause, runs) in unlisted_causes.into_iter().filter(|(cause, _)| !superseded_causes.contains(cause)) {
+    for (cause, runs) in
+        causes_without_table.into_iter().filter(|(cause, _)| !superseded_causes.contains(cause))
+    {
         let old_reasons = cause_counts
             .replaces
             .get(cause)
@@ -105,7 +107,7 @@ fn update_known_failure_tables(
     }
     // Comments at the end of the file belong to the table above them, so keep them above the appended
     // tables.
-    if let Some(first_table) = tables.get_mut(0).filter(|_| is_appended_at_end) {
+    if let Some(first_table) = tables.get_mut(0).filter(|_| has_only_new_tables) {
         let trailing_comments = document.trailing().as_str().unwrap_or_default();
         first_table.decor_mut().set_prefix(format!("{trailing_comments}\n{inline_comments}"));
         document.set_trailing("");

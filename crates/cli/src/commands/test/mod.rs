@@ -13,7 +13,7 @@ use crate::error::CliError;
 use crate::exit::Exit;
 use crate::input::batches::{PreparedScenario, load_scenarios, prepare_scenarios, require_unique_names};
 use crate::input::load::LoadedScenario;
-use crate::input::overrides::{custom_binary_system, has_default_conditions};
+use crate::input::overrides::{custom_default_system, uses_default_config};
 use crate::input::systems::select_system;
 use crate::output::eprint;
 use crate::project::Project;
@@ -49,8 +49,8 @@ pub(crate) fn test(
         .iter()
         .filter(|suite_entry| suite_entry.missing_feature(&mut probe).is_none())
         .collect();
-    let total_shares = suite_entries.iter().map(|suite_entry| suite_entry.budget_share).sum();
-    let supported_count = suite_entries.len();
+    let total_budget_shares = suite_entries.iter().map(|suite_entry| suite_entry.budget_share).sum();
+    let supported_scenario_count = suite_entries.len();
     // With `--set`, load only the selected scenarios, because the override may be invalid for the
     // others.
     suite_entries.retain(|suite_entry| {
@@ -72,12 +72,18 @@ pub(crate) fn test(
     let all_jobs = build_jobs(&rows, &test_args.folder.report_dir);
     let mut suite = Suite::new(&test_args.profile, budget.steps, budget.first_seed);
     gaps::record_untested_features(&mut suite, &rows, system, &mut probe);
-    project.into_iter().for_each(|project| record_assumptions(&mut suite, project));
-    assign_seeds(&mut rows, &budget, total_shares, test_args.only.is_empty(), &mut suite);
+    project.into_iter().for_each(|project| record_excluded_faults(&mut suite, project));
+    assign_seeds(&mut rows, &budget, total_budget_shares, test_args.only.is_empty(), &mut suite);
     if test_args.regressions {
         rows.clear();
     } else {
-        filter_scenarios(&mut rows, supported_count - suite_entries.len(), test_args, &budget, &mut suite)?;
+        filter_scenarios(
+            &mut rows,
+            supported_scenario_count - suite_entries.len(),
+            test_args,
+            &budget,
+            &mut suite,
+        )?;
         check_name_filters(test_args, &scenarios)?;
         print_test_plan(&rows, test_args, &budget, global_args);
     }
@@ -85,8 +91,8 @@ pub(crate) fn test(
         suite::find_scenario(&row.scenario_info.file)
             .is_some_and(|suite_entry| suite_entry.has_performance_bounds(system.name))
     };
-    if !has_default_conditions(&test_args.changes) && rows.iter().any(has_performance_bounds) {
-        suite.omit("performance bounds", "they apply only without [options], [assume] and --set");
+    if !uses_default_config(&test_args.changes) && rows.iter().any(has_performance_bounds) {
+        suite.add_coverage_gap("performance bounds", "they apply only without [options], [assume] and --set");
     }
     // Add this warning last, so that it is printed directly above the final result.
     record_unused_project(&mut suite, global_args);
@@ -112,21 +118,27 @@ pub(crate) fn test(
         .run(&mut hooks)
 }
 
-/// Lists the faults that the project's `[assume]` table rules out as not tested.
-fn record_assumptions(suite: &mut Suite, project: &Project) {
+/// Records in the suite's report that the faults which the project's `[assume]` table rules out
+/// were not tested.
+fn record_excluded_faults(suite: &mut Suite, project: &Project) {
     if project.assumes_ordered_links {
-        suite.omit("reordering on a link", "remove `ordered_links` if your transport can reorder");
+        suite
+            .add_coverage_gap("reordering on a link", "remove `ordered_links` if your transport can reorder");
     }
     if project.assumes_ordered_writes {
-        suite.omit("reordering of unsynced writes", "remove `ordered_writes` if your storage can reorder");
+        suite.add_coverage_gap(
+            "reordering of unsynced writes",
+            "remove `ordered_writes` if your storage can reorder",
+        );
     }
 }
 
-/// Lists the system of a project file that was found in a subfolder, but not used, as not tested.
+/// If a project file was found in a subfolder but not used, records in the suite's report that its
+/// system was not tested.
 fn record_unused_project(suite: &mut Suite, global_args: &GlobalArgs) {
     if let Some(file) = &global_args.unused_project {
         let file = shell_quote(&file.to_string_lossy());
-        suite.omit(format!("THE SYSTEM IN {file}"), format!("pass --project {file}"));
+        suite.add_coverage_gap(format!("THE SYSTEM IN {file}"), format!("pass --project {file}"));
     }
 }
 
@@ -137,7 +149,7 @@ fn system_under_test<'a>(
 ) -> Result<&'a SystemEntry, CliError> {
     let chosen_system =
         test_args.changes.system.as_deref().or_else(|| global_args.project.as_ref()?.system_name());
-    let chosen_system = chosen_system.or(custom_binary_system(systems));
+    let chosen_system = chosen_system.or(custom_default_system(systems));
     if chosen_system.is_none() && test_args.changes.bugs.is_empty() {
         let reason =
             if global_args.project.is_some() { "the project names no system" } else { "no whitewater.toml" };
@@ -160,7 +172,7 @@ fn system_under_test<'a>(
 fn assign_seeds(
     rows: &mut Vec<PreparedScenario<'_>>,
     budget: &TestBudget,
-    total_shares: u64,
+    total_budget_shares: u64,
     may_drop_optional: bool,
     suite: &mut Suite,
 ) {
@@ -175,10 +187,10 @@ fn assign_seeds(
                     budget.project_scenario_seeds(&scenario_info.scenario, project_scenario_count)
                 }
                 (Seeds::Free(_), Some(suite_entry)) => {
-                    match budget.affordable_runs(
+                    match budget.runs_within_budget_share(
                         suite_entry.estimated_steps(budget.system),
                         suite_entry.budget_share,
-                        total_shares,
+                        total_budget_shares,
                     ) {
                         0 if suite_entry.is_optional && may_drop_optional => return false,
                         runs => budget.seed_range(&scenario_info.scenario, runs),
@@ -189,8 +201,8 @@ fn assign_seeds(
         true
     });
     if rows.len() < total_count {
-        let gap_description = pluralize((total_count - rows.len()) as u64, "longer scenario");
-        suite.omit(gap_description, "use a larger --profile or --budget");
+        let untested_description = pluralize((total_count - rows.len()) as u64, "longer scenario");
+        suite.add_coverage_gap(untested_description, "use a larger --profile or --budget");
     }
 }
 
@@ -263,7 +275,7 @@ fn check_skipped_names(project: &Project, scenarios: &[LoadedScenario]) -> Resul
 /// omissions in the suite's report.
 fn filter_scenarios(
     rows: &mut Vec<PreparedScenario<'_>>,
-    unloaded_count: usize,
+    unloaded_scenario_count: usize,
     test_args: &TestArgs,
     budget: &TestBudget,
     suite: &mut Suite,
@@ -278,10 +290,12 @@ fn filter_scenarios(
     let skipped_names: Vec<String> =
         rows.extract_if(.., is_skipped).map(|row| row.scenario_info.name).collect();
     if !skipped_names.is_empty() {
-        suite
-            .omit(skipped_names.join(", "), format!("remove from `skip` in [profile.{}]", test_args.profile));
+        suite.add_coverage_gap(
+            skipped_names.join(", "),
+            format!("remove from `skip` in [profile.{}]", test_args.profile),
+        );
     }
-    let total_count = rows.len() + unloaded_count;
+    let total_count = rows.len() + unloaded_scenario_count;
     rows.retain(|row| is_selected(test_args, &row.scenario_info.name));
     if rows.is_empty() {
         let message = "nothing ran: no scenario is selected; `test -v` lists them";

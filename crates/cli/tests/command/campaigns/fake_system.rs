@@ -52,7 +52,7 @@ pub(crate) fn verdict_for_letter(plan: &Plan, outcome_letter: char) -> Result<Ve
     let position = At { time: 2, step: 2, ..At::default() };
     let violation_of =
         |property| Some(Finding { property, at: position, facts: vec![Fact::new(position, "no")] });
-    let unmet_results = |description: &str, over_seeds| {
+    let unmet_expectation_results = |description: &str, over_seeds| {
         vec![ExpectationResult {
             what: description.to_owned(),
             measured: "no".to_owned(),
@@ -62,11 +62,18 @@ pub(crate) fn verdict_for_letter(plan: &Plan, outcome_letter: char) -> Result<Ve
     };
     Ok(match outcome_letter {
         'v' => Verdict { violation: violation_of(Property::LogMatching), ..passing_verdict(plan) },
-        'u' => Verdict { expected: unmet_results("finally done", false), ..passing_verdict(plan) },
-        'n' => Verdict { expected: unmet_results("sometimes seen", true), ..passing_verdict(plan) },
-        'd' => Verdict { expected: unmet_results(SEARCH_FINISHES_KEY, false), ..passing_verdict(plan) },
+        'u' => {
+            Verdict { expected: unmet_expectation_results("finally done", false), ..passing_verdict(plan) }
+        }
+        'n' => {
+            Verdict { expected: unmet_expectation_results("sometimes seen", true), ..passing_verdict(plan) }
+        }
+        'd' => Verdict {
+            expected: unmet_expectation_results(SEARCH_FINISHES_KEY, false),
+            ..passing_verdict(plan)
+        },
         'l' => Verdict {
-            expected: unmet_results(RECOVERY_EXPECTATION_KEY, false),
+            expected: unmet_expectation_results(RECOVERY_EXPECTATION_KEY, false),
             stalled: violation_of(Property::Progress),
             settling: RecoveryOutcome::Stalled,
             ..passing_verdict(plan)

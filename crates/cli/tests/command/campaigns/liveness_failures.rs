@@ -61,9 +61,9 @@ fn liveness_failure_is_shrunk_and_saved_for_replay() {
     let mut scenario: Value = serde_json::from_str(&fs::read_to_string(&capsule_file).unwrap()).unwrap();
     scenario.as_object_mut().unwrap().remove("found");
     scenario["expect"] = serde_json::json!([{ "violates": "progress" }]);
-    let expecting_file = report_dir.join("expected.json");
-    fs::write(&expecting_file, scenario.to_string()).unwrap();
-    let explanation = stdout(&whitewater(&["why", path_str(&expecting_file)]));
+    let expects_violation_file = report_dir.join("expected.json");
+    fs::write(&expects_violation_file, scenario.to_string()).unwrap();
+    let explanation = stdout(&whitewater(&["why", path_str(&expects_violation_file)]));
     assert!(
         explanation.contains(&format!(")\n{FAILURE_HEADING}\n"))
             && explanation.contains("fault injection ends"),
@@ -136,8 +136,8 @@ fn fuzzing_finds_the_membership_change_deadlock_in_the_noraft_library() {
     );
 }
 
-/// After a node's disk is wiped, the leader's match index for that node is still up to date with
-/// the leader's log, so the leader never resends the lost entries.
+/// After a node's disk is wiped, the leader's match index for that node still covers the lost
+/// entries, so the leader never resends them.
 #[test]
 fn wiped_node_that_never_catches_up_is_not_a_liveness_failure() {
     let scenario = r#"{ "version": 1, "name": "emptied", "about": "n3 loses its disk and comes back.",

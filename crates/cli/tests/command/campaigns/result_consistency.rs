@@ -128,7 +128,7 @@ fn interrupted_or_incomplete_campaign_never_reports_a_pass() {
 }
 
 #[test]
-fn skipped_liveness_probes_are_counted_in_runs_and_merged_shards() {
+fn skipped_liveness_checks_are_counted_in_runs_and_merged_shards() {
     let scenario = r#"{ "version": 1, "name": "lost", "about": "A test.", "nodes": 3, "run_for": "2s", "timeline": [
         { "at": "0s", "do": { "drop": { "kind": "TimeoutNow" } }, "standing": true },
         { "at": "1s", "do": { "transfer": { "to": "follower" } } }] }"#;

@@ -148,8 +148,8 @@ fn campaign_and_merged_reports_list_waived_properties() {
     assert_eq!(read_summary(&unsharded_dir), read_summary(&merged_dir));
 }
 
-/// With many keys, most reads from a stale replica still return the correct value, but checking
-/// them uses up the run's limited number of linearizability searches.
+/// With many keys, most reads from a stale node still return the correct value, but checking them
+/// uses up the run's limited number of linearizability searches. A stale read must still be found.
 #[test]
 fn stale_read_is_still_detected_when_read_invariants_are_waived() {
     let text = r#"{ "version": 1, "name": "a", "about": "A.", "nodes": 3, "run_for": "4s",

@@ -20,7 +20,7 @@ fn create_project(name: &str, event_kind: &str, shell_action: &str) -> PathBuf {
     temp_dir_with(&format!("limits-{name}"), &files)
 }
 
-fn print_response_command(response: &str) -> String {
+fn shell_command_printing(response: &str) -> String {
     format!("printf '%s\\n' '{response}'")
 }
 
@@ -85,7 +85,7 @@ fn program_that_stops_reading_its_input_times_out() {
 #[test]
 fn child_processes_end_with_the_program() {
     for (last_command, expected_code) in
-        [(print_response_command(r#"{"name":"odd"}"#), 3), ("exit 1".to_owned(), 2)]
+        [(shell_command_printing(r#"{"name":"odd"}"#), 3), ("exit 1".to_owned(), 2)]
     {
         let folder = create_project(
             "children",
@@ -107,7 +107,7 @@ fn child_processes_end_with_the_program() {
 #[test]
 fn client_command_has_the_same_id_in_the_program_and_the_trace() {
     for command_id in ["c1#1", "c0#1"] {
-        let refuse_action = print_response_command(&format!(
+        let refuse_action = shell_command_printing(&format!(
             r#"{{"effects":[{{"refuse":{{"command":"{command_id}"}}}}],"panic":"end"}}"#
         ));
         let folder = create_project("names", "request", &format!(r#"echo "$line" >&2; {refuse_action}"#));
@@ -132,7 +132,7 @@ fn out_of_range_node_ids_and_log_indexes_are_protocol_errors() {
         let folder = create_project(
             "range",
             "timer",
-            &print_response_command(&format!(r#"{{"effects":[{effect}]}}"#)),
+            &shell_command_printing(&format!(r#"{{"effects":[{effect}]}}"#)),
         );
         assert_cli_output(&folder, "run calm.json", 1, expected);
     }
@@ -141,14 +141,14 @@ fn out_of_range_node_ids_and_log_indexes_are_protocol_errors() {
 #[test]
 fn program_output_cannot_forge_result_lines_or_ci_commands() {
     let forged_text = r"a\n::warning::b\n  ::warning::c ##[error]d\nPASSED e";
-    let panic_action = print_response_command(&format!(r#"{{"panic":"{forged_text}"}}"#));
+    let panic_action = shell_command_printing(&format!(r#"{{"panic":"{forged_text}"}}"#));
     for (event_kind, shell_action, command_line, expected_code) in [
         ("timer", panic_action.clone(), "run calm.json", 1),
         ("timer", panic_action.clone(), "fuzz calm.json --seed 1 --no-shrink", 1),
         ("timer", panic_action, "check", 2),
         ("timer", format!(r#"printf '{forged_text}' >&2; echo '{{"panic":"x"}}'"#), "run calm.json", 1),
         ("hello", format!("printf '{forged_text}' >&2; exit 1"), "check", 2),
-        ("hello", print_response_command(&format!(r#"{{"name":"{forged_text}"}}"#)), "check", 0),
+        ("hello", shell_command_printing(&format!(r#"{{"name":"{forged_text}"}}"#)), "check", 0),
     ] {
         let output = assert_cli_output(
             &create_project("text", event_kind, &shell_action),
@@ -166,7 +166,7 @@ fn hung_program_is_not_reported_as_nondeterministic() {
     // The process ID simulates output that depends on when the program was interrupted.
     let timeout_response =
         r#"{"effects":[{"set_interval_timer":'$$'}],"panic":"TimeoutError: step took over 4 s\n'$$'"}"#;
-    for shell_action in [print_response_command(timeout_response), "echo $$ >&2; sleep 60".to_owned()] {
+    for shell_action in [shell_command_printing(timeout_response), "echo $$ >&2; sleep 60".to_owned()] {
         assert_cli_output(
             &create_project("hang", "start", &shell_action),
             "run calm.json --twice --step-timeout 1s",
@@ -181,7 +181,7 @@ fn timeout_flags_override_the_project_file() {
     let folder = create_project(
         "flags",
         "timer",
-        &print_response_command(r#"{"panic":"has '$WHITEWATER_STEP_TIMEOUT_MS' ms"}"#),
+        &shell_command_printing(r#"{"panic":"has '$WHITEWATER_STEP_TIMEOUT_MS' ms"}"#),
     );
     let write_config_line =
         |line| fs::write(folder.join("whitewater.toml"), format!("program = 'sh odd.sh'\n{line}")).unwrap();

@@ -12,7 +12,7 @@
 //! entries durable. A crash therefore loses less data here than it could in production.
 
 use crate::message::Message;
-use crate::server::{self, Header, Moment, Request, Server, Setup};
+use crate::server::{self, EventTiming, Header, Request, Server, StartConfig};
 use whitewater::prelude::*;
 use whitewater::sim::draws;
 
@@ -50,7 +50,7 @@ pub(crate) struct Node {
     /// The latest snapshot written to the simulated disk.
     snapshot: Snapshot,
     tick_interval: Nanos,
-    timeout_source: TimeoutSource,
+    election_timeout_source: ElectionTimeoutSource,
     last_applied: Index,
     /// The lowest log index that changed since the simulator last observed this node.
     first_changed_index: Option<Index>,
@@ -58,7 +58,7 @@ pub(crate) struct Node {
 
 /// The seed and range from which a node's election timeouts are drawn.
 #[derive(Clone, Copy, Debug)]
-struct TimeoutSource {
+struct ElectionTimeoutSource {
     seed: u64,
     min_ms: u64,
     max_ms: u64,
@@ -94,22 +94,22 @@ impl System for CanonicalRaft {
             snapshot,
             ..
         } = state;
-        let timeout_source =
-            TimeoutSource { seed, min_ms: to_millis(min_timeout), max_ms: to_millis(max_timeout) };
-        let setup = Setup {
+        let election_timeout_source =
+            ElectionTimeoutSource { seed, min_ms: to_millis(min_timeout), max_ms: to_millis(max_timeout) };
+        let setup = StartConfig {
             id: to_server_id(state.node),
             voters: state.voters.into(),
             term: hard_state.term + 1,
             vote: hard_state.vote.map_or(0, to_server_id),
             heartbeat_ms: to_millis(heartbeat),
-            election_timeout_ms: timeout_source.min_ms,
+            election_timeout_ms: election_timeout_source.min_ms,
             pre_vote: self.pre_vote.into(),
             snapshot_every: self.snapshot_every,
             snapshot_index: if snapshot.last_index > 0 { snapshot.last_index + 1 } else { 0 },
             snapshot_term: snapshot.last_term + 1,
         };
         let log: Vec<server::Entry> = state.log.iter().map(to_lib_entry).collect();
-        let server = Server::start(&setup, &log, timeout_source.timing_at(effects.clock()));
+        let server = Server::start(&setup, &log, election_timeout_source.timing_at(effects.clock()));
         let tick_interval = (heartbeat / TICKS_PER_HEARTBEAT).max(1);
         // Stagger the first tick so that nodes do not tick in lockstep.
         effects.set_interval_timer(1 + seed % tick_interval);
@@ -118,7 +118,7 @@ impl System for CanonicalRaft {
             hard_state,
             snapshot,
             tick_interval,
-            timeout_source,
+            election_timeout_source,
             last_applied: 0,
             first_changed_index: None,
         };
@@ -131,7 +131,7 @@ impl Replica for Node {
     type Message = Message;
 
     fn handle(&mut self, event: Event<'_, Message>, effects: &mut Effects<'_, Self>) {
-        let timing = self.timeout_source.timing_at(effects.clock());
+        let timing = self.election_timeout_source.timing_at(effects.clock());
         match event {
             Event::Timer(Timer::Interval) => {
                 effects.set_interval_timer(self.tick_interval);
@@ -269,12 +269,12 @@ impl Observe for Node {
     }
 }
 
-impl TimeoutSource {
+impl ElectionTimeoutSource {
     /// Returns the library's clock and a random election timeout for simulated time `clock`.
-    fn timing_at(self, clock: Nanos) -> Moment {
+    fn timing_at(self, clock: Nanos) -> EventTiming {
         let Self { seed, min_ms, max_ms } = self;
         let election_timeout_ms = min_ms + draws::mix(seed, clock) % (max_ms - min_ms + 1);
-        Moment { clock_ms: CLOCK_START_MS + to_millis(clock), election_timeout_ms }
+        EventTiming { clock_ms: CLOCK_START_MS + to_millis(clock), election_timeout_ms }
     }
 }
 

@@ -6,10 +6,11 @@
 use std::ptr::{self, NonNull};
 use std::slice;
 
-/// The clock and election timeout that the library may read while it handles an event.
+/// The clock and election timeout that the library may read while it handles an event. Mirrors
+/// `struct moment` in C.
 #[repr(C)]
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Moment {
+pub(crate) struct EventTiming {
     pub(crate) clock_ms: u64,
     pub(crate) election_timeout_ms: u64,
 }
@@ -39,10 +40,10 @@ pub(crate) struct Header {
     pub(crate) state: u64,
 }
 
-/// The options and persisted state from which a node starts.
+/// The options and persisted state from which a node starts. Mirrors `struct setup` in C.
 #[repr(C)]
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Setup {
+pub(crate) struct StartConfig {
     pub(crate) id: u64,
     pub(crate) voters: u64,
     pub(crate) term: u64,
@@ -55,10 +56,10 @@ pub(crate) struct Setup {
     pub(crate) snapshot_term: u64,
 }
 
-/// A copy of a node's Raft state.
+/// A copy of a node's Raft state. Mirrors `struct view` in C.
 #[repr(C)]
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct View {
+pub(crate) struct RaftState {
     pub(crate) state: u64,
     pub(crate) term: u64,
     pub(crate) commit_index: u64,
@@ -104,22 +105,27 @@ struct RawServer {
 }
 
 unsafe extern "C" {
-    fn server_start(setup: *const Setup, log: *const Entry, n: usize, now: Moment) -> *mut RawServer;
+    fn server_start(
+        setup: *const StartConfig,
+        log: *const Entry,
+        n: usize,
+        now: EventTiming,
+    ) -> *mut RawServer;
     fn server_crash(server: *mut RawServer);
-    fn server_tick(server: *mut RawServer, now: Moment);
-    fn server_time_out(server: *mut RawServer, now: Moment);
+    fn server_tick(server: *mut RawServer, now: EventTiming);
+    fn server_time_out(server: *mut RawServer, now: EventTiming);
     fn server_receive(
         server: *mut RawServer,
         from: u64,
         message: *const Header,
         entries: *const Entry,
         n: usize,
-        now: Moment,
+        now: EventTiming,
     );
-    fn server_stored(server: *mut RawServer, now: Moment);
-    fn server_ask(server: *mut RawServer, command: u64, now: Moment) -> i32;
+    fn server_stored(server: *mut RawServer, now: EventTiming);
+    fn server_ask(server: *mut RawServer, command: u64, now: EventTiming) -> i32;
     fn server_requests(server: *const RawServer) -> RawRequests;
-    fn server_view(server: *mut RawServer) -> View;
+    fn server_view(server: *mut RawServer) -> RaftState;
     fn server_leader(server: *mut RawServer) -> u64;
     fn server_entry(server: *const RawServer, index: u64) -> Entry;
     fn server_progress(server: *const RawServer, peer: u64) -> Progress;
@@ -161,39 +167,39 @@ pub(crate) struct Server(NonNull<RawServer>);
 
 impl Server {
     /// Starts a node from its persisted state. `log` excludes the configuration entry.
-    pub(crate) fn start(setup: &Setup, log: &[Entry], timing: Moment) -> Self {
+    pub(crate) fn start(setup: &StartConfig, log: &[Entry], timing: EventTiming) -> Self {
         // SAFETY: Both pointers are valid during the call, and C does not keep them.
         let server = unsafe { server_start(ptr::from_ref(setup), log.as_ptr(), log.len(), timing) };
         Self(NonNull::new(server).expect("C stops the program if there is no memory"))
     }
 
     /// Ticks the library at the clock time in `timing`.
-    pub(crate) fn tick(&mut self, timing: Moment) {
+    pub(crate) fn tick(&mut self, timing: EventTiming) {
         // SAFETY: See `Server`.
         unsafe { server_tick(self.0.as_ptr(), timing) }
     }
 
     /// Forces the election timeout to expire, regardless of its deadline.
-    pub(crate) fn fire_election_timeout(&mut self, timing: Moment) {
+    pub(crate) fn fire_election_timeout(&mut self, timing: EventTiming) {
         // SAFETY: See `Server`.
         unsafe { server_time_out(self.0.as_ptr(), timing) }
     }
 
     /// Delivers a message from the node `from`.
-    pub(crate) fn receive(&mut self, from: u64, header: &Header, entries: &[Entry], timing: Moment) {
+    pub(crate) fn receive(&mut self, from: u64, header: &Header, entries: &[Entry], timing: EventTiming) {
         let header = ptr::from_ref(header);
         // SAFETY: See `Server`. The pointer and the length come from the same slice.
         unsafe { server_receive(self.0.as_ptr(), from, header, entries.as_ptr(), entries.len(), timing) }
     }
 
     /// Notifies the library that its oldest pending append is durable.
-    pub(crate) fn on_append_durable(&mut self, timing: Moment) {
+    pub(crate) fn on_append_durable(&mut self, timing: EventTiming) {
         // SAFETY: See `Server`.
         unsafe { server_stored(self.0.as_ptr(), timing) }
     }
 
     /// Proposes a client command. Returns false if the library rejects it.
-    pub(crate) fn propose(&mut self, command: u64, timing: Moment) -> bool {
+    pub(crate) fn propose(&mut self, command: u64, timing: EventTiming) -> bool {
         // SAFETY: See `Server`.
         let error_code = unsafe { server_ask(self.0.as_ptr(), command, timing) };
         error_code == 0
@@ -216,7 +222,7 @@ impl Server {
     }
 
     /// Returns the node's current Raft state.
-    pub(crate) fn raft_state(&self) -> View {
+    pub(crate) fn raft_state(&self) -> RaftState {
         // SAFETY: See `Server`. The C function only reads. Its pointer is not `const` because the
         // library's getters take non-const pointers.
         unsafe { server_view(self.0.as_ptr()) }

@@ -50,14 +50,15 @@ struct BlameCountsJson {
 
 impl From<BlameCheckTotals> for BlameCountsJson {
     fn from(
-        BlameCheckTotals { told: explained, named: cause_found, false_accusations }: BlameCheckTotals,
+        BlameCheckTotals { told: explanation_count, named: cause_found_count, false_accusations }: BlameCheckTotals,
     ) -> Self {
-        Self { told: explained, named: cause_found, false_accusations }
+        Self { told: explanation_count, named: cause_found_count, false_accusations }
     }
 }
 
-/// Statistics, over all campaigns, of how many seeds one class of checks needed to detect a planted
-/// bug. A quantile is `null` if too few campaigns detected the bug.
+/// Statistics, over all campaigns, of how many seeds it took to detect a planted bug, either by a
+/// protocol invariant or by a safety or liveness property. A quantile is `null` if too few
+/// campaigns detected the bug.
 #[derive(Serialize)]
 struct DetectionStatsJson<'a> {
     /// The name of the check that detected the bug most often.
@@ -137,8 +138,8 @@ pub fn document(
     threads: usize,
 ) -> String {
     let rows: Vec<BugResultJson<'_>> = results.iter().map(BugResultJson::from_row).collect();
-    let search_ms: Vec<u64> = results.iter().map(|row| row.hunted().hunt_ms).collect();
-    let shrink_ms: Vec<u64> = results.iter().map(|row| row.hunted().shrink_ms).collect();
+    let search_durations_ms: Vec<u64> = results.iter().map(|row| row.hunted().hunt_ms).collect();
+    let shrink_durations_ms: Vec<u64> = results.iter().map(|row| row.hunted().shrink_ms).collect();
     json(&serde_json::json!({
         "format": FORMAT_NAME,
         "version": FORMAT_VERSION,
@@ -149,9 +150,9 @@ pub fn document(
         "env": {
             "version": env!("CARGO_PKG_VERSION"),
             "threads": threads,
-            "elapsed_ms": search_ms.iter().chain(&shrink_ms).sum::<u64>(),
-            "bugs_ms": search_ms,
-            "shrink_ms": shrink_ms,
+            "elapsed_ms": search_durations_ms.iter().chain(&shrink_durations_ms).sum::<u64>(),
+            "bugs_ms": search_durations_ms,
+            "shrink_ms": shrink_durations_ms,
         },
     }))
 }

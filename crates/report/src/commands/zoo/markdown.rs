@@ -76,10 +76,10 @@ fn introduction(
         |predicate: &dyn Fn(&BugResult) -> bool| bugs.iter().filter(|bug| predicate(bug)).count() as u64;
     let small_sample_note = match count_bugs(&|bug| (bug.bag.campaigns.len() as u64) < campaign_count) {
         0 => String::new(),
-        undersampled_bugs => format!(
+        small_sample_bug_count => format!(
             "\nThe sample is smaller for {}, measured with `--bug NAME` and a lower `--campaigns`, so those\n\
              figures are less precise. The columns *found* and *cause found* give each row's sample size.\n",
-            pluralize(undersampled_bugs, "bug")
+            pluralize(small_sample_bug_count, "bug")
         ),
     };
     format!(
@@ -90,7 +90,7 @@ fn introduction(
          Each bug gets {} of up to {}, with disjoint seed ranges. `zoo.json` has the raw\n\
          results. To measure them again:\n\n    {command_line}\n{small_sample_note}",
         pluralize(bugs.len() as u64, "bug"),
-        count_bugs(&|bug| bug.missed_campaigns() == 0),
+        count_bugs(&|bug| bug.missed_campaign_count() == 0),
         count_bugs(&|bug| !bug.seen.is_empty()),
         pluralize(campaign_count, "campaign"),
         pluralize(seeds_per_campaign, "seed"),
@@ -111,19 +111,19 @@ fn format_section<R, const N: usize>(text: &str, rows: &[&R], row_cells: fn(&R) 
 fn detection_cells(row: &impl Row) -> [TableCell; 8] {
     let bug = row.hunted();
     let [invariant, property] = bug.most_frequent_violations();
-    let found_cell = match row.untried() {
+    let detection_ratio_cell = match row.untried() {
         0 => failed_campaign_ratio(bug),
         untriggered_count => format!("{}, {untriggered_count} not triggered", failed_campaign_ratio(bug)),
     };
     [
         ("bug", Left, bug.name().to_owned()),
         ("campaign", Left, bug.campaign.to_owned()),
-        ("found", Right, found_cell),
-        ("median", Right, bug.seeds_quantile(CampaignResult::first, 50)),
-        ("p90", Right, bug.seeds_quantile(CampaignResult::first, 90)),
+        ("found", Right, detection_ratio_cell),
+        ("median", Right, bug.format_seed_quantile(CampaignResult::first, 50)),
+        ("p90", Right, bug.format_seed_quantile(CampaignResult::first, 90)),
         ("invariant", Left, invariant),
         ("property", Left, property),
-        ("to property", Right, bug.median_seeds_to_property()),
+        ("to property", Right, bug.median_seeds_to_violation()),
     ]
 }
 
@@ -163,5 +163,5 @@ fn description_cells(bug: &BugResult) -> [TableCell; 4] {
 /// Formats the share of campaigns that reported a failure, such as `19/20`.
 fn failed_campaign_ratio(bug: &BugResult) -> String {
     let campaign_count = bug.bag.campaigns.len();
-    format!("{}/{campaign_count}", campaign_count - bug.missed_campaigns())
+    format!("{}/{campaign_count}", campaign_count - bug.missed_campaign_count())
 }

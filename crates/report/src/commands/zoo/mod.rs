@@ -114,7 +114,7 @@ impl BugResult {
     /// campaign failed.
     #[must_use]
     pub fn is_passed(&self) -> bool {
-        let (missed_count, campaign_count) = (self.missed_campaigns(), self.bag.campaigns.len());
+        let (missed_count, campaign_count) = (self.missed_campaign_count(), self.bag.campaigns.len());
         match self.bug {
             Some(_) => missed_count * 20 <= campaign_count,
             None => missed_count == campaign_count,
@@ -125,31 +125,34 @@ impl BugResult {
         self.bug.unwrap_or("(no bug)")
     }
 
-    fn missed_campaigns(&self) -> usize {
+    fn missed_campaign_count(&self) -> usize {
         self.bag.missed_campaign_count(CampaignResult::first)
     }
 
+    /// Returns true if the properties that can detect this bug include one of `class`: a protocol
+    /// invariant, or a safety or liveness property.
     fn is_detectable_by_class(&self, class: PropertyClass) -> bool {
         self.properties.iter().any(|property| property.class() == class)
     }
 
     /// Formats the number of seeds within which `percent` percent of the campaigns detected the bug.
-    fn seeds_quantile(&self, selector: DetectionSelector, percent: usize) -> String {
+    fn format_seed_quantile(&self, selector: DetectionSelector, percent: usize) -> String {
         self.bag.quantile(selector, percent).map_or("-".to_owned(), format_number)
     }
 
     /// Formats the median number of seeds until a safety or liveness violation. Empty if no such
     /// property detects this bug.
-    fn median_seeds_to_property(&self) -> String {
+    fn median_seeds_to_violation(&self) -> String {
         if self.is_detectable_by_class(PropertyClass::Outcome) {
-            self.seeds_quantile(property_detection, 50)
+            self.format_seed_quantile(property_detection, 50)
         } else {
             String::new()
         }
     }
 
     /// Returns the names of the protocol invariant and of the safety or liveness property that the most
-    /// campaigns violated. A name is empty if no check of that class is expected to detect this bug.
+    /// campaigns violated. If none was violated, the name is `never`, or empty if no such check is
+    /// expected to detect this bug.
     fn most_frequent_violations(&self) -> [String; 2] {
         [
             (invariant_detection as DetectionSelector, PropertyClass::Early),

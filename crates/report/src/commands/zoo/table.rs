@@ -89,7 +89,7 @@ fn detection_table(results: &[impl Row]) -> StyledText {
 
 /// Formats a note if a campaign missed the bug or failed on the correct Raft.
 fn failure_note(bug: &BugResult, untriggered_count: usize) -> StyledText {
-    let (campaign_count, missed_count) = (bug.bag.campaigns.len(), bug.missed_campaigns());
+    let (campaign_count, missed_count) = (bug.bag.campaigns.len(), bug.missed_campaign_count());
     let note = match bug.bug {
         Some(_) if missed_count > 0 => Some(("missed by", missed_count)),
         None if missed_count < campaign_count => {
@@ -115,9 +115,9 @@ fn detection_row(bug: &BugResult) -> [String; 5] {
     let arrow = if invariant.is_empty() || property.is_empty() { "" } else { " -> " };
     [
         bug.campaign.to_owned(),
-        bug.seeds_quantile(CampaignResult::first, 50),
-        bug.seeds_quantile(CampaignResult::first, 90),
-        bug.median_seeds_to_property(),
+        bug.format_seed_quantile(CampaignResult::first, 50),
+        bug.format_seed_quantile(CampaignResult::first, 90),
+        bug.median_seeds_to_violation(),
         format!("{invariant}{arrow}{property}"),
     ]
 }

@@ -77,7 +77,7 @@ impl ParsedValue {
     }
 }
 
-/// Distinct values always format differently.
+/// Formats the value so that distinct values always give distinct text.
 impl fmt::Display for ParsedValue {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fn join_with_spaces<'a>(values: impl Iterator<Item = &'a ParsedValue>) -> String {

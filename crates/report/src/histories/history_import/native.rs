@@ -72,7 +72,7 @@ impl HistoryBuilder {
             }
             Some("header") => {
                 check_header(line, position)?;
-                self.notes.count_case("further headers, read as parts of one history", position);
+                self.notes.add_counted_note("further headers, read as parts of one history", position);
             }
             Some("verdict") => self.has_verdict_line = true,
             Some(line_type) => {
@@ -179,9 +179,9 @@ impl HistoryBuilder {
             .flatten()
             .map(|value| &mut value.0)
             .collect::<Vec<_>>();
-        let is_arithmetic =
+        let uses_arithmetic_append =
             all_numeric && has_appends && option_values.iter().all(|value| value.as_u64() == Some(0));
-        let all_numeric = all_numeric && (!has_appends || is_arithmetic);
+        let all_numeric = all_numeric && (!has_appends || uses_arithmetic_append);
         if all_numeric {
             // JSON writers quote integers that are too large for a float, so treat "7" and 7 as the same value.
             for value in requests.iter_mut().flat_map(Request::values_mut).chain(option_values) {
@@ -190,7 +190,7 @@ impl HistoryBuilder {
                 }
             }
         }
-        if is_arithmetic && !is_from_simulator {
+        if uses_arithmetic_append && !is_from_simulator {
             notes.add(
                 "all values are numbers, so append is the simulator's arithmetic; --initial '' concatenates",
             );
@@ -201,7 +201,11 @@ impl HistoryBuilder {
             &options,
             &mut notes,
         );
-        ImportedHistory::new(requests, RegisterModel { has_arithmetic_append: is_arithmetic, ..model }, notes)
+        ImportedHistory::new(
+            requests,
+            RegisterModel { has_arithmetic_append: uses_arithmetic_append, ..model },
+            notes,
+        )
     }
 
     /// Checks that the file is not truncated and that no completion field is misspelled.

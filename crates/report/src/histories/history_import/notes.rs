@@ -12,9 +12,9 @@ const MAX_LISTED_FIELDS: usize = 10;
 #[derive(Clone, Debug, Default)]
 pub(super) struct ImportNotes {
     messages: BTreeSet<String>,
-    /// For each description of a skipped or inferred case: the number of occurrences, and the line number
-    /// of the first occurrence.
-    counted_cases: BTreeMap<&'static str, (u64, usize)>,
+    /// For each note that can apply to many lines of the file: the number of occurrences, and the line
+    /// number of the first.
+    occurrences_by_note: BTreeMap<&'static str, (u64, usize)>,
     ignored_fields: BTreeSet<String>,
 }
 
@@ -23,8 +23,8 @@ impl ImportNotes {
         self.messages.insert(note.into());
     }
 
-    pub(super) fn count_case(&mut self, description: &'static str, position: Position) {
-        self.counted_cases.entry(description).or_insert((0, position.line)).0 += 1;
+    pub(super) fn add_counted_note(&mut self, description: &'static str, position: Position) {
+        self.occurrences_by_note.entry(description).or_insert((0, position.line)).0 += 1;
     }
 
     pub(super) fn record_ignored_field(&mut self, name: &str) {
@@ -34,7 +34,7 @@ impl ImportNotes {
     }
 
     pub(super) fn lines(&self) -> Vec<String> {
-        let count_lines = self.counted_cases.iter().map(|(description, &(count, first_line))| {
+        let count_lines = self.occurrences_by_note.iter().map(|(description, &(count, first_line))| {
             let first_prefix = if count == 1 { "" } else { "first on " };
             format!("{description}: {} ({first_prefix}line {first_line})", format_number(count))
         });

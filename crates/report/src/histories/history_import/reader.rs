@@ -148,14 +148,15 @@ impl<'a> Reader<'a> {
                 Ok(ParsedValue::Atom(token.into()))
             }
             token if token.starts_with("#<") => {
-                let through_closing_bracket = self
+                let text_through_bracket = self
                     .remaining_input
                     .split_inclusive(['>', '\n'])
                     .next()
                     .filter(|rest| rest.ends_with('>'));
-                let object_tail = through_closing_bracket.filter(|_| !token.ends_with('>')).unwrap_or("");
-                self.skip(object_tail.len());
-                Ok(ParsedValue::Atom(format!("{token}{object_tail}").into()))
+                let rest_of_object_literal =
+                    text_through_bracket.filter(|_| !token.ends_with('>')).unwrap_or("");
+                self.skip(rest_of_object_literal.len());
+                Ok(ParsedValue::Atom(format!("{token}{rest_of_object_literal}").into()))
             }
             tag => Ok(ParsedValue::Tagged(Box::new((tag.to_owned(), self.read_value()?)))),
         }

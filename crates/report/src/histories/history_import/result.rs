@@ -246,10 +246,10 @@ impl Report<'_> {
         let to_operation_json = |(i, request): (usize, &&Request)| {
             let predecessors = &completed_requests
                 [..completed_requests.partition_point(|other| other.completed_at < Some(request.invoked_at))];
-            let mut last_invoked = 0;
+            let mut latest_invocation_time = 0;
             let direct_predecessors = predecessors.iter().rev().take_while(|other| {
-                last_invoked = other.invoked_at.max(last_invoked);
-                other.completed_at > Some(last_invoked)
+                latest_invocation_time = other.invoked_at.max(latest_invocation_time);
+                other.completed_at > Some(latest_invocation_time)
             });
             let mut predecessor_lines: Vec<usize> =
                 direct_predecessors.map(|other| other.position.line).collect();

@@ -6,7 +6,7 @@ use crate::outcome::test_report::exemptions::KnownFailureResult;
 use crate::outcome::test_report::regressions::RegressionCounts;
 use crate::outcome::test_report::{Regressions, Status, TestReport};
 use crate::sections::failure_groups::RetryResult;
-use crate::sections::scenario_line::expected_violation;
+use crate::sections::scenario_line::expected_violation_note;
 use crate::subject::{Subject, SystemUnderTest};
 use crate::text::format::{format_number, pluralize};
 use crate::text::styled::{Style, StyledText};
@@ -119,7 +119,7 @@ impl TestReport {
         let nothing_ran = self.sum_over_scenarios(|summary| summary.totals.runs) == 0;
         let executed_scenarios =
             self.record.results().into_iter().filter(|(_, summary)| nothing_ran || summary.totals.runs > 0);
-        SystemUnderTest::distinct(executed_scenarios.map(|(subject, _)| subject))
+        SystemUnderTest::distinct_systems(executed_scenarios.map(|(subject, _)| subject))
     }
 
     fn sum_over_scenarios(&self, count_of: impl Fn(&Summary) -> u64) -> u64 {
@@ -145,7 +145,7 @@ impl TestReport {
 
     /// Returns the details that the command's final result line prints after the run counts.
     fn result_details(&self, runs: &RunCounts) -> impl Iterator<Item = String> {
-        let count_unmet_cross_seed = |(subject, summary): &(&Subject, &Summary)| {
+        let count_unmet_expectations = |(subject, summary): &(&Subject, &Summary)| {
             let evaluation = summary.evaluate(&subject.scenario);
             (evaluation.never_met().count()
                 + evaluation.bound_results().filter(|(_, bound)| !bound.held).count()) as u64
@@ -154,9 +154,9 @@ impl TestReport {
         let passed_scenarios = results.iter().filter(|(subject, summary)| {
             summary.evaluate(&subject.scenario).status() == ScenarioStatus::Held
         });
-        let expected_violations =
-            passed_scenarios.filter(|(subject, _)| expected_violation(subject).is_some()).count() as u64;
-        let reproduced_failures = self.record.still_violated().count() as u64;
+        let expected_violation_count =
+            passed_scenarios.filter(|(subject, _)| expected_violation_note(subject).is_some()).count() as u64;
+        let reproduced_failure_count = self.record.still_violated_properties().count() as u64;
         let details = [
             describe_if_nonzero(runs.excused, |n| {
                 format!("liveness check skipped in {}", pluralize(n, "run"))
@@ -165,20 +165,20 @@ impl TestReport {
             describe_if_nonzero(self.sum_over_scenarios(|summary| summary.differing), |n| {
                 pluralize(n, "nondeterministic run")
             }),
-            describe_if_nonzero(results.iter().map(count_unmet_cross_seed).sum(), |n| {
+            describe_if_nonzero(results.iter().map(count_unmet_expectations).sum(), |n| {
                 format!("{} over all seeds not met", pluralize(n, "expectation"))
             }),
-            describe_if_nonzero(expected_violations, |n| {
+            describe_if_nonzero(expected_violation_count, |n| {
                 format!("{} passed with an expected violation", pluralize(n, "scenario"))
             }),
-            describe_if_nonzero(reproduced_failures, |n| {
+            describe_if_nonzero(reproduced_failure_count, |n| {
                 format!("{} reproduced", pluralize(n, "saved failure"))
             }),
             describe_if_nonzero(self.too_frequent_known_failures().count() as u64, |n| {
                 format!("{} more frequent than recorded", pluralize(n, "known failure"))
             }),
             self.unchecked_features_detail(),
-            self.incomplete_testing_item().map(|shortfall| shortfall.details.concat()),
+            self.incomplete_testing_item().map(|incomplete_item| incomplete_item.details.concat()),
         ];
         details.into_iter().flatten().chain(self.exemption_details())
     }
@@ -188,7 +188,7 @@ impl TestReport {
     fn notes(&self) -> Vec<String> {
         let mut notes: Vec<String> =
             self.coverage_lines().iter().map(|(label, line)| format!("{label}: {line}")).collect();
-        notes.extend(self.omitted_probe_note(SILENT_LEADER_REASON));
+        notes.extend(self.skipped_liveness_check_note(SILENT_LEADER_REASON));
         notes.extend(self.write_order_note());
         notes.extend(self.exemption_notes());
         for ((subject, summary), &skipped_runs) in self.record.results().into_iter().zip(&self.skipped_runs) {
@@ -214,21 +214,21 @@ impl TestReport {
         }
         notes.extend(self.regressions.iter().flat_map(Regressions::notes));
         notes.extend(self.undecided_expectations_note());
-        let skipped_failures =
+        let skipped_saved_failures =
             self.record.earlier.iter().filter(|failure| matches!(failure.fate, RetryResult::Refused(_)));
-        notes.extend(describe_if_nonzero(skipped_failures.count() as u64, |n| {
+        notes.extend(describe_if_nonzero(skipped_saved_failures.count() as u64, |n| {
             format!("skipped {}", pluralize(n, "saved failure"))
         }));
         notes
     }
 
-    fn omitted_probe_note(&self, reason: &str) -> Option<String> {
-        let omissions = self.causes.omitted_probes.get(reason)?;
-        let example = self.example_run(omissions)?;
+    fn skipped_liveness_check_note(&self, reason: &str) -> Option<String> {
+        let skip_occurrences = self.causes.omitted_probes.get(reason)?;
+        let example = self.example_run(skip_occurrences)?;
         // With a single run, the scenario's result line already gives the reason.
         let has_many_runs = self.record.summaries.iter().any(|summary| summary.wanted > 1);
         has_many_runs.then(|| {
-            format!("not probed in {}, such as {example}: {reason}", pluralize(omissions.runs, "run"))
+            format!("not probed in {}, such as {example}: {reason}", pluralize(skip_occurrences.runs, "run"))
         })
     }
 
@@ -310,7 +310,7 @@ impl TestReportExt for TestReport {
         let mut output = StyledText::new();
         let reasons = self.causes.omitted_probes.keys().filter(|reason| *reason != SILENT_LEADER_REASON);
         reasons
-            .filter_map(|reason| self.omitted_probe_note(reason))
+            .filter_map(|reason| self.skipped_liveness_check_note(reason))
             .for_each(|line| _ = output.plain(line).end_line());
         output
     }

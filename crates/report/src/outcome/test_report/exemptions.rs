@@ -84,9 +84,10 @@ impl TestReport {
             let scenario_exemptions = subject.scenario.exemptions();
             // Reports from older releases, and those built through the library API, list the properties
             // that a system waives only in `summary.waived`, not in the scenario's exemptions.
-            let undeclared = summary.waived.iter().filter(|property| !scenario_exemptions.waives(**property));
+            let system_waived_properties =
+                summary.waived.iter().filter(|property| !scenario_exemptions.waives(**property));
             waivers.extend(
-                undeclared
+                system_waived_properties
                     .filter_map(|property| Waiver::new(property.name(), "", ExemptionSource::System).ok()),
             );
             waivers.extend(scenario_exemptions.waivers().iter().cloned());
@@ -95,13 +96,16 @@ impl TestReport {
     }
 
     pub(super) fn known_failures(&self) -> BTreeSet<&KnownFailure> {
-        let per_scenario = self.record.subjects.iter().map(|subject| subject.scenario.exemptions());
-        per_scenario.chain([&self.exemptions]).flat_map(|exemptions| exemptions.known_failures()).collect()
+        let scenario_exemptions = self.record.subjects.iter().map(|subject| subject.scenario.exemptions());
+        scenario_exemptions
+            .chain([&self.exemptions])
+            .flat_map(|exemptions| exemptions.known_failures())
+            .collect()
     }
 
     fn known_failure_occurrences(&self, known: &KnownFailure) -> Option<&CauseOccurrences> {
-        let saved_failure_only = || self.causes.new.get(&known.cause).filter(|count| count.runs == 0);
-        self.causes.known.get(&known.cause).or_else(saved_failure_only)
+        let saved_failure_occurrences = || self.causes.new.get(&known.cause).filter(|count| count.runs == 0);
+        self.causes.known.get(&known.cause).or_else(saved_failure_occurrences)
     }
 
     pub(super) fn known_failure_results(&self) -> Vec<KnownFailureResult> {
@@ -130,20 +134,23 @@ impl TestReport {
     /// liveness properties are listed by name, while waived protocol invariants are only counted.
     pub(super) fn exemption_details(&self) -> impl Iterator<Item = String> {
         let waived_properties = self.waivers().into_iter().map(|waiver| waiver.property);
-        let (severe_properties, invariants): (BTreeSet<_>, BTreeSet<_>) = waived_properties
+        let (non_invariant_properties, invariants): (BTreeSet<_>, BTreeSet<_>) = waived_properties
             .partition(|property| property.class() == PropertyClass::Outcome || *property == Property::Audit);
-        let known_properties =
+        let known_failure_properties =
             self.causes.known.iter().filter(|(_, count)| count.runs > 0).map(|(cause, _)| cause.property());
-        let known_names: BTreeSet<&str> = known_properties
+        let known_failure_names: BTreeSet<&str> = known_failure_properties
             .filter(|property| property.class() == PropertyClass::Outcome)
             .map(Property::name)
             .collect();
-        let severe_names: Vec<&str> = severe_properties.into_iter().map(Property::name).collect();
+        let waived_property_names: Vec<&str> =
+            non_invariant_properties.into_iter().map(Property::name).collect();
         [
             (!invariants.is_empty())
                 .then(|| format!("{} waived", pluralize(invariants.len() as u64, "invariant"))),
-            (!severe_names.is_empty()).then(|| format!("WAIVED: {}", severe_names.join(", "))),
-            (!known_names.is_empty()).then(|| format!("KNOWN: {}", Vec::from_iter(known_names).join(", "))),
+            (!waived_property_names.is_empty())
+                .then(|| format!("WAIVED: {}", waived_property_names.join(", "))),
+            (!known_failure_names.is_empty())
+                .then(|| format!("KNOWN: {}", Vec::from_iter(known_failure_names).join(", "))),
         ]
         .into_iter()
         .flatten()
@@ -193,17 +200,17 @@ impl TestReport {
 
     /// Returns a warning about the known failures that have no limit on the number of matching runs.
     fn missing_limit_note(&self) -> Option<String> {
-        let without_limit: Vec<_> = self
+        let unbounded_known_failures: Vec<_> = self
             .known_failures()
             .into_iter()
             .filter(|known| self.known_failure_run_limit(known).is_none())
             .collect();
-        let remedy = match without_limit.iter().any(|known| known.recorded.is_none()) {
+        let remedy = match unbounded_known_failures.iter().any(|known| known.recorded.is_none()) {
             true => format!("`{RECORD_KNOWN_FAILURES_COMMAND}` sets limits in whitewater.toml"),
             false => "limits apply only to `whitewater test`".to_owned(),
         };
-        let count_text = pluralize(without_limit.len() as u64, "unbounded known failure");
-        (!without_limit.is_empty() && !self.has_only_regressions())
+        let count_text = pluralize(unbounded_known_failures.len() as u64, "unbounded known failure");
+        (!unbounded_known_failures.is_empty() && !self.has_only_regressions())
             .then(|| format!("{count_text} would hide any number of runs with the same cause; {remedy}"))
     }
 }

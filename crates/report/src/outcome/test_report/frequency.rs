@@ -26,16 +26,16 @@ const MIN_STEP_BUDGET: u64 = 900_000;
 pub(super) fn max_matching_runs(recorded_frequency: FailureFrequency, step_budget: u64) -> u64 {
     /// The fixed-point scale: run counts in this function are in thousandths of a run.
     const MILLIRUNS_PER_RUN: u128 = 1_000;
-    let (new_budget, old_budget) =
+    let (new_budget, recorded_budget) =
         (step_budget.max(MIN_STEP_BUDGET.min(recorded_frequency.budget)), recorded_frequency.budget.max(1));
-    let (new_budget, old_budget) = (u128::from(new_budget), u128::from(old_budget));
-    let scale_to_budget = |count: u128| count.saturating_mul(new_budget) / old_budget;
+    let (new_budget, recorded_budget) = (u128::from(new_budget), u128::from(recorded_budget));
+    let scale_to_budget = |count: u128| count.saturating_mul(new_budget) / recorded_budget;
     let expected_count = scale_to_budget(u128::from(recorded_frequency.runs) * MILLIRUNS_PER_RUN);
     // Compute the variance from at least one run: a failure with zero recorded runs may still occur
     // a few times in a much larger suite.
-    let nonzero_count = scale_to_budget(u128::from(recorded_frequency.runs.max(1)) * MILLIRUNS_PER_RUN);
-    let std_deviation = nonzero_count
-        .saturating_add(scale_to_budget(nonzero_count))
+    let variance_base_count = scale_to_budget(u128::from(recorded_frequency.runs.max(1)) * MILLIRUNS_PER_RUN);
+    let std_deviation = variance_base_count
+        .saturating_add(scale_to_budget(variance_base_count))
         .saturating_mul(MILLIRUNS_PER_RUN)
         .isqrt();
     let limit =
@@ -57,14 +57,14 @@ impl TestReport {
         self.known_failures().into_iter().filter_map(|known| {
             let (occurrences, limit) =
                 (self.causes.known.get(&known.cause)?, self.known_failure_run_limit(known)?);
-            let recorded = known.recorded.filter(|_| occurrences.runs > limit)?;
+            let recorded_frequency = known.recorded.filter(|_| occurrences.runs > limit)?;
             let message = format!(
                 "`{}` matched {}, and at most {} may: its entry records {} with a budget of {}",
                 printable(&known.cause.to_string()),
                 pluralize(occurrences.runs, "run"),
                 format_number(limit),
-                pluralize(recorded.runs, "run"),
-                pluralize(recorded.budget, "step"),
+                pluralize(recorded_frequency.runs, "run"),
+                pluralize(recorded_frequency.budget, "step"),
             );
             let title = "known failure is more frequent than recorded".to_owned();
             let mut item = FailureItem::new(Status::of_failure(known.cause.property()), title, message);
@@ -97,7 +97,7 @@ mod tests {
     #[test]
     fn known_failure_run_limit_scales_with_step_budget_and_recorded_runs() {
         let (default_budget, ci_budget) = (900_000, 9_000_000);
-        for (runs, old_budget, new_budget, expected_limit) in [
+        for (runs, recorded_budget, new_budget, expected_limit) in [
             (0, default_budget, default_budget, 6),
             (3, default_budget, default_budget, 12),
             (30, ci_budget, default_budget, 10),
@@ -111,9 +111,9 @@ mod tests {
             (u64::MAX, 1, u64::MAX, u64::MAX),
         ] {
             assert_eq!(
-                max_matching_runs(FailureFrequency::new(runs, old_budget), new_budget),
+                max_matching_runs(FailureFrequency::new(runs, recorded_budget), new_budget),
                 expected_limit,
-                "{runs} runs in {old_budget}, now {new_budget}"
+                "{runs} runs in {recorded_budget}, now {new_budget}"
             );
         }
     }

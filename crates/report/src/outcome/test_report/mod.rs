@@ -149,7 +149,7 @@ impl TestReport {
         if self.has_only_regressions() {
             Status::Passed
         } else {
-            Status::of_scenarios(&Tally::of_results(&self.record.results()))
+            Status::of_scenarios(&Tally::from_scenario_results(&self.record.results()))
         }
     }
 

@@ -40,7 +40,7 @@ impl TestReport {
 
     /// Returns true if `check` never ran, unless every scenario waives its property. Waived properties
     /// are reported in a separate note.
-    fn check_lacks_input(&self, check: OptionalCheck) -> bool {
+    fn unwaived_check_never_ran(&self, check: OptionalCheck) -> bool {
         self.check_never_ran(check)
             && !self.executed_scenarios().all(|(_, summary)| summary.waived.contains(&check.property()))
     }
@@ -59,8 +59,9 @@ impl TestReport {
 
     /// Returns the enabled Raft features for which at least one required check never ran.
     pub(super) fn unchecked_features(&self) -> impl Iterator<Item = RaftFeature> {
-        self.enabled_features()
-            .filter(|feature| feature.required_checks.iter().any(|check| self.check_lacks_input(*check)))
+        self.enabled_features().filter(|feature| {
+            feature.required_checks.iter().any(|check| self.unwaived_check_never_ran(*check))
+        })
     }
 
     /// Returns the `NOT CHECKED: ...` text for the final result line, which lists the Raft features
@@ -88,17 +89,17 @@ impl TestReport {
         let checks: Vec<OptionalCheck> = CORE_RAFT_CHECKS
             .into_iter()
             .chain(feature_checks)
-            .filter(|check| self.check_lacks_input(*check))
+            .filter(|check| self.unwaived_check_never_ran(*check))
             .collect();
-        let is_unobserved = |property: &Property| {
+        let is_unexercised = |property: &Property| {
             !OPTIONAL_FEATURE_PROPERTIES.contains(property)
                 && checks.iter().all(|check| check.property() != *property)
                 && self.executed_scenarios().all(|(_, summary)| summary.not_observed.contains(property))
         };
-        let unobserved_names: Vec<&str> =
-            Property::ALL.into_iter().filter(is_unobserved).map(Property::name).collect();
-        let unobserved_note = (!unobserved_names.is_empty())
-            .then(|| format!("{}; no run had anything to check", unobserved_names.join(", ")));
-        checks.iter().copied().map(check_not_run_message).chain(unobserved_note).collect()
+        let unexercised_property_names: Vec<&str> =
+            Property::ALL.into_iter().filter(is_unexercised).map(Property::name).collect();
+        let unexercised_properties_note = (!unexercised_property_names.is_empty())
+            .then(|| format!("{}; no run had anything to check", unexercised_property_names.join(", ")));
+        checks.iter().copied().map(check_not_run_message).chain(unexercised_properties_note).collect()
     }
 }

@@ -60,8 +60,17 @@ impl Regression {
     /// Creates a result with no runs.
     #[must_use]
     pub fn new(name: &str, status: RegressionStatus, description: String) -> Self {
-        let (runs, recorded, property, facts, file) = Default::default();
-        Self { name: name.to_owned(), status, evidence: description, runs, recorded, property, facts, file }
+        let (runs, recorded_property, property, facts, file) = Default::default();
+        Self {
+            name: name.to_owned(),
+            status,
+            evidence: description,
+            runs,
+            recorded: recorded_property,
+            property,
+            facts,
+            file,
+        }
     }
 
     /// Returns true if any run of this regression test failed or was nondeterministic.

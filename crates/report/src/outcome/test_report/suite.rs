@@ -58,7 +58,7 @@ impl Suite {
     }
 
     /// Records a coverage gap: `feature` is not tested, and `remedy` tells the user how to test it.
-    pub fn omit(&mut self, feature: impl Into<String>, remedy: impl Into<String>) {
+    pub fn add_coverage_gap(&mut self, feature: impl Into<String>, remedy: impl Into<String>) {
         self.not_tested.push(CoverageGap { what: feature.into(), remedy: remedy.into() });
     }
 
@@ -112,7 +112,7 @@ pub trait SuiteExt {
 impl SuiteExt for Suite {
     fn filter(&mut self, scenario_count: u64) {
         self.filtered = true;
-        self.omit(pluralize(scenario_count, "other scenario"), "run without --only");
+        self.add_coverage_gap(pluralize(scenario_count, "other scenario"), "run without --only");
     }
 }
 
@@ -235,9 +235,11 @@ impl TestReport {
     /// Lists what no run reached: coverage markers, a completed leadership transfer or membership
     /// change, and `sometimes` expectations.
     fn unreached_coverage_targets(&self) -> Vec<String> {
-        let marker_counts = sum_totals(&self.record.summaries).markers;
-        let unreached_markers = Marker::ALL.into_iter().filter(|marker| marker_counts.count(*marker) == 0);
-        let mut targets: Vec<String> = unreached_markers.map(|marker| marker.name().to_owned()).collect();
+        let coverage_marker_counts = sum_totals(&self.record.summaries).markers;
+        let unreached_coverage_markers =
+            Marker::ALL.into_iter().filter(|marker| coverage_marker_counts.count(*marker) == 0);
+        let mut targets: Vec<String> =
+            unreached_coverage_markers.map(|marker| marker.name().to_owned()).collect();
         let mut admin_counts = AdminCounts::default();
         self.executed_scenarios().for_each(|(_, summary)| admin_counts.merge(&summary.orders));
         for (label, counts) in

@@ -18,15 +18,19 @@ impl TestReport {
     /// Formats what was tested, the failures (worst last) and the result.
     #[must_use]
     pub fn render(&self, verbosity: Verbosity) -> StyledText {
-        let Record { subjects, summaries, groups, earlier: retried_failures, hung, .. } = &self.record;
+        let Record { subjects, summaries, groups, earlier: retried_failures, hung: hung_runs, .. } =
+            &self.record;
         let (program, results, verbose) =
             (self.record.command_prefix(), self.record.results(), verbosity == Verbosity::Verbose);
-        let is_found_again = |failure: &RetriedFailure| {
+        let is_in_failure_group = |failure: &RetriedFailure| {
             failure.fate == RetryResult::Fails
                 && groups.iter().any(|group| group.capsule.as_ref() == Some(&failure.path))
         };
-        let listed_failures: Vec<RetriedFailure> =
-            retried_failures.iter().filter(|failure| verbose || !is_found_again(failure)).cloned().collect();
+        let listed_failures: Vec<RetriedFailure> = retried_failures
+            .iter()
+            .filter(|failure| verbose || !is_in_failure_group(failure))
+            .cloned()
+            .collect();
         let mut output = saved_failures(program, &listed_failures, &self.evidence);
         if let Some(regressions) = self
             .regressions
@@ -55,7 +59,8 @@ impl TestReport {
         output.append(self.suggested_known_failures(verbose));
         let mut sections = failure_sections(&results, groups, retried_failures, &self.capsule_seeds, verbose);
         sections.extend(
-            hung.chunks(1)
+            hung_runs
+                .chunks(1)
                 .map(|hung_run| (Severity::Panic, failure_groups::hung_run_sections(program, hung_run))),
         );
         sections.extend(self.frequency_failure_sections());

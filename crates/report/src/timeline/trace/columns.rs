@@ -260,7 +260,7 @@ struct ShortTraceBuilder<'a> {
     rows: Vec<Row>,
     /// The trace indexes of the records that will form the next row.
     pending_records: Vec<usize>,
-    /// The state of each node after the records in `group`.
+    /// The state of each node after the records in `pending_records`.
     pending_states: Vec<NodeState>,
     /// The number of omitted heartbeats since the last row, by sender.
     omitted_heartbeats: BTreeMap<NodeId, usize>,
@@ -343,7 +343,7 @@ impl<'a> ShortTraceBuilder<'a> {
                     | RecordKind::Clogged(_)
                     | RecordKind::ClockRate
             );
-        has_no_details && actions::is_covered_by_action(self.records, index, self.timeline)
+        has_no_details && actions::is_described_by_action(self.records, index, self.timeline)
     }
 
     fn flush_pending_row(&mut self) {

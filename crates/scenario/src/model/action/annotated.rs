@@ -6,7 +6,7 @@ use crate::model::action::{Action, AdminRequest, Target};
 use crate::predicate::Condition;
 
 /// An action together with its annotations: an ID, a trigger condition or an expectation. Use
-/// [`Action::unannotated`] to get the wrapped action, and the methods of `Plan` and `TimelineEntry`
+/// [`Action::without_annotations`] to get the wrapped action, and the methods of `Plan` and `TimelineEntry`
 /// to read the annotations.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct AnnotatedAction {
@@ -62,11 +62,11 @@ impl Action {
     /// Returns the action without its annotations (ID, trigger condition or expectation). Call this
     /// before matching on an action taken from a plan.
     #[must_use]
-    pub fn unannotated(&self) -> &Self {
-        self.as_annotated().map_or(self, |annotated_action| &annotated_action.action)
+    pub fn without_annotations(&self) -> &Self {
+        self.as_annotated_action().map_or(self, |annotated_action| &annotated_action.action)
     }
 
-    pub(crate) fn as_annotated(&self) -> Option<&AnnotatedAction> {
+    pub(crate) fn as_annotated_action(&self) -> Option<&AnnotatedAction> {
         if let Self::Administer(_, AdminRequest::Annotated(annotated_action)) = self {
             Some(annotated_action)
         } else {
@@ -74,7 +74,7 @@ impl Action {
         }
     }
 
-    pub(crate) fn as_annotated_mut(&mut self) -> Option<&mut AnnotatedAction> {
+    pub(crate) fn as_annotated_action_mut(&mut self) -> Option<&mut AnnotatedAction> {
         if let Self::Administer(_, AdminRequest::Annotated(annotated_action)) = self {
             Some(annotated_action)
         } else {

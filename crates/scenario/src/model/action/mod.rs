@@ -1,7 +1,7 @@
 //! Actions: the faults, repairs and requests that can be applied to the cluster.
 //!
-//! [`Action::classify`] and [`Action::describe`] each have one match arm per action. Most other methods
-//! of [`Action`] are derived from the first of these.
+//! [`Action::properties`] and [`Action::describe`] each have one match arm per action. Most other
+//! methods of [`Action`] are derived from [`Action::properties`].
 
 mod annotated;
 mod late_message;
@@ -300,7 +300,7 @@ declare_fault_kinds! {
 }
 
 /// An action's fault kind, whether the action can be undone, and its target nodes.
-struct ActionClass<'a> {
+struct ActionProperties<'a> {
     /// The kind of fault, or `None` if the action is not a fault.
     fault_kind: Option<Family>,
     /// Whether the action has a lasting effect that can be undone.
@@ -308,27 +308,30 @@ struct ActionClass<'a> {
     target: Option<&'a mut Target>,
 }
 
-/// Classifies an action as a fault that stays active until it is undone.
-fn lasting_fault(fault_kind: Family, target: Option<&mut Target>) -> ActionClass<'_> {
-    ActionClass { fault_kind: Some(fault_kind), can_be_undone: true, target }
+/// The properties of a fault that stays active until it is undone.
+fn lasting_fault(fault_kind: Family, target: Option<&mut Target>) -> ActionProperties<'_> {
+    ActionProperties { fault_kind: Some(fault_kind), can_be_undone: true, target }
 }
 
-/// Classifies an action as an instantaneous fault, which cannot be undone.
-fn instant_fault(fault_kind: Family, target: Option<&mut Target>) -> ActionClass<'_> {
-    ActionClass { fault_kind: Some(fault_kind), can_be_undone: false, target }
+/// The properties of an instantaneous fault, which cannot be undone.
+fn instant_fault(fault_kind: Family, target: Option<&mut Target>) -> ActionProperties<'_> {
+    ActionProperties { fault_kind: Some(fault_kind), can_be_undone: false, target }
 }
 
-/// Classifies an action as instantaneous and not a fault, such as a repair or a request.
-fn non_fault(target: Option<&mut Target>) -> ActionClass<'_> {
-    ActionClass { fault_kind: None, can_be_undone: false, target }
+/// The properties of an instantaneous action that is not a fault, such as a repair or a request.
+fn non_fault(target: Option<&mut Target>) -> ActionProperties<'_> {
+    ActionProperties { fault_kind: None, can_be_undone: false, target }
 }
 
 impl Action {
-    /// Classifies the action. The result borrows the action's target mutably, so that
-    /// [`Action::with_target`] can replace the target without a second match over all actions.
-    fn classify(&mut self) -> ActionClass<'_> {
+    /// Returns the action's fault kind, whether it can be undone, and its target. The target is
+    /// borrowed mutably, so that [`Action::with_target`] can replace it without a second match over all
+    /// actions.
+    fn properties(&mut self) -> ActionProperties<'_> {
         match self {
-            Self::Administer(_, AdminRequest::Annotated(annotated)) => annotated.action.classify(),
+            Self::Administer(_, AdminRequest::Annotated(annotated_action)) => {
+                annotated_action.action.properties()
+            }
             Self::Crash(target) => lasting_fault(Family::Crash, Some(target)),
             Self::CrashAfterEffects(target, _) => lasting_fault(Family::CrashMidStep, Some(target)),
             Self::Pause(target) => lasting_fault(Family::Pause, Some(target)),
@@ -357,7 +360,9 @@ impl Action {
                 lasting_fault(Family::Intercept, None)
             }
             Self::Traffic(TrafficAction::CutQuorum(target)) => lasting_fault(Family::Partition, Some(target)),
-            Self::Traffic(TrafficAction::Quiet) => ActionClass { can_be_undone: true, ..non_fault(None) },
+            Self::Traffic(TrafficAction::Quiet) => {
+                ActionProperties { can_be_undone: true, ..non_fault(None) }
+            }
             Self::Restart(target)
             | Self::Resume(target)
             | Self::Request(target, _)
@@ -374,7 +379,7 @@ impl Action {
     /// The kind of fault, or `None` if the action is not a fault.
     #[must_use]
     pub fn fault_kind(&self) -> Option<Family> {
-        self.clone().classify().fault_kind
+        self.clone().properties().fault_kind
     }
 
     /// Returns true if the action is a fault, as opposed to a repair or a request.
@@ -386,23 +391,23 @@ impl Action {
     /// Returns true if the action has a lasting effect that can be undone.
     #[must_use]
     pub fn can_end(&self) -> bool {
-        self.clone().classify().can_be_undone
+        self.clone().properties().can_be_undone
     }
 
     /// The nodes that the action applies to. Returns `None` if the action takes no target nodes.
     #[must_use]
     pub fn target(&self) -> Option<Target> {
-        self.clone().classify().target.copied()
+        self.clone().properties().target.copied()
     }
 
     /// The selector of the messages that the action intercepts or delivers. Returns `None` for actions
     /// that have no selector.
     #[must_use]
     pub fn message_selector(&self) -> Option<MessageSelector> {
-        if let Self::Intercept(filter, _) = self.unannotated() {
+        if let Self::Intercept(filter, _) = self.without_annotations() {
             return Some(MessageSelector::from(*filter));
         }
-        if let Self::Traffic(traffic_action) = self.unannotated() {
+        if let Self::Traffic(traffic_action) = self.without_annotations() {
             traffic_action.message_selector().copied()
         } else {
             None
@@ -413,7 +418,7 @@ impl Action {
     #[must_use]
     pub fn with_target(&self, target: Target) -> Self {
         let mut action = self.clone();
-        action.classify().target.into_iter().for_each(|old_target| *old_target = target);
+        action.properties().target.into_iter().for_each(|old_target| *old_target = target);
         action
     }
 
@@ -469,8 +474,8 @@ impl Action {
             Self::Request(target, count) => format!("send {count} writes to {}", name(target)),
             Self::Ask(target, client, request) => describe_request(*client, *request, &name(target)),
             Self::Nothing => String::new(),
-            Self::Administer(target, AdminRequest::Transfer(successor)) => {
-                format!("ask {} to transfer leadership to {}", name(target), describe_target(*successor, 0))
+            Self::Administer(target, AdminRequest::Transfer(to)) => {
+                format!("ask {} to transfer leadership to {}", name(target), describe_target(*to, 0))
             }
             Self::Administer(target, AdminRequest::Members(membership_change)) => {
                 format!("ask {} to {}", name(target), membership_change.describe())
@@ -484,8 +489,8 @@ impl Action {
             Self::Administer(target, AdminRequest::ReplaceDisk) => {
                 format!("replace the disk of {}", name(target))
             }
-            Self::Administer(_, AdminRequest::Annotated(annotated)) => {
-                annotated.action.describe(resolved_nodes)
+            Self::Administer(_, AdminRequest::Annotated(annotated_action)) => {
+                annotated_action.action.describe(resolved_nodes)
             }
             Self::Traffic(traffic_action) => traffic_action.describe(resolved_nodes),
         }

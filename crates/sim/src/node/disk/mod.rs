@@ -279,7 +279,7 @@ impl Disk {
     pub(crate) fn write(&mut self, hard_state: Option<HardState>, suffix: Option<(Index, &[Entry])>) {
         let suffix = suffix.map(|(first_index, entries)| {
             self.unsynced_entries.extend(entries);
-            self.track_log_write(first_index, entries.len())
+            self.validate_and_track_write(first_index, entries.len())
         });
         let has_metadata = self.staged_metadata.is_some() && self.write_staged_metadata();
         self.unsynced_records.push(DiskRecord { hard_state, has_snapshot: false, has_metadata, suffix });
@@ -305,7 +305,7 @@ impl Disk {
         self.unsynced_snapshots.push(snapshot);
         let suffix = suffix.map(|(first_index, entries)| {
             entries.iter().for_each(|entry| self.unsynced_entries.push(*entry));
-            self.track_log_write(first_index, entries.len())
+            self.validate_and_track_write(first_index, entries.len())
         });
         let has_metadata = self.staged_metadata.is_some() && self.write_staged_metadata();
         self.unsynced_records.push(DiskRecord { hard_state, has_snapshot: true, has_metadata, suffix });
@@ -313,7 +313,7 @@ impl Disk {
 
     /// Validates a write of `entry_count` entries at index `first_index`, and updates the written last index.
     #[inline(always)]
-    fn track_log_write(&mut self, first_index: Index, entry_count: usize) -> (Index, usize) {
+    fn validate_and_track_write(&mut self, first_index: Index, entry_count: usize) -> (Index, usize) {
         let (min_index, max_index) = (self.written_snapshot_index + 1, self.written_last_index + 1);
         // Validate against the log including unsynced entries, because a write may extend entries that are
         // not durable yet.
@@ -501,8 +501,8 @@ impl Disk {
     }
 }
 
-/// Fails the step because a log write starts at index `first_index`, which is outside the valid range
-/// `first..=next`.
+/// Fails the step because a log write starts at index `first_index`, which is outside the valid
+/// range `min_index..=max_index`.
 #[cold]
 fn reject_log_write(first_index: Index, min_index: Index, max_index: Index) -> ! {
     let problem = match first_index {

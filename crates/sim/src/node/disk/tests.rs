@@ -84,7 +84,7 @@ fn write_that_leaves_a_log_gap_panics() {
 #[test]
 fn torn_write_exposes_complete_entries_followed_by_one_partial_entry() {
     let entry_with_command = |client| Entry { term: 4, command: Some(Command::new(client, 1)) };
-    let (mut torn_count, mut readable_lengths) = (0, std::collections::BTreeSet::new());
+    let (mut torn_write_count, mut readable_lengths) = (0, std::collections::BTreeSet::new());
     for seed in 0..200 {
         let mut disk = Disk::default();
         disk.write(None, Some((1, &[no_op_entry(1)])));
@@ -96,7 +96,7 @@ fn torn_write_exposes_complete_entries_followed_by_one_partial_entry() {
         else {
             continue;
         };
-        torn_count += 1;
+        torn_write_count += 1;
         let (last_entry, complete_entries) = entries.split_last().unwrap();
         assert_eq!(*last_entry, no_op_entry(4));
         assert!(complete_entries.iter().zip(1..).all(|(entry, client)| *entry == entry_with_command(client)));
@@ -105,7 +105,7 @@ fn torn_write_exposes_complete_entries_followed_by_one_partial_entry() {
         assert_eq!(disk.log.as_slice(), [no_op_entry(1)], "it counts as lost");
         assert!(disk.take_torn_write().is_some() && disk.take_torn_write().is_none());
     }
-    assert!((70..130).contains(&torn_count), "{torn_count}");
+    assert!((70..130).contains(&torn_write_count), "{torn_write_count}");
     assert_eq!(readable_lengths.into_iter().collect::<Vec<_>>(), [1, 2, 3]);
 }
 
@@ -206,13 +206,13 @@ fn write_that_overlaps_the_snapshot_panics() {
 
 #[test]
 fn torn_snapshot_write_leaves_only_hard_state_readable() {
-    let mut torn_count = 0;
+    let mut torn_write_count = 0;
     for seed in 0..50 {
         let mut disk = Disk::default();
         let hard_state = Some(HardState { term: 4, vote: Some(NodeId(1)) });
         disk.write_snapshot(hard_state, snapshot_up_to(2), Some((3, &[no_op_entry(3), no_op_entry(3)])));
         let torn_write = disk.draw_torn_write(Key::new(seed, KeyPurpose::Disk, 0));
-        torn_count += u32::from(torn_write.is_some());
+        torn_write_count += u32::from(torn_write.is_some());
         assert!(
             torn_write.is_none_or(
                 |torn_write| *torn_write == TornWrite { hard_state, suffix: None, entry_count: 2 }
@@ -221,7 +221,7 @@ fn torn_snapshot_write_leaves_only_hard_state_readable() {
         disk.discard_unsynced();
         assert_eq!((disk.snapshot(), disk.last_index()), (Snapshot::default(), 0), "it counts as lost");
     }
-    assert!((10..40).contains(&torn_count), "{torn_count}");
+    assert!((10..40).contains(&torn_write_count), "{torn_write_count}");
 }
 
 /// A record of the reference model: the hard state, the snapshot and the log suffix.

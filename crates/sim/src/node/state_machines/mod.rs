@@ -53,8 +53,8 @@ struct NodeState {
     /// Whether the node has a full state machine of its own, instead of a position in the shared
     /// command sequence.
     has_own_machine: bool,
-    /// The node's state machine. Unless `diverged` is set, only the applied index and the hash are
-    /// valid.
+    /// The node's state machine. Unless `has_own_machine` is set, only the applied index and the hash
+    /// are valid.
     machine: StateMachine,
 }
 
@@ -68,7 +68,7 @@ pub(crate) struct ApplyOutcome {
 }
 
 impl StateMachines {
-    /// Resets to `nodes` empty state machines, reusing the existing allocations.
+    /// Resets to `node_count` empty state machines, reusing the existing allocations.
     pub(crate) fn reset(&mut self, node_count: usize) {
         self.shared_machine.reset();
         self.node_states.resize_with(node_count, NodeState::default);

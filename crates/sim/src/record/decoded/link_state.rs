@@ -22,10 +22,10 @@ impl LinkState {
     pub fn after_records(records: &[Record]) -> Self {
         // Start at the last record that ended all partitions, because earlier records cannot affect the
         // result.
-        let last_full_heal =
+        let last_heal_all_position =
             records.iter().rposition(|record| record.event().remaining_partitions() == Some(0));
         let mut link_state = Self::default();
-        for (position, record) in records.iter().enumerate().skip(last_full_heal.unwrap_or(0)) {
+        for (position, record) in records.iter().enumerate().skip(last_heal_all_position.unwrap_or(0)) {
             link_state.apply(position, record);
         }
         link_state

@@ -72,7 +72,7 @@ impl Nemesis {
         let dependencies = plan.chaos.iter().filter_map(Chaos::trigger).map(|trigger| trigger.dependencies());
         Self {
             trigger_dependencies: dependencies
-                .fold(StateDependencies::NOTHING, |combined, aspects| combined | aspects),
+                .fold(StateDependencies::NOTHING, |combined, rule_dependencies| combined | rule_dependencies),
             chaos_rules: rule_states.collect(),
             follow_ups: Vec::new(),
             drifting_clocks: 0,
@@ -130,9 +130,9 @@ impl<S: System> World<S> {
     }
 
     /// Schedules a fault injection for each `chaos` rule whose trigger condition just became true.
-    /// `changed_aspects` holds the parts of the cluster state that changed since the last call.
-    pub(crate) fn check_chaos_triggers(&mut self, changed_aspects: StateDependencies) {
-        if !self.nemesis.trigger_dependencies.intersects(changed_aspects) || self.nemesis.stopped {
+    /// `changed_state` holds the parts of the cluster state that changed since the last call.
+    pub(crate) fn check_chaos_triggers(&mut self, changed_state: StateDependencies) {
+        if !self.nemesis.trigger_dependencies.intersects(changed_state) || self.nemesis.stopped {
             return;
         }
         for rule_index in 0..self.plan.chaos.len() {

@@ -52,7 +52,7 @@ impl<S: System> World<S> {
         // Read the role now, because discarding the volatile state resets the observation.
         let (at, observation) = (environment.current_step_of(node), environment.observations[node.slot()]);
         if observation.role == Role::Leader {
-            environment.gauges.on_leader_crash(observation.term, environment.now);
+            environment.metrics.on_leader_crash(observation.term, environment.now);
         }
         if environment.checks_enabled {
             environment.checks.on_crash(at);
@@ -97,8 +97,8 @@ impl<S: System> World<S> {
         process.clear_volatile_state();
         environment.state_machines.reset_node(node);
         environment.changed_predicate_inputs = StateDependencies::ALL;
-        let log_entries = environment.observations[node.slot()].last_index;
-        environment.stored_entry_count = environment.stored_entry_count.saturating_sub(log_entries);
+        let log_entry_count = environment.observations[node.slot()].last_index;
+        environment.stored_entry_count = environment.stored_entry_count.saturating_sub(log_entry_count);
         environment.observations[node.slot()] = Observation::default();
         self.replicas[node.slot()] = None;
     }
@@ -352,12 +352,12 @@ impl<S: System> World<S> {
         let (slowest_rate, fastest_rate) =
             (clock_rates().min().unwrap_or(1), clock_rates().max().unwrap_or(1));
         let max_drift_percent = self.plan.system.options.get("lease_drift").copied().unwrap_or(0);
-        let lease_state = &mut self.environment.lease_status;
-        if has_leases || *lease_state != LeaseStatus::Off {
+        let lease_status = &mut self.environment.lease_status;
+        if has_leases || *lease_status != LeaseStatus::Off {
             let exceeds_max_drift = fastest_rate * 100 > slowest_rate * (100 + max_drift_percent);
-            // `max` never returns to `Sound`: once the drift bound is exceeded, leases stay unsound.
-            *lease_state =
-                (*lease_state).max(if exceeds_max_drift { LeaseStatus::Outrun } else { LeaseStatus::Sound });
+            // Take the maximum, so that leases stay unsound once the drift bound has been exceeded.
+            *lease_status =
+                (*lease_status).max(if exceeds_max_drift { LeaseStatus::Outrun } else { LeaseStatus::Sound });
         }
     }
 }

@@ -172,7 +172,7 @@ impl<S: System> World<S> {
             // The action cannot run yet. Mark all state as changed, so that the next poll retries the action.
             self.environment.changed_predicate_inputs = StateDependencies::ALL;
             self.timeline.blocked_reasons[action_index] =
-                self.admin_request_blocker(&timeline_entry.act, key);
+                self.admin_request_blocked_reason(&timeline_entry.act, key);
             return self.timeline.set_state(action_index, ActionState::AwaitingTarget);
         };
         self.track_completion(action_index, request_counts_before);

@@ -189,7 +189,7 @@ impl<S: System> World<S> {
             // A `MessageFilter` can match only the n-th message itself. Matching every message from the
             // n-th onward needs a separate interceptor call.
             let filter = MessageFilter { nth: Some(nth), ..filter_ignoring_nth(&selector)? };
-            self.environment.interceptor.begin_from_nth(id, filter, interference);
+            self.environment.interceptor.intercept_from_nth_match(id, filter, interference);
             self.log_action(Action::Traffic(TrafficAction::Intercept(selector, interference)), duration);
         } else {
             let filter = selector.to_filter()?;
@@ -261,11 +261,12 @@ fn pick_majority_excluding(members: Membership, excluded_nodes: u64, key: Key) -
         && (voters & !excluded_nodes == 0 || key.subkey(VOTERS_RNG_STREAM).draw(0) & 1 == 1);
     let (voter_set, other_set) = if use_outgoing { (outgoing, voters) } else { (voters, outgoing) };
     let majority_size = voter_set.count_ones() as u8 / 2 + 1;
-    let picked_from_one_set = pick_random_nodes(voter_set & !excluded_nodes & !other_set, majority_size, key);
-    picked_from_one_set
+    let picked_outside_other_set =
+        pick_random_nodes(voter_set & !excluded_nodes & !other_set, majority_size, key);
+    picked_outside_other_set
         | pick_random_nodes(
             voter_set & !excluded_nodes & other_set,
-            majority_size - picked_from_one_set.count_ones() as u8,
+            majority_size - picked_outside_other_set.count_ones() as u8,
             key,
         )
 }

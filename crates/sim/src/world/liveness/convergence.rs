@@ -23,7 +23,7 @@ pub(super) struct NoOpStreakStart {
 
 impl<S: System> World<S> {
     /// Returns the start of the current no-op streak, given the previously known start.
-    pub(super) fn update_no_op_streak_start(&self, previous: NoOpStreakStart) -> NoOpStreakStart {
+    pub(super) fn no_op_streak_start(&self, previous: NoOpStreakStart) -> NoOpStreakStart {
         let counters = &self.environment.counters;
         let commit_count_and_term = (counters.commits, self.leader_and_term().map_or(0, |(_, term)| term));
         // A new client command or a new leader begins a new no-op streak.
@@ -40,11 +40,12 @@ impl<S: System> World<S> {
         let Some(leader) = self.leader() else { return false };
         let followers = self.required_followers(leader);
         // A node that is blocked on a sync has an unfinished step, so its observation is out of date.
-        let is_idle = |node: NodeId| {
+        let is_observation_usable = |node: NodeId| {
             !self.environment.processes[node.slot()].is_blocked_on_sync || self.is_applying_no_op_streak(node)
         };
-        let is_converged =
-            |node: NodeId| followers & node.bit() == 0 || is_idle(node) && self.has_caught_up(node, leader);
+        let is_converged = |node: NodeId| {
+            followers & node.bit() == 0 || is_observation_usable(node) && self.has_caught_up(node, leader)
+        };
         // A node behind a slow or partly blocked link is not required to catch up, but counts toward the
         // quorum if it has caught up.
         let is_reachable_and_caught_up =

@@ -229,25 +229,27 @@ impl<S: System> World<S> {
         } else {
             "does not learn the commit index"
         };
-        let leader_sends =
+        let leader_has_sent =
             |class| self.delivery_times.any_delivered_after(window_start, leader.bit(), node.bit(), &[class]);
         let sent_text =
-            match (leader_sends(MessageClass::AppendWithEntries), leader_sends(MessageClass::Snapshot)) {
+            match (leader_has_sent(MessageClass::AppendWithEntries), leader_has_sent(MessageClass::Snapshot))
+            {
                 (true, true) => "entries and snapshots",
                 (true, false) => "entries",
                 (false, true) => "snapshots",
                 (false, false)
-                    if leader_sends(MessageClass::Heartbeat) || leader_sends(MessageClass::Other) =>
+                    if leader_has_sent(MessageClass::Heartbeat) || leader_has_sent(MessageClass::Other) =>
                 {
                     "no entries"
                 }
                 (false, false) => return format!("follower {follower_state}; leader sends nothing"),
             };
-        let follower_replies =
+        let follower_has_replied_with =
             |class| self.delivery_times.any_delivered_after(window_start, node.bit(), leader.bit(), &[class]);
         let reply_text = match (
-            follower_replies(MessageClass::AppendRejected),
-            follower_replies(MessageClass::AppendAccepted) || follower_replies(MessageClass::Other),
+            follower_has_replied_with(MessageClass::AppendRejected),
+            follower_has_replied_with(MessageClass::AppendAccepted)
+                || follower_has_replied_with(MessageClass::Other),
         ) {
             // Report a rejection even if the follower also accepted messages, because it may accept
             // heartbeats while rejecting entries.
@@ -270,24 +272,24 @@ impl<S: System> World<S> {
         };
         // Refusing a candidate with an outdated log is correct (§5.4.1), so ignore such candidates.
         let candidates = healthy_nodes & self.nodes_where(can_win);
-        let candidates_send = |class| {
+        let candidates_have_sent = |class| {
             self.delivery_times.any_delivered_after(window_start, candidates, healthy_nodes, &[class])
         };
-        let candidates_receive = |class| {
+        let candidates_have_received = |class| {
             self.delivery_times.any_delivered_after(window_start, healthy_nodes, candidates, &[class])
         };
         let describe_outcome = |request_kind: &str, grant, refusal| match (
-            candidates_receive(refusal),
-            candidates_receive(grant),
+            candidates_have_received(refusal),
+            candidates_have_received(grant),
         ) {
             (true, _) => format!("{request_kind} are refused"),
             (false, true) => format!("{request_kind} are granted or ignored"),
             (false, false) => format!("{request_kind} are ignored"),
         };
         // A real vote request shows that the pre-vote succeeded, so describe the real election first.
-        let summary = if candidates_send(MessageClass::VoteRequest) {
+        let summary = if candidates_have_sent(MessageClass::VoteRequest) {
             describe_outcome("votes", MessageClass::VoteGrant, MessageClass::VoteRefusal)
-        } else if candidates_send(MessageClass::PreVoteRequest) {
+        } else if candidates_have_sent(MessageClass::PreVoteRequest) {
             describe_outcome("pre-votes", MessageClass::PreVoteGrant, MessageClass::PreVoteRefusal)
         } else {
             "no node that could win requests votes".to_owned()

@@ -1,7 +1,7 @@
 //! The simulator's view of a recovering cluster: which nodes are healthy, which are connected, and
 //! whether they contain a quorum.
 
-use crate::net::intercept::BlockingCriteria;
+use crate::net::intercept::LinkBlockingCriteria;
 use crate::node::disk::DiskCondition;
 use crate::replica::System;
 use crate::world::World;
@@ -64,8 +64,8 @@ impl<S: System> World<S> {
 
     /// The criteria for treating a link as blocked. Long delays count, because Raft guarantees progress
     /// only if a round trip is shorter than the election timeout (§5.6).
-    fn link_blocking_criteria(&self) -> BlockingCriteria {
-        BlockingCriteria {
+    fn link_blocking_criteria(&self) -> LinkBlockingCriteria {
+        LinkBlockingCriteria {
             max_round_trip: self.plan.timing.election_timeout_min,
             include_votes: true,
             assume_raft_messages_used: false,
@@ -77,7 +77,7 @@ impl<S: System> World<S> {
         self.environment.interceptor.excessive_delay(from, to, self.link_blocking_criteria()).is_some()
     }
 
-    fn can_reach(&self, from: NodeId, to: NodeId, criteria: BlockingCriteria) -> bool {
+    fn can_reach(&self, from: NodeId, to: NodeId, criteria: LinkBlockingCriteria) -> bool {
         let environment = &self.environment;
         from == to
             || !environment.network.is_cut(from, to)
@@ -95,7 +95,7 @@ impl<S: System> World<S> {
     /// Returns a bitmask of `leader` and the nodes that can receive its entries and acknowledge them.
     pub(crate) fn nodes_connected_to_leader(&self, leader: NodeId) -> u64 {
         // An established leader needs no votes, so blocked vote messages do not matter here.
-        let criteria = BlockingCriteria { include_votes: false, ..self.link_blocking_criteria() };
+        let criteria = LinkBlockingCriteria { include_votes: false, ..self.link_blocking_criteria() };
         let is_blocked = |a, b| self.environment.interceptor.makes_link_unusable(a, b, criteria);
         let connected_nodes = self.nodes_where(|node| {
             self.environment.network.are_connected(leader, node)
@@ -124,14 +124,14 @@ impl<S: System> World<S> {
 
     /// Returns true if `nodes` contain a connected quorum, counting also the interception rules that
     /// have not matched a message yet but would block votes or entries.
-    pub(crate) fn would_have_quorum(&self, nodes: u64) -> bool {
+    pub(crate) fn has_quorum_despite_interceptions(&self, nodes: u64) -> bool {
         self.largest_quorum_with_criteria(
-            BlockingCriteria { assume_raft_messages_used: true, ..self.link_blocking_criteria() },
+            LinkBlockingCriteria { assume_raft_messages_used: true, ..self.link_blocking_criteria() },
             nodes,
         ) != 0
     }
 
-    fn largest_quorum_with_criteria(&self, criteria: BlockingCriteria, nodes: u64) -> u64 {
+    fn largest_quorum_with_criteria(&self, criteria: LinkBlockingCriteria, nodes: u64) -> u64 {
         let are_connected = |a, b| self.can_reach(a, b, criteria) && self.can_reach(b, a, criteria);
         let quorum_sizes = &self.membership.quorum_sizes;
         // Without membership changes, the most up-to-date node in any quorum can win that quorum's votes.

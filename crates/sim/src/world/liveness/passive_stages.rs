@@ -29,7 +29,7 @@ const SILENCE_ELECTION_TIMEOUTS: Nanos = 3;
 
 /// How long the idle stage waits for a leader, in maximum election timeouts. The stage then ends
 /// without failing, because a hibernating cluster elects a leader only after a client request.
-const IDLE_LEADERLESS_TIMEOUTS: Nanos = 4;
+const LEADER_WAIT_ELECTION_TIMEOUTS: Nanos = 4;
 
 /// The loaded stage ends early if the followers would need more than this many maximum election
 /// timeouts to receive the entries needed for the next commit. Further client writes would only
@@ -77,7 +77,7 @@ pub(crate) struct PassiveStageState {
     /// Whether a node was found with a heartbeat interval or more of queued work.
     was_overloaded: bool,
     /// The result of `count_missing_entries` at the previous poll.
-    last_missing_entries: Option<(Term, u64)>,
+    last_missing_entry_count: Option<(Term, u64)>,
     /// The leader's last index at the previous poll.
     leader_last_index: Index,
     /// The reason why a stage ended without passing or failing.
@@ -101,7 +101,7 @@ impl<S: System> World<S> {
     pub(super) fn begin_idle_stage(&mut self) {
         // Skip the stage if a node has too much queued work. A leader would handle thousands of stale
         // replies at one instant, which would be mistaken for a message storm.
-        if self.max_queued_work_time() > self.election_timeouts(MAX_QUEUED_WORK_TIMEOUTS) {
+        if self.max_queued_work_time() > self.election_timeouts_to_nanos(MAX_QUEUED_WORK_TIMEOUTS) {
             return self.skip_to_write_stage(OVERLOADED_REASON);
         }
         self.environment.clients.close();
@@ -179,10 +179,10 @@ impl<S: System> World<S> {
             is_past_grace_period && queued_work_time >= self.plan.timing.heartbeat;
         // A queue of work left by a fault shrinks over time. A long queue that still grows means overload,
         // and more load would only add to the work of the next stage.
-        let is_overloaded = queued_work_time > previous_work_time.max(self.election_timeouts(1))
-            || self.has_too_many_events();
+        let is_overloaded = queued_work_time > previous_work_time.max(self.election_timeouts_to_nanos(1))
+            || self.exceeds_stage_event_budget();
         let has_no_load = self.environment.now - self.passive_stages.last_write_at
-            > self.election_timeouts(SILENCE_ELECTION_TIMEOUTS);
+            > self.election_timeouts_to_nanos(SILENCE_ELECTION_TIMEOUTS);
         if is_overloaded || is_past_deadline && self.passive_stages.was_overloaded {
             self.passive_stages.inconclusive_reason =
                 Some("the cluster was overloaded, and committed nothing under load");
@@ -215,15 +215,18 @@ impl<S: System> World<S> {
     /// Returns true if the followers needed for the next commit have received entries since the last
     /// poll, but at a rate too low to catch up within `MAX_CATCH_UP_TIMEOUTS` election timeouts.
     fn catches_up_slowly(&mut self) -> bool {
-        let missing_now = self.count_missing_entries();
-        let missing_before = std::mem::replace(&mut self.passive_stages.last_missing_entries, missing_now);
-        missing_now.zip(missing_before).is_some_and(|((term, count), (earlier_term, earlier_count))| {
-            // Polls are one election timeout apart, so the missing entries divided by the entries gained
-            // since the last poll give the remaining time in election timeouts.
-            term == earlier_term
-                && count < earlier_count
-                && count / (earlier_count - count) > MAX_CATCH_UP_TIMEOUTS
-        })
+        let missing_entries = self.count_missing_entries();
+        let previous_missing_entries =
+            std::mem::replace(&mut self.passive_stages.last_missing_entry_count, missing_entries);
+        missing_entries.zip(previous_missing_entries).is_some_and(
+            |((term, count), (earlier_term, earlier_count))| {
+                // Polls are one election timeout apart, so the missing entries divided by the entries gained
+                // since the last poll give the remaining time in election timeouts.
+                term == earlier_term
+                    && count < earlier_count
+                    && count / (earlier_count - count) > MAX_CATCH_UP_TIMEOUTS
+            },
+        )
     }
 
     /// Returns the leader's term, and the total number of entries that its followers lack up to the
@@ -248,7 +251,7 @@ impl<S: System> World<S> {
                 &[MessageClass::VoteRequest, MessageClass::PreVoteRequest],
             );
             return match is_past_deadline && !is_electing
-                || !is_past_deadline && self.stage_has_lasted(IDLE_LEADERLESS_TIMEOUTS)
+                || !is_past_deadline && self.stage_has_lasted(LEADER_WAIT_ELECTION_TIMEOUTS)
             {
                 true => self
                     .replace_inapplicable_stage(|world| world.begin_write_stage(RecoveryStage::FirstWrite)),
@@ -256,7 +259,7 @@ impl<S: System> World<S> {
             };
         };
         let silence_window_start =
-            self.environment.now.saturating_sub(self.election_timeouts(SILENCE_ELECTION_TIMEOUTS));
+            self.environment.now.saturating_sub(self.election_timeouts_to_nanos(SILENCE_ELECTION_TIMEOUTS));
         // A leader that sends nothing may be hibernating by design. Send a write to wake the leader instead
         // of failing the stage.
         if self.stage_has_lasted(SILENCE_ELECTION_TIMEOUTS)
@@ -278,13 +281,15 @@ impl<S: System> World<S> {
         }
     }
 
-    fn election_timeouts(&self, count: Nanos) -> Nanos {
+    fn election_timeouts_to_nanos(&self, count: Nanos) -> Nanos {
         self.plan.timing.election_timeout_max.saturating_mul(count)
     }
 
+    /// Returns true if the current recovery stage has lasted at least `timeout_count` maximum election
+    /// timeouts.
     fn stage_has_lasted(&self, timeout_count: Nanos) -> bool {
         self.recovery.is_some_and(|recovery| {
-            self.environment.now - recovery.stage_start.time >= self.election_timeouts(timeout_count)
+            self.environment.now - recovery.stage_start.time >= self.election_timeouts_to_nanos(timeout_count)
         })
     }
 
@@ -313,7 +318,7 @@ impl<S: System> World<S> {
         self.poll_stage_after(if is_in_grace_period {
             self.plan.timing.heartbeat
         } else {
-            self.election_timeouts(1)
+            self.election_timeouts_to_nanos(1)
         });
     }
 
@@ -348,7 +353,7 @@ impl<S: System> World<S> {
         work_times.max().unwrap_or(0)
     }
 
-    fn has_too_many_events(&self) -> bool {
+    fn exceeds_stage_event_budget(&self) -> bool {
         self.environment.counters.event_count - self.passive_stages.events_before_stage
             > self.passive_stages.events_before_stage.max(LOADED_STAGE_EVENT_BUDGET)
     }

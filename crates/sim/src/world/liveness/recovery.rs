@@ -68,7 +68,8 @@ const MAX_STAGE_REPEATS: u8 = 8;
 pub(crate) struct RecoveryState {
     /// The virtual time at which the recovery phase began.
     started_at: Nanos,
-    /// The write that the simulator sent to test liveness, which must complete. `None` before stage 3.
+    /// The write that the simulator sent to test liveness, which must complete. `None` before the
+    /// `FirstWrite` stage.
     probe_write: Option<Command>,
     /// A bitmask of the nodes that the simulator keeps down in the current stage.
     pub kept_down_nodes: u64,
@@ -84,6 +85,7 @@ pub(crate) struct RecoveryState {
     pub(super) deadline: Nanos,
     /// How many stages were repeated for a leader without an entry of its own term.
     stage_repeats: u8,
+    /// Where the leader's current series of commits without a client command began.
     pub(super) no_op_streak_start: NoOpStreakStart,
     pub(super) stage: RecoveryStage,
     /// How the recovery phase ended. `None` while the phase is in progress.
@@ -111,7 +113,8 @@ impl<S: System> World<S> {
         } else if recovery.outcome.is_some() {
             // The recovery phase has already ended, so ignore the timer.
         } else if recovery.probe_write.is_none() {
-            // The loaded and idle stages have no write from the simulator, and are polled instead.
+            // The `UnderLoad` and `Idle` stages have no write from the simulator, and are polled
+            // instead.
             self.poll_stage();
         } else if self.environment.now >= recovery.deadline {
             // Limit the repeats, or a cluster that keeps changing leaders would never fail the check.
@@ -158,7 +161,9 @@ impl<S: System> World<S> {
 
     fn end_faults(&mut self) {
         // Capture metrics and pre-recovery expectations now, before any fault is repaired.
-        self.environment.gauges.stop(self.environment.now, self.environment.clients.answer_count());
+        self.environment
+            .metrics
+            .stop(self.environment.now, self.environment.clients.completed_operation_count());
         self.evaluate_before_recovery();
         if !self.plan.settles {
             self.faults_ended = true;
@@ -169,7 +174,9 @@ impl<S: System> World<S> {
         let permanent_faults = PermanentFaults::from_follow_ups(&self.timeline.permanent_faults);
         self.environment.network.stop_random_faults();
         let remaining_cuts = self.remove_cuts_except(&permanent_faults.cut_ids);
-        self.release_held_messages(|interceptor| interceptor.end_all_but(&permanent_faults.interception_ids));
+        self.release_held_messages(|interceptor| {
+            interceptor.end_interceptions_except(&permanent_faults.interception_ids)
+        });
         self.environment.trace_cluster_event(RecordKind::Settling, remaining_cuts as u64, 0);
         self.recovery = Some(RecoveryState { started_at: self.environment.now, ..RecoveryState::default() });
         // Begin the first stage before restarting nodes, because a restarted node takes a step immediately.
@@ -222,12 +229,12 @@ impl<S: System> World<S> {
         let (quorum_sizes, node_count) = (&self.membership.quorum_sizes, u32::from(self.plan.nodes));
         // Election and commit quorums may differ in size. Recovery needs both, so use the larger size.
         let quorum_size = quorum_sizes.election(node_count).max(quorum_sizes.commit(node_count)) as u8;
-        let preferred_picks =
+        let chosen_preferred_nodes =
             pick_random_nodes(recoverable_nodes & preferred_nodes, quorum_size, key.subkey(1));
-        let quorum = preferred_picks
+        let quorum = chosen_preferred_nodes
             | pick_random_nodes(
                 recoverable_nodes & !preferred_nodes,
-                quorum_size - preferred_picks.count_ones() as u8,
+                quorum_size - chosen_preferred_nodes.count_ones() as u8,
                 key.subkey(1),
             );
         let permanent_faults = PermanentFaults::from_follow_ups(&self.timeline.permanent_faults);
@@ -235,7 +242,7 @@ impl<S: System> World<S> {
             & !(permanent_faults.paused_nodes
                 | permanent_faults.stalled_disks
                 | permanent_faults.broken_disks);
-        if self.would_have_quorum(working_nodes) { quorum } else { recoverable_nodes }
+        if self.has_quorum_despite_interceptions(working_nodes) { quorum } else { recoverable_nodes }
     }
 
     /// The nodes that can restart: their disks are intact and no permanent fault keeps them down.
@@ -257,7 +264,7 @@ impl<S: System> World<S> {
     pub(super) fn send_probe_write(&mut self) -> Command {
         let environment = &mut self.environment;
         let operation =
-            environment.clients.start_write_probe(PROBE_WRITE_TIMEOUT, environment.now, &environment.keys);
+            environment.clients.start_liveness_write(PROBE_WRITE_TIMEOUT, environment.now, &environment.keys);
         environment.record_invocation(&operation);
         environment.send_request(operation.request);
         operation.request.command
@@ -283,7 +290,7 @@ impl<S: System> World<S> {
             leader_at_stage_start: self.leader_and_term(),
             stage_start,
             deadline: stage_start.time.saturating_add(time_limit),
-            no_op_streak_start: self.update_no_op_streak_start(NoOpStreakStart::default()),
+            no_op_streak_start: self.no_op_streak_start(NoOpStreakStart::default()),
             stage,
             ..recovery
         });
@@ -294,8 +301,8 @@ impl<S: System> World<S> {
     /// The time limit of a recovery stage.
     pub(super) fn stage_timeout(&self, stage: RecoveryStage) -> Nanos {
         let counters = &self.environment.counters;
-        // The loaded stage needs only one commit, so count only the entries up to the first one in the
-        // leader's term, not the whole backlog.
+        // The `UnderLoad` stage needs only one commit, so count only the entries up to the first one
+        // in the leader's term, not the whole backlog.
         let backlog_size = if stage == RecoveryStage::UnderLoad {
             counters.max_applied.max(counters.longest_log_at_election)
         } else {
@@ -312,17 +319,17 @@ impl<S: System> World<S> {
         let has_membership_changes = self.membership.initial_members.is_some();
         // With membership changes, a candidate may have to time out a whole election ahead of a voter whose
         // configuration omits the candidate, so the range of timeouts must be wider.
-        let min_useful_range =
+        let min_timeout_range =
             round_trip.max(if has_membership_changes { timing.election_timeout_max / 2 } else { 0 });
         // A range of election timeouts narrower than a round trip makes repeated split votes likely (§5.2).
-        let timeout_count = if (1..min_useful_range).contains(&timeout_range) {
+        let limit_in_election_timeouts = if (1..min_timeout_range).contains(&timeout_range) {
             SPLIT_VOTE_LIMIT_ELECTION_TIMEOUTS
         } else if has_membership_changes {
             STAGE_LIMIT_ELECTION_TIMEOUTS * MEMBERSHIP_CHANGE_TIME_FACTOR
         } else {
             STAGE_LIMIT_ELECTION_TIMEOUTS
         };
-        timing.election_timeout_max.saturating_mul(timeout_count).saturating_add(backlog_time)
+        timing.election_timeout_max.saturating_mul(limit_in_election_timeouts).saturating_add(backlog_time)
     }
 
     /// An upper bound on pending work: the entries of the longest log plus the events in all inboxes.
@@ -371,7 +378,7 @@ impl<S: System> World<S> {
         if !is_answered || self.probes.is_active() || !self.take_state_change_flags() {
             return false;
         }
-        let no_op_streak_start = self.update_no_op_streak_start(no_op_streak_start);
+        let no_op_streak_start = self.no_op_streak_start(no_op_streak_start);
         self.recovery.iter_mut().for_each(|recovery| recovery.no_op_streak_start = no_op_streak_start);
         self.has_converged() && self.end_stage(stage)
     }
@@ -391,7 +398,7 @@ impl<S: System> World<S> {
             return false;
         }
         // The simulator causes the elections from here on, so they must not complete a leadership transfer.
-        self.admin_requests.close_transfers();
+        self.admin_requests.finalize_transfers();
         // Begin the first remaining stage that applies: a probe, the crash stage, or the final restart.
         let has_next_stage = stage == RecoveryStage::FirstWrite
             && (self.start_probe(false) || self.crash_minority_or_leader())
@@ -408,7 +415,7 @@ impl<S: System> World<S> {
         // Report an inconclusive stage only if the cluster recovered. If a fault prevents recovery, the
         // whole liveness check is reported as skipped instead.
         if let Some(reason) = self.passive_stages.inconclusive_reason.filter(|_| outcome.is_some()) {
-            self.probes.omitted_reason.get_or_insert(reason);
+            self.probes.first_skipped_check.get_or_insert(reason);
         }
         outcome.is_some()
     }
@@ -451,8 +458,8 @@ impl<S: System> World<S> {
     /// contain a connected quorum. Returns true if the nodes were crashed.
     fn crash_if_quorum_remains(&mut self, nodes: u64) -> bool {
         // Raft guarantees progress only with a quorum, so the liveness check must always leave one.
-        let quorum_remains =
-            nodes != 0 && self.would_have_quorum(self.live_nodes() & self.healthy_nodes() & !nodes);
+        let quorum_remains = nodes != 0
+            && self.has_quorum_despite_interceptions(self.live_nodes() & self.healthy_nodes() & !nodes);
         let Some(recovery) = self.recovery.filter(|_| quorum_remains) else { return false };
         self.log_action(Action::Crash(Target::Nodes(nodes)), None);
         let leader = self.leader().filter(|leader| nodes & leader.bit() != 0);
@@ -477,7 +484,7 @@ impl<S: System> World<S> {
     pub(crate) fn has_met_commit_requirement(&self) -> bool {
         self.recovery.is_some_and(|recovery| match recovery.probe_write {
             Some(probe_write) => self.environment.clients.is_answered(probe_write),
-            // The loaded stage ends at the first commit, so during that stage the result is always false.
+            // The `UnderLoad` stage ends at the first commit, so during it the result is always false.
             None => recovery.stage == RecoveryStage::Idle && self.has_committed_while_idle(),
         })
     }

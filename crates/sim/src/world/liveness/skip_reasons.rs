@@ -61,7 +61,7 @@ impl<S: System> World<S> {
         let (leader, _) = self
             .recovery?
             .leader_at_stage_start
-            .filter(|initial_leader| Some(*initial_leader) == self.leader_and_term())?;
+            .filter(|leader_at_stage_start| Some(*leader_at_stage_start) == self.leader_and_term())?;
         (self.describe_node_fault(leader).is_none() && self.can_commit_with(leader, self.healthy_nodes()))
             .then_some(leader)
     }
@@ -99,9 +99,9 @@ impl<S: System> World<S> {
             last_heard_at.is_some_and(|time| environment.now - time <= timeout)
                 && term_of(node) <= term_of(leader)
         };
-        let active_followers = healthy_nodes & self.nodes_where(follows_leader);
-        active_followers != 0
-            && self.largest_connected_quorum(healthy_nodes & !active_followers & !leader.bit()) == 0
+        let followers_hearing_leader = healthy_nodes & self.nodes_where(follows_leader);
+        followers_hearing_leader != 0
+            && self.largest_connected_quorum(healthy_nodes & !followers_hearing_leader & !leader.bit()) == 0
     }
 
     fn is_option_enabled(&self, node: NodeId, option: &str) -> bool {

@@ -181,9 +181,9 @@ impl TrackedLeader {
         let mut peers: Vec<_> = self.peers().filter(|(peer, _)| voter_set & peer.bit() != 0).collect();
         peers.sort_by_key(|(_, contact)| Reverse(contact.timeout_start));
         // The leader lost its majority when the oldest of the `peers_needed` most recent contacts expired.
-        let ((peer, deciding_contact), later_contacts) = peers[..peers_needed].split_last()?;
+        let ((peer, oldest_quorum_contact), later_contacts) = peers[..peers_needed].split_last()?;
         let (term, step_down_timeout) = (self.term, self.step_down_timeout);
-        let last_contact_statement = match deciding_contact.has_received_message {
+        let last_contact_text = match oldest_quorum_contact.has_received_message {
             true => Statement::LastHeard { peer: *peer, term },
             false => Statement::Leads { term },
         };
@@ -191,14 +191,14 @@ impl TrackedLeader {
             .iter()
             .filter(|(_, contact)| contact.has_received_message)
             .fold(0, |mask, (peer, _)| mask | peer.bit());
-        let silence_duration = clock.read(at.time) - clock.read(deciding_contact.timeout_start);
+        let silence_duration = clock.read(at.time) - clock.read(oldest_quorum_contact.timeout_start);
         let violation = Statement::LeadsUnheard {
             term,
             since: peers_heard_since,
             waited: silence_duration,
             promised: step_down_timeout,
         };
-        Some(vec![Evidence::new(deciding_contact.at, last_contact_statement), Evidence::new(at, violation)])
+        Some(vec![Evidence::new(oldest_quorum_contact.at, last_contact_text), Evidence::new(at, violation)])
     }
 }
 

@@ -32,8 +32,8 @@ struct TrackedAction {
     timeline_index: usize,
     id: String,
     state: CompletionState,
-    /// How long it took until every request of the action had a response. A refusal counts as a
-    /// response.
+    /// The time, in nanoseconds, until every request of the action had a response. A refusal counts
+    /// as a response.
     response_time: Option<Nanos>,
 }
 
@@ -104,7 +104,11 @@ impl CompletionTracker {
             .or_else(|| self.completion_time_of(id))
     }
 
-    pub(super) fn reason_incomplete(&self, id: &str, request_log: &AdminRequestLog) -> Option<String> {
+    pub(super) fn explain_incomplete_action(
+        &self,
+        id: &str,
+        request_log: &AdminRequestLog,
+    ) -> Option<String> {
         let action = self.tracked_actions.iter().find(|action| action.id == id)?;
         let CompletionState::Pending { kind, request_range, .. } = &action.state else { return None };
         request_range.clone().find_map(|request_index| match kind {
@@ -139,7 +143,7 @@ impl<S: System> World<S> {
     /// requests are those sent since the counts in `counts_before` were taken.
     pub(crate) fn track_completion(&mut self, timeline_index: usize, counts_before: RequestCounts) {
         let tracked_actions = &self.expectation_watcher.completions.tracked_actions;
-        let Some(tracked_index) =
+        let Some(tracked_action_index) =
             tracked_actions.iter().position(|action| action.timeline_index == timeline_index)
         else {
             return;
@@ -162,7 +166,7 @@ impl<S: System> World<S> {
             }
             None => CompletionState::NotRequested,
         };
-        self.expectation_watcher.completions.tracked_actions[tracked_index].state = state;
+        self.expectation_watcher.completions.tracked_actions[tracked_action_index].state = state;
     }
 
     /// Returns true if `action` is a leadership transfer to the node that is already the leader.

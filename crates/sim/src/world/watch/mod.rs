@@ -48,8 +48,8 @@ pub(crate) struct WatchedExpectation {
 }
 
 impl ExpectationWatcher {
-    /// Creates a watcher for the plan's expectations. Call before the plan's annotations are removed,
-    /// because they hold some of the conditions.
+    /// Creates a watcher for the plan's expectations. Call before `Plan::without_annotations`, which
+    /// removes some of the conditions.
     pub(crate) fn new(plan: &Plan) -> Self {
         let plan_conditions = plan.expect.iter().map(|expectation| match expectation {
             Expect::Finally(predicate) => Some((Quantifier::Finally, Condition::from(predicate.clone()))),
@@ -129,19 +129,19 @@ impl<S: System> World<S> {
     /// Re-evaluates the timeline triggers, random fault triggers and expectations after a state change.
     #[inline(never)]
     fn evaluate_changed_conditions(&mut self) {
-        let changed_aspects = std::mem::take(&mut self.environment.changed_predicate_inputs);
+        let changed_inputs = std::mem::take(&mut self.environment.changed_predicate_inputs);
         self.poll_timeline();
-        self.check_chaos_triggers(changed_aspects);
-        if self.expectation_watcher.dependencies.intersects(changed_aspects) {
-            self.evaluate_watched_expectations(changed_aspects);
+        self.check_chaos_triggers(changed_inputs);
+        if self.expectation_watcher.dependencies.intersects(changed_inputs) {
+            self.evaluate_watched_expectations(changed_inputs);
         }
     }
 
-    /// Evaluates each watched expectation whose condition depends on the state in `changed_aspects`.
-    fn evaluate_watched_expectations(&mut self, changed_aspects: StateDependencies) {
+    /// Evaluates each watched expectation whose condition depends on the state in `changed_inputs`.
+    fn evaluate_watched_expectations(&mut self, changed_inputs: StateDependencies) {
         let mut expectations = std::mem::take(&mut self.expectation_watcher.expectations);
         for expectation in &mut expectations {
-            if expectation.dependencies.intersects(changed_aspects)
+            if expectation.dependencies.intersects(changed_inputs)
                 && expectation.condition.holds(&self.cluster_view())
             {
                 // Only the first occurrence matters, so stop watching the condition.
@@ -240,7 +240,7 @@ impl<R: Replica> ClusterView for LiveClusterView<'_, R> {
     }
 
     fn obstacle(&self, id: &str) -> Option<String> {
-        self.completions.reason_incomplete(id, self.admin_requests)
+        self.completions.explain_incomplete_action(id, self.admin_requests)
     }
 
     fn completion_time(&self, id: &str) -> Option<Nanos> {

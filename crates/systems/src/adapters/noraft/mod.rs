@@ -30,7 +30,7 @@ const DEFAULT_SNAPSHOT_EVERY: u64 = 10_000;
 #[derive(Clone, Copy, Debug)]
 pub struct Noraft {
     snapshot_every: u64,
-    /// Initial cluster size if membership changes are enabled; otherwise 0.
+    /// The initial number of voters if membership changes are enabled; otherwise 0.
     initial_voter_count: u8,
 }
 

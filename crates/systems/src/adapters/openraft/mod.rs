@@ -35,7 +35,7 @@ use whitewater_sim::replica::{Event, Replica, StartState, System, Unsupported};
 pub use io::Wire;
 
 /// Number of recent request IDs kept per peer to detect duplicates.
-const DEDUP_WINDOW: usize = 1000;
+const MAX_RECENT_REQUEST_IDS: usize = 1000;
 
 /// The openraft system. It has no options and takes no snapshots.
 #[derive(Clone, Copy, Debug)]
@@ -247,7 +247,7 @@ impl Server {
     /// Records a peer's request ID. Returns false for a duplicate.
     fn record_request_id(&mut self, from: NodeId, request_id: u64) -> bool {
         let recent_ids = &mut self.recent_request_ids[from.slot()];
-        if recent_ids.len() > DEDUP_WINDOW {
+        if recent_ids.len() > MAX_RECENT_REQUEST_IDS {
             recent_ids.pop_first();
         }
         recent_ids.insert(request_id)

@@ -36,7 +36,7 @@ pub struct RaftIo {
     max_entries_per_message: usize,
     /// Whether reads use ReadIndex. Otherwise they go through the log.
     uses_read_index: bool,
-    /// Initial cluster size if membership changes are enabled; otherwise 0.
+    /// The initial number of voters if membership changes are enabled; otherwise 0.
     initial_voter_count: u8,
 }
 

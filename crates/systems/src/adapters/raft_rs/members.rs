@@ -71,7 +71,7 @@ impl Server {
     /// Activates the configuration in a committed membership change entry.
     pub(super) fn apply_conf_entry(&mut self, entry: &LibraryEntry) {
         let current_members = self.members();
-        let next_members = members_after(entry, current_members);
+        let next_members = members_after_entry(entry, current_members);
         let conf_state = self
             .node
             .apply_conf_change(&build_conf_change(current_members, next_members))
@@ -86,7 +86,7 @@ impl Server {
 }
 
 /// The membership after a configuration entry. An empty context means leaving joint consensus.
-pub(super) fn members_after(entry: &LibraryEntry, previous_members: Membership) -> Membership {
+pub(super) fn members_after_entry(entry: &LibraryEntry, previous_members: Membership) -> Membership {
     Membership::from_bytes(&entry.context).unwrap_or(Membership { outgoing: 0, ..previous_members })
 }
 

@@ -30,7 +30,7 @@ mod requests;
 mod store;
 mod translate;
 
-use crate::adapters::raft_rs::members::{members_after, to_membership};
+use crate::adapters::raft_rs::members::{members_after_entry, to_membership};
 use crate::adapters::raft_rs::messages::send_messages;
 use crate::adapters::raft_rs::store::{Store, to_sim_snapshot};
 use crate::adapters::raft_rs::translate::{
@@ -84,7 +84,7 @@ pub struct RaftRs {
     check_quorum: bool,
     uses_read_index: bool,
     follower_reads: bool,
-    /// Initial cluster size if membership changes are enabled; otherwise 0.
+    /// The initial number of voters if membership changes are enabled; otherwise 0.
     initial_voter_count: u8,
     /// Whether adding or removing one node uses a single log entry instead of joint consensus.
     uses_single_server_changes: bool,
@@ -347,7 +347,7 @@ impl Observe for Server {
     fn entry(&self, index: Index) -> Entry {
         match self.node.store().entry(index) {
             Some(entry) if is_conf_change(entry) => {
-                let members = members_after(entry, self.node.store().members_at(index - 1));
+                let members = members_after_entry(entry, self.node.store().members_at(index - 1));
                 Entry { term: entry.term, command: members.to_command() }
             }
             Some(entry) => Entry { term: entry.term, command: entry_command(entry) },
@@ -387,9 +387,11 @@ impl Server {
         self.tick_count += 1;
         if self.tick_count.is_multiple_of(SNAPSHOT_TIMEOUT_TICKS) {
             let peers = self.node.raft.prs().iter();
-            let snapshot_peers = peers.filter(|(_, progress)| progress.state == ProgressState::Snapshot);
-            let snapshot_peers: Vec<u64> = snapshot_peers.map(|(&peer, _)| peer).collect();
-            snapshot_peers
+            let peers_receiving_snapshot =
+                peers.filter(|(_, progress)| progress.state == ProgressState::Snapshot);
+            let peers_receiving_snapshot: Vec<u64> =
+                peers_receiving_snapshot.map(|(&peer, _)| peer).collect();
+            peers_receiving_snapshot
                 .into_iter()
                 .for_each(|peer| self.node.report_snapshot(peer, SnapshotStatus::Failure));
         }
@@ -406,13 +408,14 @@ impl Server {
             // `Ready` is advanced.
             let conf_change_position =
                 committed_entries.iter().position(is_conf_change).unwrap_or(committed_entries.len());
-            let (before_conf_change, from_conf_change) = committed_entries.split_at(conf_change_position);
-            self.apply(before_conf_change, effects);
+            let (entries_before_conf_change, remaining_entries) =
+                committed_entries.split_at(conf_change_position);
+            self.apply(entries_before_conf_change, effects);
             self.persist(&mut ready, effects);
             send_messages(&ready.take_persisted_messages(), effects);
             let mut light_ready = self.node.advance_append(ready);
             send_messages(&light_ready.take_messages(), effects);
-            self.apply(from_conf_change, effects);
+            self.apply(remaining_entries, effects);
             self.apply(&light_ready.take_committed_entries(), effects);
             self.node.advance_apply();
         }

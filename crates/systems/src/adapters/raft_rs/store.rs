@@ -2,7 +2,7 @@
 //!
 //! The store is in memory only. The adapter updates it whenever it writes to the simulated disk.
 
-use crate::adapters::raft_rs::members::{members_after, to_conf_state};
+use crate::adapters::raft_rs::members::{members_after_entry, to_conf_state};
 use crate::adapters::raft_rs::translate::{encode_command, is_conf_change, to_raft_id};
 use raft::eraftpb::{
     Entry as LibraryEntry, EntryType, HardState as LibraryHardState, Snapshot as LibrarySnapshot,
@@ -64,7 +64,7 @@ impl Store {
     pub(super) fn members_at(&self, index: Index) -> Membership {
         let conf_entries =
             self.log.iter().take_while(|entry| entry.index <= index).filter(|entry| is_conf_change(entry));
-        conf_entries.fold(self.snapshot_members, |members, entry| members_after(entry, members))
+        conf_entries.fold(self.snapshot_members, |members, entry| members_after_entry(entry, members))
     }
 
     /// The offset of `index` in `log`, possibly past its end. `None` if the entry was compacted.

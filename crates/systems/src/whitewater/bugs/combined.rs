@@ -21,7 +21,7 @@ pub(super) fn find_by_name(name: &str) -> Option<&'static FeatureInteractionBug>
     FEATURE_INTERACTION_BUGS.iter().find(|candidate| candidate.bug.name == name)
 }
 
-/// Each bug replaces a different rule, so any subset of the bugs can be planted together.
+/// All bugs in this module. Each replaces a different rule, so any subset can be planted together.
 const FEATURE_INTERACTION_BUGS: &[FeatureInteractionBug] = &[
     ACKNOWLEDGES_CONFIG_BEFORE_COMMIT,
     INHERITED_JOINT_CONFIG_NEVER_LEFT,
@@ -31,6 +31,7 @@ const FEATURE_INTERACTION_BUGS: &[FeatureInteractionBug] = &[
     NEW_SNAPSHOT_RESTARTS_TRANSFER,
 ];
 
+/// Leaves the core rules unchanged, for a bug that replaces only one of the [`FeatureRules`].
 const KEEP_CORE_RULES: BugInjection = BugInjection::Rule(|_| {});
 
 pub(super) const ACKNOWLEDGES_CONFIG_BEFORE_COMMIT: FeatureInteractionBug = FeatureInteractionBug {

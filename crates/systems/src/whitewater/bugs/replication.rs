@@ -47,7 +47,7 @@ pub(super) const COMMIT_INDEX_DECREASES: Bug = Bug {
     properties: &[Property::Monotonicity],
     seen: &["bakwc/PySyncObj#166"],
     hunted_in: BugCampaign::Small,
-    plant: BugInjection::Rule(|rules| rules.follower_commit = commit_allowing_decrease),
+    plant: BugInjection::Rule(|rules| rules.follower_commit = commit_index_allowing_decrease),
 };
 
 pub(super) const COMMITS_ENTRY_FROM_OLDER_TERM: Bug = Bug {
@@ -318,7 +318,7 @@ fn is_heartbeat(view: &View<'_, Command>) -> bool {
     matches!(view.message.body, Body::AppendEntries { entries: [], .. })
 }
 
-fn commit_allowing_decrease(view: &View<'_, Command>) -> Index {
+fn commit_index_allowing_decrease(view: &View<'_, Command>) -> Index {
     let Body::AppendEntries { prev_log_index, entries, leader_commit, .. } = view.message.body else {
         return 0;
     };

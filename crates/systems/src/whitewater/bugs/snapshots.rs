@@ -107,7 +107,7 @@ pub(super) const REAPPENDS_COMPACTED_ENTRIES: Bug = Bug {
     seen: &["RedisLabs/raft#49"],
     hunted_in: BugCampaign::Snapshots,
     plant: BugInjection::Rule(|rules| {
-        rules.splice = |view| append_after_snapshot(view).or_else(|| splice(view));
+        rules.splice = |view| reappend_compacted_entries(view).or_else(|| splice(view));
     }),
 };
 
@@ -199,7 +199,7 @@ fn up_to_date_ignoring_snapshot(view: &View<'_, Command>) -> bool {
     (last_log_term, last_log_index) >= (last_term, log.last_index())
 }
 
-fn append_after_snapshot(view: &View<'_, Command>) -> Option<Splice> {
+fn reappend_compacted_entries(view: &View<'_, Command>) -> Option<Splice> {
     let Body::AppendEntries { prev_log_index, entries: [_, ..], .. } = view.message.body else { return None };
     let snapshot_index = view.state.log.snapshot().last_index;
     (prev_log_index < snapshot_index).then_some(Splice {

@@ -26,6 +26,7 @@ use whitewater_sim::replica::{Ability, ElectionTimer, Event, Replica, StartState
 
 /// The ID of the timer that polls the node after a batch of proposals.
 const PROPOSAL_BATCH_TIMER_ID: u8 = 1;
+/// How long the poll after a batched proposal is delayed, in nanoseconds.
 const PROPOSAL_BATCH_DELAY: Nanos = 200_000;
 
 /// The built-in Raft behind its service API.

@@ -14,7 +14,7 @@ impl Node {
         if self.has_variant(Variant::ConfigurationOnCommit) {
             // A leader appends a configuration only after committing the previous configuration, so the
             // second-to-last configuration in the log must be committed.
-            self.advance_known_commit(
+            self.advance_known_commit_index(
                 self.log.configurations.iter().rev().nth(1).map_or(0, |(index, _)| *index),
             );
             let latest_members =
@@ -22,7 +22,7 @@ impl Node {
             Variant::ConfigurationOnCommit.record_deviation_if(members != latest_members);
         }
         if std::mem::replace(&mut self.members, members) != members && !self.is_leader() {
-            (self.role, self.pre_vote_step) = (Role::Follower, None);
+            (self.role, self.pre_vote_start_step) = (Role::Follower, None);
         }
     }
 

@@ -77,10 +77,10 @@ impl Node {
     fn holds_lease(&self, io: &NodeEffects<'_>) -> bool {
         let Some(max_drift_percent) = self.options.lease_drift_percent else { return false };
         let lease_duration = self.election_timeout.0 * 99 / (100 + max_drift_percent);
-        let lease_voters = self.peers_mask_where(|peer| {
+        let recently_acked_peers = self.peers_mask_where(|peer| {
             peer.last_acked_send_time.is_some_and(|send_time| io.clock() < send_time.clock + lease_duration)
         });
-        !self.leader_state.sent_timeout_now && self.members.has_quorum(lease_voters | self.id.bit())
+        !self.leader_state.sent_timeout_now && self.members.has_quorum(recently_acked_peers | self.id.bit())
     }
 
     fn is_read_confirmed(&self, pending_read: &PendingRead) -> bool {

@@ -42,7 +42,8 @@ impl Node {
         if !self.options.pre_vote {
             return self.start_election(false, io);
         }
-        (self.role, self.pre_vote_step, self.votes_mask) = (Role::Follower, Some(io.step()), self.id.bit());
+        (self.role, self.pre_vote_start_step, self.votes_mask) =
+            (Role::Follower, Some(io.step()), self.id.bit());
         let term = self.term + Term::from(self.has_variant(Variant::FutureTermPreVote));
         let sent_at = SendTime { step: io.step(), clock: 0 };
         for peer in self.peers() {
@@ -71,7 +72,7 @@ impl Node {
         self.update_configuration();
         let sends_before_sync =
             self.has_variant(Variant::EarlyVoteRequest) && self.storage.pending_syncs.is_empty();
-        (self.role, self.leader, self.pre_vote_step, self.votes_mask) =
+        (self.role, self.leader, self.pre_vote_start_step, self.votes_mask) =
             (Role::Candidate, None, None, self.id.bit());
         self.persist_vote(self.term + 1, Some(self.id), io);
         io.set_election_timer();
@@ -108,7 +109,7 @@ impl Node {
     }
 
     pub(super) fn count_votes(&mut self, io: &mut NodeEffects<'_>) {
-        if self.pre_vote_step.is_some() && self.members.has_quorum(self.votes_mask) {
+        if self.pre_vote_start_step.is_some() && self.members.has_quorum(self.votes_mask) {
             self.start_election(false, io);
         }
         if self.role == Role::Candidate
@@ -152,7 +153,7 @@ impl Node {
         if self.is_leader() {
             io.set_election_timer();
         }
-        (self.role, self.leader, self.pre_vote_step) = (Role::Follower, None, None);
+        (self.role, self.leader, self.pre_vote_start_step) = (Role::Follower, None, None);
     }
 
     pub(super) fn become_follower(&mut self, leader: NodeId, io: &mut NodeEffects<'_>) {

@@ -71,7 +71,7 @@ fn requested_seed_count() -> u64 {
 }
 
 /// Runs a plan. Returns a description of the failure, or `None` if the run passed.
-fn run_for_failure(plan: Plan, variants: &[Variant]) -> Option<String> {
+fn run_and_describe_failure(plan: Plan, variants: &[Variant]) -> Option<String> {
     let verdict =
         Simulation::<VariantSystem>::new().run(plan, &Settings::default()).expect("the plan is supported");
     let unmet_expectation =
@@ -94,8 +94,10 @@ fn correct_variants_of_raft_cause_no_false_alarms_under_random_faults() {
         EXERCISED_VARIANTS.set(0);
         let first_seed = variant_number * 1_000_000;
         let mut run_and_record_failure = |campaign, seed| {
-            failures
-                .extend(run_for_failure(plan_with_variants(campaign, first_seed + seed, variants), variants))
+            failures.extend(run_and_describe_failure(
+                plan_with_variants(campaign, first_seed + seed, variants),
+                variants,
+            ))
         };
         for seed in 0..seed_count {
             let other_campaigns = &campaigns[1..];
@@ -123,11 +125,9 @@ fn correct_variants_of_raft_pass_liveness_despite_permanent_faults() {
     for campaign in PERMANENT_FAULT_SCENARIOS.map(load_scenario) {
         for (variant_number, variants) in (0..).zip(ALL.chunks(1).chain(VARIANT_COMBINATIONS)) {
             let seeds = (0..requested_seed_count() + 3).map(|seed| variant_number * 1_000_000 + seed);
-            failures.extend(
-                seeds.filter_map(|seed| {
-                    run_for_failure(plan_with_variants(&campaign, seed, variants), variants)
-                }),
-            );
+            failures.extend(seeds.filter_map(|seed| {
+                run_and_describe_failure(plan_with_variants(&campaign, seed, variants), variants)
+            }));
         }
     }
     assert!(failures.is_empty(), "{} failures:\n{}", failures.len(), failures.join("\n"));
@@ -160,7 +160,7 @@ fn downtime_of_a_restarted_leader_does_not_count_towards_check_quorum() {
     let (scenario, variants) =
         (Scenario::parse("a.json", scenario_json).unwrap(), [Variant::ResumesLeadership]);
     EXERCISED_VARIANTS.set(0);
-    assert_eq!(run_for_failure(plan_with_variants(&scenario, 1, &variants), &variants), None);
+    assert_eq!(run_and_describe_failure(plan_with_variants(&scenario, 1, &variants), &variants), None);
     assert_eq!(EXERCISED_VARIANTS.get(), Variant::ResumesLeadership.bit());
 }
 
@@ -169,7 +169,7 @@ fn no_deviation_from_the_raft_paper_is_recorded_with_all_variants_off() {
     let campaign = load_scenario("campaign/combined.json");
     EXERCISED_VARIANTS.set(0);
     for seed in 1..=2 {
-        assert_eq!(run_for_failure(plan_with_variants(&campaign, seed, &[]), &[]), None);
+        assert_eq!(run_and_describe_failure(plan_with_variants(&campaign, seed, &[]), &[]), None);
     }
     assert_eq!(EXERCISED_VARIANTS.get(), 0);
 }
@@ -179,8 +179,8 @@ fn no_deviation_from_the_raft_paper_is_recorded_with_all_variants_off() {
 fn background_apply_with_follower_reads_and_writes_causes_a_stale_read() {
     let campaign = load_scenario("campaign/combined.json");
     let variants = [Variant::BackgroundApply, Variant::FollowerReads, Variant::ForwardedWrites];
-    let failure =
-        (1..=100).find_map(|seed| run_for_failure(plan_with_variants(&campaign, seed, &variants), &variants));
+    let failure = (1..=100)
+        .find_map(|seed| run_and_describe_failure(plan_with_variants(&campaign, seed, &variants), &variants));
     let failure = failure.expect("a stale read is found");
     assert!(
         ["FreshReads", "LogOrder", "Linearizability"]

@@ -65,6 +65,8 @@ pub(super) struct SyncState {
     pub(super) has_unsynced_writes: bool,
     /// The node's term and last index at the last completed sync.
     pub(super) durable_position: (Term, Index),
+    /// For each outstanding fsync: the term and last index that it covers, and the messages to send
+    /// when it completes.
     pub(super) pending_syncs: VecDeque<(LogPosition, Vec<(NodeId, Message)>)>,
 }
 
@@ -82,7 +84,7 @@ pub(super) struct Node {
     pub(super) last_leader_contact: Option<Nanos>,
     /// The simulation step in which the current PreVote round began. Replies echo the step to identify
     /// their round.
-    pub(super) pre_vote_step: Option<u32>,
+    pub(super) pre_vote_start_step: Option<u32>,
     pub(super) votes_mask: u64,
     pub(super) log: Log,
     pub(super) snapshot: Snapshot,
@@ -225,11 +227,11 @@ impl Node {
             Body::InstallSnapshot(snapshot) => self.install_snapshot(snapshot, io),
             Body::Heartbeat { commit_index } => {
                 Variant::BareHeartbeats.record_deviation_if(commit_index > self.known_commit_index);
-                self.advance_known_commit(commit_index);
+                self.advance_known_commit_index(commit_index);
                 Body::HeartbeatReply
             }
             Body::PreVote(last_entry) => return self.handle_pre_vote(from, message, last_entry, io),
-            Body::PreVoteReply(true) if self.pre_vote_step == Some(sent_at.step) => {
+            Body::PreVoteReply(true) if self.pre_vote_start_step == Some(sent_at.step) => {
                 return self.add_vote(from);
             }
             Body::VoteReply(true) if is_current_term && self.role == Role::Candidate => {
@@ -239,7 +241,7 @@ impl Node {
                 return self.handle_reply(from, message, io);
             }
             Body::CommitNotice(position) if !self.is_leader() && self.log.contains(position) => {
-                return self.advance_known_commit(position.1);
+                return self.advance_known_commit_index(position.1);
             }
             Body::Propose(command) if self.accepts_entries() => return self.append_entry(Some(command), io),
             Body::ReadIndex(command) if self.can_serve_reads() => return self.start_read(from, command, io),
@@ -267,8 +269,8 @@ impl Node {
         self.count_votes(io);
         // A sole voter commits its entries immediately, and can then start the next stage of a
         // membership change.
-        let mut last_counted_entry = None;
-        while last_counted_entry.replace(self.log.last_position()) != Some(self.log.last_position()) {
+        let mut previous_last_position = None;
+        while previous_last_position.replace(self.log.last_position()) != Some(self.log.last_position()) {
             self.commit_replicated_entries();
             self.update_commit_index(false, io);
             self.serve_reads(io);

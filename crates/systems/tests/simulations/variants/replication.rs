@@ -105,7 +105,7 @@ impl Node {
         }
         self.update_configuration();
         let match_index = prev_entry.1 + entries.len() as Index;
-        self.advance_known_commit(commit_index.min(match_index));
+        self.advance_known_commit_index(commit_index.min(match_index));
         Body::AppendAccepted { match_index, commit_index: self.commit_index }
     }
 
@@ -125,7 +125,7 @@ impl Node {
             progress.match_index = progress.match_index.max(match_index);
             if self.has_variant(Variant::CommitFromFollowers) {
                 Variant::CommitFromFollowers.record_deviation_if(commit_index > self.known_commit_index);
-                self.advance_known_commit(commit_index);
+                self.advance_known_commit_index(commit_index);
             }
         } else if let Body::AppendRejected { next_index } = reply.body {
             progress.next_index = next_index.max(progress.match_index + 1);
@@ -136,7 +136,7 @@ impl Node {
         self.advance_leader_transfer(from, io);
     }
 
-    pub(super) fn advance_known_commit(&mut self, index: Index) {
+    pub(super) fn advance_known_commit_index(&mut self, index: Index) {
         self.known_commit_index = self.known_commit_index.max(index);
     }
 
@@ -147,15 +147,15 @@ impl Node {
         for index in (self.known_commit_index + 1..=self.log.last_index()).rev() {
             let self_bit =
                 if self.storage.durable_position >= (self.term, index) { self.id.bit() } else { 0 };
-            let replicas_mask = self_bit | self.peers_mask_where(|peer| peer.match_index >= index);
-            if index >= self.leader_state.term_start_index && self.members.has_quorum(replicas_mask) {
-                return self.advance_known_commit(index);
+            let nodes_storing_entry = self_bit | self.peers_mask_where(|peer| peer.match_index >= index);
+            if index >= self.leader_state.term_start_index && self.members.has_quorum(nodes_storing_entry) {
+                return self.advance_known_commit_index(index);
             }
             if self.has_variant(Variant::CommitsWhenAllStore)
-                && (self.members.voters | self.members.outgoing) & !replicas_mask == 0
+                && (self.members.voters | self.members.outgoing) & !nodes_storing_entry == 0
             {
                 Variant::CommitsWhenAllStore.record_deviation_if(true);
-                return self.advance_known_commit(index);
+                return self.advance_known_commit_index(index);
             }
         }
     }

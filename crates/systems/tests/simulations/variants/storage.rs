@@ -56,11 +56,11 @@ impl Node {
         io: &mut NodeEffects<'_>,
     ) {
         self.sync(io);
-        let needs_durability = !self.is_leader()
+        let must_wait_for_sync = !self.is_leader()
             && !matches!(body, Body::VoteReply(false) | Body::AppendRejected { .. } | Body::HeartbeatReply);
         let message = Message { term: self.term, sent_at, body };
         match self.storage.pending_syncs.back_mut() {
-            Some((_, waiting_messages)) if needs_durability => waiting_messages.push((to, message)),
+            Some((_, waiting_messages)) if must_wait_for_sync => waiting_messages.push((to, message)),
             latest_sync => {
                 Variant::AsyncStorage.record_deviation_if(latest_sync.is_some_and(
                     |(written_position, _)| written_position.0 > self.storage.durable_position.0,
@@ -104,7 +104,7 @@ impl Node {
             self.sync(io);
             self.restore_snapshot(snapshot, io);
         }
-        self.advance_known_commit(snapshot_index);
+        self.advance_known_commit_index(snapshot_index);
         Body::AppendAccepted { match_index: snapshot_index, commit_index: self.commit_index }
     }
 

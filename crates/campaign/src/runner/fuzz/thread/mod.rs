@@ -82,7 +82,7 @@ impl FuzzThread<'_> {
             None => (self.next_assignment()?, None),
             Some(RunAssignment { job_index, seed, .. }) => {
                 self.shared.listener.begins(self.thread_index, &self.shared.jobs[job_index], seed);
-                match self.with_published_seed(job_index, seed, |thread| {
+                match self.with_seed_monitored(job_index, seed, |thread| {
                     thread.interleaved_runs.wait_for_next_result()
                 })? {
                     Ok((assignment, run)) => (assignment, Some(run)),
@@ -220,7 +220,7 @@ impl FuzzThread<'_> {
         let batch = shared.jobs[job_index].batch();
         // The caller's watchdog reads this counter to see that the thread is not stuck.
         self.runs_started += 1;
-        let run = self.with_published_seed(job_index, seed, |thread| {
+        let run = self.with_seed_monitored(job_index, seed, |thread| {
             shared.listener.begins(thread.thread_index, &shared.jobs[job_index], seed);
             thread.worker.run(job_index, &batch, seed, run_twice)
         });
@@ -228,7 +228,7 @@ impl FuzzThread<'_> {
     }
 
     /// Publishes the current seed to the caller's watchdog while `action` runs.
-    fn with_published_seed<T>(
+    fn with_seed_monitored<T>(
         &mut self,
         job_index: usize,
         seed: u64,

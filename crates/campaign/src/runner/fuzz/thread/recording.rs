@@ -3,7 +3,7 @@
 
 use crate::failures::capsule::capsule;
 use crate::failures::finding::primary_finding;
-use crate::failures::group::{FailureGroup, Placement};
+use crate::failures::group::{ExampleDecision, FailureGroup};
 use crate::jobs::batch::Batch;
 use crate::runner::determinism::Difference;
 use crate::runner::finished::FinishedRun;
@@ -26,7 +26,7 @@ impl FuzzThread<'_> {
         let batch = shared.jobs[job_index].batch();
         // A rejected seed is not a failure. It is counted so that a resumed campaign skips it.
         let Ok((verdict, difference)) = &mut run.result else {
-            locked(&shared.rejected_counts)[job_index] += 1;
+            locked(&shared.rejected_seed_counts)[job_index] += 1;
             return run.add_to_summary(
                 &mut locked(&thread_state.summaries)[job_index],
                 batch.scenario,
@@ -43,22 +43,22 @@ impl FuzzThread<'_> {
             Outcome::Unmet if verdict.events >= shared.options.settings.max_events => false,
             // Do not save a run that ran out of memory, because a replay would not fail at the same step.
             Outcome::Unmet if memory::ran_out_of_memory(verdict) => false,
-            Outcome::Unmet => !self.count_if_shorter_failure_known(job_index, verdict),
+            Outcome::Unmet => !self.try_count_without_rerun(job_index, verdict),
             Outcome::Held => false,
         };
         if needs_rerun {
-            let rerun_difference = self.with_published_seed(job_index, seed, |thread| {
+            let rerun_difference = self.with_seed_monitored(job_index, seed, |thread| {
                 thread.rerun_and_save_failure(job_index, &batch, verdict)
             });
             *difference = difference.or(rerun_difference);
         }
         shared.cause_log.add_exercised_checks(run.exercised_checks);
         thread_state.runs_done.fetch_add(1, Ordering::Relaxed);
-        thread_state.virtual_time.fetch_add(verdict.time, Ordering::Relaxed);
+        thread_state.total_virtual_time.fetch_add(verdict.time, Ordering::Relaxed);
         // Stalled runs are excluded here, because the progress display counts them as violations of the
         // `progress` property.
         thread_state
-            .unmet_runs
+            .unmet_expectation_runs
             .fetch_add(u64::from(outcome == Outcome::Unmet && verdict.stalled.is_none()), Ordering::Relaxed);
         let summary = &mut locked(&thread_state.summaries)[job_index];
         summary.repeated += u64::from(is_sampled_for_determinism_check(&batch, seed));
@@ -72,17 +72,18 @@ impl FuzzThread<'_> {
     /// If the failure group of a stall or an unmet expectation already has a shorter run, only adds this
     /// run to the group's count and returns true. Such failures are grouped without a trace, so this
     /// avoids a rerun.
-    fn count_if_shorter_failure_known(&self, job_index: usize, verdict: &Verdict) -> bool {
+    fn try_count_without_rerun(&self, job_index: usize, verdict: &Verdict) -> bool {
         let Some(group) = FailureGroup::from_verdict(&self.shared.jobs[job_index].file, verdict) else {
             return false;
         };
         let mut failure_groups = locked(&self.shared.failure_groups);
-        let is_counted = failure_groups[job_index].placement(&group) == Placement::Counted;
-        if is_counted {
+        let needs_only_counting =
+            failure_groups[job_index].decide_example(&group) == ExampleDecision::Counted;
+        if needs_only_counting {
             self.shared.listener.failed(&group);
             failure_groups[job_index].add(group);
         }
-        is_counted
+        needs_only_counting
     }
 
     /// Reruns a failing seed to the end of its plan and adds the rerun to its failure group. Returns a
@@ -158,7 +159,7 @@ impl FuzzThread<'_> {
         let file_name = group.file_name(scenario.name());
         // Hold the lock while writing, so that a longer run cannot overwrite the file of a shorter one.
         let mut failure_groups = locked(&self.shared.failure_groups);
-        if failure_groups[job_index].placement(&group) == Placement::Smallest {
+        if failure_groups[job_index].decide_example(&group) == ExampleDecision::Smallest {
             let capsule_text = capsule(batch, plan, verdict, &finding, schema.as_deref());
             match self.shared.listener.capsule(&file_name, &capsule_text) {
                 Ok(path) => group.capsule = Some(path),

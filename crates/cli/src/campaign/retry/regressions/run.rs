@@ -95,7 +95,7 @@ pub(crate) fn run_regressions(
             scenarios.map(|(capsule, original)| target.prepare_saved_failure(&capsule, original.as_ref()));
         checksum.update(name.as_bytes());
         if let Ok(saved_failure) = &saved_failure {
-            for plan in saved_failure.original_plan.iter().chain([&saved_failure.recorded_plan]) {
+            for plan in saved_failure.unshrunk_plan.iter().chain([&saved_failure.recorded_plan]) {
                 checksum.update(Scenario::format_plan(plan, None, "").as_bytes());
             }
         }
@@ -154,7 +154,7 @@ impl RegressionTarget<'_> {
         SavedFailure {
             failure: failure.cloned(),
             recorded_plan: self.adapt_plan_to_system(plan, keeps_expectations),
-            original_plan: original.map(|plan| self.adapt_plan_to_system(plan, keeps_expectations)),
+            unshrunk_plan: original.map(|plan| self.adapt_plan_to_system(plan, keeps_expectations)),
             runner_factory: self.system.runner,
             exemptions,
         }

@@ -28,7 +28,7 @@ const MAX_SAVED_REGRESSIONS: usize = 3;
 
 /// A second failure of the same property as the most severe failure is also saved if it occurs
 /// more than this many times as often per simulated step.
-const RARE_FAILURE_FACTOR: u64 = 4;
+const MIN_FAILURE_RATE_RATIO: u64 = 4;
 
 /// Saves the failures that no failing regression test covers yet. A single shard saves nothing and
 /// leaves saving to `merge`, because all shards must see the same regressions folder.
@@ -97,7 +97,7 @@ fn select_failures_to_save(campaign_record: &Record) -> Vec<&FailureGroup> {
     ranked_groups.sort_by_key(|(_, runs)| Reverse(*runs));
     let is_worth_saving = |group: &&FailureGroup| {
         group.property != worst_group.property
-            || steps_per_failure(group) < steps_per_failure(worst_group) / RARE_FAILURE_FACTOR
+            || steps_per_failure(group) < steps_per_failure(worst_group) / MIN_FAILURE_RATE_RATIO
     };
     let other_groups = ranked_groups.into_iter().map(|(group, _)| group).filter(is_worth_saving);
     [worst_group].into_iter().chain(other_groups).take(MAX_SAVED_REGRESSIONS).collect()

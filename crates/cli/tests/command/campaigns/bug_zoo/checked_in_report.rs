@@ -8,7 +8,7 @@ use expect_test::expect_file;
 use serde_json::{Value, json};
 use std::fs;
 use whitewater_campaign::blame_check::BlameCheckTotals;
-use whitewater_campaign::shrink::RunSize;
+use whitewater_campaign::shrink::FailingRunSize;
 use whitewater_campaign::smallest::SmallestRun;
 use whitewater_campaign::zoo::{CampaignResult, Detection, DetectionResults};
 use whitewater_report::zoo::{BugResult, CheckedBugResult, markdown};
@@ -93,9 +93,9 @@ fn parse_bug_row(row: &Value) -> CheckedBugResult {
 fn parse_detections(row: &Value) -> DetectionResults {
     let parse_campaign = |campaign_index: usize| {
         let [invariant_detection, safety_detection] =
-            [&row["early"], &row["outcome"]].map(|property_class| {
-                let seeds_needed = property_class["seeds"][campaign_index].as_u64()?;
-                Some(Detection { seeds: seeds_needed, what: as_str(&property_class["mostly"]).to_owned() })
+            [&row["early"], &row["outcome"]].map(|detection_json| {
+                let seeds_needed = detection_json["seeds"][campaign_index].as_u64()?;
+                Some(Detection { seeds: seeds_needed, what: as_str(&detection_json["mostly"]).to_owned() })
             });
         CampaignResult {
             early: invariant_detection,
@@ -108,7 +108,7 @@ fn parse_detections(row: &Value) -> DetectionResults {
 }
 
 fn parse_shrunk_run(run: &Value) -> SmallestRun {
-    let [original_size, shrunk_size] = [&run["from"], &run["to"]].map(|size| RunSize {
+    let [original_size, shrunk_size] = [&run["from"], &run["to"]].map(|size| FailingRunSize {
         steps: as_number(&size["steps"]),
         faults: as_number(&size["faults"]),
         nodes: as_number(&size["nodes"]),

@@ -10,13 +10,13 @@ use crate::histories::history_import::{ParseError, Position};
 /// but could also mean `[key value]`, returns the file position of the first such write.
 pub(super) fn assign_keys(
     operations: &mut [Operation],
-    keys_in_pairs_option: Option<bool>,
+    independent_option: Option<bool>,
     notes: &mut ImportNotes,
 ) -> Result<Option<Position>, ParseError> {
     let has_key_field = operations.iter().flat_map(invocation_and_ok_events).any(|event| event.key.is_some());
-    let keys_in_pairs = keys_in_pairs_option
+    let has_key_value_pairs = independent_option
         .unwrap_or_else(|| !has_key_field && operations.iter().any(implies_key_value_pairs));
-    if !has_key_field && !keys_in_pairs {
+    if !has_key_field && !has_key_value_pairs {
         let has_pair_value = |operation| {
             invocation_and_ok_events(operation)
                 .any(|event| key_value_pair(event, operation.function).is_some())
@@ -24,7 +24,7 @@ pub(super) fn assign_keys(
         let mut writes =
             operations.iter().filter(|op| op.function != OperationKind::Read && affects_linearizability(op));
         let ambiguous_write =
-            writes.clone().next().filter(|_| keys_in_pairs_option.is_none() && writes.all(has_pair_value));
+            writes.clone().next().filter(|_| independent_option.is_none() && writes.all(has_pair_value));
         if ambiguous_write.is_some() {
             notes.add("pairs are read as values of one register; --independent true reads [key value]");
         }
@@ -33,8 +33,10 @@ pub(super) fn assign_keys(
     for operation in operations {
         let can_affect_verdict = affects_linearizability(operation);
         let Operation { function, invocation, completion, .. } = operation;
-        for event in
-            [Some(&mut *invocation), completion.as_mut()].into_iter().flatten().filter(|_| keys_in_pairs)
+        for event in [Some(&mut *invocation), completion.as_mut()]
+            .into_iter()
+            .flatten()
+            .filter(|_| has_key_value_pairs)
         {
             extract_key(event, *function, can_affect_verdict)?;
         }

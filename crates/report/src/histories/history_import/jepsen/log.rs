@@ -26,7 +26,7 @@ pub(in crate::histories::history_import) fn read_log(text: &str) -> Result<Histo
                     LINE_FORMAT_HELP,
                 ));
             }
-            builder.notes.count_case("log lines without an event, skipped", position);
+            builder.notes.add_counted_note("log lines without an event, skipped", position);
             continue;
         };
         if *has_logger_prefix.get_or_insert(process_index > 0) != (process_index > 0) {

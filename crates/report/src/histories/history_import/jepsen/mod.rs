@@ -129,7 +129,7 @@ impl HistoryBuilder {
             EventType::Invoke | EventType::Ok | EventType::Fail => is_nemesis && function.is_none(),
         };
         if is_skipped && !is_pending {
-            self.notes.count_case("nemesis and other non-client events, skipped", position);
+            self.notes.add_counted_note("nemesis and other non-client events, skipped", position);
             return Ok(());
         }
         required_field("process")?;

@@ -35,7 +35,7 @@ pub(super) fn check_event_order(operations: &[Operation], notes: &mut ImportNote
             let (max_timestamp, latest_invocation) =
                 timestamps_by_key.entry(&invocation.key).or_insert((0, (0, 0)));
             if timestamp < *max_timestamp {
-                notes.count_case(
+                notes.add_counted_note(
                     "`:time` or `:index` values out of order, judged in file order",
                     event.position,
                 );

@@ -20,11 +20,14 @@ pub(super) fn to_requests(
     for operation in operations {
         let Event { position, sequence_number: invoked_at, .. } = operation.invocation;
         if operation.completion_of_type(EventType::Fail).is_some() {
-            notes.count_case("failed operations, which had no effect", position);
+            notes.add_counted_note("failed operations, which had no effect", position);
             continue;
         }
         if operation.completion.is_none() {
-            notes.count_case("operations still pending at the end of the file, treated as `:info`", position);
+            notes.add_counted_note(
+                "operations still pending at the end of the file, treated as `:info`",
+                position,
+            );
         }
         let (command, result) = command_and_result(&operation, has_args_in_completion, notes)?;
         let (completed_at, completion_line) = operation
@@ -89,7 +92,7 @@ fn command_and_result(
                 return Err(ParseError::new(position, message, help));
             }
             if returned_value(operation).is_some() {
-                notes.count_case("results of deletes, not checked", position);
+                notes.add_counted_note("results of deletes, not checked", position);
             }
             Ok((RegisterCommand::Delete, None))
         }
@@ -99,14 +102,14 @@ fn command_and_result(
 fn read_result(operation: &Operation, notes: &mut ImportNotes) -> Result<Option<ParsedValue>, ParseError> {
     let Some(ok_event) = operation.completion_of_type(EventType::Ok) else { return Ok(None) };
     if non_nil_value(&operation.invocation).is_some_and(|value| Some(value) != non_nil_value(ok_event)) {
-        notes.count_case("values in read invocations, ignored", operation.invocation.position);
+        notes.add_counted_note("values in read invocations, ignored", operation.invocation.position);
     }
     if ok_event.value.is_none() {
         if ok_event.has_unknown_fields {
             let help = "put the result under `value`; use nil if the key was not found";
             return Err(ParseError::new(ok_event.position, "this read has no `value`", help));
         }
-        notes.count_case("completed reads without a `value`, read as nil", ok_event.position);
+        notes.add_counted_note("completed reads without a `value`, read as nil", ok_event.position);
     }
     Ok(Some(ok_event.value.clone().unwrap_or(ParsedValue::Nil)))
 }
@@ -125,7 +128,7 @@ fn written_value(
         }
         (Some(value), _) => Ok(value.clone()),
         (None, Some((value, ok_event))) => {
-            notes.count_case("arguments taken from the completion", ok_event.position);
+            notes.add_counted_note("arguments taken from the completion", ok_event.position);
             Ok(value.clone())
         }
         (None, None) => {

@@ -1,4 +1,5 @@
-//! Retry and deadline handling shared by all liveness probes.
+//! Retry and deadline handling shared by all liveness probes. A probe is a test that the simulator
+//! runs on the recovered cluster, such as retrying an unfinished leadership transfer.
 
 use crate::replica::{Ability, System};
 use crate::world::World;
@@ -29,6 +30,7 @@ pub(super) fn describe_responses(refusal_count: u64, request_count: u64) -> &'st
     if 2 * refusal_count >= request_count { "requests are refused" } else { "requests are accepted" }
 }
 
+/// The timeout and retry state of one liveness probe.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ProbeAttempts {
     /// The time and step at which the probe started, and the node that was leader then.

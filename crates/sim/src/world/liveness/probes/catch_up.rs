@@ -99,7 +99,7 @@ impl<S: System> World<S> {
         let commit_index = self.environment.observations[leader.slot()].commit_index;
         let leader_snapshot_index =
             self.replicas[leader.slot()].as_ref().map_or(0, |replica| replica.snapshot().0);
-        let (last_term, last_commit) =
+        let (last_term, last_commit_index) =
             std::mem::replace(&mut self.probes.lag_monitor.last_term_and_commit, (term, commit_index));
         for node in self.nodes() {
             let (progress, (last_progress, stuck_samples)) =
@@ -108,7 +108,7 @@ impl<S: System> World<S> {
             // the node could have received.
             let is_stuck = progress == last_progress
                 && term == last_term
-                && (progress.1 + 1..commit_index).contains(&last_commit)
+                && (progress.1 + 1..commit_index).contains(&last_commit_index)
                 && self.required_followers(leader) & node.bit() != 0;
             let stuck_samples = if is_stuck { stuck_samples + 1 } else { 0 };
             self.probes.lag_monitor.progress_by_node[node.slot()] = (progress, stuck_samples);
@@ -132,10 +132,12 @@ impl<S: System> World<S> {
         let is_required_follower =
             self.required_followers(self.leader()?) & self.available_nodes() & node.bit() != 0;
         // The probe crashes the node, so the others must be able to commit without it.
-        if !is_required_follower || !self.would_have_quorum(self.available_nodes() & !node.bit()) {
+        if !is_required_follower
+            || !self.has_quorum_despite_interceptions(self.available_nodes() & !node.bit())
+        {
             // Report the probe as omitted only for a member. A removed node need not catch up.
             if self.membership.committed_configs.members().all_nodes() & node.bit() != 0 {
-                self.probes.record_omitted_probe(Stall::CatchUp);
+                self.probes.record_skipped_probe(Stall::CatchUp);
             }
             return None;
         }
@@ -166,13 +168,13 @@ impl<S: System> World<S> {
         let starvation_window =
             self.plan.timing.election_timeout_max.saturating_mul(STARVATION_ELECTION_TIMEOUTS);
         let elapsed = now - attempts.start.time;
-        let new_period = StuckPeriod {
+        let period_starting_now = StuckPeriod {
             started_at: now,
             log_progress: self.log_progress_of(node),
             leader: self.leader_and_term(),
             max_applied,
         };
-        let has_caught_up = new_period.log_progress.1 >= probe.target_index;
+        let has_caught_up = period_starting_now.log_progress.1 >= probe.target_index;
         match probe.phase {
             CatchUpPhase::FollowerDown
                 if max_applied >= probe.target_index || elapsed >= starvation_window =>
@@ -182,7 +184,8 @@ impl<S: System> World<S> {
                 self.after_event();
                 // The time limit may have expired before the cluster reached the target index, so use the
                 // index that the cluster has actually applied.
-                (probe.target_index, probe.phase) = (max_applied, CatchUpPhase::UnderLoad(new_period));
+                (probe.target_index, probe.phase) =
+                    (max_applied, CatchUpPhase::UnderLoad(period_starting_now));
             }
             CatchUpPhase::UnderLoad(_) if has_caught_up || elapsed >= starvation_window.saturating_mul(3) => {
                 // The follower was never stuck for a whole starvation window, so it is at worst slow.
@@ -191,10 +194,10 @@ impl<S: System> World<S> {
             }
             CatchUpPhase::UnderLoad(stuck_period)
                 if (stuck_period.log_progress, stuck_period.leader)
-                    != (new_period.log_progress, new_period.leader) =>
+                    != (period_starting_now.log_progress, period_starting_now.leader) =>
             {
                 // The follower made progress or the leader changed, so restart the starvation window.
-                probe.phase = CatchUpPhase::UnderLoad(new_period);
+                probe.phase = CatchUpPhase::UnderLoad(period_starting_now);
             }
             CatchUpPhase::UnderLoad(stuck_period) if now - stuck_period.started_at >= starvation_window => {
                 // Stop the clients, to find out whether their load keeps the follower from catching up.

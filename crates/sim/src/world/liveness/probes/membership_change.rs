@@ -31,13 +31,13 @@ pub(super) struct MembershipChangeProbe {
     target_config: Membership,
     /// The number of membership changes that were refused in the run before the probe started.
     refusals_at_start: u64,
-    requests: ChangeRequestSeries,
+    requests: ChangeRequestCounts,
 }
 
 /// Counts the probe's requests since the target configuration or the committed configuration last
 /// changed.
 #[derive(Clone, Copy, Debug)]
-struct ChangeRequestSeries {
+struct ChangeRequestCounts {
     committed_config: Membership,
     request_count: u64,
     refusals_at_start: u64,
@@ -77,18 +77,18 @@ impl<S: System> World<S> {
         probe_kind: ChangeProbeKind,
         target_config: Membership,
     ) -> MembershipChangeProbe {
-        let request_series = self.new_request_series();
+        let request_counts = self.new_request_counts();
         MembershipChangeProbe {
             probe_kind,
             target_config,
-            refusals_at_start: request_series.refusals_at_start,
-            requests: request_series,
+            refusals_at_start: request_counts.refusals_at_start,
+            requests: request_counts,
         }
     }
 
-    fn new_request_series(&self) -> ChangeRequestSeries {
+    fn new_request_counts(&self) -> ChangeRequestCounts {
         let refusals_at_start = self.environment.counters.admin_request_counts.changes.refused;
-        ChangeRequestSeries {
+        ChangeRequestCounts {
             committed_config: self.membership.committed_configs.members(),
             request_count: 0,
             refusals_at_start,
@@ -100,11 +100,12 @@ impl<S: System> World<S> {
         probe: &mut MembershipChangeProbe,
         attempts: &mut ProbeAttempts,
     ) -> ProbeStatus {
-        let committed = self.membership.committed_configs.members();
-        let has_new_config = !committed.is_joint() && committed != probe.requests.committed_config;
+        let committed_config = self.membership.committed_configs.members();
+        let has_new_config =
+            !committed_config.is_joint() && committed_config != probe.requests.committed_config;
         // A probe that retries the scenario's change must reach that exact configuration. Other probes
         // pass once any new configuration that is not joint commits.
-        if committed == probe.target_config
+        if committed_config == probe.target_config
             || has_new_config && probe.probe_kind != ChangeProbeKind::RequestedChange
         {
             return ProbeStatus::Finished;
@@ -112,13 +113,13 @@ impl<S: System> World<S> {
         // A system that changes one node at a time (thesis §4.1) has committed an intermediate
         // configuration, so start counting requests and refusals again.
         if has_new_config {
-            probe.requests = self.new_request_series();
+            probe.requests = self.new_request_counts();
         }
         let refusal_count = self.environment.counters.admin_request_counts.changes.refused;
         if attempts.has_expired(self.environment.now) {
-            let stall_kind = if committed.is_joint() { Stall::Joint } else { Stall::Change };
+            let stall_kind = if committed_config.is_joint() { Stall::Joint } else { Stall::Change };
             let detail = format!(
-                "the committed configuration is still {committed} after {} requests ({} refused); the last \
+                "the committed configuration is still {committed_config} after {} requests ({} refused); the last \
                  was for {}",
                 attempts.attempt_count,
                 refusal_count - probe.refusals_at_start,
@@ -134,21 +135,21 @@ impl<S: System> World<S> {
             );
         }
         let Some(leader) = self.start_attempt_if_due(attempts) else { return ProbeStatus::Pending };
-        let ChangeRequestSeries { request_count, refusals_at_start, .. } = probe.requests;
+        let ChangeRequestCounts { request_count, refusals_at_start, .. } = probe.requests;
         // If every request was refused, the system may not support this membership change, so try
         // another. A system may never refuse to leave a joint configuration.
         if request_count >= MAX_REFUSALS_PER_CHANGE
             && refusal_count - refusals_at_start >= request_count
-            && !committed.is_joint()
+            && !committed_config.is_joint()
         {
             let Some(target_config) =
                 self.substitute_config(leader, attempts.attempt_count / MAX_REFUSALS_PER_CHANGE)
             else {
-                self.probes.record_omitted_probe(Stall::Change);
+                self.probes.record_skipped_probe(Stall::Change);
                 return ProbeStatus::Finished;
             };
             (probe.probe_kind, probe.target_config, probe.requests) =
-                (ChangeProbeKind::SubstituteChange, target_config, self.new_request_series());
+                (ChangeProbeKind::SubstituteChange, target_config, self.new_request_counts());
         }
         probe.requests.request_count += 1;
         self.request_membership_change(

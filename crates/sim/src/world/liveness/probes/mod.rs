@@ -53,10 +53,10 @@ pub(crate) struct LivenessProbeState {
     saved_end_of_run_results: Vec<(usize, ExpectationResult)>,
     pub failure: Option<ProbeFailure>,
     /// Describes the first liveness probe or recovery stage that was needed but could not run.
-    pub omitted_reason: Option<&'static str>,
+    pub first_skipped_check: Option<&'static str>,
 }
 
-/// The liveness violation that a failed probe found, and its stable failure cause.
+/// The liveness violation that a failed probe found, and a stable identifier of its cause.
 #[derive(Debug)]
 pub(crate) struct ProbeFailure {
     pub finding: Finding,
@@ -76,8 +76,8 @@ impl LivenessProbeState {
         self.active_probe.is_some()
     }
 
-    fn record_omitted_probe(&mut self, stall_kind: Stall) {
-        self.omitted_reason.get_or_insert(stall_kind.title());
+    fn record_skipped_probe(&mut self, stall_kind: Stall) {
+        self.first_skipped_check.get_or_insert(stall_kind.title());
     }
 }
 
@@ -110,9 +110,9 @@ impl<S: System> World<S> {
             probe = self
                 .joint_config_probe()
                 .map(LivenessProbe::MembershipChange)
-                .or_else(|| self.read_probe(min_term, term).map(LivenessProbe::Read))
+                .or_else(|| self.read_probe_if_needed(min_term, term).map(LivenessProbe::Read))
                 .or_else(|| self.membership_change_probe(min_term).map(LivenessProbe::MembershipChange))
-                .or_else(|| self.transfer_probe(min_term, leader).map(LivenessProbe::Transfer));
+                .or_else(|| self.transfer_probe_if_needed(min_term, leader).map(LivenessProbe::Transfer));
         }
         // The catch-up probe crashes a node, which could hide a stall from a later stage, so it runs last.
         if is_last_stage {
@@ -121,7 +121,7 @@ impl<S: System> World<S> {
         let Some(probe) = probe else {
             // Report any unfinished request that could not be retried, so that the gap is visible.
             if is_last_stage && let Some(stall_kind) = self.unfinished_request_kind(term) {
-                self.probes.record_omitted_probe(stall_kind);
+                self.probes.record_skipped_probe(stall_kind);
             }
             return false;
         };
@@ -141,7 +141,7 @@ impl<S: System> World<S> {
             .map(|request| request.change.apply_to(committed_config));
         [
             (Stall::Joint, committed_config.is_joint()),
-            (Stall::Read, self.read_probe(0, term).is_some()),
+            (Stall::Read, self.read_probe_if_needed(0, term).is_some()),
             (Stall::Change, target_configs.any(|config| config.voters != 0 && config != committed_config)),
             (
                 Stall::Transfer,

@@ -18,7 +18,7 @@ pub(super) struct ReadProbe {
 
 impl<S: System> World<S> {
     /// Returns a probe for a member that left its last read unanswered in term `min_term` or later.
-    pub(super) fn read_probe(&self, min_term: Term, current_term: Term) -> Option<ReadProbe> {
+    pub(super) fn read_probe_if_needed(&self, min_term: Term, current_term: Term) -> Option<ReadProbe> {
         let available_members =
             self.membership.committed_configs.members().all_nodes() & self.available_nodes();
         let read_tracker = &self.environment.clients.read_tracker;
@@ -66,7 +66,7 @@ impl<S: System> World<S> {
             // Every attempt resends the same read, so a late response to an earlier attempt also counts.
             let request = *probe.request.get_or_insert_with(|| {
                 let operation =
-                    environment.clients.start_read_probe(node, environment.now, &environment.keys);
+                    environment.clients.start_liveness_read(node, environment.now, &environment.keys);
                 environment.record_invocation(&operation);
                 operation.request
             });

@@ -24,12 +24,16 @@ pub(super) struct TransferProbe {
 impl<S: System> World<S> {
     /// Returns a probe if the last valid leadership transfer was requested in term `min_term` or later and
     /// did not complete.
-    pub(super) fn transfer_probe(&mut self, min_term: Term, leader: NodeId) -> Option<TransferProbe> {
+    pub(super) fn transfer_probe_if_needed(
+        &mut self,
+        min_term: Term,
+        leader: NodeId,
+    ) -> Option<TransferProbe> {
         let (target, _) = self.admin_requests.unfinished_transfer.filter(|(_, term)| *term >= min_term)?;
         let transfer_duration = self.environment.mean_round_trip().saturating_mul(ROUND_TRIPS_PER_TRANSFER);
         // If a transfer takes longer than an election timeout, even a correct leader may always abort it.
-        let is_feasible = transfer_duration <= self.plan.timing.election_timeout_min;
-        let target = self.pick_transfer_target(leader, target.0).filter(|_| is_feasible)?;
+        let fits_in_election_timeout = transfer_duration <= self.plan.timing.election_timeout_min;
+        let target = self.pick_transfer_target(leader, target.0).filter(|_| fits_in_election_timeout)?;
         // Forget the unfinished transfer, so that it is probed only once.
         self.admin_requests.unfinished_transfer = None;
         let refusal_count = self.environment.counters.admin_request_counts.transfers.refused;
@@ -43,12 +47,13 @@ impl<S: System> World<S> {
     /// Returns the first voter to which `leader` can transfer leadership, searching from node ID
     /// `first_node_id` and wrapping around.
     fn pick_transfer_target(&self, leader: NodeId, first_node_id: u8) -> Option<NodeId> {
-        let capable_nodes = self.available_nodes_with(Ability::Transfer);
-        let targets = capable_nodes & self.membership.committed_configs.members().voters & !leader.bit();
+        let transfer_capable_nodes = self.available_nodes_with(Ability::Transfer);
+        let targets =
+            transfer_capable_nodes & self.membership.committed_configs.members().voters & !leader.bit();
         nodes_in_mask(targets)
             // The wrapping subtraction sorts nodes below `first_node_id` last.
             .min_by_key(|node| node.0.wrapping_sub(first_node_id))
-            .filter(|_| capable_nodes & leader.bit() != 0)
+            .filter(|_| transfer_capable_nodes & leader.bit() != 0)
     }
 
     pub(super) fn poll_transfer_probe(
@@ -76,7 +81,7 @@ impl<S: System> World<S> {
             // next voter.
             let first_node_id = probe.target.0 + u8::from(refusal_count > probe.refusals_at_last_attempt);
             let Some(target) = self.pick_transfer_target(leader, first_node_id) else {
-                self.probes.record_omitted_probe(Stall::Transfer);
+                self.probes.record_skipped_probe(Stall::Transfer);
                 return ProbeStatus::Finished;
             };
             (probe.target, probe.refusals_at_last_attempt) = (target, refusal_count);
