@@ -3,12 +3,12 @@
 
 use crate::recording::Moment;
 use crate::recording::node_history::NodeState;
-use crate::why::append_entries::ReceivedAppend;
 use crate::why::explainer::{ExplainTask, Explainer, Topic};
 use crate::why::format::{
     format_entry, format_entry_range, format_entry_with_command, format_trigger, join_list,
 };
 use crate::why::priority::Priority;
+use crate::why::replication::append_entries::ReceivedAppend;
 use whitewater_check::types::{Index, NodeId};
 use whitewater_sim::decoded::TraceEvent;
 use whitewater_sim::trace::{DiskState, Record, RecordKind};

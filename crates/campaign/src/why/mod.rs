@@ -14,13 +14,11 @@
 //! |---|---|
 //! | a node led a term, a node voted | `elections` |
 //! | a node considered an index committed | `committed_entries`, `durability` |
-//! | a log gained or lost an entry | `entry_origin`, `lost_entry` |
-//! | a node handled an AppendEntries | `append_entries` |
+//! | a log gained or lost an entry, a matchIndex rose without an ack | `replication` |
 //! | a node applied an entry, a client was answered | `applied_entries`, `clients`, `reads` |
 //! | a node sent what it had not persisted | `persistence` |
 //! | a node used a configuration | `membership` |
 //! | a pre-vote or a leadership transfer started an election | `pre_vote`, `transfer` |
-//! | a matchIndex without an ack, a replaced disk | `replication_state` |
 //! | a violation for which the checker identified the faulty step | `extension_violations` |
 //! | a node took, sent or restored a snapshot | `snapshots` |
 //! | the term or the commit index of a node fell | `terms` |
@@ -32,13 +30,11 @@
 //! system under test omits, and `quorums` applies the quorum sizes that the system declares.
 //! `format` turns values into text. `priority` ranks the kinds of lines.
 
-mod append_entries;
 mod applied_entries;
 mod clients;
 mod committed_entries;
 mod durability;
 mod elections;
-mod entry_origin;
 mod explainer;
 mod extension_violations;
 mod faults;
@@ -46,7 +42,6 @@ mod format;
 mod invariants;
 mod line_selection;
 mod liveness;
-mod lost_entry;
 mod membership;
 mod network;
 mod persistence;
@@ -54,7 +49,7 @@ mod pre_vote;
 mod priority;
 mod quorums;
 mod reads;
-mod replication_state;
+mod replication;
 mod reported_fields;
 mod roots;
 pub(crate) mod single_run;

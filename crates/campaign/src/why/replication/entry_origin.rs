@@ -2,10 +2,10 @@
 //! appended the entry as leader, or recovered the entry from disk at startup.
 
 use crate::recording::Moment;
-use crate::why::append_entries::ReceivedAppend;
 use crate::why::explainer::{ExplainTask, Explainer, Topic};
 use crate::why::format::{format_entry, format_entry_with_command, format_trigger};
 use crate::why::priority::Priority;
+use crate::why::replication::append_entries::ReceivedAppend;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::property::Property;
 use whitewater_check::types::{Entry, Index, NodeId};
@@ -17,7 +17,7 @@ const TORN_WRITE_LOOKBACK_RECORDS: usize = 4;
 
 impl Explainer<'_> {
     #[expect(clippy::wildcard_enum_match_arm, reason = "only these events bring entries from elsewhere")]
-    pub(super) fn explain_entry_origin(&mut self, node: NodeId, index: Index, until_moment: Moment) {
+    pub(in crate::why) fn explain_entry_origin(&mut self, node: NodeId, index: Index, until_moment: Moment) {
         let recording = self.recording;
         let Some(entry) = recording.entry(node, index, until_moment) else { return };
         let Some(log_change) = recording.history(node).memory.last_change(index, until_moment) else {

@@ -18,20 +18,20 @@ use whitewater_sim::trace::RecordKind;
 /// An AppendEntries that a node received, with the timing and the reply of the step that handled
 /// the message.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct ReceivedAppend {
-    pub(super) node: NodeId,
-    pub(super) leader: NodeId,
-    pub(super) term: Term,
+pub(in crate::why) struct ReceivedAppend {
+    pub(in crate::why) node: NodeId,
+    pub(in crate::why) leader: NodeId,
+    pub(in crate::why) term: Term,
     /// The prevLogIndex of the message.
-    pub(super) prev_index: Index,
+    pub(in crate::why) prev_index: Index,
     /// The index of the last entry in the message.
-    pub(super) last_index: Index,
+    pub(in crate::why) last_index: Index,
     /// The moment at which the leader finished the step that sent the message.
-    pub(super) send_moment: Moment,
+    pub(in crate::why) send_moment: Moment,
     /// The moment at which the receiver finished handling the message.
-    pub(super) step_end_moment: Moment,
+    pub(in crate::why) step_end_moment: Moment,
     /// The last recorded moment before the message arrived.
-    pub(super) pre_arrival_moment: Moment,
+    pub(in crate::why) pre_arrival_moment: Moment,
     /// The trace position at which the message was sent.
     send_pos: usize,
     /// The trace position at which the message arrived.
@@ -43,7 +43,7 @@ pub(super) struct ReceivedAppend {
 
 /// A broken AppendEntries rule: who broke the rule, the section of the Raft paper that states it,
 /// and a description.
-pub(super) struct RuleViolation {
+pub(in crate::why) struct RuleViolation {
     violator: Violator,
     paper_section: &'static str,
     description: String,
@@ -66,7 +66,7 @@ impl RuleViolation {
 impl Explainer<'_> {
     /// Returns the AppendEntries that arrived at trace position `pos`. Returns `None` if the record is
     /// something else, or if the trace lacks the message's fields.
-    pub(super) fn append_received_at(&self, pos: usize) -> Option<ReceivedAppend> {
+    pub(in crate::why) fn append_received_at(&self, pos: usize) -> Option<ReceivedAppend> {
         let trace = self.recording.trace();
         let record = trace.records()[pos];
         if record.what != RecordKind::Received(Kind::AppendEntries) || !self.trace_has_append_fields() {
@@ -97,7 +97,7 @@ impl Explainer<'_> {
 
     /// Checks how a node handled an AppendEntries. If a Raft rule was broken, adds the violation to the
     /// explanation and returns true.
-    pub(super) fn check_append_rules(&mut self, append: &ReceivedAppend) -> bool {
+    pub(in crate::why) fn check_append_rules(&mut self, append: &ReceivedAppend) -> bool {
         let Some(RuleViolation { violator, paper_section, description: text }) =
             self.find_append_violation(append)
         else {
@@ -122,7 +122,7 @@ impl Explainer<'_> {
     /// Checks each AppendEntries that `node` handled between two moments and whose last index is at
     /// least `index`. Adds the first rule violation to the explanation, and returns true if there is
     /// one.
-    pub(super) fn check_appends_between(
+    pub(in crate::why) fn check_appends_between(
         &mut self,
         node: NodeId,
         index: Index,
@@ -145,7 +145,7 @@ impl Explainer<'_> {
     /// Checks an AppendEntries whose handling was cut short by the end of the run. If the receiver
     /// accepted entries although its entry at prevLogIndex differs from the leader's, blames the step
     /// and returns true.
-    pub(super) fn check_unfinished_append(&mut self, append: &ReceivedAppend) -> bool {
+    pub(in crate::why) fn check_unfinished_append(&mut self, append: &ReceivedAppend) -> bool {
         let Some(RuleViolation { paper_section, description: text, .. }) = self.check_prev_entry(append)
         else {
             return false;
@@ -346,7 +346,7 @@ impl Explainer<'_> {
 
     /// Returns true if `node`'s log extends to `index` but the recording lacks the entry there. This
     /// happens when one step both appends an entry and compacts it into a snapshot.
-    pub(super) fn is_entry_unrecorded(&self, node: NodeId, index: Index, moment: Moment) -> bool {
+    pub(in crate::why) fn is_entry_unrecorded(&self, node: NodeId, index: Index, moment: Moment) -> bool {
         index <= self.recording.state(node, moment).last_index
             && self.recording.entry(node, index, moment).is_none()
     }

@@ -13,7 +13,7 @@ use whitewater_sim::trace::{DiskState, RecordKind};
 impl Explainer<'_> {
     /// If `leader`'s final matchIndex for `peer` is an index that the peer never acknowledged and never
     /// held, blames the step that set the matchIndex and returns true.
-    pub(super) fn check_unacked_match_index(&mut self, leader: NodeId, peer: NodeId) -> bool {
+    pub(in crate::why) fn check_unacked_match_index(&mut self, leader: NodeId, peer: NodeId) -> bool {
         let recording = self.recording;
         let Some((moment, index)) = recording.last_match_index(leader, peer) else { return false };
         let Some((pos, event)) = recording.step_event(leader, moment) else { return false };
@@ -64,7 +64,7 @@ impl Explainer<'_> {
     /// Returns true if `node` had been removed from the cluster when its disk was wiped, which counts
     /// as replacing the disk. If so, adds explanation lines for the removal, the wipe, and the
     /// configuration entry that added the node back.
-    pub(super) fn report_replaced_disk(&mut self, node: NodeId, wipe_pos: usize) -> bool {
+    pub(in crate::why) fn report_replaced_disk(&mut self, node: NodeId, wipe_pos: usize) -> bool {
         let Some((log_owner, removal_index)) = self.removal_before_wipe(node, wipe_pos) else { return false };
         self.add_config_append_line(log_owner, removal_index, self.recording.moment_before(wipe_pos));
         let text = format!("{node}'s disk is replaced with an empty one while it is not a member");
@@ -85,7 +85,7 @@ impl Explainer<'_> {
 
     /// Explains a leader that still trusts an ack that `peer` sent before its disk was replaced. Blames
     /// the leader if the ack had arrived before the leader added the peer back to the cluster.
-    pub(super) fn check_ack_from_replaced_disk(
+    pub(in crate::why) fn check_ack_from_replaced_disk(
         &mut self,
         leader: NodeId,
         peer: NodeId,

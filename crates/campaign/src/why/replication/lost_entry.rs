@@ -3,10 +3,10 @@
 //! the entry was not yet durable.
 
 use crate::recording::Moment;
-use crate::why::append_entries::ReceivedAppend;
 use crate::why::explainer::{ExplainTask, Explainer, Topic};
 use crate::why::format::{format_entry, format_optional_entry};
 use crate::why::priority::Priority;
+use crate::why::replication::append_entries::ReceivedAppend;
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::{Entry, Index, NodeId};
 use whitewater_sim::trace::{DiskState, RecordKind};
@@ -16,7 +16,7 @@ impl Explainer<'_> {
     /// that entry has the same index. Otherwise it is whichever entry the node held at `index` at
     /// `start_moment`.
     #[expect(clippy::wildcard_enum_match_arm, reason = "only these events may remove entries")]
-    pub(super) fn explain_lost_entry(&mut self, node: NodeId, index: Index, start_moment: Moment) {
+    pub(in crate::why) fn explain_lost_entry(&mut self, node: NodeId, index: Index, start_moment: Moment) {
         let recording = self.recording;
         let investigated_entry = self
             .investigated_entry
