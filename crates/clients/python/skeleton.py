@@ -1,6 +1,6 @@
 """A Raft skeleton. It runs, but does nothing until you fill in the TODOs.
 
-Their numbers are the chapters of the tutorial (docs/python-tutorial.md in the `whitewater` crate):
+Their numbers are the chapters of the tutorial (docs/kits/python-tutorial.md in the `whitewater` crate):
 1 elections, 2 persistence, 3 replication, 4 safety. To see what still fails, run in this folder:
 
     whitewater run election/first-leader

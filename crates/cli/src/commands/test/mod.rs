@@ -77,13 +77,8 @@ pub(crate) fn test(
     if test_args.regressions {
         rows.clear();
     } else {
-        filter_scenarios(
-            &mut rows,
-            supported_scenario_count - suite_entries.len(),
-            test_args,
-            &budget,
-            &mut suite,
-        )?;
+        let unloaded_count = supported_scenario_count - suite_entries.len();
+        filter_scenarios(&mut rows, unloaded_count, test_args, &budget, &mut suite)?;
         check_name_filters(test_args, &scenarios)?;
         print_test_plan(&rows, test_args, &budget, global_args);
     }
