@@ -149,7 +149,9 @@ impl Checks {
         let has_truncated = step.log_change.is_some_and(LogChange::removes_entries)
             || self.membership_changes.is_truncating(at.node);
         if snapshot_index > 0 && members != old_config && is_running && !has_truncated && !was_truncating {
-            history.check_no_revert(at, step.before.last_applied, (old_config, members), findings);
+            // Restoring an older snapshot lowers lastApplied in the same step that reverts the configuration.
+            let last_applied = step.before.last_applied.min(step.after.last_applied);
+            history.check_no_revert(at, last_applied, (old_config, members), findings);
         }
         // A node may persist a snapshot first, and adopt its state and configuration only after the fsync.
         // Until then the node keeps its own configuration, which it may have adopted in an earlier step

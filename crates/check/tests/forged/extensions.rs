@@ -452,3 +452,27 @@ fn snapshot_must_not_override_later_configuration_in_log() {
         "voters {n1, n2, n3, n4}",
     );
 }
+
+#[test]
+fn older_snapshot_must_not_revert_an_applied_configuration() {
+    let (old_config, new_config) = (voter_config(&[1, 2, 3]), voter_config(&[1, 2, 3, 4]));
+    let restore_snapshot = |members| {
+        let mut harness = cluster_led_by_n1();
+        harness.checks.waive(&[Property::Monotonicity]);
+        append_config(&mut harness, 1, new_config);
+        replicate_log(&mut harness, 1, &[2, 3, 4]);
+        harness.commit(1, 2);
+        harness.node(2).last_applied = 2;
+        harness.commit(2, 2);
+        let follower = harness.node(2);
+        (follower.last_applied, follower.members) = (1, Some(members));
+        harness.compact(2, 1);
+        harness
+    };
+    restore_snapshot(new_config).assert_no_violation();
+    assert_violation_contains(
+        &restore_snapshot(old_config),
+        Property::MembersFromLog,
+        "voters {n1, n2, n3, n4}",
+    );
+}

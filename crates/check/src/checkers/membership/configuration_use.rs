@@ -79,7 +79,7 @@ impl ConfigHistory<'_> {
     }
 
     /// Checks that a node which switched configurations without truncating its log did not revert to an
-    /// earlier configuration. `last_applied` is the node's lastApplied before the switch.
+    /// earlier configuration. `last_applied` is the lower of its lastApplied before and after the switch.
     pub(crate) fn check_no_revert(
         &self,
         at: At,
