@@ -24,7 +24,7 @@ help:
 
 ##@ Everyday
 run: ## run every scenario
-	cargo run --profile quick --package whitewater-cli --bin whitewater -- run scenarios
+	cargo run --profile quick --package whitewater-cli --bin whitewater -- run scenarios --no-project
 test: ## format, all Rust tests, many seeds of every scenario, and every planted bug; needs only Rust
 	@rm -rf $(TARGET)/ci
 	$(STEP) format cargo fmt --all --check
