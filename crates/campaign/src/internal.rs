@@ -8,5 +8,5 @@ use whitewater_sim::internal::ExpectationKind;
 /// The number of runs in which the linearizability search did not finish.
 #[must_use]
 pub fn undecided_runs(summary: &Summary) -> u64 {
-    summary.runs_missing_expectation(ExpectationKind::SearchFinishes)
+    summary.runs_failing_expectation(ExpectationKind::SearchFinishes)
 }

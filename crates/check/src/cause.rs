@@ -35,8 +35,8 @@ impl Cause {
         let mut text = words.join(" ");
         if let Some((cutoff, _)) = text.char_indices().nth(MAX_MESSAGE_CHARS) {
             // Append an FNV-1a hash, so that long messages with the same prefix stay distinct.
-            let fnv_step = |hash: u32, byte: u8| (hash ^ u32::from(byte)).wrapping_mul(FNV_PRIME);
-            text = format!("{}... {:08x}", &text[..cutoff], text.bytes().fold(FNV_OFFSET_BASIS, fnv_step));
+            let hash_byte = |hash: u32, byte: u8| (hash ^ u32::from(byte)).wrapping_mul(FNV_PRIME);
+            text = format!("{}... {:08x}", &text[..cutoff], text.bytes().fold(FNV_OFFSET_BASIS, hash_byte));
         }
         Self::new(Property::Panicked, if text.is_empty() { "no message" } else { &text })
     }
@@ -92,7 +92,7 @@ mod tests {
         let cause = Cause::from_panic("at /a/src/log.rs:12:5: index 17 of\n  0xc00a1f\n ^^^");
         assert_eq!(cause.text(), "at log.rs:#:#: index # of #");
         assert_eq!(cause, Cause::from_panic(r"at C:\b\log.rs:140:9: index 3 of 0x1b"));
-        let long_cause = |suffix: &str| Cause::from_panic(&("é".repeat(200) + suffix));
-        assert_ne!(long_cause("KeyError"), long_cause("IndexError"));
+        let cause_of_long_panic = |suffix: &str| Cause::from_panic(&("é".repeat(200) + suffix));
+        assert_ne!(cause_of_long_panic("KeyError"), cause_of_long_panic("IndexError"));
     }
 }

@@ -16,7 +16,7 @@ pub(crate) struct CoverageTracker {
     /// The election with the highest term so far.
     latest_election: Election,
     /// For each node, the last term in which it requested votes.
-    candidacy_terms: Vec<Term>,
+    last_candidate_terms: Vec<Term>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -30,14 +30,14 @@ impl CoverageTracker {
     pub(crate) fn reset(&mut self, node_count: usize) {
         self.markers = Markers::default();
         self.latest_election = Election::default();
-        self.candidacy_terms.clear();
-        self.candidacy_terms.resize(node_count, 0);
+        self.last_candidate_terms.clear();
+        self.last_candidate_terms.resize(node_count, 0);
     }
 
     /// Records an outgoing AppendEntries. `last_index` is the end of the sender's log when last
     /// observed.
     #[inline]
-    pub(crate) fn on_send_entries(&mut self, info: &MessageInfo, last_index: Index) {
+    pub(crate) fn on_send_append_entries(&mut self, info: &MessageInfo, last_index: Index) {
         let last_sent_index = info.prev_log_index.saturating_add(u64::from(info.entries));
         // The message ends before the log does, so the follower needs more than one batch.
         if info.entries > 0 && last_sent_index < last_index {
@@ -56,7 +56,7 @@ impl CoverageTracker {
         if info.kind == Kind::RequestVote {
             return self.on_vote_request(at.node, info.term);
         }
-        let is_current_candidate = self.candidacy_terms.get(to.slot()) == Some(&info.term);
+        let is_current_candidate = self.last_candidate_terms.get(to.slot()) == Some(&info.term);
         // A node that has not voted in this term can only have rejected the candidate for its stale log
         // (§5.4.1).
         if info.granted == Some(false) && is_current_candidate && !has_voted() {
@@ -65,7 +65,7 @@ impl CoverageTracker {
     }
 
     fn on_vote_request(&mut self, candidate: NodeId, term: Term) {
-        self.candidacy_terms[candidate.slot()] = term;
+        self.last_candidate_terms[candidate.slot()] = term;
         let election = &mut self.latest_election;
         if term > election.term {
             // Count a split vote only when a later election begins and the previous election had no winner.
@@ -124,7 +124,8 @@ impl CoverageTracker {
         }
     }
 
-    /// A node restarted with a log up to `last_index`, and the cluster has committed up to `commit_index`.
+    /// Counts a restart. The node's log ends at `last_index`, and the cluster has committed up to
+    /// `commit_index`.
     pub(crate) fn on_restart(&mut self, last_index: Index, commit_index: Index) {
         self.markers.add(Marker::Restarts);
         if last_index < commit_index {

@@ -57,7 +57,7 @@ impl fmt::Display for ExemptionSource {
     }
 }
 
-/// A property that is not checked.
+/// A declaration that violations of one property are ignored.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub struct Waiver {
@@ -65,7 +65,7 @@ pub struct Waiver {
     pub property: Property,
     /// Where the waiver was declared.
     pub source: ExemptionSource,
-    /// The justification. Empty if none was given.
+    /// Why the property is waived. Empty if no reason was given.
     pub reason: String,
 }
 
@@ -107,7 +107,7 @@ pub struct KnownFailure {
 pub struct FailureFrequency {
     /// The number of runs with the failure.
     pub runs: u64,
-    /// The step budget of the test suite in which the failing runs were counted.
+    /// The total number of simulation steps that the test suite was allowed when `runs` was counted.
     pub budget: u64,
 }
 
@@ -204,7 +204,7 @@ impl fmt::Display for InvalidExemption {
 
 impl std::error::Error for InvalidExemption {}
 
-/// A set of waivers and known failures.
+/// The violations that do not fail a run: waived properties and known failures.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Exemptions {
     waivers: Vec<Waiver>,
@@ -229,7 +229,7 @@ impl Exemptions {
         Self { waivers, known_failures, known_failures_disabled: false, accepts_all_causes: false }
     }
 
-    /// The union of two sets.
+    /// Returns the waivers and known failures of both `self` and `other`.
     #[must_use]
     pub fn union(&self, other: &Self) -> Self {
         let merged = Self::new(

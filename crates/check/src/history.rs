@@ -25,7 +25,8 @@ pub struct OperationRecord {
     /// The lower bound on the operation's log position: the highest completed index when the request
     /// was sent. The operation must take effect after that entry.
     pub bound: Index,
-    /// Where the operation took effect; `None` until a node applies it.
+    /// The log index at which the operation was first applied, and its result; `None` until a node
+    /// applies it.
     pub effect: Option<Effect>,
     /// The first response that the client received; `None` if it never received one.
     pub answer: Option<Response>,
@@ -74,21 +75,21 @@ pub struct History {
     /// state machines read only the invocations.
     lifecycles: Vec<OperationLifecycle>,
     /// Each operation's position in the history, indexed by session and then by serial number minus 1.
-    session_positions: Vec<Vec<u32>>,
+    positions_by_session: Vec<Vec<u32>>,
     /// The number of invocations and responses so far.
     event_count: u64,
     /// The highest index that a client response has confirmed.
     highest_completed_index: Index,
 }
 
-/// An operation and its command.
+/// A client request: the operation, and the session and serial number that identify it.
 #[derive(Clone, Copy, Debug)]
 struct Invocation {
     command: Command,
     operation: Operation,
 }
 
-/// The fields of an [`OperationRecord`] other than its command and operation.
+/// When an operation was invoked, where in the log it was applied, and the response to it.
 #[derive(Clone, Copy, Debug)]
 struct OperationLifecycle {
     invoked_at: At,
@@ -142,7 +143,7 @@ impl History {
     /// Returns true if the command is the latest one of its session.
     #[inline]
     pub(crate) fn is_latest_in_session(&self, command: Command) -> bool {
-        let session_len = self.session_positions.get(command.client() as usize).map_or(0, Vec::len);
+        let session_len = self.positions_by_session.get(command.client() as usize).map_or(0, Vec::len);
         command.serial() == session_len as u64
     }
 
@@ -150,23 +151,23 @@ impl History {
     pub(crate) fn clear(&mut self) {
         self.invocations.clear();
         self.lifecycles.clear();
-        self.session_positions.iter_mut().for_each(Vec::clear);
+        self.positions_by_session.iter_mut().for_each(Vec::clear);
         (self.event_count, self.highest_completed_index) = (0, 0);
     }
 
     /// Records a new client request.
     pub(crate) fn record_invocation(&mut self, at: At, command: Command, operation: Operation) {
         let session = command.client() as usize;
-        if session >= self.session_positions.len() {
-            self.session_positions.resize_with(session + 1, Vec::new);
+        if session >= self.positions_by_session.len() {
+            self.positions_by_session.resize_with(session + 1, Vec::new);
         }
-        let session_positions = &mut self.session_positions[session];
+        let positions_by_session = &mut self.positions_by_session[session];
         assert!(
-            command.serial() == session_positions.len() as u64 + 1,
+            command.serial() == positions_by_session.len() as u64 + 1,
             "{command} is out of sequence after {} operations of its session",
-            session_positions.len()
+            positions_by_session.len()
         );
-        session_positions.push(self.invocations.len() as u32);
+        positions_by_session.push(self.invocations.len() as u32);
         self.event_count += 1;
         self.invocations.push(Invocation { command, operation });
         self.lifecycles.push(OperationLifecycle {
@@ -204,20 +205,20 @@ impl History {
         // Only a read can bypass the log, so ignore a read index on any other operation.
         let read_index = read_index.filter(|_| invocation.operation.is_read());
         lifecycle.response = Some(Response { at, order: self.event_count, result, read_at: read_index });
-        ResponseKind::First(lifecycle.to_record(invocation))
+        ResponseKind::FirstResponse(lifecycle.to_record(invocation))
     }
 
     /// Records that an operation completed at `index`. Later invocations must take effect after it.
     #[inline]
-    pub(crate) fn mark_completed(&mut self, index: Index) {
+    pub(crate) fn raise_completed_index(&mut self, index: Index) {
         self.highest_completed_index = self.highest_completed_index.max(index);
     }
 
     #[inline]
     fn position_of(&self, command: Command) -> Option<usize> {
-        let session_positions = self.session_positions.get(command.client() as usize)?;
-        let serial_offset = usize::try_from(command.serial() - 1).ok()?;
-        session_positions.get(serial_offset).map(|&position| position as usize)
+        let positions_by_session = self.positions_by_session.get(command.client() as usize)?;
+        let index_in_session = usize::try_from(command.serial() - 1).ok()?;
+        positions_by_session.get(index_in_session).map(|&position| position as usize)
     }
 }
 
@@ -225,7 +226,7 @@ impl History {
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum ResponseKind {
     /// The first response to its command.
-    First(OperationRecord),
+    FirstResponse(OperationRecord),
     /// A repeated response, which the client ignores.
     Duplicate,
     /// A response to a command that no client sent.
@@ -262,15 +263,18 @@ mod tests {
     fn history_keeps_first_response_and_highest_completed_index() {
         let (mut history, command) = (History::default(), Command::new(0, 1));
         history.record_invocation(FIRST_STEP, command, Operation::Get { key: 1 });
-        assert!(matches!(history.record_response(FIRST_STEP, command, 4, Some(7)), ResponseKind::First(_)));
+        assert!(matches!(
+            history.record_response(FIRST_STEP, command, 4, Some(7)),
+            ResponseKind::FirstResponse(_)
+        ));
         assert!(matches!(history.record_response(FIRST_STEP, command, 5, None), ResponseKind::Duplicate));
         assert!(matches!(
             history.record_response(FIRST_STEP, Command::new(1, 1), 5, None),
             ResponseKind::Unrequested
         ));
         assert_eq!(history.get(command).unwrap().completed_index(), Some(7));
-        history.mark_completed(7);
-        history.mark_completed(3);
+        history.raise_completed_index(7);
+        history.raise_completed_index(3);
         history.record_invocation(FIRST_STEP, Command::new(0, 2), Operation::Put { key: 1, value: 1 });
         assert_eq!(history.get(Command::new(0, 2)).unwrap().bound, 7);
         history.clear();

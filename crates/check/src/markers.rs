@@ -1,9 +1,11 @@
-//! Coverage markers: events that show whether a run tested anything, so that an uneventful run stands out.
+//! Coverage markers: notable events, such as split votes, that are counted to show whether a run
+//! tested anything.
 //!
-//! `coverage.rs` counts the markers that the checks can derive. The simulator counts the others, through
-//! [`crate::checks::Checks::markers_mut`]: [`Marker::WriteLost`], [`Marker::WriteTorn`],
-//! [`Marker::Overtaken`], [`Marker::Duplicate`], [`Marker::CommitInPartition`], [`Marker::Redirected`],
-//! [`Marker::RetryFromSession`], [`Marker::SnapshotTaken`] and [`Marker::SnapshotInstalled`].
+//! `coverage.rs` counts the markers that the checks can derive. The simulator counts the others,
+//! through [`crate::checks::Checks::markers_mut`]: [`Marker::WriteLost`], [`Marker::WriteTorn`],
+//! [`Marker::Overtaken`], [`Marker::Duplicate`], [`Marker::CommitInPartition`],
+//! [`Marker::Redirected`], [`Marker::RetryFromSession`], [`Marker::SnapshotTaken`] and
+//! [`Marker::SnapshotInstalled`].
 
 use std::fmt;
 
@@ -30,7 +32,7 @@ pub enum Marker {
     WriteTorn,
     /// A follower needed more entries than one message carries.
     FollowerBehind,
-    /// A message arrived before an earlier message of the same link.
+    /// A message arrived before one that was sent earlier between the same two nodes.
     Overtaken,
     /// A message arrived twice.
     Duplicate,

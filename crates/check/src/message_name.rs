@@ -1,7 +1,8 @@
-//! Names of extension messages, which the Raft paper does not define, such as `PreVote`.
+//! Names of messages that the Raft paper does not define, such as `PreVote`.
 //!
-//! Names are interned as one-byte numbers in a per-process table, to keep trace records small. The numbers
-//! depend on the order of first use, so they must never be displayed, sorted by, or used to seed randomness.
+//! Names are interned as one-byte numbers in a per-process table, to keep trace records small. The
+//! numbers depend on the order of first use, so they must never be displayed, sorted by, or used to
+//! seed randomness.
 
 use std::cmp::Ordering;
 use std::fmt;

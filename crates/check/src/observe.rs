@@ -35,12 +35,13 @@ pub struct Observation {
     pub last_applied: Index,
     /// The index of the node's last log entry, durable or not.
     pub last_index: Index,
-    /// The lowest log index that changed since the last call of [`Observe::seen`], or `None` if the log is
-    /// unchanged. The first observation after a start is relative to the durable log.
+    /// The lowest log index that changed since the last call of [`Observe::seen`], or `None` if the log
+    /// is unchanged. The first observation after a start is relative to the durable log.
     ///
-    /// A truncation changes the first removed index. Compaction is not a change; after installing a snapshot,
-    /// report the index that follows it. A value that is too low only costs time. A value that is too high
-    /// violates the `audit` invariant.
+    /// A truncation changes the first removed index. Compaction is not a change; after installing a
+    /// snapshot, report the index that follows it. A value that is too low only costs time. A value
+    /// that is too high fails the `audit` check, which compares the reported changes with the actual
+    /// log.
     pub changed_from: Option<Index>,
 }
 
@@ -226,7 +227,7 @@ mod tests {
     use proptest::prelude::*;
     use proptest::test_runner::RngSeed;
 
-    fn observation_strategy() -> impl Strategy<Value = Observation> {
+    fn arbitrary_observation() -> impl Strategy<Value = Observation> {
         let role = prop::sample::select(vec![Role::Follower, Role::Candidate, Role::Leader]);
         let small_value = || 0_u64..2;
         (role, small_value(), small_value(), small_value(), small_value(), prop::option::of(small_value()))
@@ -245,7 +246,7 @@ mod tests {
 
         /// The branch-free comparison of two observations must agree with a field-by-field comparison.
         #[test]
-        fn observations_differ_if_any_field_differs(a in observation_strategy(), b in observation_strategy()) {
+        fn observations_differ_if_any_field_differs(a in arbitrary_observation(), b in arbitrary_observation()) {
             let without_changed_from = |observation: Observation| Observation { changed_from: None, ..observation };
             prop_assert_eq!(a.differs_from(&b), without_changed_from(a) != without_changed_from(b));
             prop_assert_eq!(a.has_changed(&without_changed_from(b)), a != without_changed_from(b));

@@ -129,7 +129,8 @@ impl fmt::Display for Operation {
     }
 }
 
-/// A value is shown as a command only if its client and serial number are below these limits.
+/// `DisplayValue` prints a value as a command only if its client and serial number are below
+/// these limits. Any other nonzero value is assumed to be the result of an append.
 const MAX_PLAUSIBLE_CLIENTS: u32 = 1 << 16;
 const MAX_PLAUSIBLE_SERIALS: u64 = 1 << 24;
 

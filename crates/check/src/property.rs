@@ -1,5 +1,5 @@
-//! The catalogue of properties: their names, their class, and the section of the paper that states
-//! them.
+//! The properties that Whitewater checks: their names, their class (safety or liveness property,
+//! or protocol invariant), and the section of the Raft paper that states them.
 //!
 //! The file of the same name in `checkers/` describes how a property is checked.
 

@@ -26,7 +26,7 @@ impl CliError {
     }
 
     /// An error whose messages are printed without a prefix, each on a new line.
-    pub(crate) fn verbatim(exit_code: Exit, messages: impl IntoIterator<Item: Display>) -> Self {
+    pub(crate) fn unprefixed(exit_code: Exit, messages: impl IntoIterator<Item: Display>) -> Self {
         let messages: Vec<String> = messages.into_iter().map(|message| message.to_string()).collect();
         Self { exit_code, message: messages.join("\n"), help: None }
     }
@@ -34,7 +34,7 @@ impl CliError {
     /// A usage error made of diagnostics that are already formatted, each with its own `error: `
     /// prefix.
     pub(crate) fn diagnostics(messages: impl IntoIterator<Item: Display>) -> Self {
-        Self::verbatim(Exit::Usage, messages)
+        Self::unprefixed(Exit::Usage, messages)
     }
 
     /// Ends the command without a message.
@@ -69,7 +69,7 @@ mod tests {
         for (error, exit_code, text) in [
             (CliError::new(Exit::Output, "a"), Exit::Output, Some("error: a")),
             (CliError::usage("a").with_help("b"), Exit::Usage, Some("error: a\nhelp: b")),
-            (CliError::verbatim(Exit::NothingRan, ["a"]), Exit::NothingRan, Some("a")),
+            (CliError::unprefixed(Exit::NothingRan, ["a"]), Exit::NothingRan, Some("a")),
             (CliError::diagnostics(["error: a\n", "error: b"]), Exit::Usage, Some("error: a\n\nerror: b")),
             (CliError::silent(Exit::Interrupted), Exit::Interrupted, None),
         ] {

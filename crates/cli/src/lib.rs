@@ -219,10 +219,10 @@ fn print_clap_message(error: &clap::Error, getting_started_text: &str) -> Exit {
     let text = error.render();
     let render_text = |use_color| if use_color { text.ansi().to_string() } else { text.to_string() };
     if error.use_stderr() {
-        let _ = write!(stderr(), "{}", render_text(output::is_colored(&stderr())));
+        let _ = write!(stderr(), "{}", render_text(output::should_use_color(&stderr())));
         return Exit::Usage;
     }
-    let help = help::wrap(&render_text(output::is_colored(&stdout())), help::width(&Term::stdout()));
+    let help = help::wrap(&render_text(output::should_use_color(&stdout())), help::width(&Term::stdout()));
     let write_result = write!(stdout(), "{help}");
     write_result
         .map_or_else(|error| print_error(output::write_error("standard output", &error)), |()| Exit::Held)

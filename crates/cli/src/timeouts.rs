@@ -9,9 +9,9 @@ const DEFAULT_START_TIMEOUT: Duration = Duration::from_secs(30);
 const DEFAULT_PROGRAM_STEP_TIMEOUT: Duration = Duration::from_secs(5);
 const DEFAULT_RUST_STEP_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The max number of round trips to an external program before the watchdog can see a run make
-/// progress: two for the handshake, one to start each of up to 64 nodes, and one for the first
-/// event.
+/// The max number of requests to an external program before a run completes its first event: two
+/// for the handshake, one to start each of up to 64 nodes, and one for the event. Hang detection
+/// must allow time for all of them.
 const MAX_STARTUP_ROUND_TRIPS: u32 = 2 + 64 + 1;
 
 thread_local! {
@@ -37,12 +37,12 @@ impl Timeouts {
         CURRENT_TIMEOUTS.get()
     }
 
-    pub(crate) fn make_current(self) {
+    pub(crate) fn set_for_thread(self) {
         CURRENT_TIMEOUTS.set(self);
     }
 
     /// Fills in each timeout that is not set with the value from `defaults`.
-    pub(crate) fn with_defaults_from(self, defaults: Self) -> Self {
+    pub(crate) fn fill_unset_from(self, defaults: Self) -> Self {
         Self {
             start_timeout: self.start_timeout.or(defaults.start_timeout),
             step_timeout: self.step_timeout.or(defaults.step_timeout),

@@ -1,5 +1,5 @@
-//! The `--events` export is complete: every node's term, vote, log, commit index and role are
-//! reconstructed from the events alone, and compared with the simulator's state throughout the run.
+//! Tests that the `--events` export is complete. Every node's term, vote, log, commit index and role
+//! are rebuilt from the events alone, and compared with the simulator's state throughout the run.
 
 use serde_json::Value;
 use std::cell::RefCell;
@@ -48,8 +48,9 @@ fn built_in_runner() -> Box<dyn Runner> {
     (system.runner)()
 }
 
-/// Runs `plan` with an observer and samples the cluster's state, independently of any recording.
-fn sample_states(plan: Plan) -> Vec<StateSample> {
+/// Simulates `plan` and samples the nodes' states directly from the simulator during the run. The
+/// samples do not depend on the exported events, so they serve as the expected values.
+fn sample_node_states(plan: Plan) -> Vec<StateSample> {
     let samples = Rc::new(RefCell::new(Vec::new()));
     let observer_samples = Rc::clone(&samples);
     let observer = move |cluster: &dyn ClusterState| {
@@ -151,7 +152,7 @@ fn assert_events_reconstruct_state(scenario_name: &str, seed: u64) -> BTreeMap<S
     assert_eq!(lines[0]["not_observed"], Value::Array(Vec::new()));
     let events: Vec<&Value> = lines.iter().filter(|line| line["line"] == "event").collect();
     let (mut nodes, mut record_count, mut counts_by_kind) = (BTreeMap::new(), 0, BTreeMap::new());
-    for sample in sample_states(plan) {
+    for sample in sample_node_states(plan) {
         for event in &events[record_count..sample.record_count] {
             apply_event(&mut nodes, event);
             *counts_by_kind.entry(event["what"].as_str().expect("it is a word").to_owned()).or_insert(0) += 1;

@@ -31,8 +31,8 @@ const CORRUPTING_SYSTEM: SystemEntry = SystemEntry {
 /// A system under test that corrupts `corrupt_per_mille` out of every 1,000 values that it reports.
 struct CorruptingSystem {
     corrupt_per_mille: u64,
-    /// Which callback panics once the log has five entries, numbered 1 to 7 as in the calls to
-    /// `maybe_panic`. With 0, no callback panics.
+    /// Selects the node callback that panics once the log has five entries: each callback passes its
+    /// own number (1 to 7) to `maybe_panic`. With 0, no callback panics.
     panicking_callback: u64,
 }
 
@@ -62,7 +62,7 @@ impl System for CorruptingSystem {
                 last_index,
                 ..Observation::default()
             },
-            snapshot_position: (start_state.snapshot.last_index, start_state.snapshot.last_term),
+            snapshot_index_term: (start_state.snapshot.last_index, start_state.snapshot.last_term),
             disk_last_index: last_index,
             snapshots: Vec::new(),
             pending_commands: Vec::new(),
@@ -78,7 +78,7 @@ impl System for CorruptingSystem {
     }
 }
 
-/// A random number generator that corrupts values at a given rate.
+/// A random number generator that also decides which reported values to corrupt, and how.
 struct CorruptingRng {
     state: u64,
     corrupt_per_mille: u64,
@@ -104,7 +104,8 @@ impl CorruptingRng {
         boundaries[self.next_below(10) as usize].wrapping_add(self.next_below(5)).wrapping_sub(2)
     }
 
-    /// Returns `value` or, at the corruption rate, an off-by-one or boundary value.
+    /// Returns `value` unchanged, except that `corrupt_per_mille` out of 1,000 calls return an
+    /// off-by-one or boundary value.
     fn maybe_corrupt(&mut self, value: u64) -> u64 {
         match self.should_corrupt().then(|| self.next_below(4)) {
             None => value,
@@ -128,7 +129,7 @@ struct CorruptingNode {
     node: NodeId,
     node_count: u8,
     observation: Observation,
-    snapshot_position: (Index, Term),
+    snapshot_index_term: (Index, Term),
     /// The last index of the log on disk.
     disk_last_index: Index,
     snapshots: Vec<Snapshot>,
@@ -158,8 +159,8 @@ impl CorruptingNode {
         if self.rng.next_below(20) == 0 {
             self.observation.term = self.rng.maybe_corrupt(self.observation.term.saturating_add(1));
         }
-        let is_leader_term = self.observation.term % u64::from(self.node_count) == u64::from(self.node.0);
-        self.observation.role = match is_leader_term {
+        let leads_this_term = self.observation.term % u64::from(self.node_count) == u64::from(self.node.0);
+        self.observation.role = match leads_this_term {
             true => Role::Leader,
             false => [Role::Follower, Role::Candidate][self.rng.next_below(2) as usize],
         };
@@ -202,7 +203,7 @@ impl CorruptingNode {
             effects.apply(self.rng.maybe_corrupt(self.observation.last_applied), None);
         }
         self.observation.last_applied = self.rng.maybe_corrupt(self.observation.last_applied);
-        let is_snapshot_due = self.observation.last_applied >= self.snapshot_position.0.saturating_add(10);
+        let is_snapshot_due = self.observation.last_applied >= self.snapshot_index_term.0.saturating_add(10);
         if is_snapshot_due && self.observation.last_applied <= self.disk_last_index {
             let app_state = effects.capture();
             let snapshot = Snapshot {
@@ -212,7 +213,7 @@ impl CorruptingNode {
             };
             effects.write_snapshot(None, snapshot, None);
             self.snapshots.push(snapshot);
-            self.snapshot_position =
+            self.snapshot_index_term =
                 (self.rng.maybe_corrupt(snapshot.last_index), self.rng.maybe_corrupt(snapshot.last_term));
         }
         while let Some(command) = self.pending_commands.pop() {
@@ -234,7 +235,7 @@ impl CorruptingNode {
             6 => effects.refuse(self.rng.random_command(), NotLeader { hint: None }),
             7 => self.observation.last_index = index,
             8 => self.observation.changed_from = Some(index),
-            9 => self.snapshot_position = (index, self.rng.maybe_corrupt(NOOP_ENTRY.term)),
+            9 => self.snapshot_index_term = (index, self.rng.maybe_corrupt(NOOP_ENTRY.term)),
             10 => self.write_corrupt_entry(effects),
             _ => self.restore_corrupt_snapshot(effects),
         }
@@ -286,7 +287,7 @@ impl Observe for CorruptingNode {
 
     fn snapshot(&self) -> (Index, Term) {
         self.maybe_panic(3);
-        self.snapshot_position
+        self.snapshot_index_term
     }
 
     fn seen(&mut self) {

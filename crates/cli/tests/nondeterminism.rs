@@ -1,4 +1,4 @@
-//! A system with unseeded randomness is detected and reported as nondeterministic.
+//! Tests that a system under test that uses unseeded randomness is reported as nondeterministic.
 
 use std::ffi::OsString;
 use std::fs;
@@ -36,7 +36,8 @@ const UNSEEDED_RAFT_RS: SystemEntry = SystemEntry {
     runner: || Box::new(Simulation::<UnseededRaftRs>::new()),
 };
 
-/// Runs `campaign/small` twice per seed. Returns the exit code and the output.
+/// Runs the scenario `campaign/small` twice per seed and compares the two runs. Returns the exit
+/// code and the output.
 fn run_determinism_check(system: &str, seeds: &str) -> (u8, String) {
     let scenario = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../scenarios/campaign/small.json");
     let output_file = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("untamed-{system}"));

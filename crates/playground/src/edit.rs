@@ -16,7 +16,7 @@ pub(crate) struct Edit {
     node: u8,
     /// The node at the other end of the network link, for `EditKind::Cut`.
     peer: u8,
-    /// How long a fault lasts; 0 for the rest of the run.
+    /// How long the injected fault lasts, in simulated milliseconds. 0 means until the end of the run.
     lasts_ms: u32,
 }
 
@@ -33,7 +33,7 @@ enum EditKind {
 }
 
 impl Edit {
-    /// Moves the debugger to the position given by `after`, and injects the edit's action there.
+    /// Moves the debugger to the trace position `after`, and injects the fault or client request there.
     pub(crate) fn apply(&self, debugger: &mut Debugger) -> Result<(), String> {
         // Each request gets its own client, so that it does not wait for an earlier request.
         let client_id_of = |timeline_entry: &TimelineEntry| {
@@ -61,7 +61,7 @@ impl Edit {
         if self.node.max(self.peer) >= node_count {
             return Err(format!("The cluster has only {node_count} nodes."));
         }
-        let (target, link_node_mask) =
+        let (target, link_endpoints_mask) =
             (Target::Nodes(NodeId(self.node).bit()), NodeId(self.node).bit() | NodeId(self.peer).bit());
         Ok(match self.action {
             EditKind::Crash => Action::Crash(target),
@@ -71,7 +71,13 @@ impl Edit {
                 return Err("Choose two different nodes for a link.".to_owned());
             }
             EditKind::Cut => Action::Intercept(
-                MessageFilter { kind: None, from: link_node_mask, to: link_node_mask, term: None, nth: None },
+                MessageFilter {
+                    kind: None,
+                    from: link_endpoints_mask,
+                    to: link_endpoints_mask,
+                    term: None,
+                    nth: None,
+                },
                 Interference::Drop,
             ),
             EditKind::Write => Action::Ask(target, client_id, ScriptedRequest::Put(0)),

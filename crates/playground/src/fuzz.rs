@@ -30,8 +30,8 @@ pub(crate) fn fuzz(setup: &RunSetup, first_seed: u32, seed_count: u32) -> Result
     Ok(failures.into())
 }
 
-/// Shrinks a failing run, and returns the result as a capsule (saved failing run). Returns null
-/// if the run violates no property, because an unmet expectation alone cannot be shrunk.
+/// Shrinks a failing run, and returns it as a saved failure file. Returns null if the run violates
+/// no property: a run that only misses one of the scenario's expectations cannot be shrunk.
 pub(crate) fn shrink(setup: &RunSetup) -> Result<Value, String> {
     let loaded_setup = setup.load()?;
     let verdict = loaded_setup.run_seed(loaded_setup.batch().new_runner().as_mut(), loaded_setup.seed)?;

@@ -23,7 +23,7 @@ pub(crate) fn run(setup: &RunSetup) -> Result<Value, String> {
     let original_setup = setup.load()?;
     original_setup.run_seed(original_setup.batch().new_runner().as_mut(), original_setup.seed)?;
     let mut warnings = join_lines(original_setup.scenario.warnings());
-    let (is_capsule, has_fixed_seed) = (
+    let (is_saved_failure, has_fixed_seed) = (
         original_setup.scenario.recorded_failure().is_some(),
         matches!(original_setup.scenario.seeds(), Seeds::Fixed(_)),
     );
@@ -33,15 +33,16 @@ pub(crate) fn run(setup: &RunSetup) -> Result<Value, String> {
         Debugger::from_batch(&original_setup.batch(), false).map_err(|error| error.to_string())?;
     setup.edits.iter().try_for_each(|edit| edit.apply(&mut debugger))?;
     let file_text = match debugger.dispatch(&Command::Save(SCENARIO_FILE_NAME.to_owned())) {
-        Response::Save(_, text) if !is_capsule || !setup.edits.is_empty() => text,
+        Response::Save(_, text) if !is_saved_failure || !setup.edits.is_empty() => text,
         _ => original_setup.scenario.text().to_owned(),
     };
 
-    // An edited run is rendered from its saved file, whose timeline contains the edits.
-    let saved_setup = LoadedSetup::new(&file_text, "", "")?;
-    let cli_command = if saved_setup.scenario.recorded_failure().is_some() { "replay" } else { "run" };
+    // Load the saved file again. If the user edited the run, the report is generated from this file,
+    // whose timeline contains the injected faults and requests.
+    let reloaded_setup = LoadedSetup::new(&file_text, "", "")?;
+    let cli_subcommand = if reloaded_setup.scenario.recorded_failure().is_some() { "replay" } else { "run" };
     let LoadedSetup { scenario, overrides, seed } =
-        if setup.edits.is_empty() { original_setup } else { saved_setup };
+        if setup.edits.is_empty() { original_setup } else { reloaded_setup };
     let options = CommandOptions { program: "whitewater".to_owned(), overrides, ..CommandOptions::default() };
     let subject = Subject {
         name: scenario_name.clone(),
@@ -62,12 +63,12 @@ pub(crate) fn run(setup: &RunSetup) -> Result<Value, String> {
     Ok(json!({
         "page": run_page(&run_view),
         "file": file_text,
-        "command": cli_command,
+        "command": cli_subcommand,
         "name": scenario_name,
         "digest": format!("{:#018x}", run_view.verdict.digest),
         "bug": run_view.verdict.bug,
         "nodes": run_view.verdict.nodes,
-        "is_capsule": is_capsule,
+        "is_capsule": is_saved_failure,
         "has_fixed_seed": has_fixed_seed,
         "changed_at": debugger.current_stop().noted,
         "warnings": warnings.trim(),

@@ -14,7 +14,7 @@ use whitewater_systems::whitewater::Whitewater;
 /// megabytes.
 const MAX_EVENTS: u64 = 400_000;
 
-/// The name of the scenario in diagnostics and commands.
+/// The file name that error messages and suggested CLI commands use for the user's scenario.
 pub(crate) const SCENARIO_FILE_NAME: &str = "scenario.json";
 
 /// The inputs that determine a playground run. A shareable playground URL encodes these fields.
@@ -28,7 +28,8 @@ pub(crate) struct RunSetup {
     pub(crate) edits: Vec<Edit>,
 }
 
-/// A parsed scenario, with its seed and overrides, that the built-in Raft is able to run.
+/// A parsed scenario with the seed and planted bug to use, checked to be runnable on the built-in
+/// Raft.
 pub(crate) struct LoadedSetup {
     pub(crate) scenario: Scenario,
     pub(crate) overrides: Overrides,

@@ -10,7 +10,7 @@ use alloc::vec::Vec;
 use crate::progress::PartialSnapshot;
 use crate::types::{Index, NodeId, Snapshot};
 
-/// The chunked snapshots in flight.
+/// The snapshots that this node is currently sending or receiving in chunks.
 #[derive(Clone, Debug, Default, Hash)]
 pub(crate) struct SnapshotTransfers {
     /// The snapshot that this node is receiving.
@@ -46,7 +46,8 @@ impl SnapshotTransfers {
         self.receivers.iter().any(|receiver| receiver.partial_snapshot.snapshot == *snapshot)
     }
 
-    /// Returns true if compaction must wait for a follower.
+    /// Returns true if the leader must postpone log compaction, because a responsive follower is still
+    /// catching up from a snapshot.
     pub(crate) fn blocks_compaction(&self) -> bool {
         self.receivers.iter().any(|receiver| receiver.heartbeats_until_timeout > 0)
     }
@@ -75,13 +76,14 @@ impl SnapshotTransfers {
                     && (partial_snapshot.arrived > 0 || *heartbeats_left > 0)
                     && partial_snapshot.snapshot.last_index > match_index
             };
-        let in_progress = self.receivers.iter().find(is_resumable);
-        in_progress.map_or(PartialSnapshot { snapshot: latest_snapshot, arrived: 0 }, |receiver| {
+        let ongoing_transfer = self.receivers.iter().find(is_resumable);
+        ongoing_transfer.map_or(PartialSnapshot { snapshot: latest_snapshot, arrived: 0 }, |receiver| {
             receiver.partial_snapshot
         })
     }
 
-    /// Records that a chunk of this snapshot was sent.
+    /// Records that the leader sent `node` a chunk of `partial_snapshot`, and starts tracking that
+    /// follower if it is not tracked yet.
     pub(crate) fn record_chunk_sent(&mut self, node: NodeId, partial_snapshot: PartialSnapshot) {
         let new_receiver = SnapshotReceiver {
             node,
@@ -93,9 +95,9 @@ impl SnapshotTransfers {
         match self.receivers.iter_mut().find(|receiver| receiver.node == node) {
             // Only a reply extends the timeout. Otherwise resending to a dead follower would block
             // compaction forever.
-            Some(existing) => {
-                *existing = SnapshotReceiver {
-                    heartbeats_until_timeout: existing.heartbeats_until_timeout,
+            Some(known_receiver) => {
+                *known_receiver = SnapshotReceiver {
+                    heartbeats_until_timeout: known_receiver.heartbeats_until_timeout,
                     ..new_receiver
                 }
             }
@@ -115,9 +117,10 @@ impl SnapshotTransfers {
         Some(&mut receiver.partial_snapshot)
     }
 
-    /// Records that a follower's matchIndex has advanced.
+    /// Records that a follower's matchIndex has advanced. The leader stops postponing compaction for a
+    /// follower that has caught up, or whose lag is not shrinking.
     #[inline]
-    pub(crate) fn record_progress(
+    pub(crate) fn record_follower_progress(
         &mut self,
         from: NodeId,
         match_index: Index,
@@ -134,7 +137,8 @@ impl SnapshotTransfers {
 }
 
 impl SnapshotReceiver {
-    /// Returns false if the follower has caught up, or has finished a round without reducing its lag.
+    /// Restarts the follower's timeout, and starts a new catch-up round if it has finished the current
+    /// one. Returns false if it has caught up, or has finished a round without reducing its lag.
     fn record_match_index(
         &mut self,
         match_index: Index,

@@ -158,7 +158,7 @@ pub struct Record<'a, C> {
     /// A new snapshot. It replaces the previous snapshot and all entries up to its last index. Later
     /// entries are kept, unless `suffix` replaces them.
     pub snapshot: Option<Snapshot>,
-    /// The new end of the log, if the log has changed.
+    /// The entries that replace or extend the end of the log, if the log has changed.
     pub suffix: Option<Suffix<'a, C>>,
 }
 
@@ -199,7 +199,7 @@ pub enum Timer {
     Heartbeat,
 }
 
-/// Why a timer was set.
+/// Why the node set a timer. Passed to [`Effects::set_timer`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Reason {
     /// The node has started and waits for a leader.

@@ -12,7 +12,8 @@ impl<C: Clone> Node<C> {
     /// durable before any message is sent. The election timer restarts in case of a split vote.
     /// `is_transfer` marks an election that the leader requested with TimeoutNow.
     pub(crate) fn campaign(&mut self, is_transfer: bool, out: &mut impl Effects<C>) {
-        // A pending leadership transfer from this node has failed, because the target has not taken over.
+        // If this node was transferring leadership, report the transfer as failed: the target has not taken
+        // over.
         self.end_transfer(None, out);
         let state = &mut self.state;
         state.current_term += 1;

@@ -63,7 +63,7 @@ pub struct Lease {
     pub transferred: bool,
 }
 
-/// When a node last heard from others, by its own clock.
+/// When this node last heard from a leader and from each peer, by its own clock.
 #[derive(Clone, Debug, Default, Hash)]
 pub(crate) struct LastContact {
     /// When this node last heard from a leader. The time is kept across term changes, because the
@@ -102,7 +102,8 @@ pub(crate) struct LeadershipTransfer {
 #[derive(Clone, Copy, Debug, Hash)]
 pub(crate) struct LearnerCatchUpRound {
     pub(crate) started_at: Time,
-    /// The commit index when the round started.
+    /// The index that a learner must reach to finish the round: the leader's commit index when the
+    /// round started.
     pub(crate) target_index: Index,
     /// The learners that reached the target index within an election timeout.
     pub(crate) caught_up_learners: NodeSet,
@@ -110,12 +111,13 @@ pub(crate) struct LearnerCatchUpRound {
 
 /// A leader's pending reads, and the heartbeat rounds that confirm its leadership.
 #[derive(Clone, Debug, Default, Hash)]
-pub(crate) struct ReadState {
-    /// The pending reads: the driver's token, and the round that must be confirmed first.
+pub(crate) struct ReadIndexState {
+    /// The reads waiting to be served, as (the driver's read ID, the heartbeat round that a majority
+    /// must acknowledge first).
     pub(crate) pending_reads: Vec<(u64, u64)>,
     /// The sequence number of the latest heartbeat round. It is not reset when the term changes.
     pub(crate) round: u64,
-    /// When the latest round was sent.
+    /// When the leader sent the latest heartbeat round.
     pub(crate) sent_at: Time,
     /// The nodes that have acknowledged the latest heartbeat round, starting with the leader itself.
     /// Empty if no round is in progress.
@@ -128,7 +130,7 @@ pub(crate) struct ReadState {
     pub(crate) transfer_attempted: bool,
 }
 
-impl ReadState {
+impl ReadIndexState {
     /// Invalidates leases for the rest of the term, because the transfer's TimeoutNow message may reach
     /// the target at any later time and start an election.
     pub(crate) fn on_transfer_start(&mut self) {

@@ -23,7 +23,8 @@ impl<C: Clone> Node<C> {
         if !self.accept_leader(from, message, prev_log_index, out) {
             return;
         }
-        // Checked separately, so that even a faulty `previous_matches` rule cannot leave a gap in the log.
+        // Check for a gap outside the replaceable `previous_matches` rule, so that even a planted bug cannot
+        // leave a gap in the log.
         let has_gap = prev_log_index > self.state.log.last_index();
         // The consistency check (§5.3): if the previous entry matches, so does the whole log before it.
         if has_gap || !(self.rules.previous_matches)(&self.rule_view(from, message)) {
@@ -86,10 +87,10 @@ impl<C: Clone> Node<C> {
         log.compact_to(snapshot, keep_tail);
         (*commit_index, *last_applied) = (snapshot.last_index.max(*commit_index), snapshot.last_index);
         // If the log in memory has no entries after the snapshot, also delete any such entries on disk.
-        let ends_at_snapshot = log.last_index() == snapshot.last_index;
+        let log_ends_at_snapshot = log.last_index() == snapshot.last_index;
         self.persist_with_snapshot(
             Some(snapshot),
-            ends_at_snapshot.then(|| snapshot.last_index.saturating_add(1)),
+            log_ends_at_snapshot.then(|| snapshot.last_index.saturating_add(1)),
             out,
         );
         out.restore(&snapshot);
@@ -121,7 +122,7 @@ impl<C: Clone> Node<C> {
         // A candidate that hears from the leader of its term has lost the election (§5.2).
         self.become_follower(self.state.current_term, Some(from), out);
         self.last_contact.leader_contact_time = Some(self.now);
-        // Hearing from a leader decides the outcome of a pending leadership transfer from this node.
+        // If this node was transferring leadership, the transfer succeeded only if the sender is its target.
         self.end_transfer(Some(from), out);
         true
     }

@@ -15,7 +15,7 @@ impl<C: Hash> Hash for Node<C> {
             last_contact,
             granted_pre_votes: pre_votes,
             transfer,
-            learner_catch_up_round: promotion,
+            learner_catch_up_round: catch_up_round,
             reads,
             snapshot_transfers,
             config_history,
@@ -46,7 +46,7 @@ impl<C: Hash> Hash for Node<C> {
             own_slot,
         )
             .hash(hasher);
-        if let Some(round) = promotion {
+        if let Some(round) = catch_up_round {
             round.hash(hasher);
         }
     }

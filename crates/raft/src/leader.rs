@@ -32,16 +32,17 @@ impl<C: Clone> Node<C> {
     /// Sends every follower its missing entries, without waiting for the next heartbeat.
     pub(crate) fn broadcast_append(&mut self, out: &mut impl Effects<C>) {
         let window = self.send_window;
-        self.send_to_all(|progress| Some(window.capacity(progress)), out);
+        self.send_to_all(|progress| Some(window.sendable_entries(progress)), out);
     }
 
-    /// Sends a heartbeat to every follower (§5.2). In replicate mode, it resends unacknowledged entries
-    /// (§5.1). In probe mode it carries no entries, which is cheap if the follower is down.
+    /// Sends a heartbeat to every follower (§5.2). It resends unacknowledged entries (§5.1), unless the
+    /// leader is still probing for where the follower's log matches. Then it carries no entries, which
+    /// is cheap if the follower is down.
     pub(crate) fn broadcast_heartbeat(&mut self, out: &mut impl Effects<C>) {
         let window = self.send_window;
         self.state.progress.iter_mut().for_each(Progress::rewind);
         self.send_to_all(
-            |progress| Some(if progress.mode == Mode::Probe { 0 } else { window.capacity(progress) }),
+            |progress| Some(if progress.mode == Mode::Probe { 0 } else { window.sendable_entries(progress) }),
             out,
         );
         out.set_timer(Timer::Heartbeat, Reason::Leading);
@@ -52,8 +53,8 @@ impl<C: Clone> Node<C> {
         let index = self.append(Some(command), out);
         let window = self.send_window;
         let max_entries_if_ready = |progress: &Progress| {
-            let capacity = window.capacity(progress);
-            progress.is_ready(index, capacity).then_some(capacity)
+            let sendable_entries = window.sendable_entries(progress);
+            progress.is_ready(index, sendable_entries).then_some(sendable_entries)
         };
         // Heartbeats are only needed when idle (§5.2), so postpone the next one if every follower was
         // sent entries. Do not postpone it while reads are pending, because the heartbeat timer also
@@ -149,7 +150,7 @@ impl<C: Clone> Node<C> {
         if self.state.progress[peer_slot].accept(match_index) {
             self.advance_commit(out);
             let timeout_heartbeats = self.feature_rules.snapshot_patience;
-            self.snapshot_transfers.record_progress(
+            self.snapshot_transfers.record_follower_progress(
                 self.state.voters[peer_slot],
                 match_index,
                 self.state.last_applied,
@@ -157,11 +158,12 @@ impl<C: Clone> Node<C> {
             );
         }
         // The reply frees space in the send window, so send the entries that were held back.
-        let capacity = self.send_window.capacity(&self.state.progress[peer_slot]);
-        if self.state.progress[peer_slot].is_ready(last_index, capacity) {
-            self.send_entries(peer_slot, capacity, out);
+        let sendable_entries = self.send_window.sendable_entries(&self.state.progress[peer_slot]);
+        if self.state.progress[peer_slot].is_ready(last_index, sendable_entries) {
+            self.send_entries(peer_slot, sendable_entries, out);
         }
-        // The transfer target may have just caught up (thesis §3.10).
+        // If this follower is the target of a leadership transfer, it may now be ready for TimeoutNow
+        // (thesis §3.10).
         if self.transfer.is_some_and(|transfer| transfer.to == self.state.voters[peer_slot]) {
             self.maybe_send_timeout_now(out);
         }
@@ -175,8 +177,8 @@ impl<C: Clone> Node<C> {
         prev_log_index: Index,
         out: &mut impl Effects<C>,
     ) {
-        // Check for a wiped follower first. Its rejection refers to an index that it has already
-        // acknowledged, so the staleness check below would discard the rejection.
+        // Check first whether the follower has lost its disk. It would then reject an index that it has
+        // already acknowledged, and the check below would discard that rejection as stale.
         if self.features.recover_wiped {
             self.maybe_send_match_check(peer_slot, prev_log_index, out);
         }
@@ -194,7 +196,11 @@ impl<C: Clone> Node<C> {
         // A correct follower's rejection always lowers nextIndex. Otherwise wait for the next heartbeat,
         // because an immediate retry would be rejected again.
         if self.state.progress[peer_slot].back_up(backtrack.next_index) {
-            self.send_entries(peer_slot, self.send_window.capacity(&self.state.progress[peer_slot]), out);
+            self.send_entries(
+                peer_slot,
+                self.send_window.sendable_entries(&self.state.progress[peer_slot]),
+                out,
+            );
         }
     }
 

@@ -22,7 +22,7 @@ impl<C> Log<C> {
         Self { snapshot, entries, changed_from }
     }
 
-    /// The snapshot that replaced the first entries; the default if the log begins at 1.
+    /// The snapshot that replaced the first entries. It has last index 0 if nothing has been compacted.
     #[must_use]
     pub fn snapshot(&self) -> &Snapshot {
         &self.snapshot
@@ -84,22 +84,22 @@ impl<C> Log<C> {
     /// never decrease along a log, so this is a binary search.
     #[must_use]
     pub fn first_index_of(&self, term: Term) -> Option<Index> {
-        let earlier_entry_count = self.entries.partition_point(|entry| entry.term < term) as Index;
-        let first_index = self.snapshot.last_index + earlier_entry_count + 1;
+        let entries_before_term = self.entries.partition_point(|entry| entry.term < term) as Index;
+        let first_index = self.snapshot.last_index + entries_before_term + 1;
         (self.term_at(first_index) == Some(term)).then_some(first_index)
     }
 
     /// The last index with `term`, including the last entry of the snapshot; `None` if there is none.
     #[must_use]
     pub fn last_index_of(&self, term: Term) -> Option<Index> {
-        let entry_count_through_term = self.entries.partition_point(|entry| entry.term <= term) as Index;
-        let last_index = self.snapshot.last_index + entry_count_through_term;
+        let entries_up_to_term = self.entries.partition_point(|entry| entry.term <= term) as Index;
+        let last_index = self.snapshot.last_index + entries_up_to_term;
         // Index 0 has term 0, but is not an entry.
         (last_index > 0 && self.term_at(last_index) == Some(term)).then_some(last_index)
     }
 
-    /// For observers: the lowest index that has changed since [`mark_seen`](Self::mark_seen). If entries were only
-    /// removed, this may be one past the end.
+    /// The lowest index that has changed since the last [`mark_seen`](Self::mark_seen), so that a checker
+    /// can skip unchanged entries. If entries were only removed, this may be one past the end.
     #[doc(hidden)]
     #[must_use]
     pub fn changed_from(&self) -> Option<Index> {

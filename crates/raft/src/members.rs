@@ -11,7 +11,7 @@ use crate::types::{Index, NodeId};
 #[doc(hidden)]
 pub use crate::compat::members::*;
 
-/// The number of nodes that one word of a [`NodeSet`] represents.
+/// The number of bits in each `u64` of the [`NodeSet`] bitmap. Each bit stands for one node.
 const WORD_BITS: u8 = u64::BITS as u8;
 
 /// A set of nodes.
@@ -38,7 +38,7 @@ impl NodeSet {
         *self == Self::default()
     }
 
-    /// The nodes, in order.
+    /// Iterates over the nodes in ascending ID order.
     pub fn iter(mut self) -> impl Iterator<Item = NodeId> {
         core::iter::from_fn(move || {
             let word_index = self.0.iter().position(|word| *word != 0)?;
@@ -127,8 +127,9 @@ pub struct IndexedMembers {
 pub(crate) struct ConfigHistory(Vec<IndexedMembers>);
 
 impl ConfigHistory {
-    /// Sets the base configuration, which cannot be rolled back. Later configurations are kept.
-    pub(crate) fn set_base(&mut self, base: IndexedMembers) {
+    /// Sets the oldest configuration: the initial one, or that of the snapshot. Truncating the log never
+    /// rolls it back. Later configurations are kept.
+    pub(crate) fn set_oldest_config(&mut self, base: IndexedMembers) {
         self.0.retain(|config| config.index > base.index);
         self.0.insert(0, base);
     }
@@ -143,7 +144,7 @@ impl ConfigHistory {
     }
 
     /// The configuration in effect at an index, and all later ones.
-    pub(crate) fn in_effect_since(&self, index: Index) -> &[IndexedMembers] {
+    pub(crate) fn configs_in_effect_from(&self, index: Index) -> &[IndexedMembers] {
         let count_up_to_index = self.0.iter().take_while(|config| config.index <= index).count();
         &self.0[count_up_to_index.saturating_sub(1)..]
     }

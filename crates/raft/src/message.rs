@@ -142,7 +142,7 @@ pub enum Extension {
     PieceReply {
         /// The last index of the snapshot.
         last_index: Index,
-        /// The number of chunks received.
+        /// The number of chunks of this snapshot that the follower has received so far.
         arrived: u32,
     },
     /// A leader asks whether the receiver still has an entry that it has acknowledged. See

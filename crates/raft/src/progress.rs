@@ -24,14 +24,14 @@ const MAX_IN_FLIGHT_TO_BATCH_RATIO: u64 = 4;
 pub(crate) struct SendWindow {
     /// The largest number of entries in one AppendEntries.
     pub(crate) entries_per_append: usize,
-    /// thesis §10.2: the largest number of entries in flight. 0 means no limit.
+    /// The max number of unacknowledged entries per follower (thesis §10.2). 0 means no limit.
     pub(crate) max_in_flight: u64,
 }
 
 impl SendWindow {
     /// The max number of entries that the leader may send now to the follower with this `progress`.
     #[inline]
-    pub(crate) fn capacity(self, progress: &Progress) -> usize {
+    pub(crate) fn sendable_entries(self, progress: &Progress) -> usize {
         if self.max_in_flight == 0 {
             return self.entries_per_append;
         }
@@ -135,7 +135,8 @@ impl Progress {
         }
     }
 
-    /// Records that everything up to `last_sent_index` was sent. While the leader probes, `next_index` stays.
+    /// Records that the leader has sent all entries up to `last_sent_index`, and advances `next_index`
+    /// past them. In probe mode, `next_index` does not change.
     pub fn record_sent(&mut self, last_sent_index: Index) {
         // Advance optimistically, so that the next batch need not wait for a reply (thesis §10.2.2).
         if self.mode == Mode::Replicate {

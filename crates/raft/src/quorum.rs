@@ -32,16 +32,16 @@ pub fn quorum_index(
     quorum: usize,
     min_index: Index,
 ) -> Index {
-    let mut highest_on_quorum = min_index;
+    let mut highest_quorum_index = min_index;
     loop {
-        let (mut nodes_above, mut next_candidate) = (0, Index::MAX);
-        for index in match_indexes.clone().filter(|index| *index > highest_on_quorum) {
+        let (mut nodes_above, mut next_index_to_try) = (0, Index::MAX);
+        for index in match_indexes.clone().filter(|index| *index > highest_quorum_index) {
             nodes_above += 1;
-            next_candidate = next_candidate.min(index);
+            next_index_to_try = next_index_to_try.min(index);
         }
         if nodes_above < quorum.max(1) {
-            return highest_on_quorum;
+            return highest_quorum_index;
         }
-        highest_on_quorum = next_candidate;
+        highest_quorum_index = next_index_to_try;
     }
 }

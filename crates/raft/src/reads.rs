@@ -8,7 +8,7 @@
 use core::mem;
 
 use crate::effects::Effects;
-use crate::features::{Lease, ReadState};
+use crate::features::{Lease, ReadIndexState};
 use crate::message::{Extension, Message};
 use crate::node::Node;
 use crate::types::{NodeId, Refused, Role};
@@ -64,9 +64,9 @@ impl<C: Clone> Node<C> {
 
     fn has_read_quorum(&self) -> bool {
         self.voter_sets().all(|voters| {
-            let is_counted =
+            let counts_toward_quorum =
                 |node: &&NodeId| (self.feature_rules.counts_for_reads)(&self.state.members, voters, **node);
-            self.reads.confirmed_by.iter().filter(is_counted).count()
+            self.reads.confirmed_by.iter().filter(counts_toward_quorum).count()
                 >= (self.rules.read_quorum)(voters.len())
         })
     }
@@ -115,7 +115,7 @@ impl<C: Clone> Node<C> {
         message: &Message<'_, C>,
         out: &mut impl Effects<C>,
     ) {
-        let ReadState { round, confirmed_by, .. } = &self.reads;
+        let ReadIndexState { round, confirmed_by, .. } = &self.reads;
         // Ignore a reply if no round is open, or if it is a duplicate that would count a node twice.
         let is_new_ack = !confirmed_by.is_empty() && !confirmed_by.contains(&from);
         if is_new_ack && (self.rules.confirms)(&self.rule_view(from, message), *round) {
@@ -124,7 +124,8 @@ impl<C: Clone> Node<C> {
         }
     }
 
-    /// Ends the round if a majority has confirmed it.
+    /// Ends the current heartbeat round if a majority has acknowledged it, which confirms that this node
+    /// is still the leader.
     fn maybe_finish_read_round(&mut self, out: &mut impl Effects<C>) {
         if !self.has_read_quorum() {
             return;
@@ -133,17 +134,18 @@ impl<C: Clone> Node<C> {
         self.reads.confirmed_round = self.reads.round;
         // The lease runs from when the round was sent, because a follower may have received it
         // immediately (thesis §6.4.1).
-        self.reads.lease = self.features.lease_drift.map(|drift| Lease {
+        self.reads.lease = self.features.lease_drift.map(|max_drift_percent| Lease {
             asked_at: self.reads.sent_at,
             confirmed_at: self.now,
             election_timeout_min: self.features.election_timeout_min,
-            drift,
+            drift: max_drift_percent,
             transferred: self.reads.transfer_attempted,
         });
         self.serve_reads(out);
     }
 
-    /// Serves the confirmed reads, and starts a new round for the rest.
+    /// Serves the reads whose heartbeat round a majority has acknowledged, and starts a new round for
+    /// the remaining reads.
     pub(crate) fn serve_reads(&mut self, out: &mut impl Effects<C>) {
         // A new leader's commit index may be stale until it commits an entry of its term (thesis §6.4).
         if !self.reads.has_pending() || !(self.rules.may_read)(&self.state) {

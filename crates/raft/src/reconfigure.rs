@@ -16,7 +16,8 @@ use crate::progress::Progress;
 use crate::quorum;
 use crate::types::{Index, NodeId, Role, Snapshot};
 
-/// For how many election timeouts a finished catch-up round qualifies a learner for promotion.
+/// How long a learner that has finished a catch-up round stays eligible for promotion, in max
+/// election timeouts since the round started.
 const CATCH_UP_VALID_ELECTION_TIMEOUTS: Time = 4;
 
 /// Why a node rejected a membership change.
@@ -183,7 +184,7 @@ impl<C: Clone> Node<C> {
         out: &impl Effects<C>,
     ) {
         if snapshot.last_index == 0 {
-            self.config_history.set_base(IndexedMembers { index: 0, members: initial_members });
+            self.config_history.set_oldest_config(IndexedMembers { index: 0, members: initial_members });
             self.load_members_from_log(1, out);
         } else {
             self.restore_members(snapshot, out);
@@ -194,7 +195,7 @@ impl<C: Clone> Node<C> {
     /// Resets the base configuration to the one that the driver stored with this snapshot.
     pub(crate) fn restore_members(&mut self, snapshot: &Snapshot, out: &impl Effects<C>) {
         let members = out.members_of(snapshot).unwrap_or_default();
-        self.config_history.set_base(IndexedMembers { index: snapshot.last_index, members });
+        self.config_history.set_oldest_config(IndexedMembers { index: snapshot.last_index, members });
         self.load_members_from_log(snapshot.last_index.saturating_add(1), out);
     }
 
@@ -220,15 +221,17 @@ impl<C: Clone> Node<C> {
         out: &mut impl Effects<C>,
     ) -> Option<u64> {
         // Store the configuration as of the snapshot's last index. A later one may still be rolled back.
-        let members = self.config_history.in_effect_since(last_index).first().map(|first| first.members)?;
+        let members =
+            self.config_history.configs_in_effect_from(last_index).first().map(|first| first.members)?;
         if members.voters.is_empty() {
             return None;
         }
-        self.config_history.set_base(IndexedMembers { index: last_index, members });
+        self.config_history.set_oldest_config(IndexedMembers { index: last_index, members });
         Some(out.snapshot_with(&members))
     }
 
-    /// Activates the configuration that the `in_force` rule selects.
+    /// Switches the node to the configuration that it must use: under the paper's rules, the latest one
+    /// in its log (§6).
     pub(crate) fn update_active_members(&mut self) {
         let IndexedMembers { index, members } = (self.rules.in_force)(&self.state, self.config_history.all());
         self.state.members_since = index;
@@ -265,7 +268,7 @@ impl<C: Clone> Node<C> {
         !self.features.members
             || (self.rules.may_stand)(
                 &self.state,
-                self.config_history.in_effect_since(self.state.commit_index),
+                self.config_history.configs_in_effect_from(self.state.commit_index),
             )
     }
 

@@ -17,7 +17,7 @@ impl<C: Clone> Node<C> {
         let (to, progress) = (self.state.voters[peer_slot], &mut self.state.progress[peer_slot]);
         let partial_snapshot =
             self.snapshot_transfers.snapshot_for(to, progress.match_index, *self.state.log.snapshot());
-        let PartialSnapshot { snapshot, arrived: received_chunks } = partial_snapshot;
+        let PartialSnapshot { snapshot, arrived: received_chunk_count } = partial_snapshot;
         let chunk_count = out.pieces(&snapshot);
         // A snapshot that fits in one message needs no transfer state, and entries can follow it.
         if chunk_count <= 1 {
@@ -28,7 +28,7 @@ impl<C: Clone> Node<C> {
         // Stop pipelining: the follower cannot accept entries until the snapshot is complete.
         progress.mode = Mode::Probe;
         self.snapshot_transfers.record_chunk_sent(to, partial_snapshot);
-        let chunk_index = received_chunks.min(chunk_count - 1);
+        let chunk_index = received_chunk_count.min(chunk_count - 1);
         self.send_extension(to, Extension::Piece { snapshot, piece: chunk_index, pieces: chunk_count }, out);
     }
 
@@ -51,27 +51,29 @@ impl<C: Clone> Node<C> {
             return self.install_and_ack_snapshot(from, &request, snapshot, out);
         }
         let incoming = self.snapshot_transfers.incoming;
-        let mut received_chunks = (self.rules.arrived)(&self.rule_view(from, &request), incoming.as_ref());
+        let mut received_chunk_count =
+            (self.rules.arrived)(&self.rule_view(from, &request), incoming.as_ref());
         // A duplicate or out-of-order chunk is not stored. The reply tells the leader where to resume.
-        if chunk_index == received_chunks {
+        if chunk_index == received_chunk_count {
             out.keep_piece_of(&snapshot, chunk_index, chunk_count);
             // The driver stores the data under the identifier that came with the first chunk.
             let first_chunk_snapshot =
                 incoming.filter(|_| chunk_index > 0).map_or(snapshot, |incoming| incoming.snapshot);
             let snapshot = Snapshot { state: first_chunk_snapshot.state, ..snapshot };
-            received_chunks += 1;
-            if received_chunks >= chunk_count {
+            received_chunk_count += 1;
+            if received_chunk_count >= chunk_count {
                 self.snapshot_transfers.incoming = None;
                 let request = Message { term: message.term, body: Body::InstallSnapshot(snapshot) };
                 return self.install_and_ack_snapshot(from, &request, snapshot, out);
             }
-            self.snapshot_transfers.incoming = Some(PartialSnapshot { snapshot, arrived: received_chunks });
+            self.snapshot_transfers.incoming =
+                Some(PartialSnapshot { snapshot, arrived: received_chunk_count });
         }
         // The chunk need not be durable, but the term in the reply must be.
         self.persist(None, out);
         self.send_extension(
             from,
-            Extension::PieceReply { last_index: snapshot.last_index, arrived: received_chunks },
+            Extension::PieceReply { last_index: snapshot.last_index, arrived: received_chunk_count },
             out,
         );
     }
@@ -82,7 +84,7 @@ impl<C: Clone> Node<C> {
         &mut self,
         from: NodeId,
         message: &Message<'_, C>,
-        (last_index, received_chunks): (Index, u32),
+        (last_index, received_chunk_count): (Index, u32),
         out: &mut impl Effects<C>,
     ) {
         // Ignore replies to chunks that this node sent in an earlier term.
@@ -101,13 +103,13 @@ impl<C: Clone> Node<C> {
         else {
             return;
         };
-        let previous_chunks = partial_snapshot.arrived;
-        partial_snapshot.arrived = (self.rules.resume_at)(previous_chunks, received_chunks);
+        let previous_chunk_count = partial_snapshot.arrived;
+        partial_snapshot.arrived = (self.rules.resume_at)(previous_chunk_count, received_chunk_count);
         // Send only on progress. Otherwise each duplicate reply would start another stream of chunks.
-        if partial_snapshot.arrived > previous_chunks {
+        if partial_snapshot.arrived > previous_chunk_count {
             self.send_snapshot(peer_slot, out);
-        } else if partial_snapshot.arrived == 0 && previous_chunks > 0 {
-            // The follower starts over, so it may as well receive the latest snapshot.
+        } else if partial_snapshot.arrived == 0 && previous_chunk_count > 0 {
+            // The follower needs the snapshot from its first chunk again, so switch to the latest snapshot.
             partial_snapshot.snapshot = *self.state.log.snapshot();
         }
     }

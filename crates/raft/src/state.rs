@@ -34,7 +34,7 @@ pub struct State<C> {
     pub log: Log<C>,
     /// The highest index known to be committed. It never decreases.
     pub commit_index: Index,
-    /// The highest index that was passed to the state machine. It follows `commit_index`.
+    /// The highest index that was passed to the state machine. It never exceeds `commit_index`.
     pub last_applied: Index,
     /// The votes that were counted since this node last became a candidate, its own first.
     pub votes: Vec<NodeId>,

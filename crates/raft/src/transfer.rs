@@ -51,7 +51,7 @@ impl<C: Clone> Node<C> {
     }
 
     /// On each heartbeat, aborts a transfer that has timed out, or resends TimeoutNow in case it was lost.
-    pub(crate) fn continue_transfer(&mut self, out: &mut impl Effects<C>) {
+    pub(crate) fn retry_or_abort_transfer(&mut self, out: &mut impl Effects<C>) {
         let Some(LeadershipTransfer { started_at, .. }) = self.transfer else { return };
         let elapsed = self.now.saturating_sub(started_at);
         // The target may be down, and the leader refuses proposals until it aborts (thesis §3.10).
@@ -62,12 +62,12 @@ impl<C: Clone> Node<C> {
         }
     }
 
-    /// Reports the outcome of the pending transfer, if any. `successor` is the node that is known to lead now.
+    /// Reports the outcome of the pending transfer, if any. `new_leader` is the node that is known to lead now.
     #[inline]
-    pub(crate) fn end_transfer(&mut self, successor: Option<NodeId>, out: &mut impl Effects<C>) {
+    pub(crate) fn end_transfer(&mut self, new_leader: Option<NodeId>, out: &mut impl Effects<C>) {
         if let Some(LeadershipTransfer { to, .. }) = self.transfer {
             self.transfer = None;
-            out.transferred(to, successor == Some(to));
+            out.transferred(to, new_leader == Some(to));
         }
     }
 
@@ -79,8 +79,9 @@ impl<C: Clone> Node<C> {
         message: &Message<'_, C>,
         out: &mut impl Effects<C>,
     ) {
-        let is_eligible = self.state.role != Role::Leader && self.state.members.is_voter(self.state.id);
-        if is_eligible && (self.rules.obeys_timeout_now)(&self.rule_view(from, message)) {
+        let may_start_election =
+            self.state.role != Role::Leader && self.state.members.is_voter(self.state.id);
+        if may_start_election && (self.rules.obeys_timeout_now)(&self.rule_view(from, message)) {
             self.campaign(true, out);
         }
     }

@@ -30,7 +30,7 @@ pub struct Entry<C> {
     pub command: Option<C>,
 }
 
-/// The persistent state of figure 2 without the log.
+/// The current term and vote, which a node must persist together with its log (figure 2).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct HardState {

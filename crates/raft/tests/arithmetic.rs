@@ -10,7 +10,7 @@ use whitewater_raft::{Entry, Index, Log, Mode, NodeId, Progress, Snapshot, Term}
 /// Every vector of `len` log indexes in which each index is less than `index_bound`.
 fn all_index_vectors(len: u32, index_bound: Index) -> impl Iterator<Item = Vec<Index>> {
     (0..index_bound.pow(len)).map(move |combination| {
-        (0..len).map(|digit| combination / index_bound.pow(digit) % index_bound).collect()
+        (0..len).map(|vector_position| combination / index_bound.pow(vector_position) % index_bound).collect()
     })
 }
 
@@ -90,7 +90,7 @@ fn raising_a_match_index_never_lowers_the_quorum_index() {
 }
 
 #[test]
-fn empty_quorum_yields_highest_match_index_or_given_lower_bound() {
+fn quorum_size_zero_yields_highest_match_index_or_given_lower_bound() {
     assert_eq!(quorum_index([1, 2].into_iter(), 0, 5), 5);
     assert_eq!(quorum_index([1, 2].into_iter(), 0, 0), 2, "but what one server holds is held by somebody");
     assert_eq!(quorum_index(core::iter::empty(), 0, 7), 7);

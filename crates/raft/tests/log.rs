@@ -40,8 +40,8 @@ struct LogModel {
 
 impl LogModel {
     fn last_index_and_term(&self) -> (Index, Term) {
-        let snapshot_end = (self.snapshot.last_index, self.snapshot.last_term);
-        self.entries.last().map_or(snapshot_end, |(index, entry)| (*index, entry.term))
+        let snapshot_last_entry = (self.snapshot.last_index, self.snapshot.last_term);
+        self.entries.last().map_or(snapshot_last_entry, |(index, entry)| (*index, entry.term))
     }
 
     fn get(&self, index: Index) -> Option<&Entry<u8>> {
@@ -98,7 +98,7 @@ impl LogModel {
         self.changed_indexes.iter().min().map(|index| *index.max(&(self.snapshot.last_index + 1)))
     }
 
-    fn has_sorted_terms(&self) -> bool {
+    fn terms_never_decrease(&self) -> bool {
         let terms = self.entries.iter().map(|(_, entry)| entry.term);
         std::iter::once(self.snapshot.last_term).chain(terms).is_sorted()
     }
@@ -191,14 +191,14 @@ proptest! {
         for op in ops {
             apply_op(&mut log, &mut model, op);
             assert_matches_model(&log, &model)?;
-            if model.has_sorted_terms() {
+            if model.terms_never_decrease() {
                 assert_term_bounds_match(&log, &model)?;
             }
         }
     }
 }
 
-/// A log with entries at 4, 5 and 6, of the terms 2, 2 and 3.
+/// Builds a log with a snapshot up to index 3, followed by entries 4, 5 and 6 of terms 2, 2 and 3.
 fn log_with_snapshot_at_3() -> Log<u8> {
     let snapshot = Snapshot { last_index: 3, last_term: 1, state: 0 };
     Log::new(snapshot, [2, 2, 3].map(|term| Entry { term, command: None }).to_vec())
@@ -213,7 +213,7 @@ fn compacted_log_knows_only_the_term_of_last_snapshot_entry() {
 }
 
 #[test]
-fn term_search_finds_snapshot_boundary_as_last_but_not_first_index() {
+fn last_snapshot_entry_can_be_the_last_index_of_a_term_but_not_the_first() {
     let log = log_with_snapshot_at_3();
     assert_eq!((log.first_index_of(1), log.last_index_of(1)), (None, Some(3)));
     assert_eq!((log.first_index_of(2), log.last_index_of(2)), (Some(4), Some(5)));

@@ -39,7 +39,7 @@ fn parse_node(token: &str) -> NodeId {
 fn parse_durable_state(text: &str) -> Stored<String> {
     let (log, term) = text.split_once('@').unwrap_or((text, ""));
     let terms: Vec<Term> =
-        log.split(',').filter(|term| !term.is_empty()).map(|t| t.parse().unwrap()).collect();
+        log.split(',').filter(|term| !term.is_empty()).map(|term_text| term_text.parse().unwrap()).collect();
     let current_term = term.parse().unwrap_or(terms.last().copied().unwrap_or(0));
     let hard_state = HardState { current_term, voted_for: None };
     Stored { hard_state, entries: no_ops(&terms), ..Stored::default() }
@@ -60,7 +60,8 @@ fn parse_cluster(args: &[&str]) -> TestCluster {
     TestCluster::with_snapshots(disks, entries_per_append, snapshot_interval, Rules::PAPER)
 }
 
-/// Runs a golden script's commands on a test cluster, and collects the current command's output.
+/// Runs the commands of a golden script (a file of cluster commands with their expected output) on a
+/// test cluster, and collects the current command's output.
 struct ScriptRunner {
     cluster: TestCluster,
     output: String,

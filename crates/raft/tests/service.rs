@@ -71,7 +71,7 @@ struct TestCluster {
 }
 
 impl TestCluster {
-    /// Starts three nodes, and elects n1.
+    /// Starts three nodes, each with the settings that `configure` applies, and elects n1 leader.
     fn new(configure: impl Fn(Builder, NodeId) -> Builder) -> Self {
         let disks: [FaultyStorage; 3] = Default::default();
         let start_node = |(id, disk): (NodeId, &FaultyStorage)| {

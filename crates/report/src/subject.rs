@@ -39,9 +39,11 @@ pub struct CommandOptions {
     pub overrides: Overrides,
     /// The scenario settings that the user overrode with `--set`, each as `path=value`.
     pub settings: Vec<String>,
-    /// Whether a protocol invariant violation ends the run.
+    /// Whether a run stops at the first protocol invariant violation, instead of continuing to see
+    /// whether a safety or liveness property is violated too.
     pub stop_early: bool,
-    /// Whether the independent linearizability checker checks each run (`--judge`).
+    /// Whether each run's client history is also checked by the independent linearizability checker
+    /// (`--judge`).
     pub judge: bool,
 }
 
@@ -161,7 +163,7 @@ impl Subject {
     /// Returns the command that reruns this scenario with `seed`, followed by `extra_args`.
     #[must_use]
     pub fn rerun_command(&self, seed: u64, extra_args: &str) -> String {
-        self.run_command(&format!("--seed {seed}"), extra_args)
+        self.format_run_command(&format!("--seed {seed}"), extra_args)
     }
 
     /// Returns the command that reproduces the run of `seed` and prints its trace. For a capsule (saved
@@ -185,7 +187,7 @@ impl Subject {
     pub fn rerun_all_command(&self) -> String {
         match (self.seeds.first(), self.seeds.last()) {
             (first, last) if first == last => self.rerun_command(first, ""),
-            (_, _) => self.run_command(&format!("--seeds {}", self.seeds.to_argument()), ""),
+            (_, _) => self.format_run_command(&format!("--seeds {}", self.seeds.to_argument()), ""),
         }
     }
 
@@ -222,7 +224,7 @@ impl Subject {
             .collect()
     }
 
-    fn run_command(&self, seed_args: &str, extra_args: &str) -> String {
+    fn format_run_command(&self, seed_args: &str, extra_args: &str) -> String {
         let CommandOptions { program, overrides, settings, stop_early, judge: checks_linearizability } =
             &self.asked;
         let mut command_line = format!("{program} run {} {seed_args}", shell_quote(&self.file));
@@ -250,8 +252,8 @@ impl Subject {
 /// Quotes a word for the shell if needed.
 #[must_use]
 pub fn shell_quote(word: &str) -> String {
-    let is_safe = |c: char| c.is_ascii_alphanumeric() || "-_./:=+@%".contains(c);
-    match !word.is_empty() && word.chars().all(is_safe) {
+    let needs_no_quoting = |c: char| c.is_ascii_alphanumeric() || "-_./:=+@%".contains(c);
+    match !word.is_empty() && word.chars().all(needs_no_quoting) {
         true => word.to_owned(),
         false if word.contains(is_terminal_control) => {
             format!("$'{}'", word.chars().map(escape_char).collect::<String>())

@@ -93,7 +93,7 @@ impl DigestCheckpoints {
         final_digests_match: bool,
     ) -> Option<Divergence> {
         let spacing = checkpoint_spacing(self.step_count);
-        let mismatched_interval = |(index, checkpoint): (usize, &u16)| {
+        let interval_if_mismatched = |(index, checkpoint): (usize, &u16)| {
             let end = (index + 1) * spacing;
             replay_digests
                 .get(end - 1)
@@ -101,16 +101,16 @@ impl DigestCheckpoints {
                 .then_some((end - spacing, end))
         };
         let steps_after_last_checkpoint = (self.checkpoints.len() * spacing, self.step_count + 1);
-        let diverged_interval = self.checkpoints.iter().enumerate().find_map(mismatched_interval);
+        let diverged_interval = self.checkpoints.iter().enumerate().find_map(interval_if_mismatched);
         if diverged_interval.is_none() && replay_digests.len() == self.step_count && final_digests_match {
             return None;
         }
         let (interval_start, interval_end) = diverged_interval.unwrap_or(steps_after_last_checkpoint);
-        let candidate_steps = replay_digests
+        let possibly_diverged_steps = replay_digests
             [interval_start.min(replay_digests.len())..interval_end.min(replay_digests.len())]
             .iter()
             .map(|digest| digest.step);
-        match (candidate_steps.clone().min(), candidate_steps.max()) {
+        match (possibly_diverged_steps.clone().min(), possibly_diverged_steps.max()) {
             (Some(first), Some(last)) => Some(Divergence::Among { first, last }),
             (_, _) if replay_digests.len() == self.step_count => None,
             (_, _) => Some(Divergence::Ends { after: replay_digests.len(), of: self.step_count }),
@@ -175,7 +175,7 @@ mod tests {
                 "{step_count} steps"
             );
             assert_eq!(ladder.find_divergence(&sample_digests(step_count), true), None, "{step_count} steps");
-            let tail_start = (expected_spacing > 1 && step_count % expected_spacing as u32 != 0)
+            let first_unchecked_step = (expected_spacing > 1 && step_count % expected_spacing as u32 != 0)
                 .then(|| ladder.step_count / expected_spacing * expected_spacing + 1);
             let first_step = |divergence| match divergence {
                 Divergence::Among { first, .. } => first as usize,
@@ -183,7 +183,7 @@ mod tests {
             };
             assert_eq!(
                 ladder.find_divergence(&sample_digests(step_count), false).map(first_step),
-                tail_start,
+                first_unchecked_step,
                 "{step_count} steps"
             );
         }

@@ -23,7 +23,8 @@ pub enum Measure {
     CommitLatency,
     /// Periods longer than the min election timeout in which no waiting client got a response.
     Unavailability,
-    /// Client responses per second before recovery begins. One value per run.
+    /// Client responses per second while faults are injected, before the final recovery phase. One
+    /// value per run.
     Throughput,
 }
 
@@ -111,7 +112,7 @@ impl fmt::Display for Measure {
     }
 }
 
-/// The histogram's precision: a bucket's width is at most 1/64 of its value.
+/// Each power of two is split into 2^6 histogram buckets, so the relative error is at most 1/64.
 const PRECISION_BITS: u32 = 6;
 const BUCKETS_PER_DOUBLING: u64 = 1 << PRECISION_BITS;
 

@@ -23,7 +23,7 @@ impl TimerId {
     pub(crate) const INTERVAL: Self = Self(1);
 
     /// Returns the `TimerId` of the custom timer that the system under test identifies by `id`.
-    pub(crate) fn custom(id: u8) -> Self {
+    pub(crate) fn from_custom_id(id: u8) -> Self {
         Self(u16::from(id) + 2)
     }
 

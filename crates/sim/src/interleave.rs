@@ -8,10 +8,10 @@ pub type RunTask = Box<dyn FnOnce()>;
 
 /// A system under test that can have several runs in progress on one thread.
 pub trait Interleaver {
-    /// The maximum number of concurrent runs in a session. Each run occupies one numbered slot.
+    /// The maximum number of runs that may share one thread. Each run occupies one numbered slot.
     fn limit(&self) -> usize;
 
-    /// Opens a session on this thread.
+    /// Creates an empty set of runs that will share the calling thread.
     fn open(&self) -> Box<dyn Session>;
 }
 

@@ -20,8 +20,8 @@ const MEMORY_CHECK_THRESHOLD_BYTES: u64 = 32 << 20;
 const BYTES_PER_OPERATION: u64 = 256;
 const BYTES_PER_LOG_ENTRY: u64 = 32;
 
-/// The estimated memory use of one trace record, including the indexes that the debugger or a
-/// failure explanation builds over the trace.
+/// The estimated memory use of one trace record, including its share of the lookup tables that the
+/// debugger or a failure explanation builds.
 const BYTES_PER_INDEXED_RECORD: u64 = 128;
 
 /// The estimated memory use of one trace record when the trace is rendered as text.
@@ -33,7 +33,7 @@ const OUT_OF_MEMORY_PREFIX: &str = "out of memory";
 /// Estimates the memory use of one run, and detects when the run must end for lack of memory.
 pub(crate) struct MemoryGuard {
     /// The event count at which memory use is checked next.
-    next_check_event_count: u64,
+    next_check_at_event: u64,
     /// The size of the latest test allocation. No new test is needed until the estimated memory use
     /// exceeds this size.
     last_test_allocation_bytes: u64,
@@ -48,7 +48,7 @@ impl MemoryGuard {
         let bytes_per_trace_record =
             if trace_may_be_rendered { BYTES_PER_RENDERED_RECORD } else { BYTES_PER_INDEXED_RECORD };
         Self {
-            next_check_event_count: EVENTS_PER_MEMORY_CHECK,
+            next_check_at_event: EVENTS_PER_MEMORY_CHECK,
             last_test_allocation_bytes: MEMORY_CHECK_THRESHOLD_BYTES,
             bytes_per_trace_record,
         }
@@ -57,13 +57,12 @@ impl MemoryGuard {
     /// Returns true if the run must end because there is not enough memory for the run to grow.
     #[inline]
     pub(crate) fn is_memory_exhausted(&mut self, environment: &Environment) -> bool {
-        environment.counters.event_count >= self.next_check_event_count
-            && !self.has_memory_to_grow(environment)
+        environment.counters.event_count >= self.next_check_at_event && !self.has_memory_to_grow(environment)
     }
 
     #[cold]
     fn has_memory_to_grow(&mut self, environment: &Environment) -> bool {
-        self.next_check_event_count = environment.counters.event_count + EVENTS_PER_MEMORY_CHECK;
+        self.next_check_at_event = environment.counters.event_count + EVENTS_PER_MEMORY_CHECK;
         let trace_record_count = environment.trace.records().len() as u64;
         let estimated_bytes = operation_count(environment) * BYTES_PER_OPERATION
             + environment.stored_entry_count * BYTES_PER_LOG_ENTRY

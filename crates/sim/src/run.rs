@@ -43,10 +43,10 @@ const MAX_PENDING_CLIENT_OPERATIONS: u32 = 1 << 19;
 /// Controls what a run records and when it stops early. Does not otherwise affect simulated behaviour.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Settings {
-    /// Whether to run the property checkers. Forced on if a timeline action waits for a coverage marker
-    /// (a named situation, such as a lost write), because the checkers count those markers.
+    /// Whether to run the property checkers. Forced on if a scripted action waits for a named situation,
+    /// such as a lost write, because the checkers detect those situations.
     pub checks: bool,
-    /// The trace retention: how much of the event trace is kept.
+    /// Whether the run keeps its event trace.
     pub keep: TraceRetention,
     /// Whether a protocol invariant violation stops the run. By default only a safety violation does.
     pub stop_early: bool,
@@ -59,7 +59,7 @@ pub struct Settings {
     /// Whether to record an action log, which describes the run as scenario actions, in
     /// [`Verdict::story`].
     pub story: bool,
-    /// Whether to keep the client history.
+    /// Whether to keep the history of client operations and their results.
     pub history: bool,
     /// Whether to run the independent linearizability checker on the history after the run. Can be slow.
     pub judge: bool,
@@ -84,8 +84,8 @@ impl Default for Settings {
     }
 }
 
-/// Progress counters for a watchdog thread. The watchdog can cancel a run through the monitor, but
-/// cannot otherwise affect the run.
+/// Progress counters that a watchdog thread reads to detect a hung run. The watchdog can also cancel
+/// the run through the monitor, but cannot otherwise affect it.
 #[derive(Debug, Default)]
 pub struct RunMonitor {
     runs_started: AtomicU64,
@@ -118,7 +118,7 @@ impl RunMonitor {
         self.cancelled.load(Ordering::Relaxed)
     }
 
-    /// Publishes the run's event count.
+    /// Stores the number of events handled so far, for the watchdog thread to read.
     fn set_event_count(&self, event_count: u64) {
         self.event_count.store(event_count, Ordering::Relaxed);
     }
@@ -195,8 +195,8 @@ pub trait Runner {
         Vec::new()
     }
 
-    /// The optional checks for which the system supplied data in the last run. `None` by default, which
-    /// means unknown.
+    /// Which optional checks could run in the last run, because the system supplied the data that they
+    /// need. `None`, the default, means unknown.
     #[doc(hidden)]
     fn exercised(&self) -> Option<ExercisedChecks> {
         None
@@ -334,14 +334,15 @@ impl<S: System> Simulation<S> {
     ) -> Result<Verdict, Unsupported> {
         self.failure_causes.clear();
         // If the scenario expects a violation, report the violation even if it is a known failure.
-        let waivers_only = expects_violation(&plan).then(|| self.exemptions.without_known_failures());
-        let exemptions = waivers_only.as_ref().unwrap_or(&self.exemptions);
+        let without_known_failures =
+            expects_violation(&plan).then(|| self.exemptions.without_known_failures());
+        let exemptions = without_known_failures.as_ref().unwrap_or(&self.exemptions);
         let systems = NodeSystems::<S>::configure(&plan)?;
         self.monitor.iter().for_each(|monitor| _ = monitor.runs_started.fetch_add(1, Ordering::Relaxed));
-        let needs_coverage_markers = plan.waits_for_coverage_marker();
+        let needs_coverage_counts = plan.waits_for_coverage_marker();
         let mut world = World::new(systems, plan, self.reusable_buffers.take());
-        // The checkers count coverage markers, so they must run if a timeline action waits for one.
-        world.environment.checks_enabled = settings.checks || needs_coverage_markers;
+        // A scripted action may wait for a situation that only the checkers detect, so they must then run.
+        world.environment.checks_enabled = settings.checks || needs_coverage_counts;
         world.environment.checks.waive(S::waives());
         world.environment.checks.apply_exemptions(exemptions);
         // A reply to a write that is not yet durable is itself a violation and would end the run. Ignore
@@ -365,8 +366,8 @@ impl<S: System> Simulation<S> {
         world.environment.action_log = settings.story.then(Box::default);
         (world.step_digests, world.observer) = (settings.ladder.then(Vec::new), observer);
         // A panic in the system under test is a result of the run, not a reason to abort the campaign.
-        let caught_result = catch_unwind(AssertUnwindSafe(|| world.run(settings, self.monitor.as_deref())));
-        let panic_finding = match caught_result {
+        let result_or_panic = catch_unwind(AssertUnwindSafe(|| world.run(settings, self.monitor.as_deref())));
+        let panic_finding = match result_or_panic {
             // The run ran out of memory while keeping a full trace, and might fit without one. Return an
             // error rather than a failed verdict, so that tracing never changes a run's verdict.
             Ok(Err(reason)) if settings.keep == TraceRetention::All => {
@@ -377,7 +378,7 @@ impl<S: System> Simulation<S> {
                     run_result.err().or(world.livelock_detector.diagnosis.take());
                 None
             }
-            Err(panic_payload) => Some(world.panic_finding(panic_payload)),
+            Err(panic_payload) => Some(world.panic_to_violation(panic_payload)),
         };
         let (verdict, causes) = world.build_verdict(panic_finding, settings, exemptions);
         (self.failure_causes, self.exercised_checks) = (causes, world.environment.checks.exercised_checks());
@@ -417,7 +418,7 @@ impl<S: System> World<S> {
             }
         }
         // The full-state checks are slow. Skip them if the run ended early or has violated safety.
-        if (self.recovery.is_some() || self.faults_ended)
+        if (self.recovery.is_some() || self.has_fault_phase_ended)
             && self.environment.checks.findings().safety_violation().is_none()
         {
             self.run_full_state_checks();
@@ -439,14 +440,14 @@ impl<S: System> World<S> {
     fn exceeds_limits(&self, settings: &Settings) -> bool {
         let Environment { counters, messages, stored_entry_count: stored_entries, .. } = &self.environment;
         counters.event_count >= settings.max_events
-            || counters.event_count >= self.event_budget()
+            || counters.event_count >= self.current_event_limit()
             || messages.used_slot_count() > MAX_MESSAGES_IN_FLIGHT
             || *stored_entries > MAX_STORED_LOG_ENTRIES
             || self.environment.clients.pending_operation_count() > MAX_PENDING_CLIENT_OPERATIONS
     }
 
-    /// The maximum number of events at the current virtual time.
-    fn event_budget(&self) -> u64 {
+    /// The number of events that the run may have handled by now. The limit grows with virtual time.
+    fn current_event_limit(&self) -> u64 {
         BASE_EVENT_BUDGET + (self.environment.now >> LOG2_NANOS_PER_EXTRA_EVENT)
     }
 
@@ -457,13 +458,13 @@ impl<S: System> World<S> {
             // Report the first exceeded limit. For a message storm, also list the busiest links.
             let (description, is_message_storm) = if counters.event_count >= settings.max_events {
                 (format!("still running after {} events", settings.max_events), false)
-            } else if counters.event_count >= self.event_budget() {
+            } else if counters.event_count >= self.current_event_limit() {
                 let description =
                     format!("{} events within {} ms", counters.event_count, self.environment.now / 1_000_000);
                 // Either timers or messages can exhaust the event budget. A high message sequence number
                 // on some link shows that messages did.
-                let storm_sequence_threshold = counters.event_count / u64::from(self.plan.nodes).pow(2) / 2;
-                (description, messages.used_values().any(|message| u64::from(message.sequence) > storm_sequence_threshold))
+                let storm_messages_per_link = counters.event_count / u64::from(self.plan.nodes).pow(2) / 2;
+                (description, messages.used_values().any(|message| u64::from(message.sequence) > storm_messages_per_link))
             } else if self.environment.clients.pending_operation_count() > MAX_PENDING_CLIENT_OPERATIONS {
                 (format!("more than {MAX_PENDING_CLIENT_OPERATIONS} client operations are pending; reduce the load"), false)
             } else if messages.used_slot_count() > MAX_MESSAGES_IN_FLIGHT {
@@ -499,8 +500,9 @@ impl<S: System> World<S> {
         self.stop_livelock_tracing();
         self.restore_admin_counts();
         panic_finding.iter().for_each(|finding| self.environment.checks.report(finding.clone()));
-        // After a Log Order violation, the incremental checker cannot decide whether the history is
-        // linearizable. If that violation is exempt, only the full search can still fail the run.
+        // After a Log Order violation, the checks made during the run cannot decide whether the history is
+        // linearizable. If the user has waived that violation or listed it as known, only the exhaustive
+        // search can still fail the run.
         let checks = &self.environment.checks;
         let is_history_undecided =
             checks.is_history_undecided() && checks.findings().violation_of(Property::LogOrder).is_none();
@@ -509,7 +511,7 @@ impl<S: System> World<S> {
         let linearizability_result =
             if needs_linearizability_search { self.check_linearizability() } else { None };
         let exceeded_limit = self.describe_exceeded_limit(settings);
-        let ReportableFailures { violation, stall_violation: stalled, mut expectations, causes } =
+        let ReportableFailures { violation, liveness_violation: stalled, mut expectations, causes } =
             self.collect_failures(panic_finding, exceeded_limit.is_none(), exemptions);
         // Report an inconclusive linearizability search only if the run has not failed otherwise, and
         // the search was not caused by a Log Order violation that is a known failure.
@@ -521,7 +523,7 @@ impl<S: System> World<S> {
         expectations.extend(exceeded_limit.map(unmet_termination_expectation));
         let environment = &self.environment;
         let findings = environment.checks.findings();
-        let is_unchecked = |property: &Property| {
+        let is_property_unchecked = |property: &Property| {
             let needs_observation = !matches!(property, Property::Progress | Property::Panicked);
             needs_observation && !environment.checks.was_checked(*property)
         };
@@ -542,7 +544,7 @@ impl<S: System> World<S> {
             violation,
             early: findings.invariant_violations().to_vec(),
             expected: expectations,
-            not_observed: Property::ALL.into_iter().filter(is_unchecked).collect(),
+            not_observed: Property::ALL.into_iter().filter(is_property_unchecked).collect(),
             markers: *environment.checks.markers(),
             measures: self.requested_metrics(),
             settling: self.recovery_outcome(),

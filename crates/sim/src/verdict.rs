@@ -57,7 +57,7 @@ pub struct Verdict {
     pub expected: Vec<ExpectationResult>,
     /// The properties that could not be checked on this system, or that are waived.
     pub not_observed: Vec<Property>,
-    /// How often each coverage marker (a named situation, such as a lost write) occurred.
+    /// How often each noteworthy situation, such as a lost write, occurred in the run.
     pub markers: Markers,
     /// The metrics that the scenario requests, each with a histogram of its samples.
     pub measures: Vec<(Measure, Histogram)>,
@@ -70,7 +70,7 @@ pub struct Verdict {
     /// The scenario parameters that were chosen at random for this seed, as pairs of the parameter's
     /// path in the scenario and its value.
     pub drawn: Vec<(String, String)>,
-    /// The action log, if the settings request it.
+    /// The run as scenario actions that reproduce it without randomness, if the settings request it.
     pub story: Option<Box<ActionLog>>,
     /// The trace, if the settings request it.
     pub trace: Vec<Record>,
@@ -212,13 +212,13 @@ impl Verdict {
         Some(&skipped_check.measured)
     }
 
-    /// Describes what was left unchecked because a liveness probe (a retry of an unfinished request on
-    /// the recovered cluster) or a recovery stage could not run.
+    /// Describes what was left unchecked because part of the liveness check, such as retrying an
+    /// unfinished request on the recovered cluster, could not run.
     #[must_use]
     pub fn omitted_probe(&self) -> Option<&str> {
-        let omitted_probe =
+        let skipped_check_result =
             self.expected.iter().find(|expectation| expectation.kind() == ExpectationKind::ProbeOmitted)?;
-        Some(&omitted_probe.measured)
+        Some(&skipped_check_result.measured)
     }
 
     /// The expectations that this run did not meet.
@@ -284,6 +284,6 @@ pub const SEARCH_FINISHES_KEY: &str = "the judge comes to an end";
 /// fault prevents recovery. The expectation counts as met, and its measured text gives the reason.
 pub const RECOVERY_SKIPPED_KEY: &str = "settles as far as Raft promises it";
 
-/// The key of the expectation result for a liveness probe that could not run. The expectation
-/// counts as met, and its measured text says what was left unchecked.
+/// The key of the expectation result that reports a part of the liveness check that could not run.
+/// The expectation counts as met, and its measured text says what was left unchecked.
 pub const PROBE_OMITTED_KEY: &str = "probe omitted";

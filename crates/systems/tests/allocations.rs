@@ -7,7 +7,7 @@ use whitewater_systems::whitewater::Whitewater;
 
 /// A scenario with five nodes under client load for `seconds`, and no faults except message loss and
 /// duplication.
-fn steady_scenario(seconds: u64) -> Scenario {
+fn steady_load_scenario(seconds: u64) -> Scenario {
     let scenario_json = format!(
         r#"{{ "version": 1, "name": "steady", "about": "Nothing but loss.", "nodes": 5, "seed": 1, "seeds": "free", "run_for": "{seconds}s",
             "system": "whitewater",
@@ -28,7 +28,7 @@ const MAX_EXTRA_ALLOCATIONS: u64 = 16;
 fn steady_state_events_do_not_allocate() {
     let mut simulation = Simulation::<Whitewater>::new();
     let mut count_allocations = |seconds| {
-        let plan = steady_scenario(seconds).plan(1);
+        let plan = steady_load_scenario(seconds).plan(1);
         let mut verdict = None;
         let allocation_count =
             measure(|| verdict = simulation.run(plan, &Settings::default()).ok()).count_total;

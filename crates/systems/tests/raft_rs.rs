@@ -209,7 +209,7 @@ const MEMBERSHIP_PROPERTIES: [Property; 4] = [
 ];
 
 #[test]
-fn only_extra_violation_with_check_quorum_and_pre_vote_is_a_late_step_down() {
+fn enabling_check_quorum_and_pre_vote_adds_only_late_step_down_violations() {
     let scenario = load_scenario("campaign/production.json");
     let (mut late_step_downs, mut unchecked_properties) = (0, Property::ALL.to_vec());
     unchecked_properties
@@ -371,9 +371,9 @@ impl System for UnseededRaftRs {
 #[test]
 fn unseeded_election_timeouts_make_runs_nondeterministic() {
     let scenario = load_scenario("campaign/small.json");
-    let differing_seeds = (1..=20).filter(|&seed| {
+    let nondeterministic_seeds = (1..=20).filter(|&seed| {
         let digests = [(); 2].map(|()| run::<UnseededRaftRs>(raft_rs_plan(&scenario, seed, &[])).digest);
         digests[0] != digests[1]
     });
-    assert!(differing_seeds.count() > 10, "its timeouts are not drawn by the thread any more");
+    assert!(nondeterministic_seeds.count() > 10, "its timeouts are not drawn by the thread any more");
 }

@@ -48,7 +48,7 @@ fn main() -> ExitCode {
         return ExitCode::SUCCESS;
     };
     let (toolchain, mut baselines) = (current_toolchain(), read_baselines());
-    let mut out_of_tolerance = false;
+    let mut any_out_of_tolerance = false;
     for ((workload_name, ..), instruction_count) in WORKLOADS.iter().zip(instruction_counts) {
         let baseline_key = ((*workload_name).to_owned(), toolchain.clone());
         let baseline = baselines.insert(baseline_key, instruction_count);
@@ -56,7 +56,7 @@ fn main() -> ExitCode {
         if baseline.is_none() {
             println!("skipped: instruction-baseline: no baseline for {workload_name} on {toolchain}");
         }
-        out_of_tolerance |=
+        any_out_of_tolerance |=
             relative_change.is_some_and(|relative_change| relative_change.abs() > BASELINE_TOLERANCE);
         let change_text =
             relative_change.map_or("no baseline".into(), |change| format!("{:+.1} %", change * 100.0));
@@ -68,13 +68,13 @@ fn main() -> ExitCode {
         write_baselines(&baselines);
         return ExitCode::SUCCESS;
     }
-    if out_of_tolerance {
+    if any_out_of_tolerance {
         println!(
             "more than {:.0}% from the baseline: fix the regression, or update it with --write",
             BASELINE_TOLERANCE * 100.0
         );
     }
-    ExitCode::from(u8::from(out_of_tolerance))
+    ExitCode::from(u8::from(any_out_of_tolerance))
 }
 
 /// Runs a workload and returns the number of events.
@@ -94,9 +94,11 @@ fn run_workload(workload_name: &str, workload_size: u64) -> u64 {
 }
 
 /// Measures a workload's instructions per simulated event. Returns `None` if valgrind is not installed.
-fn instructions_per_event((workload_name, short_size, long_size): (&str, u64, u64)) -> Option<f64> {
-    let (short_run_counts, long_run_counts) =
-        (run_under_valgrind(workload_name, short_size)?, run_under_valgrind(workload_name, long_size)?);
+fn instructions_per_event((workload_name, short_run_size, long_run_size): (&str, u64, u64)) -> Option<f64> {
+    let (short_run_counts, long_run_counts) = (
+        run_under_valgrind(workload_name, short_run_size)?,
+        run_under_valgrind(workload_name, long_run_size)?,
+    );
     Some((long_run_counts.0 - short_run_counts.0) as f64 / (long_run_counts.1 - short_run_counts.1) as f64)
 }
 
@@ -122,10 +124,10 @@ fn run_under_valgrind(workload_name: &str, workload_size: u64) -> Option<(u64, u
 fn current_toolchain() -> String {
     let output = Command::new("rustc").arg("-vV").output().expect("cargo has just used it");
     let version_text = String::from_utf8_lossy(&output.stdout).into_owned();
-    let field_value = |field_prefix| {
+    let rustc_info_field = |field_prefix| {
         version_text.lines().find_map(|line| line.strip_prefix(field_prefix)).unwrap_or_default()
     };
-    format!("{}/{}", field_value("release: "), field_value("host: "))
+    format!("{}/{}", rustc_info_field("release: "), rustc_info_field("host: "))
 }
 
 /// Reads the checked-in baseline instruction counts, keyed by workload name and toolchain.

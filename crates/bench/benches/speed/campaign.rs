@@ -67,7 +67,8 @@ pub(crate) fn throughput_table(throughputs: &[(&str, &CampaignThroughput)]) -> T
     table
 }
 
-/// Runs all seeds on `thread_count` threads. Returns the time per thread and the XOR of all digests.
+/// Runs one round's seeds on `thread_count` threads. Returns the mean CPU time per thread, and the
+/// XOR of all run digests, which must not depend on the number of threads.
 fn run_seeds(scenario: &Scenario, thread_count: u32) -> (Duration, u64) {
     let next_seed = AtomicU64::new(1);
     let run_worker = || {

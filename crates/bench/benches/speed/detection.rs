@@ -19,7 +19,7 @@ const FIRST_SEED: u64 = 1_000_000_001;
 
 /// The conditions under which the search for a planted bug stops.
 #[derive(Clone, Copy)]
-struct SearchLimit {
+struct BugSearchLimit {
     /// The search stops after this many failing runs.
     max_failures: u32,
     /// The search stops after this much CPU time, if at least one run has failed.
@@ -28,12 +28,12 @@ struct SearchLimit {
     max_time_without_failure: Duration,
 }
 
-const PER_BUG_SEARCH_LIMIT: SearchLimit = SearchLimit {
+const PER_BUG_SEARCH_LIMIT: BugSearchLimit = BugSearchLimit {
     max_failures: 40,
     max_cpu_time: Duration::from_secs(4),
     max_time_without_failure: Duration::from_secs(2),
 };
-const FIGURE_8_SEARCH_LIMIT: SearchLimit = SearchLimit {
+const FIGURE_8_SEARCH_LIMIT: BugSearchLimit = BugSearchLimit {
     max_failures: 100,
     max_cpu_time: Duration::from_secs(180),
     max_time_without_failure: Duration::from_secs(180),
@@ -45,33 +45,34 @@ const FIGURE_8_BUG: &str = "commits-older-term";
 
 /// The number of failing runs that a bug search found, and the CPU time that the search took.
 #[derive(Default)]
-struct SearchCost {
+struct BugSearchCost {
     failure_count: u32,
     /// CPU time of all runs, including those that passed.
     cpu_time: Duration,
 }
 
-impl SearchCost {
+impl BugSearchCost {
     /// The mean CPU seconds per failing run, or `None` if no run failed.
     fn seconds_per_failure(&self) -> Option<f64> {
         (self.failure_count > 0).then(|| self.cpu_time.as_secs_f64() / f64::from(self.failure_count))
     }
 
-    fn has_reached_limit(&self, limit: SearchLimit) -> bool {
+    fn has_reached_limit(&self, limit: BugSearchLimit) -> bool {
         let cpu_time_budget =
             if self.failure_count == 0 { limit.max_time_without_failure } else { limit.max_cpu_time };
         self.failure_count >= limit.max_failures || self.cpu_time >= cpu_time_budget
     }
 }
 
-/// Runs consecutive seeds with a planted bug until the limit is reached.
+/// Runs consecutive seeds with a planted bug until `limit` is reached. Counts the runs whose
+/// verdict `is_failure` accepts, and the CPU time spent.
 fn search_for_bug(
     scenario: &Scenario,
     bug: &str,
     is_failure: fn(&Verdict) -> bool,
-    limit: SearchLimit,
-) -> SearchCost {
-    let (mut runner, mut cost, mut seed) = (runner_for("whitewater"), SearchCost::default(), FIRST_SEED);
+    limit: BugSearchLimit,
+) -> BugSearchCost {
+    let (mut runner, mut cost, mut seed) = (runner_for("whitewater"), BugSearchCost::default(), FIRST_SEED);
     while !cost.has_reached_limit(limit) {
         let timer = CpuTimer::start();
         let mut plan = scenario.plan(seed);
@@ -92,7 +93,7 @@ fn search_for_bug(
 
 /// The CPU time that the `campaign/night` scenario needs to find a run that loses a committed entry, as
 /// in figure 8 of the Raft paper.
-pub(crate) struct Figure8SearchCost(SearchCost);
+pub(crate) struct Figure8SearchCost(BugSearchCost);
 
 impl Figure8SearchCost {
     pub(crate) fn measure() -> Self {
@@ -113,7 +114,7 @@ impl Figure8SearchCost {
             description,
             &["campaign", "failures", "CPU s", "s/failure"],
         );
-        let SearchCost { failure_count, cpu_time } = self.0;
+        let BugSearchCost { failure_count, cpu_time } = self.0;
         let seconds_per_failure_text =
             self.0.seconds_per_failure().map_or_else(|| "-".to_owned(), format_number);
         table.add_row([
@@ -150,7 +151,7 @@ impl DetectionCosts {
     }
 
     pub(crate) fn table(&self) -> Table {
-        let SearchLimit { max_failures, max_cpu_time, max_time_without_failure } = PER_BUG_SEARCH_LIMIT;
+        let BugSearchLimit { max_failures, max_cpu_time, max_time_without_failure } = PER_BUG_SEARCH_LIMIT;
         let (bug_count, found_count) = (BUGS.len(), self.0.len());
         let missed_count = bug_count - found_count;
         let description = format!(

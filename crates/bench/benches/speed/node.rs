@@ -170,7 +170,8 @@ fn handle_ready(node: &mut RawNode<MemStorage>, in_flight: &mut VecDeque<Message
     Ok(applied_bytes)
 }
 
-/// Asserts that `applied_bytes` is the size of `ENTRIES_TO_COMMIT` commands, and returns that count.
+/// Asserts that `applied_bytes` is the total size of `ENTRIES_TO_COMMIT` commands, and returns
+/// `ENTRIES_TO_COMMIT`.
 fn assert_all_entries_applied(applied_bytes: Result<u64, BoxError>) -> u64 {
     let entry_count = applied_bytes.expect("nothing fails in memory") / COMMAND_PAYLOAD.len() as u64;
     assert_eq!(entry_count, ENTRIES_TO_COMMIT);

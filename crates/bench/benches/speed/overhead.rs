@@ -7,19 +7,20 @@ use crate::timing::{
     run_and_assert_safe, runner_for,
 };
 
-/// Cost per event with and without checks, tracing, requests and faults.
+/// Builds a table of CPU time per simulated event with and without checks, tracing, client
+/// requests and faults.
 pub(crate) fn simulator_overhead_table() -> Table {
-    let faulty_workload = Workload { inject_faults: true, seconds: 30, ..DEFAULT_WORKLOAD };
+    let workload_with_faults = Workload { inject_faults: true, seconds: 30, ..DEFAULT_WORKLOAD };
     let mut bench_cases = [
         BenchCase::for_workload("all checks enabled", DEFAULT_WORKLOAD, DEFAULT_SETTINGS),
         BenchCase::for_workload("without checks", DEFAULT_WORKLOAD, NO_CHECKS_SETTINGS),
         BenchCase::for_workload("with a trace", DEFAULT_WORKLOAD, TRACING_SETTINGS),
         BenchCase::for_workload(
             "without requests",
-            Workload { request_rate: 0, seconds: 600, ..DEFAULT_WORKLOAD },
+            Workload { requests_per_sec: 0, seconds: 600, ..DEFAULT_WORKLOAD },
             DEFAULT_SETTINGS,
         ),
-        BenchCase::for_workload("with crashes and partitions", faulty_workload, DEFAULT_SETTINGS),
+        BenchCase::for_workload("with crashes and partitions", workload_with_faults, DEFAULT_SETTINGS),
     ];
     let measurements = measure_interleaved(&mut bench_cases, 7);
     let description = "Five nodes, 500 requests/s, best of 7 rounds. The digest is always computed.";
@@ -44,7 +45,7 @@ pub(crate) fn compare_libraries() -> Table {
     } else {
         &["whitewater", "noraft"]
     };
-    let workload_for = |system| Workload { system, request_rate: 50, seconds: 120, ..DEFAULT_WORKLOAD };
+    let workload_for = |system| Workload { system, requests_per_sec: 50, seconds: 120, ..DEFAULT_WORKLOAD };
     let bench_case_for = |&system: &&'static str| {
         let (mut runner, plan) = (runner_for(system), workload_for(system).plan(1));
         BenchCase::new(system, move || {
@@ -68,7 +69,8 @@ pub(crate) fn compare_libraries() -> Table {
     table
 }
 
-/// CPU time per committed entry, for noraft on this simulator and on turmoil.
+/// Builds a table of CPU time per committed entry for the noraft library, run on Whitewater and on
+/// the turmoil network simulator.
 #[cfg(feature = "bench-turmoil")]
 pub(crate) fn compare_simulators() -> Table {
     const SIMULATED_SECONDS: u64 = 60;
@@ -76,7 +78,7 @@ pub(crate) fn compare_simulators() -> Table {
     for request_rate in [50, 500] {
         let plan = Workload {
             system: "noraft",
-            request_rate: request_rate.into(),
+            requests_per_sec: request_rate.into(),
             seconds: SIMULATED_SECONDS,
             ..DEFAULT_WORKLOAD
         }

@@ -21,13 +21,13 @@ pub(crate) struct Workload {
     /// The cluster size.
     pub(crate) node_count: u8,
     /// The total requests per second that five clients send. With 0, the workload has no clients.
-    pub(crate) request_rate: u64,
+    pub(crate) requests_per_sec: u64,
     /// The simulated seconds before the final phase, in which faults stop and the cluster recovers.
     pub(crate) seconds: u64,
     /// Whether to inject crashes and partitions in addition to message loss.
     pub(crate) inject_faults: bool,
     /// Number of entries in every node's log at the start.
-    pub(crate) initial_entries: usize,
+    pub(crate) initial_log_len: usize,
 }
 
 /// Five nodes of the built-in Raft that serve 500 requests per second for 60 seconds, without crashes or
@@ -35,17 +35,24 @@ pub(crate) struct Workload {
 pub(crate) const DEFAULT_WORKLOAD: Workload = Workload {
     system: "whitewater",
     node_count: 5,
-    request_rate: 500,
+    requests_per_sec: 500,
     seconds: 60,
     inject_faults: false,
-    initial_entries: 0,
+    initial_log_len: 0,
 };
 
 impl Workload {
     /// Builds the simulation plan (the scenario resolved for one seed) of this workload.
     pub(crate) fn plan(&self, seed: u64) -> Plan {
-        let Self { system, node_count, request_rate, seconds, inject_faults, initial_entries } = *self;
-        let chaos_json = if inject_faults { RANDOM_FAULTS_JSON } else { "" };
+        let Self {
+            system,
+            node_count,
+            requests_per_sec: request_rate,
+            seconds,
+            inject_faults,
+            initial_log_len,
+        } = *self;
+        let faults_json = if inject_faults { RANDOM_FAULTS_JSON } else { "" };
         let client_json = 5_000_000_u64
             .checked_div(request_rate)
             .map(|interval_micros| format!(r#"{{ "count": 5, "every": "{interval_micros}us" }}"#));
@@ -55,15 +62,15 @@ impl Workload {
                 "system": "{system}",
                 "network": {{ "latency": {{ "uniform": ["1ms", "10ms"] }}, "loss": 0.01 }},
                 "disk": {{ "sync": {{ "uniform": ["100us", "1ms"] }} }},
-                "clients": [{clients_json}], "chaos": [{chaos_json}] }}"#
+                "clients": [{clients_json}], "chaos": [{faults_json}] }}"#
         );
         let scenario =
             Scenario::parse("bench", &scenario_json).unwrap_or_else(|errors| panic!("{}", errors[0]));
         let mut plan = scenario.plan(seed);
-        if initial_entries > 0 {
+        if initial_log_len > 0 {
             // Disable snapshots so that the log stays long.
             plan.system.options.insert("snapshot_every".to_owned(), 0);
-            plan.stored = vec![InitialState { nodes: u64::MAX, term: 1, log: vec![1; initial_entries] }];
+            plan.stored = vec![InitialState { nodes: u64::MAX, term: 1, log: vec![1; initial_log_len] }];
         }
         plan
     }

@@ -12,11 +12,11 @@ const SEED_FACTOR_FOR_95_PERCENT: f64 = 3.0;
 
 /// Formats the report's opening list: seeds per second, and the CPU time needed to find a planted bug.
 pub(crate) fn headline_figures(throughput: &CampaignThroughput, detection_costs: &DetectionCosts) -> String {
-    let bug_costs = detection_costs.sorted_by_cost();
-    let (_, median_seconds) = bug_costs[bug_costs.len() / 2];
-    let (slowest_bug, max_seconds) = bug_costs[bug_costs.len() - 1];
-    let missed_bug_count = BUGS.len() - bug_costs.len();
-    let seeds_per_night = throughput.two_thread_rate * EIGHT_HOURS_IN_SECONDS;
+    let seconds_per_bug = detection_costs.sorted_by_cost();
+    let (_, median_seconds) = seconds_per_bug[seconds_per_bug.len() / 2];
+    let (slowest_bug, max_seconds) = seconds_per_bug[seconds_per_bug.len() - 1];
+    let missed_bug_count = BUGS.len() - seconds_per_bug.len();
+    let seeds_in_8_hours = throughput.two_thread_rate * EIGHT_HOURS_IN_SECONDS;
     format!(
         "- `campaign/default` runs **{} seeds per second** on 1 thread and {} on 2 threads.\n\
          - It finds a planted bug in a median of **{} ms of CPU time**, over a [subset of {} \
@@ -27,10 +27,10 @@ pub(crate) fn headline_figures(throughput: &CampaignThroughput, detection_costs:
         format_number(throughput.one_thread_rate),
         format_number(throughput.two_thread_rate),
         format_number(median_seconds * 1e3),
-        bug_costs.len(),
+        seconds_per_bug.len(),
         format_number(max_seconds),
-        format_number(seeds_per_night),
-        format_number(seeds_per_night / SEED_FACTOR_FOR_95_PERCENT),
+        format_number(seeds_in_8_hours),
+        format_number(seeds_in_8_hours / SEED_FACTOR_FOR_95_PERCENT),
     )
 }
 

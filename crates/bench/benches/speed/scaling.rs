@@ -59,7 +59,7 @@ pub(crate) fn sweep_request_rate() -> ParameterSweep {
     let description = "Five nodes, no faults. At low request rates, most events are heartbeats.";
     let workloads = [10, 50, 500, 5_000].map(|request_rate| {
         let seconds = (20_000 / request_rate).clamp(4, 400);
-        (request_rate.to_string(), Workload { request_rate, seconds, ..DEFAULT_WORKLOAD })
+        (request_rate.to_string(), Workload { requests_per_sec: request_rate, seconds, ..DEFAULT_WORKLOAD })
     });
     measure_sweep("Cost by requests per second", description, &workloads)
 }
@@ -82,7 +82,7 @@ pub(crate) fn sweep_log_length() -> ParameterSweep {
     let bench_case_for = |initial_entries, seconds| {
         BenchCase::for_workload(
             "",
-            Workload { initial_entries, seconds, ..DEFAULT_WORKLOAD },
+            Workload { initial_log_len: initial_entries, seconds, ..DEFAULT_WORKLOAD },
             DEFAULT_SETTINGS,
         )
     };

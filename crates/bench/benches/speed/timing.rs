@@ -51,7 +51,7 @@ impl BenchCase {
     }
 }
 
-/// Settings with the checkers disabled.
+/// Run settings that turn off property checking, to measure what the checks cost.
 pub(crate) const NO_CHECKS_SETTINGS: Settings = Settings { checks: false, ..DEFAULT_SETTINGS };
 
 /// Settings that record a full trace.
@@ -82,7 +82,8 @@ pub(crate) fn runner_for(system: &str) -> Box<dyn Runner> {
     }
 }
 
-/// Runs a plan and asserts that it violates no safety property. Protocol invariants are ignored.
+/// Runs a plan and asserts that it violates no safety property. Violations of protocol invariants
+/// (Raft's internal rules) do not fail the assertion.
 pub(crate) fn run_and_assert_safe(runner: &mut dyn Runner, plan: Plan, settings: &Settings) -> Verdict {
     let verdict = runner.run(plan, settings).expect("the plan asks for nothing special");
     assert!(verdict.violation.is_none(), "{:?}", verdict.violation);

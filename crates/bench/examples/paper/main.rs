@@ -36,22 +36,25 @@ const REPORT_DIR: &str = "reports/paper";
 /// The quantity that figure 16 plots: the time to replace a crashed leader.
 const PLOTTED_MEASURE: Measure = Measure::ReplacementTime;
 
-/// No overrides. In the scenario files, a message takes 0.1 to 0.5 ms and a disk write 1 to 7 ms.
+/// The baseline overrides no scenario setting. In the scenario files, a message takes 0.1 to 0.5 ms
+/// and a disk write 1 to 7 ms.
 const BASELINE_OVERRIDES: &[&str] = &[];
 
 /// Slows disk writes so that the paper's broadcast time of 15 ms is the mean, not the maximum.
-const SLOW_BROADCAST: &[&str] = &[r#"disk.sync={ "uniform": ["1ms", "10500us"] }"#];
+const SLOW_BROADCAST_OVERRIDES: &[&str] = &[r#"disk.sync={ "uniform": ["1ms", "10500us"] }"#];
 
-/// Halves the broadcast time.
-const FAST_BROADCAST: &[&str] = &[
+/// Scenario overrides that halve the broadcast time: the paper's term for the time to send an RPC
+/// to every node and receive the responses.
+const FAST_BROADCAST_OVERRIDES: &[&str] = &[
     r#"network.latency={ "uniform": ["50us", "250us"] }"#,
     r#"disk.sync={ "uniform": ["500us", "3500us"] }"#,
 ];
 
 /// Adds four nodes with empty logs, so four of the eight survivors can win the election.
-const NINE_NODES: &[&str] = &["nodes=9"];
+const NINE_NODE_OVERRIDES: &[&str] = &["nodes=9"];
 
-/// Nearly uniform write latency. Split votes can then repeat for a long time, so runs are longer.
+/// Scenario overrides that make the disk write latency nearly constant. Split votes can then repeat
+/// for a long time, so the runs are made longer.
 const LOW_WRITE_JITTER: &[&str] =
     &[r#"disk.sync={ "uniform": ["3ms", "5ms"] }"#, "run_for=1200s", "settle_within=1200s"];
 const MIN_WRITE_JITTER: &[&str] =
@@ -76,25 +79,26 @@ fn generate_figures() -> AnyResult<()> {
     let baseline = run_trials(&published, BASELINE_OVERRIDES, true)?;
     let [low_jitter, min_jitter] = [LOW_WRITE_JITTER, MIN_WRITE_JITTER]
         .map(|settings| run_trials(narrow_timeout_ranges, settings, false));
-    let [slow_broadcast, fast_broadcast, nine_nodes] = [SLOW_BROADCAST, FAST_BROADCAST, NINE_NODES]
-        .map(|settings| run_trials(wide_timeout_ranges, settings, false));
+    let [slow_broadcast, fast_broadcast, nine_nodes] =
+        [SLOW_BROADCAST_OVERRIDES, FAST_BROADCAST_OVERRIDES, NINE_NODE_OVERRIDES]
+            .map(|settings| run_trials(wide_timeout_ranges, settings, false));
     let (low_jitter, min_jitter, slow_broadcast, fast_broadcast, nine_nodes) =
         (low_jitter?, min_jitter?, slow_broadcast?, fast_broadcast?, nine_nodes?);
     let lines = pair_with_published(&published, &baseline);
-    let make_row =
+    let make_table_row =
         |name, published, samples| ConfigurationRow { name, lines: pair_with_published(published, samples) };
     let page = ComparisonPage {
         lines: &lines,
         narrow_range_rows: vec![
-            make_row("writes of 1 to 7 ms, baseline", narrow_timeout_ranges, &baseline[..3]),
-            make_row("writes of 3 to 5 ms", narrow_timeout_ranges, &low_jitter),
-            make_row("writes of 3.75 to 4.25 ms", narrow_timeout_ranges, &min_jitter),
+            make_table_row("writes of 1 to 7 ms, baseline", narrow_timeout_ranges, &baseline[..3]),
+            make_table_row("writes of 3 to 5 ms", narrow_timeout_ranges, &low_jitter),
+            make_table_row("writes of 3.75 to 4.25 ms", narrow_timeout_ranges, &min_jitter),
         ],
         wide_range_rows: vec![
-            make_row("simulated", wide_timeout_ranges, &baseline[3..]),
-            make_row("mean broadcast time of 15 ms", wide_timeout_ranges, &slow_broadcast),
-            make_row("broadcast time halved", wide_timeout_ranges, &fast_broadcast),
-            make_row("nine nodes", wide_timeout_ranges, &nine_nodes),
+            make_table_row("simulated", wide_timeout_ranges, &baseline[3..]),
+            make_table_row("mean broadcast time of 15 ms", wide_timeout_ranges, &slow_broadcast),
+            make_table_row("broadcast time halved", wide_timeout_ranges, &fast_broadcast),
+            make_table_row("nine nodes", wide_timeout_ranges, &nine_nodes),
         ],
     };
     write_report_file("figure-16.md", &page.to_markdown())?;
@@ -177,23 +181,23 @@ fn seed_and_measurement(batch: &Batch<'_>, summary: &Summary, must_pass: bool) -
         .ok_or_else(|| format!("{name}, seed {seed}: expected exactly one {PLOTTED_MEASURE}"))
 }
 
-fn to_plot_curve<'a>(line: &FigureCurve<'a>, colour: usize, dash: LineStyle) -> Curve<'a> {
+fn to_plot_curve<'a>(line: &FigureCurve<'a>, colour_index: usize, line_style: LineStyle) -> Curve<'a> {
     Curve {
         label: &line.published.line,
-        colour,
-        dash,
+        colour: colour_index,
+        dash: line_style,
         sorted: line.values.sorted(),
         published: line.published.quantiles().collect(),
     }
 }
 
 const AXIS_LABEL: &str = "time without a leader, from the crash until all survivors hear from the new leader";
-const DASH_STYLES: [LineStyle; 3] = [LineStyle::Solid, LineStyle::Dashed, LineStyle::Dotted];
+const LINE_STYLES: [LineStyle; 3] = [LineStyle::Solid, LineStyle::Dashed, LineStyle::Dotted];
 
 fn to_plot_curves<'a>(lines: &[&FigureCurve<'a>]) -> Vec<Curve<'a>> {
     (0..)
         .zip(lines)
-        .map(|(index, line)| to_plot_curve(line, index, DASH_STYLES[index % DASH_STYLES.len()]))
+        .map(|(index, line)| to_plot_curve(line, index, LINE_STYLES[index % LINE_STYLES.len()]))
         .collect()
 }
 
@@ -221,12 +225,12 @@ fn timeout_length_plot(lines: &[FigureCurve<'_>]) -> String {
 fn narrow_ranges_plot(page: &ComparisonPage<'_>) -> String {
     let labels: Vec<Vec<String>> =
         page.narrow_range_rows.iter().map(ConfigurationRow::legend_labels).collect();
-    let rows = page.narrow_range_rows.iter().zip(&labels).zip(DASH_STYLES);
-    let curves = rows.flat_map(|((row, labels), dash)| {
-        row.lines.iter().zip(labels).enumerate().map(move |(colour, (line, label))| Curve {
+    let rows = page.narrow_range_rows.iter().zip(&labels).zip(LINE_STYLES);
+    let curves = rows.flat_map(|((row, labels), line_style)| {
+        row.lines.iter().zip(labels).enumerate().map(move |(colour_index, (line, label))| Curve {
             label,
-            published: line.published.quantiles().filter(|_| dash == LineStyle::Solid).collect(),
-            ..to_plot_curve(line, colour * 2, dash)
+            published: line.published.quantiles().filter(|_| line_style == LineStyle::Solid).collect(),
+            ..to_plot_curve(line, colour_index * 2, line_style)
         })
     });
     svg(&Plot {

@@ -8,7 +8,8 @@ use whitewater_report::figure::{FigureCurve, distribution_table, median_mean_tab
 pub(crate) struct ComparisonPage<'a> {
     /// The curves of figure 16, one per election timeout range, in the paper's order.
     pub(crate) lines: &'a [FigureCurve<'a>],
-    /// The narrow timeout ranges under different disk models. The first row is the baseline.
+    /// The results for election timeout ranges with little randomness, one row per disk latency
+    /// setting. The first row is the baseline.
     pub(crate) narrow_range_rows: Vec<ConfigurationRow<'a>>,
     /// The other timeout ranges under different configurations. The first row is the baseline.
     pub(crate) wide_range_rows: Vec<ConfigurationRow<'a>>,

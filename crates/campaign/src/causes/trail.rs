@@ -18,8 +18,7 @@ use whitewater_sim::trace::{Record, RecordKind};
 #[doc(hidden)]
 pub use crate::compat::trail::*;
 
-/// Maps each kind of event that can begin a step to the label that represents the event in a causal
-/// trail.
+/// The label for each kind of event that can cause a step. Failures are grouped by these labels.
 const EVENT_LABELS: [(RecordKind, &str); 12] = [
     (RecordKind::Received(Kind::RequestVote), "request_vote"),
     (RecordKind::Received(Kind::RequestVoteReply), "request_vote_reply"),
@@ -35,22 +34,21 @@ const EVENT_LABELS: [(RecordKind, &str); 12] = [
     (RecordKind::Started, "start"),
 ];
 
-/// The labels of the events at which a causal trail ends. These events occur in any run, so
-/// following their causes further would say little about the failure.
-const TRAIL_ENDING_LABELS: [&str; 6] =
+/// The labels of the events at which the search for earlier causes stops. These events occur in
+/// any run, so their own causes would say little about the failure.
+const ROUTINE_EVENT_LABELS: [&str; 6] =
     ["append_entries", "install_snapshot", "election_timeout", "interval", "request", "start"];
 
-/// The first label in the causal trail of a run that failed an `expect` statement of its scenario.
+/// The first label of every failure that is an unmet `expect` statement of the scenario.
 pub(crate) const UNMET_EXPECTATION_LABEL: &str = "expectation";
 
-/// The kinds of scenario expectation that get a trail label of their own, and thus a separate
+/// The kinds of scenario expectation whose failures are grouped separately, each with its own
 /// capsule (saved failing run). Each label is the kind's keyword in scenario files. All other kinds
 /// share one capsule.
 const EXPECTATION_KIND_LABELS: [&str; 6] =
     ["violates", "leader_within", "committed_at_least", "finally", "sometimes", "never"];
 
-/// Maps each kind of liveness stall that forms a separate failure group to the only label in that
-/// stall's causal trail.
+/// The kinds of liveness failure that are grouped separately, each with the label of its group.
 const STALL_LABELS: [(Stall, &str); 5] = [
     (Stall::Joint, "joint_consensus"),
     (Stall::Change, "membership_change"),
@@ -59,10 +57,10 @@ const STALL_LABELS: [(Stall, &str); 5] = [
     (Stall::CatchUp, "catch_up"),
 ];
 
-/// Returns the trail labels for an unmet scenario expectation: `expectation`, followed by the label
-/// of `kind` if that kind has one.
+/// Returns the labels by which an unmet scenario expectation is grouped: `expectation`, followed by
+/// the label of `kind` if that kind has one.
 #[expect(clippy::wildcard_enum_match_arm, reason = "all other kinds share one trail")]
-pub(crate) fn expectation_trail(kind: ExpectationKind<'_>) -> Vec<&'static str> {
+pub(crate) fn expectation_labels(kind: ExpectationKind<'_>) -> Vec<&'static str> {
     let [violates_label, leader_within_label, min_commits_label, finally_label, sometimes_label, never_label] =
         EXPECTATION_KIND_LABELS;
     let kind_label = match kind {
@@ -97,22 +95,23 @@ pub fn trail(trace: &[Record], finding: &Finding) -> Vec<&'static str> {
         finding.property,
         AcknowledgedMeansKept | FreshReads | Linearizability | LogOrder | StepsDownInTime
     );
-    if is_not_tied_to_step { Vec::new() } else { causal_trail_of_step(trace, finding.at.step) }
+    if is_not_tied_to_step { Vec::new() } else { cause_labels_of_step(trace, finding.at.step) }
 }
 
-fn causal_trail_of_step(trace: &[Record], step: u32) -> Vec<&'static str> {
+fn cause_labels_of_step(trace: &[Record], step: u32) -> Vec<&'static str> {
     let mut labels = Vec::new();
     for (_, event) in causal_chain(trace, step) {
         let Some(label) = event_label(event.what).filter(|label| !labels.contains(label)) else { break };
         labels.push(label);
-        if TRAIL_ENDING_LABELS.contains(&label) {
+        if ROUTINE_EVENT_LABELS.contains(&label) {
             break;
         }
     }
     labels
 }
 
-/// Converts `text` to the equal `'static` trail label. Returns `None` if no such label exists.
+/// Returns the known cause label that equals `text`, as a `'static` string, or `None` if there is
+/// no such label.
 #[must_use]
 pub fn parse_label(text: &str) -> Option<&'static str> {
     EVENT_LABELS
@@ -124,8 +123,8 @@ pub fn parse_label(text: &str) -> Option<&'static str> {
         .find(|label| *label == text)
 }
 
-/// Returns the trail label for a record of this `kind`, or `None` if such a record does not begin a
-/// step.
+/// Returns the label that names a trace record of this `kind` as a cause, or `None` if such a
+/// record does not begin a step.
 fn event_label(kind: RecordKind) -> Option<&'static str> {
     let kind = if let RecordKind::Received(Kind::Named(_)) = kind {
         RecordKind::Received(Kind::Other)
@@ -146,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn causal_trail_stops_at_timeout_append_entries_or_startup() {
+    fn cause_chain_stops_at_timeout_append_entries_or_startup() {
         let trace = [
             trace_record(1, 0, RecordKind::Started),
             trace_record(2, 0, RecordKind::Started),
@@ -157,35 +156,35 @@ mod tests {
             trace_record(6, 4, RecordKind::Received(Kind::AppendEntries)),
             trace_record(7, 6, RecordKind::Received(Kind::AppendEntriesReply)),
         ];
-        assert_eq!(causal_trail_of_step(&trace, 4), ["request_vote", "election_timeout"]);
-        assert_eq!(causal_trail_of_step(&trace, 7), ["append_entries_reply", "append_entries"]);
-        assert_eq!(causal_trail_of_step(&trace, 2), ["start"]);
-        assert_eq!(causal_trail_of_step(&trace, 5), [""; 0], "nothing is known of that step");
+        assert_eq!(cause_labels_of_step(&trace, 4), ["request_vote", "election_timeout"]);
+        assert_eq!(cause_labels_of_step(&trace, 7), ["append_entries_reply", "append_entries"]);
+        assert_eq!(cause_labels_of_step(&trace, 2), ["start"]);
+        assert_eq!(cause_labels_of_step(&trace, 5), [""; 0], "nothing is known of that step");
     }
 
     #[test]
-    fn causal_trail_stops_before_an_event_kind_repeats() {
-        let fsync_records: Vec<Record> =
+    fn cause_chain_stops_before_an_event_kind_repeats() {
+        let repeated_fsyncs: Vec<Record> =
             (1..100).map(|step| trace_record(step, step - 1, RecordKind::Durable)).collect();
-        assert_eq!(causal_trail_of_step(&fsync_records, 99), ["durable"]);
+        assert_eq!(cause_labels_of_step(&repeated_fsyncs, 99), ["durable"]);
     }
 
     #[test]
-    fn violation_without_a_single_faulty_step_has_empty_causal_trail() {
+    fn violation_not_tied_to_one_step_lists_no_causes() {
         let trace =
             [trace_record(1, 0, RecordKind::Started), trace_record(2, 1, RecordKind::ElectionTimeout)];
         let violation_location = At { time: 0, step: 2, node: NodeId(0) };
-        let trail_for_property =
+        let labels_for_property =
             |property| trail(&trace, &Finding { property, at: violation_location, facts: Vec::new() });
-        assert_eq!(trail_for_property(Property::LeaderCompleteness), ["election_timeout"]);
+        assert_eq!(labels_for_property(Property::LeaderCompleteness), ["election_timeout"]);
         use Property::{AcknowledgedMeansKept, FreshReads, Linearizability, LogOrder, Progress};
         for property in [AcknowledgedMeansKept, FreshReads, Linearizability, LogOrder, Progress] {
-            assert_eq!(trail_for_property(property), [""; 0], "{property}");
+            assert_eq!(labels_for_property(property), [""; 0], "{property}");
         }
     }
 
     #[test]
-    fn each_kind_of_liveness_stall_gets_its_own_causal_trail_label() {
+    fn each_kind_of_liveness_failure_gets_its_own_label() {
         for (stall, label) in STALL_LABELS {
             let finding_details = vec![whitewater_check::finding::Fact::new(At::default(), stall.title())];
             let finding = Finding { property: Property::Progress, at: At::default(), facts: finding_details };
@@ -194,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn parsing_a_causal_trail_label_rejects_unknown_text() {
+    fn parse_label_rejects_unknown_text() {
         assert_eq!(parse_label("interval"), Some("interval"));
         assert_eq!(parse_label("heartbeat"), None);
     }

@@ -45,7 +45,7 @@ pub type Value = Option<u64>;
 /// A breakpoint hit: a position in the run at which a breakpoint triggers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Hit {
-    /// The position of the hit, as an index into the debugger's list of stops.
+    /// Where the breakpoint triggered, as an index into the positions at which the debugger can stop.
     pub moment: usize,
     /// The watched value before the hit. Unused if the breakpoint is a predicate.
     pub before: Value,
@@ -102,7 +102,7 @@ impl WatchedValue {
         let find_field = |name: &str| {
             FIELD_NAMES.iter().find(|(known_name, _)| *known_name == name).map(|(_, field)| *field)
         };
-        let Some((name, attribute)) = text.split_once('.') else {
+        let Some((name, field_name_text)) = text.split_once('.') else {
             let highest_value = find_field(text).map(Self::Highest);
             let known_names = ["leader"].into_iter().chain(FIELD_NAMES.map(|(name, _)| name));
             return match text {
@@ -112,12 +112,16 @@ impl WatchedValue {
             };
         };
         let node = parse_node(name, 0, node_count)?;
-        match attribute {
+        match field_name_text {
             "role" => Ok(Self::Role(node)),
             "up" => Ok(Self::Up(node)),
-            _ => find_field(attribute).map(|field| Self::OfNode(node, field)).ok_or_else(|| {
+            _ => find_field(field_name_text).map(|field| Self::OfNode(node, field)).ok_or_else(|| {
                 let known_names = ["role", "up"].into_iter().chain(FIELD_NAMES.map(|(name, _)| name));
-                unknown_value_error(attribute, name.len() + 1, closest_match(attribute, known_names))
+                unknown_value_error(
+                    field_name_text,
+                    name.len() + 1,
+                    closest_match(field_name_text, known_names),
+                )
             }),
         }
     }

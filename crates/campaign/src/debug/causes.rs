@@ -49,7 +49,7 @@ fn is_same_interval_timer(a: &Record, b: &Record) -> bool {
 /// A client request that has not been answered yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PendingRequest {
-    /// The client.
+    /// The ID of the client that sent the request.
     pub client: u32,
     /// The client's sequence number for the request.
     pub serial: u32,
@@ -57,7 +57,7 @@ pub struct PendingRequest {
     pub since: Nanos,
     /// The node to which the client last sent the request.
     pub node: NodeId,
-    /// The number of attempts so far.
+    /// How many times the client has sent the request so far.
     pub asked: u32,
 }
 

@@ -22,7 +22,7 @@ const DEFAULT_TRACE_LINES: usize = 20;
 pub enum Command {
     /// Show the debugger's current position in the run.
     Where,
-    /// Move forward by this many stops. A stop is the end of a simulation step or an injected action.
+    /// Move forward by this many simulation steps or injected actions, such as crashes.
     Step(usize),
     /// Move back by this many stops (simulation steps or injected actions).
     Back(usize),
@@ -90,8 +90,8 @@ pub enum GotoTarget {
 pub enum MessageEdit {
     /// Drop the message.
     Drop,
-    /// Hold the message until the settle phase, in which faults have ended. If the run has no settle
-    /// phase, the message never arrives.
+    /// Delay the message until the last phase of the run, in which faults have ended. If the run has no
+    /// such phase, the message never arrives.
     Hold,
     /// Deliver the message now.
     Deliver,
@@ -308,23 +308,23 @@ impl<'a> ArgParser<'a> {
     }
 
     /// Takes the next word. Returns an error if there is none.
-    fn expect_word(&mut self, expected_description: &str) -> Result<(usize, &'a str), SyntaxError> {
+    fn expect_word(&mut self, argument_description: &str) -> Result<(usize, &'a str), SyntaxError> {
         self.next_word().ok_or_else(|| {
             syntax_error(
                 self.line.len(),
                 "",
-                format!("expected {expected_description}, found the end of the line"),
+                format!("expected {argument_description}, found the end of the line"),
             )
         })
     }
 
-    fn optional_number(&mut self, expected_description: &str) -> Result<Option<u32>, SyntaxError> {
+    fn optional_number(&mut self, argument_description: &str) -> Result<Option<u32>, SyntaxError> {
         let Some((offset, word)) = self.next_word() else { return Ok(None) };
         parse_number(word).map(Some).ok_or_else(|| {
             syntax_error(
                 offset,
                 word,
-                format!("expected {expected_description}, found `{}`", truncate_for_error(word)),
+                format!("expected {argument_description}, found `{}`", truncate_for_error(word)),
             )
         })
     }
@@ -391,14 +391,14 @@ impl<'a> ArgParser<'a> {
     }
 
     fn parse_message_edit(&mut self, edit: MessageEdit) -> Result<Command, SyntaxError> {
-        let expected_description = "a message number from `net`";
-        let (offset, word) = self.expect_word(expected_description)?;
+        let argument_description = "a message number from `net`";
+        let (offset, word) = self.expect_word(argument_description)?;
         let number = parse_number(word.trim_start_matches('#'));
         let number = number.ok_or_else(|| {
             syntax_error(
                 offset,
                 word,
-                format!("expected {expected_description}, found `{}`", truncate_for_error(word)),
+                format!("expected {argument_description}, found `{}`", truncate_for_error(word)),
             )
         })?;
         Ok(Command::Message(edit, number as usize))

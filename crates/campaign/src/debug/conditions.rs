@@ -81,10 +81,10 @@ impl Debugger {
             return Err(format!("no timeline entry has the ID `{id}`"));
         }
         if self.conditional_breakpoints.iter().all(|breakpoint| breakpoint.condition != *condition) {
-            let hit_stops = self.stops_where_condition_becomes_true(condition.clone())?;
+            let hit_positions = self.find_condition_hits(condition.clone())?;
             self.last_breakpoint_number += 1;
             let (number, condition) = (self.last_breakpoint_number, condition.clone());
-            self.conditional_breakpoints.push(ConditionBreak { number, condition, moments: hit_stops });
+            self.conditional_breakpoints.push(ConditionBreak { number, condition, moments: hit_positions });
         }
         Ok(())
     }
@@ -93,12 +93,12 @@ impl Debugger {
     pub(super) fn refresh_conditional_breakpoints(&mut self) -> Result<(), String> {
         for i in 0..self.conditional_breakpoints.len() {
             let condition = self.conditional_breakpoints[i].condition.clone();
-            self.conditional_breakpoints[i].moments = self.stops_where_condition_becomes_true(condition)?;
+            self.conditional_breakpoints[i].moments = self.find_condition_hits(condition)?;
         }
         Ok(())
     }
 
-    fn stops_where_condition_becomes_true(&mut self, condition: Condition) -> Result<Vec<usize>, String> {
+    fn find_condition_hits(&mut self, condition: Condition) -> Result<Vec<usize>, String> {
         let state_numbers = states_where_condition_becomes_true(
             self.runner.as_mut(),
             self.plan.clone(),

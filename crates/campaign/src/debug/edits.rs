@@ -10,7 +10,7 @@ use crate::debug::recording::record_stops;
 use crate::debug::{Debugger, Response};
 use crate::failures::capsule::recorded_failure;
 use crate::recording::indexed_trace::sent_kind;
-use crate::why::evaluate_single_run;
+use crate::why::apply_expectations_to_run;
 use whitewater_check::types::Nanos;
 use whitewater_scenario::plan::{Action, Interference, MessageFilter, Plan, TimelineEntry, Trigger};
 use whitewater_scenario::scenario::Scenario;
@@ -79,8 +79,8 @@ impl Debugger {
         let trace_len = self.current_stop().noted;
         self.apply_edit(Action::Intercept(message_filter, interference), sent_at, None, |debugger| {
             let trace = &debugger.stop_table.verdict.trace;
-            // The intercept action adds one trace record before the message's send record, so the
-            // send record moves to `position + 1`.
+            // The action that intercepts the message adds one trace record before the message is sent, so in
+            // the edited run the send is at `position + 1`.
             let record_kind = trace.get(position + 1)?.what;
             if trace.get(..=trace_len).map(records_unaffected_by_edit)? != records_before_edit {
                 return None;
@@ -110,13 +110,13 @@ impl Debugger {
             (record.time, record.node, record.peer, record.term) == (time, from, to, term)
                 && message_kind(record) == message_kind(&trace[position])
         };
-        let occurrence = trace[..=position].iter().filter(is_matching_send).count() as u32;
+        let matching_send_count = trace[..=position].iter().filter(is_matching_send).count() as u32;
         let message_filter = MessageFilter {
             kind: message_kind(&trace[position]),
             from: from.bit(),
             to: to.bit(),
             term: Some(u64::from(term)).filter(|term| *term > 0),
-            nth: Some(occurrence),
+            nth: Some(matching_send_count),
         };
         (message_filter, time)
     }
@@ -149,14 +149,14 @@ impl Debugger {
         Scenario::format_plan_with(&self.plan, failure.as_ref(), &description, &self.exemptions)
     }
 
-    /// Adds an action to the plan and reruns the plan. `find_target_stop` returns the new cursor position, or
+    /// Adds an action to the plan and reruns the plan. `find_new_cursor` returns the new cursor position, or
     /// `None` if the action had no effect, in which case the edit is undone.
     fn apply_edit(
         &mut self,
         action: Action,
         action_time: Nanos,
         duration: Option<Nanos>,
-        find_target_stop: impl FnOnce(&Self) -> Option<usize>,
+        find_new_cursor: impl FnOnce(&Self) -> Option<usize>,
     ) -> Response {
         let timeline_entry = TimelineEntry {
             due: Trigger::At(action_time),
@@ -173,8 +173,8 @@ impl Debugger {
         if let Err(reason) = self.rerun_edited_plan() {
             return Response::Cannot(reason);
         }
-        if let Some(target_stop) = find_target_stop(self) {
-            self.cursor = target_stop;
+        if let Some(new_cursor) = find_new_cursor(self) {
+            self.cursor = new_cursor;
             return Response::Left;
         }
         let is_run_over = self.stop_table.verdict.time < action_time;
@@ -196,7 +196,7 @@ impl Debugger {
         let (mut stop_index, log, hits) =
             record_stops(self.runner.as_mut(), plan.clone(), self.stop_on_invariant, &breakpoints)
                 .map_err(|error| error.to_string())?;
-        evaluate_single_run(&mut stop_index.verdict, self.fails_on_unmet_sometimes);
+        apply_expectations_to_run(&mut stop_index.verdict, self.fails_on_unmet_sometimes);
         self.breakpoints.iter_mut().zip(hits).for_each(|(breakpoint, hits)| breakpoint.hits = hits);
         (self.plan, self.stop_table, self.node_log, self.cached_cluster) = (plan, stop_index, log, None);
         self.refresh_conditional_breakpoints()

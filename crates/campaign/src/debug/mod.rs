@@ -35,10 +35,10 @@ use crate::debug::causes::{
 use crate::debug::command::{Command, CommandSpec, GotoTarget};
 use crate::debug::edits::RunEdit;
 use crate::debug::paused::{PausedCluster, PausedNode};
-use crate::debug::recording::{Stop, StopTable, record_stops, recording_settings, run_with_observer};
+use crate::debug::recording::{Stop, StopTable, full_trace_settings, record_stops, run_with_observer};
 use crate::jobs::batch::Batch;
 use crate::why::single_run::explain_single_run;
-use crate::why::{Explanation, evaluate_single_run};
+use crate::why::{Explanation, apply_expectations_to_run};
 use std::ops::ControlFlow;
 use whitewater_check::exemptions::Exemptions;
 use whitewater_check::finding::Finding;
@@ -52,7 +52,7 @@ use whitewater_sim::trace::NodeLog;
 #[doc(hidden)]
 pub use crate::compat::debug::*;
 
-/// A debugger for one run.
+/// A debugger that moves forward and backward through one simulated run, and can inject faults.
 pub struct Debugger {
     runner: Box<dyn Runner>,
     original_plan: Plan,
@@ -64,8 +64,8 @@ pub struct Debugger {
     stop_table: StopTable,
     node_log: NodeLog,
     exemptions: Exemptions,
-    /// Whether an unmet `sometimes` expectation, which normally applies across many seeds, fails this
-    /// single run.
+    /// Whether the run fails if a condition that the scenario expects to hold `sometimes` never does.
+    /// Normally, such a condition only has to hold for one of many seeds.
     fails_on_unmet_sometimes: bool,
     cursor: usize,
     breakpoints: Vec<NumberedBreakpoint>,
@@ -127,7 +127,7 @@ pub enum Response {
     Causes(Vec<CauseLink>),
     /// The explanation of why the current run fails.
     Why(Explanation),
-    /// The run was edited and has diverged from the original. The cursor is at the edit.
+    /// The user's edit was applied, so the run now differs from the original. The cursor is at the edit.
     Left,
     /// The user's most recent edit to the run was undone.
     Undone,
@@ -167,7 +167,7 @@ impl Debugger {
         stop_on_invariant: bool,
     ) -> Result<Self, Unsupported> {
         let (mut stop_table, log, _) = record_stops(runner.as_mut(), plan.clone(), stop_on_invariant, &[])?;
-        evaluate_single_run(&mut stop_table.verdict, false);
+        apply_expectations_to_run(&mut stop_table.verdict, false);
         Ok(Self {
             runner,
             original_plan: plan.clone(),
@@ -195,7 +195,7 @@ impl Debugger {
     pub fn from_batch(batch: &Batch<'_>, stop_on_invariant: bool) -> Result<Self, Unsupported> {
         let mut debugger = Self::new(batch.new_runner(), batch.plan(batch.seeds.first()), stop_on_invariant)?;
         let fails_on_unmet_sometimes = batch.scenario.single_run_can_fail();
-        evaluate_single_run(&mut debugger.stop_table.verdict, fails_on_unmet_sometimes);
+        apply_expectations_to_run(&mut debugger.stop_table.verdict, fails_on_unmet_sometimes);
         Ok(Self { exemptions: batch.scenario.exemptions().clone(), fails_on_unmet_sometimes, ..debugger })
     }
 
@@ -242,8 +242,8 @@ impl Debugger {
             Command::Where => self.move_to(self.cursor),
             Command::Step(count) => self.move_to(self.cursor.saturating_add(*count)),
             Command::Back(count) => self.move_to(self.cursor.saturating_sub(*count)),
-            Command::Continue => self.move_to(self.next_continue_stop()),
-            Command::ReverseContinue => self.move_to(self.previous_continue_stop()),
+            Command::Continue => self.move_to(self.next_halt_position()),
+            Command::ReverseContinue => self.move_to(self.previous_halt_position()),
             Command::Go(target) => self.jump_to(*target),
             Command::Break(breakpoint) => self.add_breakpoint(breakpoint),
             Command::Breaks => Response::Breaks(self.breakpoints.clone()),
@@ -320,17 +320,17 @@ impl Debugger {
     }
 
     /// The cursor positions at which the `continue` command halts: breakpoint hits and violations.
-    fn continue_stops(&self) -> impl Iterator<Item = usize> {
+    fn halt_positions(&self) -> impl Iterator<Item = usize> {
         let hits = self.breakpoint_hits().map(|(_, stop)| stop);
         hits.chain(self.stop_table.violation_stops().map(|(stop, _)| stop))
     }
 
-    fn next_continue_stop(&self) -> usize {
-        self.continue_stops().filter(|stop| *stop > self.cursor).min().unwrap_or(self.stop_table.last())
+    fn next_halt_position(&self) -> usize {
+        self.halt_positions().filter(|stop| *stop > self.cursor).min().unwrap_or(self.stop_table.last())
     }
 
-    fn previous_continue_stop(&self) -> usize {
-        self.continue_stops().filter(|stop| *stop < self.cursor).max().unwrap_or(0)
+    fn previous_halt_position(&self) -> usize {
+        self.halt_positions().filter(|stop| *stop < self.cursor).max().unwrap_or(0)
     }
 
     fn jump_to(&mut self, target: GotoTarget) -> Response {
@@ -414,7 +414,7 @@ impl Debugger {
         match explain_single_run(
             self.runner.as_mut(),
             self.plan.clone(),
-            &recording_settings(self.stop_on_invariant),
+            &full_trace_settings(self.stop_on_invariant),
             self.fails_on_unmet_sometimes,
         ) {
             Ok((_, explanation)) => Response::Why(explanation),
@@ -428,7 +428,7 @@ impl Debugger {
         let cursor = self.cursor;
         if self.cached_cluster.as_ref().is_none_or(|(cached_cursor, _)| *cached_cursor != cursor) {
             let state_number = self.current_stop().state_number;
-            let run_settings = recording_settings(self.stop_on_invariant);
+            let run_settings = full_trace_settings(self.stop_on_invariant);
             let count_and_cluster = (0, None);
             let plan = self.plan.clone();
             let (count_and_cluster, _) = run_with_observer(
@@ -442,7 +442,7 @@ impl Debugger {
                     if *states_seen == state_number {
                         *cluster = Some(PausedCluster::capture(state));
                     }
-                    // Break on every state from the target onward, because the runner may report further
+                    // Ask the runner to stop at the target state and at every later one, because it may report further
                     // states at the same virtual time before it stops.
                     if *states_seen < state_number {
                         ControlFlow::Continue(())

@@ -49,7 +49,7 @@ pub struct PausedNode {
     /// The leader's replication progress for each peer. Empty if the node is not the leader or its
     /// system does not report progress.
     pub progress: Vec<(NodeId, Progress)>,
-    /// The nodes that messages from this node do not reach, as a bit set.
+    /// The nodes that messages from this node cannot reach, as a bit set of zero-based node IDs.
     pub cut_off: u64,
 }
 

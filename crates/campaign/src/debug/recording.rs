@@ -27,7 +27,7 @@ pub struct Stop {
     pub step: u32,
     /// Virtual time in nanoseconds.
     pub time: Nanos,
-    /// The trace length: the number of records so far.
+    /// The number of trace records that the run has produced up to this position.
     pub noted: usize,
     /// The sequence number, counted from 1, of the cluster state that the runner reported at this
     /// position. 0 if the runner reported no state.
@@ -43,7 +43,7 @@ pub struct StopTable {
     pub verdict: Verdict,
 }
 
-pub(crate) fn recording_settings(stop_on_invariant: bool) -> Settings {
+pub(crate) fn full_trace_settings(stop_on_invariant: bool) -> Settings {
     Settings { keep: TraceRetention::All, ladder: true, stop_early: stop_on_invariant, ..Settings::default() }
 }
 
@@ -57,13 +57,13 @@ pub(crate) fn record_stops(
 ) -> Result<(StopTable, NodeLog, Vec<Vec<Hit>>), Unsupported> {
     let trackers: Vec<BreakpointTracker> =
         breakpoints.iter().map(|breakpoint| BreakpointTracker::new((*breakpoint).clone())).collect();
-    let (accumulator, node_log) = ((Vec::new(), trackers), Rc::default());
-    let (accumulator, verdict) = run_with_observer(
+    let (observer_state, node_log) = ((Vec::new(), trackers), Rc::default());
+    let (observer_state, verdict) = run_with_observer(
         runner,
         plan,
-        &recording_settings(stop_on_invariant),
+        &full_trace_settings(stop_on_invariant),
         Some(&node_log),
-        accumulator,
+        observer_state,
         |(states, trackers), cluster| {
             let (step, time, trace_len) = (cluster.step(), cluster.time(), cluster.noted());
             states.push(Stop { step, time, noted: trace_len, state_number: states.len() + 1 });
@@ -71,8 +71,8 @@ pub(crate) fn record_stops(
             ControlFlow::Continue(())
         },
     )?;
-    let (states, trackers) = accumulator;
-    let stop_table = StopTable { moments: to_stops(&states, &verdict), verdict };
+    let (states, trackers) = observer_state;
+    let stop_table = StopTable { moments: merge_into_stops(&states, &verdict), verdict };
     let hits =
         trackers.into_iter().map(|tracker| stop_table.map_hits_to_stops(tracker.into_hits())).collect();
     Ok((stop_table, node_log.take(), hits))
@@ -90,7 +90,7 @@ pub(crate) fn states_where_condition_becomes_true(
     let (state_numbers, _) = run_with_observer(
         runner,
         plan,
-        &recording_settings(stop_on_invariant),
+        &full_trace_settings(stop_on_invariant),
         None,
         Vec::new(),
         move |state_numbers, cluster| {
@@ -104,26 +104,26 @@ pub(crate) fn states_where_condition_becomes_true(
     Ok(state_numbers)
 }
 
-/// Runs a plan and calls `observe` with `accumulator` on every cluster state. Returns the final value
-/// of `accumulator` and the verdict of the run.
+/// Runs a plan and calls `observe` with `observer_state` on every cluster state. Returns the final value
+/// of `observer_state` and the verdict of the run.
 pub(crate) fn run_with_observer<T: 'static>(
     runner: &mut dyn Runner,
     plan: Plan,
     settings: &Settings,
     node_log: Option<&Rc<Cell<NodeLog>>>,
-    accumulator: T,
+    observer_state: T,
     mut observe: impl FnMut(&mut T, &dyn ClusterState) -> ControlFlow<()> + 'static,
 ) -> Result<(T, Verdict), Unsupported> {
-    let accumulator = Rc::new(RefCell::new(accumulator));
-    let shared_accumulator = Rc::clone(&accumulator);
+    let observer_state = Rc::new(RefCell::new(observer_state));
+    let shared_accumulator = Rc::clone(&observer_state);
     let on_state = move |cluster: &dyn ClusterState| observe(&mut shared_accumulator.borrow_mut(), cluster);
     let verdict = runner.watched(
         plan,
         settings,
         Box::new(NodeLogCollector { on_cluster_state: on_state, log_output: node_log.cloned() }),
     )?;
-    let accumulator = Rc::into_inner(accumulator).expect("a spectator goes when its run is over");
-    Ok((accumulator.into_inner(), verdict))
+    let observer_state = Rc::into_inner(observer_state).expect("a spectator goes when its run is over");
+    Ok((observer_state.into_inner(), verdict))
 }
 
 /// Converts the observed cluster states to the positions at which the debugger can stop.
@@ -131,7 +131,7 @@ pub(crate) fn run_with_observer<T: 'static>(
 /// If a state has the same virtual time as the previous position and adds only action records to the
 /// trace, the two are merged. If the trace continues after the last state because the system
 /// panicked, the end of the trace is added as a position.
-fn to_stops(states: &[Stop], verdict: &Verdict) -> Vec<Stop> {
+fn merge_into_stops(states: &[Stop], verdict: &Verdict) -> Vec<Stop> {
     let mut stops: Vec<Stop> = Vec::new();
     for state in states {
         let is_same_stop = |last_stop: &&mut Stop| {

@@ -43,7 +43,7 @@ pub struct SearchCheckpoint {
 /// the system's code, and the system's behaviour.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SearchIdentity {
-    search_hash: u64,
+    parameters_hash: u64,
     code_hash: u64,
     behaviour_hash: u64,
 }
@@ -54,8 +54,8 @@ impl SearchIdentity {
     #[must_use]
     pub fn of(search: &Search, code_hash: u64) -> Self {
         let Search { plan, bounds, grain: granularity, .. } = search;
-        let search_hash = fingerprint(&(format!("{plan:?}"), bounds, format!("{granularity:?}")));
-        Self { search_hash, code_hash, behaviour_hash: behaviour_digest(search) }
+        let parameters_hash = fingerprint(&(format!("{plan:?}"), bounds, format!("{granularity:?}")));
+        Self { parameters_hash, code_hash, behaviour_hash: behaviour_digest(search) }
     }
 
     /// Returns this identity with the names of the waived (unchecked) properties mixed into its hash.
@@ -63,7 +63,7 @@ impl SearchIdentity {
     pub fn with_waivers(self, exemptions: &Exemptions) -> Self {
         let waived_names = exemptions.waived_properties().map(Property::name);
         Self {
-            search_hash: waived_names.fold(self.search_hash, |hash, name| fingerprint(&(hash, name))),
+            parameters_hash: waived_names.fold(self.parameters_hash, |hash, name| fingerprint(&(hash, name))),
             ..self
         }
     }
@@ -97,7 +97,8 @@ impl std::fmt::Display for CheckpointRejection {
 impl std::error::Error for CheckpointRejection {}
 
 impl SearchCheckpoint {
-    /// The checkpoint of an exploration that has not started.
+    /// Creates the checkpoint of a search that has not started. `initial_fingerprint` is the hash of
+    /// the cluster's initial state.
     pub(super) fn initial(initial_fingerprint: u64) -> Self {
         let tree = Arc::new(StateTree::new(initial_fingerprint));
         Self {
@@ -149,7 +150,7 @@ impl SearchCheckpoint {
         };
         let ScheduleProgress { elections, commits, acknowledged, .. } = self.milestones;
         let header = [
-            [identity.search_hash, identity.code_hash, identity.behaviour_hash],
+            [identity.parameters_hash, identity.code_hash, identity.behaviour_hash],
             [elections, commits, acknowledged],
             [self.expanded_state_count, self.transition_count, self.tree.levels.len() as u64],
         ];
@@ -192,9 +193,11 @@ impl SearchCheckpoint {
             Ok((stored_identity, _)) if stored_identity.code_hash != identity.code_hash => {
                 Ok(Err(CheckpointRejection::Code))
             }
-            Ok((stored_identity, _)) if stored_identity.search_hash != identity.search_hash => invalid_data(
-                "this checkpoint is for a different cluster, bounds or system, or has other waivers",
-            ),
+            Ok((stored_identity, _)) if stored_identity.parameters_hash != identity.parameters_hash => {
+                invalid_data(
+                    "this checkpoint is for a different cluster, bounds or system, or has other waivers",
+                )
+            }
             Ok((stored_identity, _)) if stored_identity.behaviour_hash != identity.behaviour_hash => {
                 Ok(Err(CheckpointRejection::Behaviour))
             }
@@ -216,7 +219,7 @@ struct CheckpointReader<R> {
 impl<R: BufRead> CheckpointReader<R> {
     fn read_checkpoint(mut self) -> Result<(SearchIdentity, SearchCheckpoint)> {
         let identity = SearchIdentity {
-            search_hash: self.read_u64()?,
+            parameters_hash: self.read_u64()?,
             code_hash: self.read_u64()?,
             behaviour_hash: self.read_u64()?,
         };

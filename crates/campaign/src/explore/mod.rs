@@ -49,7 +49,7 @@ pub enum EndReason {
     Complete,
     /// The depth limit was reached: all states within it were visited, and deeper states exist.
     Longest,
-    /// A property is violated.
+    /// The search found a schedule that violates a property.
     Violated,
     /// The stored states reached the memory limit.
     Memory,
@@ -79,9 +79,9 @@ pub struct ExploreResult {
     pub visited: u64,
     /// The number of state transitions.
     pub steps: u64,
-    /// Whether messages could arrive any number of times.
+    /// Whether the search let the network deliver each message any number of times.
     pub repeats: bool,
-    /// For each violated property, the first of the shortest schedules.
+    /// For each violated property, the shortest schedule that violates it (the first found, on a tie).
     pub violations: Vec<Violation>,
 }
 

@@ -15,21 +15,23 @@ const MAX_EXTRAPOLATED_LEVELS: u32 = 200;
 #[must_use]
 pub fn estimate_remaining_states(level_sizes: &[u64]) -> Option<u64> {
     let recent_sizes = &level_sizes[level_sizes.len().saturating_sub(RECENT_LEVELS_USED)..];
-    let log_sizes: Vec<f64> = recent_sizes.iter().map(|state_count| (*state_count as f64).ln()).collect();
-    let growth_rates: Vec<f64> = log_sizes.windows(2).map(|pair| pair[1] - pair[0]).collect();
+    let ln_level_sizes: Vec<f64> =
+        recent_sizes.iter().map(|state_count| (*state_count as f64).ln()).collect();
+    let growth_rates: Vec<f64> = ln_level_sizes.windows(2).map(|pair| pair[1] - pair[0]).collect();
     let (first_rate, last_rate) = (growth_rates.first()?, growth_rates.last()?);
-    let curvature = (last_rate - first_rate) / (growth_rates.len() as f64 - 1.0);
-    if growth_rates.len() < RECENT_LEVELS_USED - 1 || curvature > -0.01 {
+    let growth_rate_change = (last_rate - first_rate) / (growth_rates.len() as f64 - 1.0);
+    if growth_rates.len() < RECENT_LEVELS_USED - 1 || growth_rate_change > -0.01 {
         return None;
     }
-    let (mut log_size, mut growth_rate, mut remaining_states) = (*log_sizes.last()?, *last_rate, 0.0);
+    let (mut ln_level_size, mut growth_rate, mut remaining_states) =
+        (*ln_level_sizes.last()?, *last_rate, 0.0);
     for _ in 0..MAX_EXTRAPOLATED_LEVELS {
-        growth_rate += curvature;
-        log_size += growth_rate;
-        if log_size < 0.0 {
+        growth_rate += growth_rate_change;
+        ln_level_size += growth_rate;
+        if ln_level_size < 0.0 {
             break;
         }
-        remaining_states += log_size.exp();
+        remaining_states += ln_level_size.exp();
     }
     Some(remaining_states as u64)
 }

@@ -19,8 +19,9 @@ pub(super) struct StateTree {
     /// The states at each depth, starting at depth 1. The initial state, at depth 0, is not stored.
     pub levels: Vec<Vec<ParentEdge>>,
     discovered_states: FingerprintMap<()>,
-    /// Fingerprints of the safety-relevant parts of the states that have passed the safety check.
-    checked_states: FingerprintMap<()>,
+    /// Hashes of the states that passed the safety check. Each hash covers only the data that the check
+    /// reads, so states that agree on that data are checked once.
+    safety_checked_hashes: FingerprintMap<()>,
 }
 
 impl StateTree {
@@ -34,21 +35,21 @@ impl StateTree {
     pub(super) fn from_parts(
         levels: Vec<Vec<ParentEdge>>,
         discovered_states: Vec<u64>,
-        checked_states: Vec<u64>,
+        safety_checked_hashes: Vec<u64>,
     ) -> Self {
-        let to_table =
+        let to_hash_set =
             |fingerprints: Vec<u64>| fingerprints.into_iter().map(|fingerprint| (fingerprint, ())).collect();
         Self {
             levels,
-            discovered_states: to_table(discovered_states),
-            checked_states: to_table(checked_states),
+            discovered_states: to_hash_set(discovered_states),
+            safety_checked_hashes: to_hash_set(safety_checked_hashes),
         }
     }
 
     /// The sorted fingerprints of all discovered states, and those of the states whose safety properties
     /// were checked.
     pub(super) fn sorted_fingerprints(&self) -> [Vec<u64>; 2] {
-        [&self.discovered_states, &self.checked_states].map(|table| {
+        [&self.discovered_states, &self.safety_checked_hashes].map(|table| {
             let mut fingerprints: Vec<u64> = table.keys().copied().collect();
             fingerprints.sort_unstable();
             fingerprints
@@ -73,12 +74,12 @@ impl StateTree {
         self.discovered_states.insert(fingerprint, ()).is_none()
     }
 
-    pub(super) fn is_checked(&self, fingerprint: u64) -> bool {
-        self.checked_states.contains_key(&fingerprint)
+    pub(super) fn is_safety_checked(&self, fingerprint: u64) -> bool {
+        self.safety_checked_hashes.contains_key(&fingerprint)
     }
 
-    pub(super) fn mark_checked(&mut self, fingerprints: impl IntoIterator<Item = u64>) {
-        self.checked_states.extend(fingerprints.into_iter().map(|fingerprint| (fingerprint, ())));
+    pub(super) fn mark_safety_checked(&mut self, fingerprints: impl IntoIterator<Item = u64>) {
+        self.safety_checked_hashes.extend(fingerprints.into_iter().map(|fingerprint| (fingerprint, ())));
     }
 
     /// Writes the path from the initial state to a given state into the output vector, as one state
@@ -103,7 +104,7 @@ impl StateTree {
             };
         let edge_capacity: usize = self.levels.iter().map(Vec::capacity).sum();
         table_bytes(&self.discovered_states)
-            + table_bytes(&self.checked_states)
+            + table_bytes(&self.safety_checked_hashes)
             + (edge_capacity + added_state_count) * size_of::<ParentEdge>()
     }
 }

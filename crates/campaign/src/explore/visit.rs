@@ -2,7 +2,7 @@
 //! tree.
 
 use crate::explore::tree::StateTree;
-use crate::explore::worker::{ChunkResult, ExpansionTask, process_task};
+use crate::explore::worker::{ChunkResult, ExpansionTask, expand_claimed_chunks};
 use crate::explore::{
     EndReason, ExploreResult, Limits, PauseCheck, ProgressCallback, Search, SearchCheckpoint, Violation,
 };
@@ -26,7 +26,7 @@ pub(super) fn search_breadth_first(
     search: &Search,
     exemptions: &Exemptions,
     limits: Limits,
-    (resume_from, allows_message_repeats): (SearchCheckpoint, bool),
+    (resume_from, allows_duplicates): (SearchCheckpoint, bool),
     should_pause: PauseCheck<'_>,
     on_progress: ProgressCallback<'_>,
 ) -> Result<(ExploreResult, SearchCheckpoint), Unsupported> {
@@ -46,7 +46,7 @@ pub(super) fn search_breadth_first(
             exemptions,
             limits,
             workers,
-            explore_result: initial_result(&resume_from, allows_message_repeats),
+            explore_result: result_from_checkpoint(&resume_from, allows_duplicates),
             checkpoint: resume_from,
         };
         let result = bfs.visit_all_levels(on_progress);
@@ -61,7 +61,7 @@ pub(super) fn search_breadth_first(
 }
 
 /// Reconstructs the statistics of the search so far from a checkpoint.
-fn initial_result(resume_from: &SearchCheckpoint, allows_message_repeats: bool) -> ExploreResult {
+fn result_from_checkpoint(resume_from: &SearchCheckpoint, allows_duplicates: bool) -> ExploreResult {
     let level_sizes =
         (0..=resume_from.tree.levels.len()).map(|level| resume_from.tree.level_size(level) as u64);
     ExploreResult {
@@ -70,12 +70,12 @@ fn initial_result(resume_from: &SearchCheckpoint, allows_message_repeats: bool) 
         levels: level_sizes.collect(),
         visited: resume_from.expanded_state_count,
         steps: resume_from.transition_count,
-        repeats: allows_message_repeats,
+        repeats: allows_duplicates,
         violations: Vec::new(),
     }
 }
 
-/// The loop of a worker thread: processes tasks until the channel closes.
+/// Runs a worker thread: expands the states of each task it receives, until the channel closes.
 fn run_worker(
     search: &Search,
     exemptions: &Exemptions,
@@ -86,7 +86,7 @@ fn run_worker(
     search.with_explorer(exemptions, |explorer| {
         let mut path = Vec::new();
         for task in task_receiver {
-            let result = process_task(explorer, &mut path, &task, should_pause);
+            let result = expand_claimed_chunks(explorer, &mut path, &task, should_pause);
             // Release the task's reference to the state tree before replying. The coordinator needs
             // exclusive access to the tree to merge the results.
             drop(task);
@@ -103,7 +103,7 @@ struct WorkerHandle {
     result_receiver: Receiver<Result<Vec<ChunkResult>, Unsupported>>,
 }
 
-/// Expands a task's states on all workers. Returns the results in state order.
+/// Has all workers compute the successors of the task's states. Returns the results in state order.
 fn expand_states(workers: &[WorkerHandle], task: &ExpansionTask) -> Result<Vec<ChunkResult>, Unsupported> {
     workers.iter().for_each(|worker| _ = worker.task_sender.send(task.clone()));
     let mut chunk_results = Vec::new();
@@ -194,7 +194,7 @@ impl BreadthFirstSearch<'_> {
                 checkpoint.expanded_state_count += chunk.visited_count;
                 checkpoint.milestones.merge(chunk.milestones);
                 checkpoint.transition_count += chunk.transition_count;
-                tree.mark_checked(chunk.checked_fingerprints);
+                tree.mark_safety_checked(chunk.safety_checked_hashes);
                 let new_states =
                     chunk.successors.into_iter().filter(|(_, fingerprint)| tree.insert(*fingerprint));
                 checkpoint.next_level.extend(new_states.map(|(edge, _)| edge));
@@ -203,8 +203,8 @@ impl BreadthFirstSearch<'_> {
             (explore_result.visited, explore_result.states, explore_result.steps) =
                 (checkpoint.expanded_state_count, tree.state_count(), checkpoint.transition_count);
             if let Some((violation, schedule_len)) = program_failure {
-                // If the program failed on a transition out of this level, the failing schedule ends
-                // one level deeper. Count that level as having one state.
+                // If the external program under test failed while leaving a state at this depth, the failing
+                // schedule is one choice longer. Report that deeper level as having one state.
                 explore_result.levels.extend((schedule_len > level && violations.is_empty()).then_some(1));
                 (explore_result.end, explore_result.violations) = (EndReason::Violated, vec![violation]);
                 break;

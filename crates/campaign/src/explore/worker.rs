@@ -36,16 +36,16 @@ pub(super) struct ChunkResult {
     /// The successor states that were not yet in the state tree, with their fingerprints. May contain
     /// duplicates.
     pub successors: Vec<(ParentEdge, u64)>,
-    /// For each state that passed the safety check, the fingerprint of the part of the state on which
-    /// that check depends.
-    pub checked_fingerprints: Vec<u64>,
+    /// For each state that passed the safety check, a hash of the data that the check read. Other
+    /// states with the same hash need not be checked again.
+    pub safety_checked_hashes: Vec<u64>,
     /// The index and the violation of each state that violates a property.
     pub violations: Vec<(u32, Finding)>,
     /// The number of transitions out of the visited states.
     pub transition_count: u64,
     /// How many states were visited.
     pub visited_count: u64,
-    /// The protocol milestones that the schedules reached.
+    /// How far Raft got in these schedules: elections, commits and acknowledged requests.
     pub milestones: ScheduleProgress,
     /// Set if the external program under test failed while this chunk was expanded: the violation, and
     /// the length of the schedule that led to it.
@@ -94,7 +94,7 @@ impl Search {
 }
 
 /// Repeatedly claims a chunk of the task's states and expands it, until no chunk is left.
-pub(super) fn process_task(
+pub(super) fn expand_claimed_chunks(
     explorer: &mut dyn Explorer,
     current_path: &mut Vec<u32>,
     task: &ExpansionTask,
@@ -135,7 +135,7 @@ fn expand_chunk(
     chunk: &mut ChunkResult,
 ) -> Result<(), Unsupported> {
     let ExpansionTask { tree, level, .. } = task;
-    let (mut checked_in_chunk, mut target_path) = (FingerprintMap::<()>::default(), Vec::new());
+    let (mut safe_hashes_in_chunk, mut target_path) = (FingerprintMap::<()>::default(), Vec::new());
     for state_index in state_range {
         if chunk.visited_count > 0 && should_pause() {
             break;
@@ -148,10 +148,11 @@ fn expand_chunk(
             .collect();
         explorer.go(shared_prefix_len, &choices);
         std::mem::swap(current_path, &mut target_path);
-        let safety_fingerprint = explorer.judged_by();
+        let safety_inputs_hash = explorer.judged_by();
         let is_discovered = tree.contains(explorer.fingerprint());
         if !is_discovered
-            || !tree.is_checked(safety_fingerprint) && !checked_in_chunk.contains_key(&safety_fingerprint)
+            || !tree.is_safety_checked(safety_inputs_hash)
+                && !safe_hashes_in_chunk.contains_key(&safety_inputs_hash)
         {
             let finding = explorer.judge()?;
             chunk.milestones.merge(explorer.reached().unwrap_or_default());
@@ -164,8 +165,8 @@ fn expand_chunk(
                            has changed, is not deterministic, or has fingerprints that omit some state";
                 return Err(Unsupported(message.to_owned()));
             }
-            checked_in_chunk.insert(safety_fingerprint, ());
-            chunk.checked_fingerprints.push(safety_fingerprint);
+            safe_hashes_in_chunk.insert(safety_inputs_hash, ());
+            chunk.safety_checked_hashes.push(safety_inputs_hash);
         }
         let ChunkResult { successors, transition_count, .. } = chunk;
         explorer.look_ahead(&mut |choice, fingerprint| {

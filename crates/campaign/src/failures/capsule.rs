@@ -46,8 +46,8 @@ pub fn capsule(
     replace_schema_path(batch.scenario.resolved_text(plan, Some(&failure_record)), schema_path)
 }
 
-/// Returns a copy of the plan with a fixed seed, and without the expectations that are evaluated
-/// across many seeds.
+/// Returns a copy of the plan for replaying one run: its seed is fixed, and the expectations that
+/// only make sense across many seeds are removed.
 #[must_use]
 pub fn single_run_plan(plan: &Plan) -> Plan {
     Plan { free: false, drawn: Vec::new(), ..plan.clone().without_cross_seed_expectations() }
@@ -77,7 +77,7 @@ pub fn small_capsule_with(
     schema_path: Option<&str>,
     exemptions: &Exemptions,
 ) -> Option<String> {
-    shrunk_capsule_text(plan, property, make_runner, shrunk_from, schema_path, "", exemptions)
+    shrunk_scenario_text(plan, property, make_runner, shrunk_from, schema_path, "", exemptions)
 }
 
 /// Like [`small_capsule`], for the result of [`shrink`](crate::shrink::shrink). The saved scenario's
@@ -111,7 +111,7 @@ pub fn shrunk_capsule_with(
     schema_path: Option<&str>,
     exemptions: &Exemptions,
 ) -> Option<String> {
-    let minimality_note = match (shrink_result.needs_every_fault(), shrink_result.needs.is_empty()) {
+    let needed_faults_note = match (shrink_result.needs_every_fault(), shrink_result.needs.is_empty()) {
         (true, _) if has_random_faults(&shrink_result.plan.network) => {
             " The network still loses, duplicates or reorders messages at random."
         }
@@ -119,13 +119,13 @@ pub fn shrunk_capsule_with(
         (true, false) => " Every remaining fault is needed.",
         (false, _) => " The shrink budget ran out, so some remaining faults may be unnecessary.",
     };
-    shrunk_capsule_text(
+    shrunk_scenario_text(
         &shrink_result.plan,
         property,
         make_runner,
         shrunk_from,
         schema_path,
-        minimality_note,
+        needed_faults_note,
         exemptions,
     )
 }
@@ -137,15 +137,15 @@ fn has_random_faults(network: &NetworkPlan) -> bool {
     })
 }
 
-/// Returns the text of a capsule (saved failing run) for a shrunk plan. `minimality_note` is appended
+/// Returns the text of a capsule (saved failing run) for a shrunk plan. `needed_faults_note` is appended
 /// to the scenario's description.
-fn shrunk_capsule_text(
+fn shrunk_scenario_text(
     plan: &Plan,
     property: Property,
     make_runner: RunnerFactory,
     shrunk_from: &ShrunkFrom,
     schema_path: Option<&str>,
-    minimality_note: &str,
+    needed_faults_note: &str,
     exemptions: &Exemptions,
 ) -> Option<String> {
     let failure_record = RecordedFailure {
@@ -159,7 +159,7 @@ fn shrunk_capsule_text(
         step => format!("{step} of its {} steps", shrunk_from.steps),
     };
     let description = format!(
-        "Violates {}. Shrunk from seed {} of `{}` to {size_description}.{minimality_note}",
+        "Violates {}. Shrunk from seed {} of `{}` to {size_description}.{needed_faults_note}",
         property.name(),
         shrunk_from.seed,
         shrunk_from.scenario

@@ -4,9 +4,9 @@
 //! of events that caused the violations (their causal trails) have the same kinds of events.
 //! Failures can be added in any order. A group keeps its number of failing runs and its shortest run.
 
-use crate::causes::trail::{UNMET_EXPECTATION_LABEL, expectation_trail, trail};
+use crate::causes::trail::{UNMET_EXPECTATION_LABEL, expectation_labels, trail};
 use crate::failures::capsule::violation_messages;
-use crate::failures::finding::{primary_finding, unmet_expectation, unmet_expectation_prefix};
+use crate::failures::finding::{failure_to_report, unmet_expectation, unmet_expectation_prefix};
 use crate::shrink::FailingRunSize;
 use crate::why::Explanation;
 use std::collections::BTreeMap;
@@ -31,7 +31,8 @@ pub struct FailureGroup {
     pub system: String,
     /// The bug that was deliberately injected into the system, if any.
     pub bug: Option<String>,
-    /// The violated safety property if there is one, otherwise the first violated protocol invariant.
+    /// The violated safety property if there is one, otherwise the first violated protocol invariant
+    /// (an internal rule of Raft).
     pub property: Property,
     /// The kinds of the events in the causal chain that led to the violation, latest first.
     pub trail: Vec<&'static str>,
@@ -41,7 +42,8 @@ pub struct FailureGroup {
     pub seed: u64,
     /// The step at which the violation is detected in the group's shortest run.
     pub step: u32,
-    /// The statements that describe the violation. Reports show them if the run was not saved to a file.
+    /// The checker's messages that describe the violation. Reports show them if the run was not saved
+    /// to a file.
     pub facts: Vec<String>,
     /// The path of the capsule (saved failing run), if the file could be written.
     pub capsule: Option<String>,
@@ -83,9 +85,9 @@ impl FailureGroup {
     /// it. Returns `None` if the run has no failure.
     #[must_use]
     pub fn from_verdict(scenario_path: &str, verdict: &Verdict) -> Option<Self> {
-        let finding = primary_finding(verdict)?;
-        let causal_trail = match unmet_expectation(verdict) {
-            Some(unmet_result) => expectation_trail(unmet_result.kind()),
+        let finding = failure_to_report(verdict)?;
+        let cause_labels = match unmet_expectation(verdict) {
+            Some(unmet_result) => expectation_labels(unmet_result.kind()),
             None => trail(&verdict.trace, &finding),
         };
         Some(Self {
@@ -93,7 +95,7 @@ impl FailureGroup {
             system: verdict.system.clone(),
             bug: verdict.bug.clone(),
             property: finding.property,
-            trail: causal_trail,
+            trail: cause_labels,
             runs: 1,
             seed: verdict.seed,
             step: finding.at.step,
@@ -126,7 +128,7 @@ impl FailureGroup {
     }
 
     /// Orders runs by size: fewest steps first, then lowest seed.
-    fn run_size_key(&self) -> (u32, u64) {
+    fn steps_and_seed(&self) -> (u32, u64) {
         (self.step, self.seed)
     }
 
@@ -139,7 +141,7 @@ impl FailureGroup {
 #[derive(Clone, Debug, Default)]
 pub struct FailureGroups(BTreeMap<GroupKey, FailureGroup>);
 
-/// Whether a new failure becomes the example run that its failure group keeps.
+/// Whether a new failing run replaces the example run that is kept for its group of failures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ExampleDecision {
     /// The failure is the shortest run of its group so far, and becomes the group's example.
@@ -158,7 +160,7 @@ impl FailureGroups {
                 && self.0.last_key_value().is_some_and(|(highest_key, _)| key > *highest_key)
         };
         match self.0.get(&key) {
-            Some(existing_group) if existing_group.run_size_key() <= group.run_size_key() => {
+            Some(existing_group) if existing_group.steps_and_seed() <= group.steps_and_seed() => {
                 ExampleDecision::Counted
             }
             None if exceeds_group_limit() => ExampleDecision::Counted,
@@ -233,15 +235,15 @@ mod tests {
 
     #[test]
     fn groups_kept_at_the_size_limit_do_not_depend_on_insertion_order() {
-        let kept_groups = |insertion_order: &mut dyn Iterator<Item = usize>| {
+        let groups_after_adding = |insertion_order: &mut dyn Iterator<Item = usize>| {
             let mut groups = FailureGroups::default();
             insertion_order.for_each(|event_kind_mask| groups.add(single_run_group(event_kind_mask, 1, 1)));
             groups.iter().map(|group| (group.trail.clone(), group.runs)).collect::<Vec<_>>()
         };
-        let groups_when_ascending = kept_groups(&mut (0..128).chain(0..128));
+        let groups_when_ascending = groups_after_adding(&mut (0..128).chain(0..128));
         assert_eq!(groups_when_ascending.len(), MAX_GROUPS_PER_SCENARIO);
         assert!(groups_when_ascending.iter().all(|(_, run_count)| *run_count == 2));
-        assert_eq!(kept_groups(&mut (0..128).rev().chain((0..128).rev())), groups_when_ascending);
+        assert_eq!(groups_after_adding(&mut (0..128).rev().chain((0..128).rev())), groups_when_ascending);
     }
 
     #[test]

@@ -27,7 +27,8 @@ pub struct Replay {
     /// Whether the replay was set to stop at the first protocol invariant violation, to match a recorded
     /// run that may have stopped there.
     pub ended_early: bool,
-    /// The divergence: the steps between which the intermediate digests start to differ.
+    /// The range of steps in which the replay first differs from the original run, found by comparing
+    /// the digests taken during both runs.
     pub parting: Option<Divergence>,
     /// The explanation of the failure, if the run fails.
     pub story: Explanation,
@@ -53,20 +54,20 @@ impl Replay {
 pub fn replay(
     batch: &Batch<'_>,
     failure_record: &RecordedFailure,
-    recorded_digests: Option<&DigestCheckpoints>,
+    original_digests: Option<&DigestCheckpoints>,
 ) -> Result<Replay, Unsupported> {
-    let full_replay = replay_once(batch, failure_record, recorded_digests, false)?;
+    let full_replay = replay_once(batch, failure_record, original_digests, false)?;
     if full_replay.is_identical() || failure_record.property.class() == PropertyClass::Outcome {
         return Ok(full_replay);
     }
-    let early_stop_replay = replay_once(batch, failure_record, recorded_digests, true)?;
+    let early_stop_replay = replay_once(batch, failure_record, original_digests, true)?;
     Ok(if early_stop_replay.is_identical() { early_stop_replay } else { full_replay })
 }
 
 fn replay_once(
     batch: &Batch<'_>,
     failure_record: &RecordedFailure,
-    recorded_digests: Option<&DigestCheckpoints>,
+    original_digests: Option<&DigestCheckpoints>,
     stop_on_invariant: bool,
 ) -> Result<Replay, Unsupported> {
     let settings = Settings { ladder: true, stop_early: stop_on_invariant, ..Settings::default() };
@@ -76,16 +77,16 @@ fn replay_once(
     let violation_step = |finding: &Finding| u64::from(finding.at.step.max(1));
     // The checker keeps only the first violation of each invariant. A newer checker may detect an
     // earlier violation in an otherwise identical run, which still counts as the same failure.
-    let is_violated_repeatedly = verdict
+    let has_repeat_violations = verdict
         .early
         .iter()
         .any(|violation| violation.finding.property == failure_record.property && violation.count > 1);
     let is_same_violation = matching_finding(&verdict, failure_record).is_some_and(|finding| {
         violation_step(&finding) == failure_record.step
-            || is_same_digest && is_violated_repeatedly && violation_step(&finding) < failure_record.step
+            || is_same_digest && has_repeat_violations && violation_step(&finding) < failure_record.step
     });
-    let divergence = recorded_digests
-        .and_then(|recorded_digests| recorded_digests.find_divergence(&verdict.ladder, is_same_digest));
+    let divergence = original_digests
+        .and_then(|original_digests| original_digests.find_divergence(&verdict.ladder, is_same_digest));
     Ok(Replay {
         verdict,
         same_finding: is_same_violation,

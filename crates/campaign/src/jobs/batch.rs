@@ -44,7 +44,7 @@ impl Overrides {
 /// A scenario together with the seeds to run, the user's overrides and the system under test.
 #[derive(Clone, Copy, Debug)]
 pub struct Batch<'a> {
-    /// The scenario.
+    /// The scenario that is run once for each seed.
     pub scenario: &'a Scenario,
     /// The seeds to run.
     pub seeds: SeedRange,
@@ -74,7 +74,7 @@ impl Batch<'_> {
         let base_plan = self.scenario.plan(self.seeds.first());
         if let Some(system_name) =
             self.overrides.system.as_ref().filter(|system_name| **system_name != base_plan.system.name)
-            && let Some(reason) = non_portable_plan_reason(&base_plan, system_name)
+            && let Some(reason) = why_plan_not_portable(&base_plan, system_name)
         {
             return Some(Unsupported(reason));
         }
@@ -93,7 +93,7 @@ impl Batch<'_> {
 
 /// Returns why the plan cannot run on `other_system`, if the plan depends on its original system's
 /// message order or snapshot options.
-fn non_portable_plan_reason(plan: &Plan, other_system: &str) -> Option<String> {
+fn why_plan_not_portable(plan: &Plan, other_system: &str) -> Option<String> {
     let system_name = &plan.system.name;
     if plan.selects_nth_message() {
         Some(match system_name.as_str() {

@@ -9,8 +9,8 @@ use std::rc::Rc;
 use whitewater_sim::interleave::{Interleaver, Session, SessionFailure};
 use whitewater_sim::run::Runner;
 
-/// The runs in progress on one thread. Each run is identified by a key of type `K` and produces a
-/// result of type `T`.
+/// The runs in progress on one thread. Each run has an ID of type `K`, chosen by the caller, and
+/// produces a result of type `T`.
 pub(crate) struct InterleavedRuns<K, T> {
     /// The session that interleaves the runs. `None` if the system does not support interleaving, or if
     /// the session has failed.
@@ -20,7 +20,7 @@ pub(crate) struct InterleavedRuns<K, T> {
 
 /// The runs that were in progress when the system's process failed.
 pub(crate) struct AbortedRuns<K, T> {
-    pub(crate) run_keys: Vec<K>,
+    pub(crate) run_ids: Vec<K>,
     /// The results of the aborted runs, starting with the run that hit the failure. Empty after a
     /// timeout, because the process may only have been slow.
     pub(crate) results: Vec<T>,
@@ -28,7 +28,7 @@ pub(crate) struct AbortedRuns<K, T> {
 
 struct RunSlot<K, T> {
     /// Identifies the run that occupies this slot. `None` if the slot is free.
-    run_key: Option<K>,
+    run_id: Option<K>,
     shared_state: Rc<SharedRunState<T>>,
 }
 
@@ -44,7 +44,7 @@ impl<K, T: 'static> InterleavedRuns<K, T> {
     pub(crate) fn new(interleaver: Option<&dyn Interleaver>, max_runs: usize) -> Self {
         let max_runs = interleaver.map_or(0, |interleaver| interleaver.limit().min(max_runs));
         let new_slot = |_| RunSlot {
-            run_key: None,
+            run_id: None,
             shared_state: Rc::new(SharedRunState { runner: Cell::new(None), result: Cell::new(None) }),
         };
         Self {
@@ -55,26 +55,25 @@ impl<K, T: 'static> InterleavedRuns<K, T> {
 
     /// Returns true if another run can be started.
     pub(crate) fn can_start_run(&self) -> bool {
-        self.session.is_some() && self.run_slots.iter().any(|run_slot| run_slot.run_key.is_none())
+        self.session.is_some() && self.run_slots.iter().any(|run_slot| run_slot.run_id.is_none())
     }
 
-    /// Returns the key of an arbitrary run in progress, or `None` if no run is in progress.
-    pub(crate) fn any_running_key(&self) -> Option<&K> {
-        self.run_slots.iter().find_map(|run_slot| run_slot.run_key.as_ref())
+    /// Returns the ID of any one run in progress, or `None` if no run is in progress.
+    pub(crate) fn any_running_id(&self) -> Option<&K> {
+        self.run_slots.iter().find_map(|run_slot| run_slot.run_id.as_ref())
     }
 
     /// Starts a run. The caller must first check [`Self::can_start_run`].
     pub(crate) fn start(
         &mut self,
-        run_key: K,
+        run_id: K,
         new_runner: impl FnOnce() -> Box<dyn Runner>,
         execute_run: impl FnOnce(&mut dyn Runner) -> T + 'static,
     ) {
-        let free_slot =
-            self.run_slots.iter_mut().enumerate().find(|(_, run_slot)| run_slot.run_key.is_none());
+        let free_slot = self.run_slots.iter_mut().enumerate().find(|(_, run_slot)| run_slot.run_id.is_none());
         let ((slot_index, run_slot), session) =
             free_slot.zip(self.session.as_mut()).expect("the caller has checked for room");
-        run_slot.run_key = Some(run_key);
+        run_slot.run_id = Some(run_id);
         let (shared_state, mut runner) = (
             Rc::clone(&run_slot.shared_state),
             run_slot.shared_state.runner.take().unwrap_or_else(new_runner),
@@ -86,14 +85,14 @@ impl<K, T: 'static> InterleavedRuns<K, T> {
         session.start(slot_index, Box::new(task));
     }
 
-    /// Drives the runs until one ends, and returns its key and result. Returns `None` if none is in
+    /// Advances all runs until one ends, and returns its ID and result. Returns `None` if none is in
     /// progress. After an error, no further run can be started.
     pub(crate) fn wait_for_next_result(&mut self) -> Option<Result<(K, T), AbortedRuns<K, T>>> {
-        self.any_running_key()?;
+        self.any_running_id()?;
         let results = match self.session.as_mut()?.wait() {
             Ok(slot_index) => {
                 let run_slot = &mut self.run_slots[slot_index];
-                return run_slot.run_key.take().zip(run_slot.shared_state.result.take()).map(Ok);
+                return run_slot.run_id.take().zip(run_slot.shared_state.result.take()).map(Ok);
             }
             Err(SessionFailure::Broke(failed_slot_index)) => {
                 self.run_slots.swap(0, failed_slot_index);
@@ -103,7 +102,7 @@ impl<K, T: 'static> InterleavedRuns<K, T> {
         };
         self.session = None;
         Some(Err(AbortedRuns {
-            run_keys: self.run_slots.drain(..).filter_map(|run_slot| run_slot.run_key).collect(),
+            run_ids: self.run_slots.drain(..).filter_map(|run_slot| run_slot.run_id).collect(),
             results,
         }))
     }

@@ -37,7 +37,8 @@ impl SeedQueue {
         self.seeds_by_scenario.iter().map(|(seeds, _)| self.shard.count(*seeds)).sum()
     }
 
-    /// Marks the next `count` runs of a scenario as done.
+    /// Removes the next `count` seeds of a scenario from the queue, so that a resumed campaign does not
+    /// run them again.
     pub fn skip(&mut self, scenario_index: usize, count: u64) {
         self.seeds_by_scenario[scenario_index].1 += count;
     }
@@ -49,7 +50,7 @@ impl SeedQueue {
                 self.shard.seed(scenario_progress.0, scenario_progress.1).is_some()
             });
         self.next_scenario = unfinished_scenarios
-            .min_by_key(|(_, (_, taken_count))| *taken_count)
+            .min_by_key(|(_, (_, seeds_taken))| *seeds_taken)
             .map_or(0, |(scenario_index, _)| scenario_index);
     }
 
@@ -58,9 +59,9 @@ impl SeedQueue {
         for _ in 0..self.seeds_by_scenario.len() {
             let scenario_index = self.next_scenario;
             self.next_scenario = (self.next_scenario + 1) % self.seeds_by_scenario.len();
-            let (seeds, taken_count) = &mut self.seeds_by_scenario[scenario_index];
-            if let Some(seed) = self.shard.seed(*seeds, *taken_count) {
-                *taken_count += 1;
+            let (seeds, seeds_taken) = &mut self.seeds_by_scenario[scenario_index];
+            if let Some(seed) = self.shard.seed(*seeds, *seeds_taken) {
+                *seeds_taken += 1;
                 return Some((scenario_index, seed));
             }
         }
@@ -76,8 +77,8 @@ impl SeedQueue {
     /// that scenario was taken.
     #[must_use]
     pub fn taken_seeds(&self, scenario_index: usize) -> Option<SeedRange> {
-        let (seeds, taken_count) = self.seeds_by_scenario[scenario_index];
-        seeds.up_to(self.shard.seed(seeds, taken_count.checked_sub(1)?)?)
+        let (seeds, seeds_taken) = self.seeds_by_scenario[scenario_index];
+        seeds.up_to(self.shard.seed(seeds, seeds_taken.checked_sub(1)?)?)
     }
 }
 

@@ -38,7 +38,7 @@ pub fn unsupported_parts(scenario: &Scenario, make_runner: RunnerFactory) -> Vec
         let Some(reason) = support_checker.rejection_reason(&config) else { continue };
         let Some(config_parts) = changed_option
             .map(|changed_option| vec![changed_option])
-            .or_else(|| support_checker.minimal_unsupported_set(&config))
+            .or_else(|| support_checker.fewest_parts_to_remove(&config))
         else {
             rejected_parts.push((ConfigPart::System, reason));
             return rejected_parts;
@@ -72,7 +72,7 @@ impl SupportChecker {
 
     /// Returns the smallest set of configuration parts whose removal makes the system accept the
     /// configuration. The set never includes options that the system requires.
-    fn minimal_unsupported_set(&mut self, config: &SystemConfig) -> Option<Vec<ConfigPart>> {
+    fn fewest_parts_to_remove(&mut self, config: &SystemConfig) -> Option<Vec<ConfigPart>> {
         let config_parts: Vec<ConfigPart> = ConfigPart::all_of(config).take(MAX_CONFIG_PARTS).collect();
         let mut subset_masks: Vec<u32> = (1..1 << config_parts.len()).collect();
         subset_masks.sort_by_key(|subset_mask| subset_mask.count_ones());

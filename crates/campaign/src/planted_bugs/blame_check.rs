@@ -7,7 +7,7 @@
 //! disabled for selected steps.
 
 use crate::jobs::batch::Batch;
-use crate::planted_bugs::scan::run_campaigns;
+use crate::planted_bugs::scan::run_campaigns_in_parallel;
 use crate::recording::record;
 use crate::why::{Explanation, Line, explain};
 use std::sync::atomic::AtomicBool;
@@ -26,7 +26,7 @@ pub use crate::compat::blame_check::*;
 /// The result of checking whether one failure explanation blames the right steps.
 #[derive(Clone, Debug)]
 pub struct BlameCheck {
-    /// The verdict on the run.
+    /// The result of the run whose explanation was checked.
     pub verdict: Verdict,
     /// The explanation of the run.
     pub story: Explanation,
@@ -36,7 +36,7 @@ pub struct BlameCheck {
     pub names_it: bool,
 }
 
-/// The result of checking many explanations.
+/// Counts of correct and wrong blame over the failure explanations of many runs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct BlameCheckTotals {
     /// The number of explanations checked.
@@ -80,11 +80,13 @@ pub fn check_explanations(
          result| {
             match result {
                 Ok(Some(BlameCheck {
-                    names_it: blames_root_cause, false_accusations: false_blames, ..
+                    names_it: blames_root_cause,
+                    false_accusations: wrongly_blamed_lines,
+                    ..
                 })) => {
                     totals.told += 1;
                     totals.named += u64::from(blames_root_cause);
-                    totals.false_accusations += false_blames.len() as u64;
+                    totals.false_accusations += wrongly_blamed_lines.len() as u64;
                     *last_failing_seed = seed;
                 }
                 Ok(None) => {}
@@ -95,8 +97,9 @@ pub fn check_explanations(
                 || seed >= *last_failing_seed + MAX_SEEDS_WITHOUT_FAILURE
         };
     let seeds = (max_explanations > 0).then_some(1..u64::MAX).into_iter();
-    let (totals, _, error) =
-        run_campaigns(seeds, threads, abort, make_worker, add_to_totals).pop().unwrap_or_default();
+    let (totals, _, error) = run_campaigns_in_parallel(seeds, threads, abort, make_worker, add_to_totals)
+        .pop()
+        .unwrap_or_default();
     error.map_or(Ok(totals), Err)
 }
 
@@ -106,14 +109,14 @@ fn check_bug_free_run(runner: &mut dyn Runner, plan: Plan) -> Result<BlameCheck,
     let settings = Settings { history: true, ..Settings::default() };
     let (mut verdict, recording) = record(runner, plan, &settings)?;
     let no_messages = Vec::new();
-    let stall_finding = Finding { property: Property::Progress, at: At::default(), facts: no_messages };
+    let assumed_stall = Finding { property: Property::Progress, at: At::default(), facts: no_messages };
     let unmet_expectation =
         ExpectationResult { what: String::new(), measured: String::new(), held: false, over_seeds: false };
     verdict.expected.push(unmet_expectation);
-    (verdict.stalled, verdict.settling) = (Some(stall_finding), RecoveryOutcome::Stalled);
+    (verdict.stalled, verdict.settling) = (Some(assumed_stall), RecoveryOutcome::Stalled);
     let explanation = explain(&recording, &verdict);
-    let false_blames = explanation.lines.iter().filter(|line| line.broken).cloned().collect();
-    Ok(BlameCheck { verdict, story: explanation, false_accusations: false_blames, names_it: false })
+    let wrongly_blamed_lines = explanation.lines.iter().filter(|line| line.broken).cloned().collect();
+    Ok(BlameCheck { verdict, story: explanation, false_accusations: wrongly_blamed_lines, names_it: false })
 }
 
 /// The names of the system options that disable an injected bug for selected simulation steps.
@@ -147,18 +150,20 @@ pub fn check_blame(
         return Ok(None);
     }
     let explanation = explain(&recording, &verdict);
-    let mut bug_steps: Vec<(u32, At)> =
+    let mut bug_affected_steps: Vec<(u32, At)> =
         recording.bug_steps().iter().map(|location| (location.step, *location)).collect();
-    bug_steps.sort_by_key(|(step, _)| *step);
-    let is_bug_step = |line: &&Line| {
-        bug_steps.iter().any(|(_, location)| (location.step, location.node) == (line.at.step, line.at.node))
+    bug_affected_steps.sort_by_key(|(step, _)| *step);
+    let is_affected_by_bug = |line: &&Line| {
+        bug_affected_steps
+            .iter()
+            .any(|(_, location)| (location.step, location.node) == (line.at.step, line.at.node))
     };
-    let (blamed_lines, false_blames): (Vec<&Line>, Vec<&Line>) =
-        explanation.lines.iter().filter(|line| line.broken).partition(is_bug_step);
-    let blamed_steps: Vec<u32> = blamed_lines.iter().map(|line| line.at.step).collect();
-    let false_blames = false_blames.into_iter().cloned().collect();
+    let (rightly_blamed_lines, wrongly_blamed_lines): (Vec<&Line>, Vec<&Line>) =
+        explanation.lines.iter().filter(|line| line.broken).partition(is_affected_by_bug);
+    let blamed_steps: Vec<u32> = rightly_blamed_lines.iter().map(|line| line.at.step).collect();
+    let wrongly_blamed_lines = wrongly_blamed_lines.into_iter().cloned().collect();
     let blames_root_cause = verdict.failures().next().is_some_and(|finding| {
-        let bug_step_numbers: Vec<u32> = bug_steps.iter().map(|(step, _)| *step).collect();
+        let bug_step_numbers: Vec<u32> = bug_affected_steps.iter().map(|(step, _)| *step).collect();
         let stop_on_property =
             Some(finding.property).filter(|property| property.class() == PropertyClass::Early);
         let settings = Settings { until: stop_on_property, ..untraced_settings };
@@ -175,7 +180,7 @@ pub fn check_blame(
     Ok(Some(BlameCheck {
         verdict,
         story: explanation,
-        false_accusations: false_blames,
+        false_accusations: wrongly_blamed_lines,
         names_it: blames_root_cause,
     }))
 }
@@ -208,13 +213,14 @@ fn is_same_failure(finding: &Finding, other: &Finding) -> bool {
 /// - it becomes the earliest such step once the bug is also disabled for the original earliest one.
 fn blames_root_cause_step(
     blamed_steps: &[u32],
-    bug_steps: &[u32],
+    bug_affected_steps: &[u32],
     reproduces_failure: &mut impl FnMut((u32, Option<u32>)) -> bool,
 ) -> bool {
     if blamed_steps.is_empty() {
         return false;
     }
-    let Some(root_cause_step) = bisect_root_cause_step(bug_steps, |step| reproduces_failure((step, None)))
+    let Some(root_cause_step) =
+        bisect_root_cause_step(bug_affected_steps, |step| reproduces_failure((step, None)))
     else {
         return false;
     };
@@ -224,24 +230,27 @@ fn blames_root_cause_step(
         return true;
     }
     let next_root_cause_step =
-        bisect_root_cause_step(bug_steps, |step| reproduces_failure((step, Some(root_cause_step))));
+        bisect_root_cause_step(bug_affected_steps, |step| reproduces_failure((step, Some(root_cause_step))));
     next_root_cause_step.is_some_and(|next_root_cause_step| blamed_steps.contains(&next_root_cause_step))
 }
 
 /// Bisects the steps that the bug affected, to find the step that makes the failure occur: the run
 /// fails if the bug is enabled through that step, but not if it is disabled one affected step sooner.
 /// Returns `None` if the run fails with the bug fully disabled, or passes with it fully enabled.
-fn bisect_root_cause_step(bug_steps: &[u32], mut reproduces_failure: impl FnMut(u32) -> bool) -> Option<u32> {
-    let (mut max_passing_prefix, mut min_failing_prefix) = (0, bug_steps.len());
-    if min_failing_prefix == 0 || reproduces_failure(0) || !reproduces_failure(u32::MAX) {
+fn bisect_root_cause_step(
+    bug_affected_steps: &[u32],
+    mut reproduces_failure: impl FnMut(u32) -> bool,
+) -> Option<u32> {
+    let (mut max_passing_count, mut min_failing_count) = (0, bug_affected_steps.len());
+    if min_failing_count == 0 || reproduces_failure(0) || !reproduces_failure(u32::MAX) {
         return None;
     }
-    while min_failing_prefix - max_passing_prefix > 1 {
-        let middle_prefix = max_passing_prefix.midpoint(min_failing_prefix);
-        match reproduces_failure(bug_steps[middle_prefix - 1]) {
-            true => min_failing_prefix = middle_prefix,
-            false => max_passing_prefix = middle_prefix,
+    while min_failing_count - max_passing_count > 1 {
+        let middle_count = max_passing_count.midpoint(min_failing_count);
+        match reproduces_failure(bug_affected_steps[middle_count - 1]) {
+            true => min_failing_count = middle_count,
+            false => max_passing_count = middle_count,
         }
     }
-    Some(bug_steps[min_failing_prefix - 1])
+    Some(bug_affected_steps[min_failing_count - 1])
 }

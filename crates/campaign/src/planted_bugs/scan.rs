@@ -4,7 +4,7 @@
 //! unfinished one. A campaign's results are accumulated in seed order, and the results of seeds after
 //! the one that ended the campaign are discarded.
 
-use crate::runner::worker::locked;
+use crate::runner::worker::lock_ignoring_poison;
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::panic::resume_unwind;
@@ -17,21 +17,22 @@ struct StartedCampaign<S, T> {
     /// The seeds that no thread has taken.
     remaining_seeds: Range<u64>,
     /// The seed whose result must be accumulated next. `None` if the campaign has ended early.
-    next_seed_to_fold: Option<u64>,
+    next_seed_to_add: Option<u64>,
     /// Results by seed, buffered until the results of all lower seeds have been accumulated.
     buffered_results: BTreeMap<u64, T>,
     accumulator: S,
 }
 
 impl<S, T> StartedCampaign<S, T> {
-    fn add_result(&mut self, seed: u64, result: T, fold_result: impl Fn(&mut S, u64, T) -> bool) {
+    fn add_result(&mut self, seed: u64, result: T, accumulate_result: impl Fn(&mut S, u64, T) -> bool) {
         self.buffered_results.insert(seed, result);
         while let Some((seed, result)) =
-            self.next_seed_to_fold.and_then(|next_seed| self.buffered_results.remove_entry(&next_seed))
+            self.next_seed_to_add.and_then(|next_seed| self.buffered_results.remove_entry(&next_seed))
         {
-            self.next_seed_to_fold = (!fold_result(&mut self.accumulator, seed, result)).then_some(seed + 1);
+            self.next_seed_to_add =
+                (!accumulate_result(&mut self.accumulator, seed, result)).then_some(seed + 1);
         }
-        if self.next_seed_to_fold.is_none() {
+        if self.next_seed_to_add.is_none() {
             self.remaining_seeds = 0..0;
             self.buffered_results.clear();
         }
@@ -65,7 +66,7 @@ impl<I: Iterator<Item = Range<u64>>, S: Default, T> CampaignScheduler<I, S, T> {
         let next_seed = Some(remaining_seeds.start);
         self.started_campaigns.push(StartedCampaign {
             remaining_seeds,
-            next_seed_to_fold: next_seed,
+            next_seed_to_add: next_seed,
             buffered_results: BTreeMap::new(),
             accumulator: S::default(),
         });
@@ -73,15 +74,15 @@ impl<I: Iterator<Item = Range<u64>>, S: Default, T> CampaignScheduler<I, S, T> {
     }
 }
 
-/// Runs the seeds of each campaign until `fold_result` returns true or `abort` is set. `make_worker` creates
+/// Runs the seeds of each campaign until `accumulate_result` returns true or `abort` is set. `make_worker` creates
 /// the function with which a thread runs one seed. Returns the accumulated state of each started
 /// campaign, in campaign order.
-pub(crate) fn run_campaigns<S: Default + Send, T: Send, W: FnMut(u64) -> T>(
+pub(crate) fn run_campaigns_in_parallel<S: Default + Send, T: Send, W: FnMut(u64) -> T>(
     seed_ranges: impl Iterator<Item = Range<u64>> + Send,
     thread_count: usize,
     abort: &AtomicBool,
     make_worker: impl Fn() -> W + Sync,
-    fold_result: impl Fn(&mut S, u64, T) -> bool + Sync,
+    accumulate_result: impl Fn(&mut S, u64, T) -> bool + Sync,
 ) -> Vec<S> {
     let scheduler = Mutex::new(CampaignScheduler {
         unstarted_campaigns: seed_ranges.fuse(),
@@ -90,11 +91,17 @@ pub(crate) fn run_campaigns<S: Default + Send, T: Send, W: FnMut(u64) -> T>(
     let worker_loop = || {
         let (mut run_seed, mut previous_campaign) = (make_worker(), None);
         while !abort.load(Ordering::Relaxed) {
-            let Some((campaign_index, seed)) = locked(&scheduler).take_next_seed(previous_campaign) else {
+            let Some((campaign_index, seed)) =
+                lock_ignoring_poison(&scheduler).take_next_seed(previous_campaign)
+            else {
                 break;
             };
             let result = run_seed(seed);
-            locked(&scheduler).started_campaigns[campaign_index].add_result(seed, result, &fold_result);
+            lock_ignoring_poison(&scheduler).started_campaigns[campaign_index].add_result(
+                seed,
+                result,
+                &accumulate_result,
+            );
             previous_campaign = Some(campaign_index);
         }
     };
@@ -104,7 +111,11 @@ pub(crate) fn run_campaigns<S: Default + Send, T: Send, W: FnMut(u64) -> T>(
             thread.join().unwrap_or_else(|panic| resume_unwind(panic));
         }
     });
-    locked(&scheduler).started_campaigns.drain(..).map(|campaign| campaign.accumulator).collect()
+    lock_ignoring_poison(&scheduler)
+        .started_campaigns
+        .drain(..)
+        .map(|campaign| campaign.accumulator)
+        .collect()
 }
 
 #[cfg(test)]
@@ -134,7 +145,7 @@ mod tests {
     fn results_do_not_depend_on_the_number_of_threads() {
         for thread_count in [0, 1, 2, 7] {
             let (seed_ranges, abort) = ([1..99, 4..4, 4..6, 9..99].into_iter(), AtomicBool::new(false));
-            let results = run_campaigns(
+            let results = run_campaigns_in_parallel(
                 seed_ranges,
                 thread_count,
                 &abort,

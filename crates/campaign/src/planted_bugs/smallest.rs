@@ -60,8 +60,8 @@ fn lowest_failing_seed(results: &DetectionResults, seeds_per_campaign: u64) -> O
         let mut campaigns = (0..).zip(&results.campaigns);
         campaigns.find_map(|(campaign_index, result)| {
             let detection = selector(result)?;
-            // If the detection is an expectation over a whole campaign, its text does not parse as a
-            // property name, and the campaign is skipped.
+            // A campaign can also detect the bug by missing an expectation over all its runs. No single run
+            // shows that, and its text does not parse as a property name, so the campaign is skipped.
             Some((campaign_index * seeds_per_campaign + detection.seeds, detection.what.parse().ok()?))
         })
     };
@@ -114,12 +114,12 @@ mod tests {
     }
 
     #[test]
-    fn missed_aggregate_latency_bound_selects_no_seed_to_shrink() {
-        let missed_bound_campaign = [None, Some((20, "election time p50 at most 1ms"))];
-        assert_eq!(lowest_failing_seed(&detection_results(&[missed_bound_campaign]), 300), None);
+    fn no_seed_is_shrunk_for_a_bug_that_only_raises_latency() {
+        let too_slow_campaign = [None, Some((20, "election time p50 at most 1ms"))];
+        assert_eq!(lowest_failing_seed(&detection_results(&[too_slow_campaign]), 300), None);
         assert_eq!(
             lowest_failing_seed(
-                &detection_results(&[missed_bound_campaign, [None, Some((20, "progress"))]]),
+                &detection_results(&[too_slow_campaign, [None, Some((20, "progress"))]]),
                 300
             ),
             Some((320, Property::Progress))

@@ -11,7 +11,7 @@
 use crate::jobs::batch::Batch;
 use crate::jobs::seeds::SeedRange;
 use crate::planted_bugs::blame_check::{BugFixOptions, with_bug_disabled};
-use crate::planted_bugs::scan::run_campaigns;
+use crate::planted_bugs::scan::run_campaigns_in_parallel;
 use crate::runner::summary::Summary;
 use std::ops::Range;
 use std::sync::atomic::AtomicBool;
@@ -33,7 +33,7 @@ pub const EVALUATION_SIZES: [u64; 5] = [20, 50, 100, 200, 300];
 /// affect the result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DetectionOptions {
-    /// The number of campaigns.
+    /// The number of independent searches for the bug, each on its own range of seeds.
     pub campaigns: u64,
     /// The maximum number of seeds per campaign.
     pub seeds: u64,
@@ -53,7 +53,7 @@ pub enum DetectionGoal<'a> {
 /// A detection of the bug: what failed, and after how many seeds.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Detection {
-    /// The number of seeds run up to the detection.
+    /// The number of seeds that the campaign had run when it detected the bug.
     pub seeds: u64,
     /// The name of the violated property, or the text of the unmet expectation.
     pub what: String,
@@ -62,12 +62,12 @@ pub struct Detection {
 /// The result of one campaign.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CampaignResult {
-    /// The first protocol invariant violation.
+    /// The campaign's first violation of a protocol invariant (an internal rule of Raft), if any.
     pub early: Option<Detection>,
     /// The first safety violation. For a bug that only slows the cluster down, the first failed
     /// evaluation of the campaign's aggregate results.
     pub outcome: Option<Detection>,
-    /// The number of runs.
+    /// The number of seeds that the campaign ran before it ended.
     pub runs: u64,
 }
 
@@ -92,7 +92,7 @@ pub struct DetectionResults {
 pub type DetectionSelector = fn(&CampaignResult) -> Option<&Detection>;
 
 impl DetectionResults {
-    /// The number of campaigns that have no detection of the selected kind.
+    /// The number of campaigns for which `selector` finds no detection of the bug.
     #[must_use]
     pub fn missed_campaign_count(&self, selector: DetectionSelector) -> usize {
         self.campaigns.iter().filter(|result| selector(result).is_none()).count()
@@ -142,7 +142,7 @@ pub fn measure_detection(
     abort: &AtomicBool,
 ) -> DetectionResults {
     run_campaigns_until(batch, detection_goal, options, abort, |result, properties, _| {
-        detected_each_violation_kind(result, properties)
+        found_all_violation_kinds(result, properties)
     })
 }
 
@@ -179,7 +179,7 @@ pub fn measure_detection_within(
 ) -> DetectionResults {
     let has_no_injected_bug = batch.plan(1).system.bug.is_none();
     run_campaigns_until(batch, detection_goal, options, abort, |result, properties, steps_done| {
-        detected_each_violation_kind(result, properties)
+        found_all_violation_kinds(result, properties)
             || steps_done >= step_budget && (has_no_injected_bug || result.first().is_some())
     })
 }
@@ -201,9 +201,9 @@ fn run_campaigns_until(
         let mut runner = (batch.runner)();
         move |seed| run_untraced(runner.as_mut(), batch.plan(seed))
     };
-    let fold_result = |(result, verdicts, steps_done): &mut (CampaignResult, Vec<Verdict>, u64),
-                       seed,
-                       run_result| {
+    let accumulate_result = |(result, verdicts, steps_done): &mut (CampaignResult, Vec<Verdict>, u64),
+                             seed,
+                             run_result| {
         let verdict = expect_supported(run_result);
         result.runs += 1;
         match detection_goal {
@@ -215,7 +215,7 @@ fn run_campaigns_until(
             DetectionGoal::Delay => {
                 verdicts.push(verdict);
                 if EVALUATION_SIZES.contains(&result.runs) {
-                    let failure = first_aggregate_failure(&summarize(batch, seed, verdicts));
+                    let failure = first_failure_across_runs(&summarize(batch, seed, verdicts));
                     result.outcome = failure.map(|failure| Detection { seeds: result.runs, what: failure });
                 }
                 let is_campaign_over = result.outcome.is_some() || result.runs == max_runs;
@@ -229,10 +229,11 @@ fn run_campaigns_until(
     };
     let seed_ranges =
         (0..options.campaigns).map(|campaign_index| campaign_seed_range(options, campaign_index, max_runs));
-    let campaigns = run_campaigns(seed_ranges, options.threads, abort, make_worker, fold_result)
-        .into_iter()
-        .map(|(result, ..)| result)
-        .collect();
+    let campaigns =
+        run_campaigns_in_parallel(seed_ranges, options.threads, abort, make_worker, accumulate_result)
+            .into_iter()
+            .map(|(result, ..)| result)
+            .collect();
     DetectionResults { campaigns }
 }
 
@@ -264,13 +265,13 @@ pub fn count_untriggered(
                 != run_untraced(runner.as_mut(), bug_free_plan)?.digest)
         }
     };
-    let fold_result = |is_triggered: &mut bool, _, digests_differ| {
-        *is_triggered = expect_supported(digests_differ);
-        *is_triggered
+    let accumulate_result = |bug_changed_a_run: &mut bool, _, digests_differ| {
+        *bug_changed_a_run = expect_supported(digests_differ);
+        *bug_changed_a_run
     };
-    run_campaigns(seed_ranges, options.threads, abort, make_worker, fold_result)
+    run_campaigns_in_parallel(seed_ranges, options.threads, abort, make_worker, accumulate_result)
         .into_iter()
-        .filter(|is_triggered| !is_triggered)
+        .filter(|bug_changed_a_run| !bug_changed_a_run)
         .count()
 }
 
@@ -292,7 +293,7 @@ fn expect_supported<T>(result: Result<T, Unsupported>) -> T {
 
 /// Returns true if the campaign has detected a violation of each kind (safety property, protocol
 /// invariant) that occurs among `properties`.
-fn detected_each_violation_kind(result: &CampaignResult, properties: &[Property]) -> bool {
+fn found_all_violation_kinds(result: &CampaignResult, properties: &[Property]) -> bool {
     properties.iter().all(|property| match property.class() {
         PropertyClass::Outcome => result.outcome.is_some(),
         PropertyClass::Early => result.early.is_some(),
@@ -325,16 +326,16 @@ fn record_detections(result: &mut CampaignResult, properties: &[Property], verdi
 
 /// Returns the name of the first check that a campaign's aggregate results fail, if any. The order is:
 /// stalled runs, unmet per-run expectations, then statistical bounds over all runs.
-fn first_aggregate_failure(summary: &Summary) -> Option<String> {
+fn first_failure_across_runs(summary: &Summary) -> Option<String> {
     let stall_failure = (summary.totals.stalled > 0).then(|| Property::Progress.name().to_owned());
     let first_unmet_expectation = || {
         let mut unmet_expectations =
             summary.expectations.iter().filter(|(_, counts)| !counts.over_seeds && counts.unmet > 0);
         unmet_expectations.next().map(|((_, text), _)| text.clone())
     };
-    let first_missed_bound =
+    let first_unmet_quantile =
         || summary.bound_results().find(|(_, bound)| !bound.held).map(|(_, bound)| bound.what);
-    stall_failure.or_else(first_unmet_expectation).or_else(first_missed_bound)
+    stall_failure.or_else(first_unmet_expectation).or_else(first_unmet_quantile)
 }
 
 #[cfg(test)]
@@ -352,7 +353,7 @@ mod tests {
     }
 
     #[test]
-    fn seeds_to_detection_quantile_ranks_campaigns_that_missed_the_bug_last() {
+    fn quantile_ranks_campaigns_that_missed_the_bug_last() {
         let results = results_detected_after(&[Some(9), None, Some(1), Some(4)]);
         let quantile = |percent| results.quantile(CampaignResult::first, percent);
         assert_eq!([1, 25, 50, 75, 76].map(quantile), [Some(1), Some(1), Some(4), Some(9), None]);

@@ -24,7 +24,7 @@ pub(crate) use crate::recording::recorder::ConditionHistory;
 
 use crate::recording::indexed_trace::IndexedTrace;
 use crate::recording::node_history::{NodeFaults, NodeHistory, NodeState, Timers};
-use crate::recording::recorder::{DetailLevel, Recorder, RecordingObserver};
+use crate::recording::recorder::{OptionalDetail, Recorder, RecordingObserver};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -49,7 +49,7 @@ pub use crate::compat::recording::*;
 /// scenario action, and numbers these observations from 0.
 pub type Moment = usize;
 
-/// The time, step and trace length at one recorded point of a run.
+/// The time, step and trace length at one `Moment`, a point at which the cluster was observed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MomentInfo {
     /// Virtual time in nanoseconds.
@@ -93,9 +93,9 @@ pub struct Recording {
     /// For each node, the faults still active at the end of the run.
     final_faults: Vec<NodeFaults>,
     /// The checker's violations, each with the evidence that supports it.
-    checker_findings: Findings,
+    checker_violations: Findings,
     /// The steps in which the injected bug changed a node's behaviour.
-    bug_trigger_steps: Vec<At>,
+    bug_affected_steps: Vec<At>,
     lease_status: LeaseStatus,
     record_contents: Vec<RecordContent>,
     node_log_output: NodeLog,
@@ -121,7 +121,7 @@ pub fn record(
     plan: Plan,
     settings: &Settings,
 ) -> Result<(Verdict, Recording), Unsupported> {
-    record_with_detail(runner, plan, settings, u32::MAX, DetailLevel::default())
+    record_then_add_detail(runner, plan, settings, u32::MAX, OptionalDetail::default())
 }
 
 /// Like [`record()`], but stops the run after `last_step` at the latest.
@@ -138,12 +138,12 @@ pub fn record_until(
     settings: &Settings,
     last_step: u32,
 ) -> Result<(Verdict, Recording), Unsupported> {
-    record_with_detail(
+    record_then_add_detail(
         runner,
         plan,
         settings,
         last_step,
-        DetailLevel { include_node_log: true, ..DetailLevel::default() },
+        OptionalDetail { include_node_log: true, ..OptionalDetail::default() },
     )
 }
 
@@ -157,37 +157,39 @@ pub fn record_with_contents(
     plan: Plan,
     settings: &Settings,
 ) -> Result<(Verdict, Recording), Unsupported> {
-    record_with_detail(
+    record_then_add_detail(
         runner,
         plan,
         settings,
         u32::MAX,
-        DetailLevel { include_node_log: true, include_record_contents: true, ..DetailLevel::default() },
+        OptionalDetail { include_node_log: true, include_record_contents: true, ..OptionalDetail::default() },
     )
 }
 
-fn record_with_detail(
+fn record_then_add_detail(
     runner: &mut dyn Runner,
     plan: Plan,
     settings: &Settings,
     last_step: u32,
-    detail_level: DetailLevel,
+    detail_level: OptionalDetail,
 ) -> Result<(Verdict, Recording), Unsupported> {
-    let (verdict, recording) = record_once(runner, plan.clone(), settings, last_step, detail_level.clone())?;
-    let needed_detail_level = second_pass::needed_detail(&detail_level, &plan, &verdict, &recording);
-    if needed_detail_level == detail_level {
+    let (verdict, recording) =
+        run_and_record(runner, plan.clone(), settings, last_step, detail_level.clone())?;
+    let detail_for_explanation =
+        second_pass::detail_to_explain_run(&detail_level, &plan, &verdict, &recording);
+    if detail_for_explanation == detail_level {
         return Ok((verdict, recording));
     }
     drop((verdict, recording));
-    record_once(runner, plan, settings, last_step, needed_detail_level)
+    run_and_record(runner, plan, settings, last_step, detail_for_explanation)
 }
 
-fn record_once(
+fn run_and_record(
     runner: &mut dyn Runner,
     plan: Plan,
     settings: &Settings,
     last_step: u32,
-    detail_level: DetailLevel,
+    detail_level: OptionalDetail,
 ) -> Result<(Verdict, Recording), Unsupported> {
     let election_timeout_min = plan.timing.election_timeout_min;
     let election_timeout_max = plan.timing.election_timeout_max;
@@ -256,7 +258,7 @@ impl Recording {
     /// violation of `property`.
     #[must_use]
     pub fn evidence(&self, property: Property) -> &[Evidence] {
-        self.checker_findings.evidence(property)
+        self.checker_violations.evidence(property)
     }
 
     /// Returns the steps in which a deliberately injected bug changed a node's behaviour, if the system
@@ -264,7 +266,7 @@ impl Recording {
     /// that builds explanations must not read it.
     #[must_use]
     pub fn bug_steps(&self) -> &[At] {
-        &self.bug_trigger_steps
+        &self.bug_affected_steps
     }
 
     /// Returns whether leaders serve lease-based reads, and whether clock drift stayed within the bound
@@ -336,13 +338,14 @@ impl Recording {
         change_count.checked_sub(1).map_or_else(Timers::default, |i| timer_changes[i].1)
     }
 
-    /// The minimum election timeout.
+    /// Returns the minimum election timeout that the run was configured with, in nanoseconds.
     #[must_use]
     pub fn election_timeout_min(&self) -> Nanos {
         self.election_timeout_min
     }
 
-    /// The faults that affect a node at the end of the run. `None` if the final state was not observed.
+    /// Returns the faults that still affect `node` at the end of the run, or `None` if the cluster was
+    /// not observed then.
     #[must_use]
     pub fn final_faults(&self, node: NodeId) -> Option<NodeFaults> {
         self.final_faults.get(node.slot()).copied()

@@ -15,8 +15,7 @@ pub use crate::compat::recording_node_history::*;
 /// The recorded history of one node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NodeHistory {
-    /// The node's state changes, in order: each new state, with the moment from which the state
-    /// applies.
+    /// Each state of the node, in order, with the point in the run at which the node entered it.
     pub frames: Vec<(Moment, NodeState)>,
     /// The log in memory. Empty while the node is down.
     pub memory: LogHistory,
@@ -55,7 +54,7 @@ pub struct NodeState {
 /// The deadlines of a node's timers. A timer that is not running has `None`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Timers {
-    /// The election timer.
+    /// The time at which the election timer expires, in nanoseconds.
     pub election: Option<Nanos>,
     /// The deadline of the periodic timer, which a leader typically uses for heartbeats.
     pub interval: Option<Nanos>,

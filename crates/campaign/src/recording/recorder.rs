@@ -29,12 +29,12 @@ use whitewater_sim::trace::{NodeLog, Record};
 pub(super) struct RecordingObserver {
     pub(super) recorder: Rc<RefCell<Recorder>>,
     pub(super) last_step: u32,
-    pub(super) detail_level: DetailLevel,
+    pub(super) detail_level: OptionalDetail,
 }
 
 /// Selects the optional, costly data to record in addition to the trace and the node states.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct DetailLevel {
+pub(super) struct OptionalDetail {
     /// Whether to record the nodes' diagnostic log output.
     pub(super) include_node_log: bool,
     /// Whether to record the full contents of trace records, such as the entries in a message.
@@ -49,12 +49,12 @@ pub(super) struct DetailLevel {
 pub(crate) struct ConditionHistory {
     pub(crate) quantifier: Quantifier,
     pub(crate) condition: Condition,
-    pub(crate) value_changes: Vec<(Moment, bool)>,
+    pub(crate) truth_changes: Vec<(Moment, bool)>,
 }
 
 impl RunObserver for RecordingObserver {
     fn sees(&mut self, cluster: &dyn ClusterState) -> ControlFlow<()> {
-        self.recorder.borrow_mut().record_moment(cluster);
+        self.recorder.borrow_mut().record_cluster_changes(cluster);
         if cluster.step() < self.last_step { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
     }
 
@@ -68,8 +68,8 @@ impl RunObserver for RecordingObserver {
 
     fn ends(&mut self, cluster: &dyn ClusterState) {
         let mut recorder = self.recorder.borrow_mut();
-        recorder.checker_findings = cluster.findings().cloned().unwrap_or_default();
-        recorder.bug_trigger_steps = cluster.mistakes().to_vec();
+        recorder.checker_violations = cluster.findings().cloned().unwrap_or_default();
+        recorder.bug_affected_steps = cluster.mistakes().to_vec();
         recorder.quorum_sizes = cluster.quorum_sizes();
         recorder.lease_status = cluster.leases();
         recorder.record_contents = cluster.contents().to_vec();
@@ -91,15 +91,15 @@ fn node_faults(cluster: &dyn ClusterState, node: NodeId) -> NodeFaults {
     }
 }
 
-/// A recording in progress.
+/// Collects the changes to every node's state during a run, from which a `Recording` is built.
 #[derive(Debug, Default)]
 pub(super) struct Recorder {
     moments: Vec<MomentInfo>,
     node_recorders: Vec<NodeRecorder>,
     snapshot_metadata_by_index: BTreeMap<(NodeId, Index), Vec<u8>>,
     final_faults: Vec<NodeFaults>,
-    checker_findings: Findings,
-    bug_trigger_steps: Vec<At>,
+    checker_violations: Findings,
+    bug_affected_steps: Vec<At>,
     lease_status: LeaseStatus,
     quorum_sizes: QuorumSizes,
     record_contents: Vec<RecordContent>,
@@ -119,7 +119,7 @@ struct NodeRecorder {
     last_state: NodeState,
     last_seen_step: u32,
     /// Whether the node had finished its current step when it was last observed.
-    step_ended: bool,
+    was_step_finished: bool,
     memory_log: Vec<Entry>,
     disk_log: Vec<Entry>,
     disk_snapshot_index: Index,
@@ -127,10 +127,10 @@ struct NodeRecorder {
 }
 
 impl Recorder {
-    pub(super) fn new(node_count: u8, detail_level: &DetailLevel) -> Self {
+    pub(super) fn new(node_count: u8, detail_level: &OptionalDetail) -> Self {
         let node_recorders = (0..node_count).map(|_| NodeRecorder::default()).collect();
         let empty_history =
-            |(quantifier, condition)| ConditionHistory { quantifier, condition, value_changes: Vec::new() };
+            |(quantifier, condition)| ConditionHistory { quantifier, condition, truth_changes: Vec::new() };
         Self {
             node_recorders,
             condition_histories: detail_level.tracked_conditions.iter().cloned().map(empty_history).collect(),
@@ -139,12 +139,12 @@ impl Recorder {
     }
 
     /// Observes the cluster once, and appends whatever changed since the previous observation.
-    pub(super) fn record_moment(&mut self, cluster: &dyn ClusterState) {
+    pub(super) fn record_cluster_changes(&mut self, cluster: &dyn ClusterState) {
         let moment = self.moments.len();
         let mut ended_step = None;
         for (node, node_recorder) in (0..).map(NodeId).zip(&mut self.node_recorders) {
             let old_snapshot_index = node_recorder.disk_snapshot_index;
-            if let Some(step) = node_recorder.record_node(cluster, node, moment) {
+            if let Some(step) = node_recorder.record_node_changes(cluster, node, moment) {
                 ended_step = Some((step, node));
             }
             if node_recorder.disk_snapshot_index != old_snapshot_index {
@@ -156,8 +156,8 @@ impl Recorder {
         }
         for history in &mut self.condition_histories {
             let is_true = cluster.satisfies(&history.condition);
-            if is_true != history.value_changes.last().is_some_and(|(_, was_true)| *was_true) {
-                history.value_changes.push((moment, is_true));
+            if is_true != history.truth_changes.last().is_some_and(|(_, was_true)| *was_true) {
+                history.truth_changes.push((moment, is_true));
             }
         }
         self.moments.push(MomentInfo { time: cluster.time(), ended: ended_step, noted: cluster.noted() });
@@ -194,8 +194,8 @@ impl Recorder {
             crash_keeps_write_order: true,
             wipe_recovery_node_mask: 0,
             final_faults: self.final_faults,
-            checker_findings: self.checker_findings,
-            bug_trigger_steps: self.bug_trigger_steps,
+            checker_violations: self.checker_violations,
+            bug_affected_steps: self.bug_affected_steps,
             lease_status: self.lease_status,
             quorum_sizes: self.quorum_sizes,
             record_contents: self.record_contents,
@@ -210,16 +210,22 @@ impl Recorder {
 impl NodeRecorder {
     /// Records the changes to one node's state and logs. Returns the number of the step that the node
     /// has finished since the previous observation, if any.
-    fn record_node(&mut self, cluster: &dyn ClusterState, node: NodeId, moment: Moment) -> Option<u32> {
+    fn record_node_changes(
+        &mut self,
+        cluster: &dyn ClusterState,
+        node: NodeId,
+        moment: Moment,
+    ) -> Option<u32> {
         let (process, disk_contents) = (cluster.server(node), cluster.stored(node));
         let has_restarted = process.life != self.last_state.life;
         let went_down = self.last_state.up && (has_restarted || !process.up);
-        let step_ended = !process.blocked && process.up;
-        let step_just_ended = step_ended && (process.step != self.last_seen_step || !self.step_ended);
+        let is_step_finished = !process.blocked && process.up;
+        let step_just_ended =
+            is_step_finished && (process.step != self.last_seen_step || !self.was_step_finished);
         if process.step != self.last_seen_step && self.last_state.role == Role::Leader {
             self.leader_clock_readings.push((process.step, process.clock));
         }
-        (self.last_seen_step, self.step_ended) = (process.step, step_ended);
+        (self.last_seen_step, self.was_step_finished) = (process.step, is_step_finished);
         let timers = Timers { election: process.election, interval: process.interval };
         if self.timer_changes.last().is_none_or(|(_, previous_timers)| *previous_timers != timers) {
             self.timer_changes.push((moment, timers));
@@ -315,7 +321,7 @@ impl NodeRecorder {
         &mut self,
         cluster: &dyn ClusterState,
         node: NodeId,
-        force_read: bool,
+        always_reread_disk: bool,
         moment: Moment,
     ) {
         let DiskContents { covered: snapshot_index, log, unsynced: unsynced_write_count, .. } =
@@ -327,7 +333,7 @@ impl NodeRecorder {
         if same_log_end
             && !snapshot_changed
             && unsynced_write_count == self.unsynced_write_count
-            && !force_read
+            && !always_reread_disk
         {
             return;
         }

@@ -6,7 +6,7 @@
 
 use crate::recording::Recording;
 use crate::recording::indexed_trace::is_receipt_of;
-use crate::recording::recorder::DetailLevel;
+use crate::recording::recorder::OptionalDetail;
 use std::collections::BTreeSet;
 use whitewater_check::types::{Command, Entry, Index};
 use whitewater_scenario::plan::{Expect, Plan, Quantifier};
@@ -17,18 +17,18 @@ use whitewater_sim::verdict::Verdict;
 
 /// Returns the level of detail needed to explain this run. The result includes any log output and
 /// record contents that `recorded_detail` already selects.
-pub(super) fn needed_detail(
-    recorded_detail: &DetailLevel,
+pub(super) fn detail_to_explain_run(
+    recorded_detail: &OptionalDetail,
     plan: &Plan,
     verdict: &Verdict,
     recording: &Recording,
-) -> DetailLevel {
+) -> OptionalDetail {
     let has_failure = verdict.failures().next().is_some();
-    DetailLevel {
+    OptionalDetail {
         include_node_log: recorded_detail.include_node_log
             || has_failure && may_have_lost_metadata(recording),
         include_record_contents: recorded_detail.include_record_contents
-            || has_failure && has_altered_entry(recording),
+            || has_failure && has_corrupted_entry(recording),
         tracked_conditions: if has_failure { Vec::new() } else { unmet_conditions(plan, verdict) },
     }
 }
@@ -63,7 +63,7 @@ fn may_have_lost_metadata(recording: &Recording) -> bool {
 /// Returns true if a follower stored an entry from an AppendEntries that no node had ever created,
 /// so the entry was corrupted during replication. Only the message contents can show whether the
 /// sender or the receiver corrupted the entry.
-fn has_altered_entry(recording: &Recording) -> bool {
+fn has_corrupted_entry(recording: &Recording) -> bool {
     let entry_identity =
         |(index, entry): (Index, &Entry)| (index, entry.term, entry.command.map(Command::word));
     let (mut received_entries, mut created_entries) = (BTreeSet::new(), BTreeSet::new());

@@ -15,7 +15,7 @@ use whitewater_sim::verdict::{StepDigest, Verdict};
 /// A determinism failure: two runs with the same seed produced different results.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Difference {
-    /// The seed.
+    /// The seed whose two runs differed.
     pub seed: u64,
     /// The first step, in the order in which steps completed, at which the digests of the two runs
     /// differ. `None` if only the final digests differ.
@@ -52,8 +52,8 @@ fn find_difference(first_run: &Verdict, second_run: &Verdict) -> Option<Differen
     (!is_identical).then_some(Difference { seed: first_run.seed, step, digests })
 }
 
-/// Keeps only the first line of each message in a panic finding. The traceback and log lines that
-/// follow vary with the moment at which a hung step is interrupted.
+/// If the failure is a panic, keeps only the first line of each message. The traceback and log
+/// lines that follow depend on when a hung step is interrupted, so they differ between runs.
 fn without_panic_details(mut finding: Finding) -> Finding {
     if finding.property == Property::Panicked {
         for detail in &mut finding.facts {

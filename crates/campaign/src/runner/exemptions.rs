@@ -13,7 +13,7 @@ use whitewater_sim::verdict::{Outcome, Verdict};
 
 /// The maximum number of distinct failure causes kept that match no known failure. A limit is needed
 /// because a panic message, and so the cause, can differ in every run.
-const MAX_UNKNOWN_FAILURE_CAUSES: usize = 256;
+const MAX_NEW_FAILURE_CAUSES: usize = 256;
 
 impl Batch<'_> {
     /// Creates a runner that applies the scenario's waivers and known failures.
@@ -82,15 +82,16 @@ pub struct CauseCounts {
     pub new: BTreeMap<Cause, CauseOccurrences>,
     /// The number of runs that had known failures and no others.
     pub known_runs: u64,
-    /// The optional checks that were exercised in any run. `None` if unknown.
+    /// The checks, among those that not every system supports, that at least one run performed. `None`
+    /// if unknown.
     #[doc(hidden)]
     pub exercised: Option<ExercisedChecks>,
     /// The runs that could not run a recovery stage or a liveness probe (a retry of an unfinished
     /// request on the recovered cluster), keyed by the reason.
     #[doc(hidden)]
     pub omitted_probes: BTreeMap<String, CauseOccurrences>,
-    /// Maps the cause of a stall to the known-failure entries in the legacy format that it supersedes.
-    /// Filled only while the list of known failures is being recorded.
+    /// For each cause of a liveness failure, the known-failure entries that name the same failure in an
+    /// earlier release's format. Filled only while the list of known failures is being recorded.
     #[doc(hidden)]
     pub replaces: BTreeMap<Cause, BTreeSet<Cause>>,
 }
@@ -126,8 +127,8 @@ impl CauseCounts {
     /// Records that the run's stall causes in the current format supersede its stall causes in the legacy
     /// format. A legacy cause ends with the scenario name, and occurs only if the known-failures list has
     /// such an entry from an earlier release.
-    fn record_superseded_stall_causes(&mut self, scenario: &Scenario, causes: &[Cause]) {
-        // Unmet expectations are filed under `progress` too, but are not stalls.
+    fn map_legacy_stall_causes(&mut self, scenario: &Scenario, causes: &[Cause]) {
+        // Causes of unmet expectations also use the `progress` property, but are not liveness failures.
         let is_stall =
             |cause: &&Cause| cause.property() == Property::Progress && !cause.text().starts_with("unmet `");
         let scenario_suffix = format!(" in {}", scenario.name());
@@ -139,7 +140,7 @@ impl CauseCounts {
     }
 
     fn evict_excess_causes(&mut self) {
-        while self.new.len() > MAX_UNKNOWN_FAILURE_CAUSES {
+        while self.new.len() > MAX_NEW_FAILURE_CAUSES {
             // Evict by sort order, not by age, so that the same causes remain in any order of runs.
             self.new.pop_last();
         }
@@ -170,7 +171,7 @@ impl CauseLog {
             counts.omitted_probes.entry(reason.to_owned()).or_default().merge(&occurrence);
         }
         if scenario.exemptions().accepts_all_causes() {
-            counts.record_superseded_stall_causes(scenario, &causes);
+            counts.map_legacy_stall_causes(scenario, &causes);
         }
         // If a run has failure causes but still passes, all of those causes are known failures.
         counts.known_runs += u64::from(!causes.is_empty() && verdict.outcome() == Outcome::Held);

@@ -43,7 +43,7 @@ impl FinishedRun {
         }
     }
 
-    /// A run that the system refused.
+    /// Creates the result for a seed that did not run, because the system does not support its plan.
     pub(crate) fn rejected(job_index: usize, seed: u64, reason: Unsupported) -> Self {
         Self {
             job_index,

@@ -9,7 +9,7 @@ use crate::runner::determinism::Difference;
 use crate::runner::exemptions::{CauseCounts, CauseLog};
 use crate::runner::finished::FinishedRun;
 use crate::runner::summary::Summary;
-use crate::runner::worker::{Worker, locked};
+use crate::runner::worker::{Worker, lock_ignoring_poison};
 use crate::why::{Explanation, Line, run_and_explain};
 use std::panic::resume_unwind;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -41,7 +41,7 @@ const ABORT_POLL_INTERVAL: Duration = Duration::from_millis(100);
 pub struct RunOptions {
     /// The settings of each run.
     pub settings: Settings,
-    /// Whether each run is done twice and compared.
+    /// Whether to check determinism by running each seed twice and comparing the runs.
     pub twice: bool,
     /// Whether to explain the reported failures, which requires rerunning them.
     pub tells_why: bool,
@@ -131,7 +131,9 @@ fn run_worker(
     options: &RunOptions,
     result_sender: &SyncSender<FinishedRun>,
 ) {
-    while let Some((batch_index, seed)) = worker.next_run(|| locked(seed_queue).take_in_scenario_order()) {
+    while let Some((batch_index, seed)) =
+        worker.next_run(|| lock_ignoring_poison(seed_queue).take_in_scenario_order())
+    {
         let batch = &batches[batch_index];
         let keep_trace = options.settings.keep == TraceRetention::All && batch.seeds.count() == 1;
         let mut run = worker.run(batch_index, batch, seed, options.twice);
@@ -188,7 +190,7 @@ fn collect_summaries(
     let (mut finished_count, mut failed_count) = (0, 0);
     let mut remaining_runs: Vec<u128> = batches.iter().map(|batch| batch.seeds.count()).collect();
     let mut skipped_runs = vec![0; batches.len()];
-    let mut next_to_report = 0;
+    let mut next_batch_to_report = 0;
     for run in finished_runs {
         let batch_index = run.job_index;
         skipped_runs[batch_index] += u128::from(run.result.is_err());
@@ -201,16 +203,16 @@ fn collect_summaries(
         on_event(RunEvent::Run { done: finished_count, total: total_runs, failed: failed_count });
         remaining_runs[batch_index] -= 1;
         // Batches can finish out of order. Each is held back until all earlier ones are reported.
-        while remaining_runs.get(next_to_report) == Some(&0) {
-            summaries[next_to_report].skip_runs(skipped_runs[next_to_report]);
-            explain_failures(&batches[next_to_report], options, &mut summaries[next_to_report]);
-            on_event(RunEvent::Leg(next_to_report, &summaries[next_to_report]));
-            next_to_report += 1;
+        while remaining_runs.get(next_batch_to_report) == Some(&0) {
+            summaries[next_batch_to_report].skip_runs(skipped_runs[next_batch_to_report]);
+            explain_failures(&batches[next_batch_to_report], options, &mut summaries[next_batch_to_report]);
+            on_event(RunEvent::Leg(next_batch_to_report, &summaries[next_batch_to_report]));
+            next_batch_to_report += 1;
         }
     }
     // After an abort, finalize the batches that were never completed.
     for ((batch, summary), skipped_count) in
-        batches.iter().zip(&mut summaries).zip(skipped_runs).skip(next_to_report)
+        batches.iter().zip(&mut summaries).zip(skipped_runs).skip(next_batch_to_report)
     {
         summary.skip_runs(skipped_count);
         explain_failures(batch, options, summary);
@@ -224,7 +226,7 @@ fn explain_failures(batch: &Batch<'_>, options: &RunOptions, summary: &mut Summa
     if !options.tells_why {
         return;
     }
-    let mut differences = Vec::new();
+    let mut determinism_failures = Vec::new();
     for failed_run in [&mut summary.violation, &mut summary.missed].into_iter().flatten() {
         if failed_run.events > MAX_EVENTS_FOR_EXPLANATION {
             _ = summary.stories.insert(failed_run.seed, run_too_long_notice(failed_run));
@@ -239,10 +241,10 @@ fn explain_failures(batch: &Batch<'_>, options: &RunOptions, summary: &mut Summa
             _ = summary.stories.insert(failed_run.seed, explanation);
         } else if !memory::ran_out_of_memory(failed_run) {
             let digests = (failed_run.digest, rerun.digest);
-            differences.push(Difference { seed: failed_run.seed, step: None, digests });
+            determinism_failures.push(Difference { seed: failed_run.seed, step: None, digests });
         }
     }
-    differences.into_iter().for_each(|difference| summary.add_difference(difference));
+    determinism_failures.into_iter().for_each(|difference| summary.add_difference(difference));
 }
 
 /// The notice shown instead of an explanation for a run with too many events.

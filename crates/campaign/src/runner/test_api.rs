@@ -9,7 +9,7 @@
 
 use crate::atomic_file;
 use crate::failures::capsule::capsule;
-use crate::failures::finding::primary_finding;
+use crate::failures::finding::failure_to_report;
 use crate::failures::group::FailureGroup;
 use crate::jobs::batch::{Batch, Overrides, RunnerFactory};
 use crate::jobs::seeds::SeedRange;
@@ -205,7 +205,7 @@ impl Trial<'_> {
         let plan = batch.plan(seed);
         let verdict = batch.new_runner().run(plan.clone(), &settings).ok()?;
         let file_name = FailureGroup::from_verdict(self.scenario, &verdict)?.file_name(batch.scenario.name());
-        let capsule_text = capsule(batch, &plan, &verdict, primary_finding(&verdict)?.as_ref(), None);
+        let capsule_text = capsule(batch, &plan, &verdict, failure_to_report(&verdict)?.as_ref(), None);
         let file = Path::new(self.capsules).join(file_name);
         fs::create_dir_all(self.capsules).and_then(|()| atomic_file::write(&file, capsule_text)).ok()?;
         Some(file)

@@ -29,9 +29,9 @@ impl<'a> Worker<'a> {
         Self { settings, monitor, is_stopped, runners_by_system: BTreeMap::new() }
     }
 
-    /// Takes the next run with `take_run`. Returns `None` if none is left or the campaign was stopped.
-    pub(crate) fn next_run<T>(&self, take_run: impl FnOnce() -> Option<T>) -> Option<T> {
-        if self.is_stopped.load(Ordering::Relaxed) { None } else { take_run() }
+    /// Takes the next run with `take_next_run`. Returns `None` if none is left or the campaign was stopped.
+    pub(crate) fn next_run<T>(&self, take_next_run: impl FnOnce() -> Option<T>) -> Option<T> {
+        if self.is_stopped.load(Ordering::Relaxed) { None } else { take_next_run() }
     }
 
     /// Runs a seed. If `check_determinism` is set, runs the seed again on a new runner and records in the result
@@ -76,7 +76,7 @@ impl<'a> Worker<'a> {
 }
 
 impl Drop for Worker<'_> {
-    /// If this thread panics, the other threads stop.
+    /// Stops the whole campaign if this worker is dropped because its thread is panicking.
     fn drop(&mut self) {
         if thread::panicking() {
             self.is_stopped.store(true, Ordering::Relaxed);
@@ -91,6 +91,6 @@ fn new_runner(batch: &Batch<'_>, monitor: &Arc<RunMonitor>) -> Box<dyn Runner> {
 }
 
 /// Locks a mutex, ignoring poisoning. This is safe because no thread leaves the data inconsistent.
-pub(crate) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(crate) fn lock_ignoring_poison<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -6,8 +6,8 @@
 //! to escape local minima. All random values are derived from the plan's seed, so the search is
 //! deterministic.
 
-use crate::shrink::candidate::{RUN_STARTUP_WORK, randomness_cost};
-use crate::shrink::scripted::{due_time, with_constant_delays};
+use crate::shrink::candidate::{STARTUP_COST_IN_STEPS, randomness_cost};
+use crate::shrink::scripted::{scheduled_time, with_constant_delays};
 use crate::shrink::simplify::without_nodes;
 use crate::shrink::{Candidate, MS, Shrinker};
 use std::ops::Range;
@@ -26,11 +26,12 @@ const MAX_MUTATIONS_PER_ROUND: u64 = 6_000;
 /// the full temperature with probability 1/8, and so on.
 const INITIAL_TEMPERATURE: u64 = 24;
 
-/// The number of mutations after which the filters that select the current run's messages are
-/// recomputed.
+/// How many mutations are tried before the list of the run's messages, from which a mutation picks
+/// one to interfere with, is rebuilt.
 const MESSAGE_FILTER_REFRESH_INTERVAL: usize = 400;
 
-/// The minimum number of per-message faults for which `replace_message_faults` is tried.
+/// The minimum number of faults on individual messages at which the shrinker tries to remove them
+/// all at once.
 const MIN_MESSAGE_FAULTS_TO_REPLACE: usize = 4;
 
 impl Shrinker<'_> {
@@ -49,7 +50,8 @@ impl Shrinker<'_> {
         self.current =
             less_random_candidate.clone().filter(|_| use_less_random).unwrap_or_else(|| self.best.clone());
         // A longer run costs more per mutation, so fewer mutations fit into the work limit.
-        let mutation_count = (max_work / (u64::from(self.current.failure_point.step) + RUN_STARTUP_WORK))
+        let mutation_count = (max_work
+            / (u64::from(self.current.failure_point.step) + STARTUP_COST_IN_STEPS))
             .min(MAX_MUTATIONS_PER_ROUND);
         // Each round uses its own range of mutation numbers, so that rounds draw different mutations.
         self.anneal(round * MAX_MUTATIONS_PER_ROUND..round * MAX_MUTATIONS_PER_ROUND + mutation_count);
@@ -68,7 +70,7 @@ impl Shrinker<'_> {
     /// Removes all faults on individual messages at once, then mutates the remaining actions until the
     /// failure reappears. Such faults often serve only to reproduce the original run's timing together, so
     /// removing any single one of them loses the failure.
-    pub(super) fn replace_message_faults(&mut self, round: u64) {
+    pub(super) fn retry_without_message_faults(&mut self, round: u64) {
         let is_message_fault =
             |timeline_entry: &TimelineEntry| matches!(timeline_entry.act, Action::Intercept(..));
         let fault_count =
@@ -82,12 +84,13 @@ impl Shrinker<'_> {
         base_plan.timeline.retain(|timeline_entry| !is_message_fault(timeline_entry));
         // Without the original timing, the failure may occur later.
         base_plan.run_for += 50 * MS;
-        let (action_kinds, max_cost) = (self.example_actions.clone(), self.best.cost);
+        let (action_kinds, max_cost) = (self.action_templates.clone(), self.best.cost);
         let rng_key = Key::new(base_plan.seed, KeyPurpose::Scenario, (1 << 32) + 1 + round);
         let mut mutated_plans = (0..).map(|mutation_number| {
             let mut rng = KeyedRng::new(rng_key.subkey(mutation_number));
             let mut plan = mutate(&base_plan, &[], &action_kinds, &mut rng);
-            // Election timers are usually disabled in a scripted plan, so add up to two elections.
+            // Once a plan lists every action explicitly, its election timers are usually off, so add up to two
+            // forced elections.
             for _ in 0..rng.next_below(3) {
                 let (trigger, action) = (
                     Trigger::At(random_time_near_action(&plan, &mut rng)),
@@ -137,7 +140,7 @@ impl Shrinker<'_> {
         message_filters: &[MessageFilter],
     ) -> Option<u64> {
         let Candidate { plan, cost, .. } = self.current.clone();
-        let action_kinds = self.example_actions.clone();
+        let action_kinds = self.action_templates.clone();
         // Give the mutated plan more time to fail, unless the failure is only detected at the end of the
         // run.
         let run_duration = if self.fails_at_end_of_run() { plan.run_for } else { plan.run_for * 2 + 20 * MS };
@@ -232,7 +235,7 @@ fn mutate(
     }
     // Sort the timeline again: mutations append and move actions, but the other shrinking passes expect
     // time order.
-    plan.timeline.sort_by_key(due_time);
+    plan.timeline.sort_by_key(scheduled_time);
     plan
 }
 
@@ -301,7 +304,7 @@ fn mutate_once(
 /// A random time close to one of the plan's actions.
 pub(super) fn random_time_near_action(plan: &Plan, rng: &mut KeyedRng) -> Nanos {
     let timeline_index = rng.next_below(plan.timeline.len().max(1));
-    let time = plan.timeline.get(timeline_index).map_or(0, due_time);
+    let time = plan.timeline.get(timeline_index).map_or(0, scheduled_time);
     let time_shift = rng.choose(&[0, 0, 1, 2, 4, 6, 8, 10, 14, 20, 30, 60]) * MS / 2;
     if rng.next_below(2) == 0 { time.saturating_add(time_shift) } else { time.saturating_sub(time_shift) }
 }
@@ -325,7 +328,7 @@ fn vary_action(action: &Action, plan: &Plan, rng: &mut KeyedRng) -> Action {
     }
     let new_target = random_node(plan, rng);
     match action.target().filter(|_| matches!(action, Action::Administer(..)) && rng.next_below(2) == 0) {
-        Some(target) => retarget(action, target, plan, rng),
+        Some(target) => with_new_target(action, target, plan, rng),
         None => action.with_target(new_target),
     }
 }
@@ -333,7 +336,7 @@ fn vary_action(action: &Action, plan: &Plan, rng: &mut KeyedRng) -> Action {
 /// Returns the action with `target` as its target. A leadership transfer also gets a random new leader,
 /// and a membership change gets one voter added or removed.
 #[expect(clippy::wildcard_enum_match_arm, reason = "only these acts have more than a target")]
-fn retarget(action: &Action, target: Target, plan: &Plan, rng: &mut KeyedRng) -> Action {
+fn with_new_target(action: &Action, target: Target, plan: &Plan, rng: &mut KeyedRng) -> Action {
     let request = match action {
         Action::Administer(_, AdminRequest::Transfer(_)) => AdminRequest::Transfer(random_node(plan, rng)),
         // Add or remove one voter.
@@ -358,18 +361,18 @@ pub(super) fn random_timeline_entry(
     rng: &mut KeyedRng,
 ) -> TimelineEntry {
     let target = random_node(plan, rng);
-    let (client, store_key) = (1 + rng.next_below(2) as u32, 0);
+    let (client, kv_store_key) = (1 + rng.next_below(2) as u32, 0);
     // Cases 14 and above intercept a message, so they are possible only if there is a message filter.
     let action = match rng.next_below(if message_filters.is_empty() { 14 } else { 19 }) {
         0..3 => Action::Timeout(target),
-        3 => Action::Ask(target, client, ScriptedRequest::Put(store_key)),
+        3 => Action::Ask(target, client, ScriptedRequest::Put(kv_store_key)),
         4 => Action::Ask(
             target,
             client,
             rng.choose(&[
-                ScriptedRequest::Get(store_key),
+                ScriptedRequest::Get(kv_store_key),
                 ScriptedRequest::Again,
-                ScriptedRequest::Append(store_key),
+                ScriptedRequest::Append(kv_store_key),
             ]),
         ),
         5 => Action::Crash(target),
@@ -378,7 +381,7 @@ pub(super) fn random_timeline_entry(
         9 if rng.next_below(2) == 0 => Action::Pause(target),
         9 => Action::StallDisk(target),
         10..14 if action_kinds.is_empty() => Action::Crash(target),
-        10..14 => retarget(&action_kinds[rng.next_below(action_kinds.len())], target, plan, rng),
+        10..14 => with_new_target(&action_kinds[rng.next_below(action_kinds.len())], target, plan, rng),
         14 | 15 => Action::Intercept(rng.choose(message_filters), Interference::Drop),
         16 => {
             Action::Intercept(MessageFilter { nth: None, ..rng.choose(message_filters) }, Interference::Drop)

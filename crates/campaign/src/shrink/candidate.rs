@@ -8,7 +8,7 @@
 
 use crate::causes::trail::trail;
 use crate::shrink::initial_state::has_reachable_initial_state;
-use crate::shrink::scripted::due_time;
+use crate::shrink::scripted::scheduled_time;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use whitewater_check::exemptions::Cause;
 use whitewater_check::finding::Finding;
@@ -26,7 +26,7 @@ const FAULT_COST: u64 = 12;
 const ACTION_COST: u64 = 2;
 
 /// The work charged to the shrink budget for creating a cluster, in simulation steps.
-pub(super) const RUN_STARTUP_WORK: u64 = 25;
+pub(super) const STARTUP_COST_IN_STEPS: u64 = 25;
 
 /// Loading this many log entries from a node's initial disk is charged to the shrink budget as one
 /// simulation step.
@@ -46,7 +46,7 @@ pub(super) struct TargetFailure {
     pub property: Property,
     /// The kinds of the events that caused the violation, latest first. `None` if any violation of the
     /// property is accepted.
-    pub causal_trail: Option<Vec<&'static str>>,
+    pub cause_labels: Option<Vec<&'static str>>,
     /// The cause of the panic. `None` if the failure is not a panic, or if the runner reports no causes.
     pub panic_cause: Option<Cause>,
 }
@@ -67,13 +67,13 @@ impl FailurePoint {
     }
 }
 
-/// The result of running a candidate.
+/// The result of running a candidate: a simplified plan that the shrinker is trying out.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct CandidateResult {
     /// Where the failure was detected, if the candidate reproduces it.
     pub failure_point: Option<FailurePoint>,
     /// The work that the run used from the shrink budget, in simulation steps.
-    pub work_done: u64,
+    pub budget_used: u64,
 }
 
 /// Returns true if a timeline entry counts as a fault. A forced election timeout does not count:
@@ -102,7 +102,7 @@ pub(super) fn cost_without_steps(plan: &Plan) -> u64 {
 fn cost_of_actions_until(plan: &Plan, time: Nanos) -> u64 {
     // Actions after the failure are dropped from an accepted plan, so they cost nothing.
     let actions_before_failure =
-        plan.timeline.iter().filter(|timeline_entry| due_time(timeline_entry) <= time);
+        plan.timeline.iter().filter(|timeline_entry| scheduled_time(timeline_entry) <= time);
     let action_cost =
         |timeline_entry: &TimelineEntry| if is_fault(timeline_entry) { FAULT_COST } else { ACTION_COST };
     actions_before_failure.map(action_cost).sum::<u64>()
@@ -125,7 +125,7 @@ fn initial_state_cost(plan: &Plan) -> u64 {
 
 /// The work that a run uses from the shrink budget, in simulation steps. `verdict` is `None` for a run
 /// that did not start.
-pub(super) fn run_work(plan: &Plan, verdict: Option<&Verdict>) -> u64 {
+pub(super) fn budget_used_by_run(plan: &Plan, verdict: Option<&Verdict>) -> u64 {
     let steps = verdict.map_or(0, |verdict| u64::from(verdict.steps));
     // Charge for message filters, because the simulator compares every message with every filter.
     let message_filter_count =
@@ -135,7 +135,7 @@ pub(super) fn run_work(plan: &Plan, verdict: Option<&Verdict>) -> u64 {
         u64::from(initial_state.nodes.count_ones()) * initial_state.log.len() as u64
     };
     let initial_log_entries = plan.stored.iter().map(log_entry_count).sum::<u64>();
-    RUN_STARTUP_WORK
+    STARTUP_COST_IN_STEPS
         + steps
         + steps * message_filter_count / 128
         + initial_log_entries / LOG_ENTRIES_PER_WORK_UNIT
@@ -176,7 +176,7 @@ impl TargetFailure {
             Some(self.property).filter(|property| property.class() == PropertyClass::Early);
         // Record the trace only if it is needed to compare the events that caused the violation, because
         // recording slows the run.
-        let needs_trace = self.causal_trail.as_ref().is_some_and(|causal_trail| !causal_trail.is_empty())
+        let needs_trace = self.cause_labels.as_ref().is_some_and(|cause_labels| !cause_labels.is_empty())
             && !self.is_stall();
         let trace_retention = if needs_trace { TraceRetention::All } else { TraceRetention::Nothing };
         Settings { keep: trace_retention, until: stop_on_property, max_events, ..Settings::default() }
@@ -191,24 +191,26 @@ impl TargetFailure {
         // Reject initial disk contents that no Raft execution could produce, because a failure from such
         // a state would not show a bug.
         if !has_reachable_initial_state(plan) {
-            return CandidateResult { failure_point: None, work_done: RUN_STARTUP_WORK };
+            return CandidateResult { failure_point: None, budget_used: STARTUP_COST_IN_STEPS };
         }
         // A generated plan may cause a panic outside the system under test. Such a panic does not
         // reproduce the failure.
         let run_plan = AssertUnwindSafe(|| runner.run(plan.clone(), &self.run_settings(max_events)));
         match catch_unwind(run_plan) {
             Ok(Ok(verdict)) => {
-                let work_done = run_work(plan, Some(&verdict));
+                let budget_used = budget_used_by_run(plan, Some(&verdict));
                 // Compare panic causes too: all panics violate the same property, but panics with
                 // different messages may be different bugs.
                 let is_same_panic =
                     self.panic_cause.as_ref().is_none_or(|cause| runner.causes().contains(cause));
                 CandidateResult {
-                    failure_point: self.find_in_verdict(&verdict, plan.run_for).filter(|_| is_same_panic),
-                    work_done,
+                    failure_point: self.find_reproduction(&verdict, plan.run_for).filter(|_| is_same_panic),
+                    budget_used,
                 }
             }
-            Ok(Err(_)) | Err(_) => CandidateResult { failure_point: None, work_done: run_work(plan, None) },
+            Ok(Err(_)) | Err(_) => {
+                CandidateResult { failure_point: None, budget_used: budget_used_by_run(plan, None) }
+            }
         }
     }
 
@@ -217,15 +219,16 @@ impl TargetFailure {
         self.property == Property::Progress
     }
 
-    /// Returns the point at which a run reproduces this failure, if it does. The violation must be detected
-    /// no later than `faults_end_at`, when the settle phase begins. That limit does not apply to a stall, or if any
-    /// violation of the property is accepted.
-    pub(super) fn find_in_verdict(&self, verdict: &Verdict, faults_end_at: Nanos) -> Option<FailurePoint> {
+    /// Returns the point at which a run reproduces this failure, if it does. The violation must be
+    /// detected no later than `faults_end_at`, when fault injection stops. That limit does not apply to
+    /// a liveness failure, or if any violation of the property is accepted.
+    pub(super) fn find_reproduction(&self, verdict: &Verdict, faults_end_at: Nanos) -> Option<FailurePoint> {
         let finding = verdict.failure_of(self.property)?;
-        let has_same_trail = |expected_trail: &Vec<&str>| *expected_trail == trail(&verdict.trace, finding);
+        let has_same_causes =
+            |expected_causes: &Vec<&str>| *expected_causes == trail(&verdict.trace, finding);
         let is_within_time_limit =
-            self.is_stall() || self.causal_trail.is_none() || finding.at.time <= faults_end_at;
-        let is_same_failure = is_within_time_limit && self.causal_trail.as_ref().is_none_or(has_same_trail);
+            self.is_stall() || self.cause_labels.is_none() || finding.at.time <= faults_end_at;
+        let is_same_failure = is_within_time_limit && self.cause_labels.as_ref().is_none_or(has_same_causes);
         is_same_failure.then(|| FailurePoint::new(finding, verdict))
     }
 }

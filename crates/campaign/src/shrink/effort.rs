@@ -1,12 +1,12 @@
 //! Decides when shrinking stops.
 //!
-//! Work is counted in simulation steps, and shrinking stops only at fixed amounts of work called
-//! checkpoints. The sequence of plans tried does not depend on the budget. A larger budget therefore
-//! passes through every checkpoint of a smaller one, and cannot end with a worse result.
+//! Work is counted in simulation steps, and shrinking stops only at fixed totals, called stopping
+//! points. The sequence of plans tried does not depend on the budget. A larger budget therefore
+//! passes every stopping point of a smaller one, and cannot end with a worse result.
 
 /// The smallest amount of work, in simulation steps, at which shrinking may stop. Each later stopping
 /// point (checkpoint) is 1.5 times the previous one.
-const FIRST_WORK_CHECKPOINT: u64 = 10_000;
+const FIRST_STOPPING_POINT: u64 = 10_000;
 
 /// The maximum number of extra runs of the best plan that a significant improvement adds to the
 /// work limit.
@@ -36,9 +36,9 @@ pub(super) struct WorkBudget {
 
 impl WorkBudget {
     pub(super) fn new(budget: u64) -> Self {
-        // Shrinking stops only at a work checkpoint, so round the budget down to the nearest checkpoint.
-        let work_limit = work_checkpoints().take_while(|checkpoint| *checkpoint <= budget).last();
-        let work_limit = work_limit.unwrap_or(FIRST_WORK_CHECKPOINT);
+        // Shrinking stops only at fixed step totals, so round the budget down to the nearest one.
+        let work_limit = stopping_points().take_while(|stopping_point| *stopping_point <= budget).last();
+        let work_limit = work_limit.unwrap_or(FIRST_STOPPING_POINT);
         Self { max_work: work_limit, cost_after_last_improvement: u64::MAX, work_limit }
     }
 
@@ -62,16 +62,16 @@ impl WorkBudget {
                 .saturating_mul(plan_cost)
                 .saturating_add(budget_share);
             self.cost_after_last_improvement = plan_cost;
-            self.work_limit = next_work_checkpoint(work_spent.saturating_add(extra_work)).min(self.max_work);
+            self.work_limit = next_stopping_point(work_spent.saturating_add(extra_work)).min(self.max_work);
         }
     }
 }
 
 /// Returns the first total work above `work_spent`, in simulation steps, at which shrinking may stop.
-pub(super) fn next_work_checkpoint(work_spent: u64) -> u64 {
-    work_checkpoints().find(|checkpoint| *checkpoint > work_spent).unwrap_or(u64::MAX)
+pub(super) fn next_stopping_point(work_spent: u64) -> u64 {
+    stopping_points().find(|stopping_point| *stopping_point > work_spent).unwrap_or(u64::MAX)
 }
 
-fn work_checkpoints() -> impl Iterator<Item = u64> {
-    std::iter::successors(Some(FIRST_WORK_CHECKPOINT), |previous| previous.checked_add(previous / 2))
+fn stopping_points() -> impl Iterator<Item = u64> {
+    std::iter::successors(Some(FIRST_STOPPING_POINT), |previous| previous.checked_add(previous / 2))
 }

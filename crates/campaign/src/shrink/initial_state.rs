@@ -42,17 +42,17 @@ pub(super) fn has_reachable_initial_state(plan: &Plan) -> bool {
 /// shorter logs, lower terms.
 fn smaller_initial_states(plan: &Plan) -> impl Iterator<Item = Plan> {
     let state_count = plan.stored.len();
-    let single_state_ranges = (0..state_count).map(|index| index..index + 1);
-    let without_states = |state_range: Range<usize>| {
+    let one_disk_ranges = (0..state_count).map(|index| index..index + 1);
+    let without_disks = |state_range: Range<usize>| {
         let mut remaining_states = plan.stored.clone();
         remaining_states.drain(state_range);
         Plan { stored: remaining_states, ..plan.clone() }
     };
-    // With a single initial state, removing it is the same as removing all.
-    let with_fewer_states = iter::once(0..state_count)
-        .chain(single_state_ranges.clone().filter(move |_| state_count > 1))
-        .map(without_states);
-    let single_log_truncations = single_state_ranges
+    // If the plan lists only one initial disk, removing that disk is the same as removing all.
+    let plans_with_fewer_disks = iter::once(0..state_count)
+        .chain(one_disk_ranges.clone().filter(move |_| state_count > 1))
+        .map(without_disks);
+    let single_log_truncations = one_disk_ranges
         .flat_map(|state_range| KEPT_LOG_EIGHTHS.map(|kept_eighths| (state_range.clone(), kept_eighths)));
     let truncations = KEPT_LOG_EIGHTHS
         .map(|kept_eighths| (0..state_count, kept_eighths))
@@ -61,13 +61,13 @@ fn smaller_initial_states(plan: &Plan) -> impl Iterator<Item = Plan> {
     let truncated_plans =
         truncations.map(|(state_range, kept_eighths)| with_shorter_logs(plan, state_range, kept_eighths));
     let max_term = plan.stored.iter().map(|initial_state| initial_state.term).max().unwrap_or(0);
-    let term_offsets = [max_term, max_term / 2, max_term / 4, max_term / 8, 1]
+    let term_decrements = [max_term, max_term / 2, max_term / 4, max_term / 8, 1]
         .into_iter()
-        .filter(move |term_offset| (1..max_term).contains(term_offset));
-    let lower_term_plans = term_offsets.map(|term_offset| with_lower_terms(plan, term_offset));
+        .filter(move |term_decrement| (1..max_term).contains(term_decrement));
+    let lower_term_plans = term_decrements.map(|term_decrement| with_lower_terms(plan, term_decrement));
     // Skip truncations that change nothing. The caller accepts plans of equal cost, so it would accept
     // an unchanged plan forever.
-    with_fewer_states
+    plans_with_fewer_disks
         .chain(truncated_plans.filter(|truncated_plan| truncated_plan.stored != plan.stored))
         .chain(lower_term_plans)
 }
@@ -82,8 +82,8 @@ fn with_shorter_logs(plan: &Plan, state_range: Range<usize>, kept_eighths: usize
 }
 
 /// The plan with every term lowered by a fixed offset, but not below 1.
-fn with_lower_terms(plan: &Plan, term_offset: Term) -> Plan {
-    let lower_term = |term: &mut Term| *term = term.saturating_sub(term_offset).max(1);
+fn with_lower_terms(plan: &Plan, term_decrement: Term) -> Plan {
+    let lower_term = |term: &mut Term| *term = term.saturating_sub(term_decrement).max(1);
     let mut plan = plan.clone();
     for InitialState { term, log, .. } in &mut plan.stored {
         log.iter_mut().chain([term]).for_each(lower_term);

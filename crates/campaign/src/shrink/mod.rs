@@ -33,12 +33,12 @@ mod stages;
 use crate::causes::trail::trail;
 use crate::jobs::batch::RunnerFactory;
 pub use crate::shrink::candidate::count_faults;
-use crate::shrink::candidate::{FailurePoint, TargetFailure, is_fault, plan_cost, run_work};
-use crate::shrink::effort::{WorkBudget, next_work_checkpoint};
+use crate::shrink::candidate::{FailurePoint, TargetFailure, budget_used_by_run, is_fault, plan_cost};
+use crate::shrink::effort::{WorkBudget, next_stopping_point};
 use crate::shrink::needed_faults::FaultCheckedCandidate;
 pub use crate::shrink::needed_faults::{needed_faults, needed_faults_of_capsule, needed_faults_with};
 use crate::shrink::pool::{PlanWithCostLimit, RunnerPool};
-use crate::shrink::scripted::due_time;
+use crate::shrink::scripted::scheduled_time;
 use std::sync::atomic::AtomicBool;
 use whitewater_check::exemptions::Exemptions;
 use whitewater_check::property::Property;
@@ -55,7 +55,7 @@ const MS: Nanos = 1_000_000;
 
 /// A delay counts as short if the minimum election timeout is at least this many times longer. Such a
 /// delay cannot prevent an election (§5.6).
-const SHORT_DELAY_DIVISOR: Nanos = 10;
+const TIMEOUT_TO_DELAY_RATIO: Nanos = 10;
 
 /// A failing run to shrink.
 #[derive(Clone, Debug)]
@@ -146,7 +146,7 @@ pub fn shrink_with(
     let finding = verdict.failure_of(failing_case.property)?;
     let target_failure = TargetFailure {
         property: failing_case.property,
-        causal_trail: Some(trail(&verdict.trace, finding)),
+        cause_labels: Some(trail(&verdict.trace, finding)),
         panic_cause,
     };
     let failure_point = FailurePoint::new(finding, &verdict);
@@ -155,11 +155,11 @@ pub fn shrink_with(
             .acts
             .iter()
             .filter(|timeline_entry| {
-                is_fault(timeline_entry) && due_time(timeline_entry) <= failure_point.time
+                is_fault(timeline_entry) && scheduled_time(timeline_entry) <= failure_point.time
             })
             .count()
     });
-    let example_actions = random_plans::example_actions(verdict.story.as_deref());
+    let action_templates = random_plans::action_templates(verdict.story.as_deref());
     let original_size =
         FailingRunSize { steps: failure_point.step, faults: fault_count, nodes: failing_case.plan.nodes };
     let plan = failing_case.plan.clone().without_expectations();
@@ -170,16 +170,16 @@ pub fn shrink_with(
         target_failure,
         original_plan: current.plan.clone(),
         best_unscripted: current.clone(),
-        // The maximum cost marks that no candidate has been accepted yet.
+        // The maximum cost means that no candidate has been accepted yet.
         best: Candidate { cost: u64::MAX, ..current.clone() },
         current,
         less_random_candidate: None,
         ddmin_pass_count: 0,
         next_variation_index: 0,
-        example_actions,
+        action_templates,
         budget: WorkBudget::new(options.budget),
         pass_work_limit: u64::MAX,
-        fault_check_work_threshold: Some(next_work_checkpoint(0)),
+        fault_check_work_threshold: Some(next_stopping_point(0)),
         best_fault_checked: None,
         on_smaller_plan,
     };
@@ -215,7 +215,8 @@ impl Candidate {
         // Keep the timeline entries that wait for a condition. Their time is unknown, so they may have
         // fired before the failure.
         plan.timeline.retain(|timeline_entry| {
-            due_time(timeline_entry) <= failure_point.time || due_time(timeline_entry) == Nanos::MAX
+            scheduled_time(timeline_entry) <= failure_point.time
+                || scheduled_time(timeline_entry) == Nanos::MAX
         });
         // Shorten the run to just after the failure, but never lengthen it, because some failures are
         // detected only when the run ends.
@@ -243,14 +244,15 @@ struct Shrinker<'a> {
     next_variation_index: u64,
     /// One example of each kind of action in the original failing run. Mutations use these examples as
     /// templates for new actions.
-    example_actions: Vec<Action>,
+    action_templates: Vec<Action>,
     budget: WorkBudget,
     /// The total amount of work, in simulation steps, at which the current shrinking pass ends.
     pass_work_limit: u64,
     /// The total shrinking work, in simulation steps, after which each fault of the best plan is tested
     /// for being needed to reproduce the failure. `None` if the best plan has already been tested.
     fault_check_work_threshold: Option<u64>,
-    /// The cheapest plan whose faults were tested for being needed. This is the result of shrinking.
+    /// The cheapest plan whose faults were each removed in turn to verify that the failure needs them.
+    /// This is the result of shrinking.
     best_fault_checked: Option<FaultCheckedCandidate>,
     on_smaller_plan: &'a mut dyn FnMut(&Plan),
 }
@@ -289,7 +291,7 @@ impl Shrinker<'_> {
     }
 
     /// Runs a pass with a limit on its work.
-    fn with_budget(&mut self, max_work: u64, run_pass: impl FnOnce(&mut Self)) {
+    fn run_with_work_limit(&mut self, max_work: u64, run_pass: impl FnOnce(&mut Self)) {
         let outer_work_limit = self.pass_work_limit;
         // A nested pass may not exceed the limit of the pass that contains it.
         self.pass_work_limit = outer_work_limit.min(self.runner_pool.work_spent.saturating_add(max_work));
@@ -306,7 +308,7 @@ impl Shrinker<'_> {
     /// cause the stall by itself. For other failures, any delay is acceptable.
     fn is_acceptable_delay(&self, delay: Nanos) -> bool {
         !self.target_failure.is_stall()
-            || delay * SHORT_DELAY_DIVISOR <= self.current.plan.timing.election_timeout_min
+            || delay * TIMEOUT_TO_DELAY_RATIO <= self.current.plan.timing.election_timeout_min
     }
 
     /// Makes the first candidate plan that reproduces the failure and costs less than `max_cost` the current
@@ -336,8 +338,8 @@ impl Shrinker<'_> {
         self.current = Candidate::new(accepted.plan, accepted.failure_point);
         // Some passes accept a costlier plan, so the current plan is not always the best.
         if self.current.cost < self.best.cost {
-            // If a work checkpoint has passed, check the previous best plan before replacing it. A smaller
-            // budget would have returned that plan, and a larger budget must not give a worse result.
+            // If a smaller budget would have stopped by now, it would have returned the previous best plan.
+            // Verify that plan's faults before replacing it, so that a larger budget never does worse.
             if self
                 .fault_check_work_threshold
                 .is_some_and(|checkpoint| checkpoint <= accepted.work_spent_before)
@@ -345,13 +347,14 @@ impl Shrinker<'_> {
                 self.check_best_plan_faults();
             }
             self.best = self.current.clone();
-            self.fault_check_work_threshold = Some(next_work_checkpoint(accepted.work_spent_before));
+            self.fault_check_work_threshold = Some(next_stopping_point(accepted.work_spent_before));
             self.budget.record_improvement(self.best.cost, accepted.work_spent_before);
         }
         Some(accepted.candidate_index)
     }
 
-    /// Runs the current plan and returns a verdict that lists the run's events as scriptable actions.
+    /// Runs the current plan and returns a verdict with an action log: the run's faults, timeouts,
+    /// requests and messages, listed as actions that a plan can repeat.
     fn run_with_action_log(&mut self) -> Option<Verdict> {
         let settings = self.target_failure.run_settings(self.current.failure_point.event_count * 2 + 1_000);
         let plan = self.current.plan.clone();
@@ -362,7 +365,7 @@ impl Shrinker<'_> {
 impl RunnerPool<'_> {
     fn run(&mut self, plan: &Plan, settings: &Settings) -> Option<Verdict> {
         let verdict = self.runner().run(plan.clone(), settings).ok()?;
-        self.work_spent += run_work(plan, Some(&verdict));
+        self.work_spent += budget_used_by_run(plan, Some(&verdict));
         Some(verdict)
     }
 }
@@ -370,6 +373,6 @@ impl RunnerPool<'_> {
 impl TargetFailure {
     /// The settings for a run that looks for any violation of this property.
     fn settings_for_property(property: Property) -> Settings {
-        Self { property, causal_trail: None, panic_cause: None }.run_settings(Settings::default().max_events)
+        Self { property, cause_labels: None, panic_cause: None }.run_settings(Settings::default().max_events)
     }
 }

@@ -10,7 +10,7 @@ use whitewater_scenario::plan::Plan;
 use whitewater_scenario::scenario::capsule::RecordedFailure;
 use whitewater_sim::run::Settings;
 
-/// The event limit for a run with a fault removed.
+/// The maximum number of simulator events in a rerun that tests whether a fault is needed.
 const MAX_EVENTS_PER_RERUN: u64 = 300_000;
 
 /// The fixed part of the work, in simulation steps, allowed for checking that each fault of the best
@@ -146,7 +146,7 @@ impl Shrinker<'_> {
         mut candidate: Candidate,
         mut remaining_work: u64,
     ) -> FaultCheckedCandidate {
-        let target_failure = TargetFailure { causal_trail: None, ..self.target_failure.clone() };
+        let target_failure = TargetFailure { cause_labels: None, ..self.target_failure.clone() };
         'plans: loop {
             let fault_indexes = fault_positions(&candidate.plan);
             // With one or two faults, removing single faults and pairs already covers removing all faults.
@@ -164,9 +164,9 @@ impl Shrinker<'_> {
                     return FaultCheckedCandidate { candidate, needed_faults };
                 }
                 let plan = without_timeline_entries(&candidate.plan, &removed_faults);
-                let CandidateResult { failure_point, work_done: work } =
+                let CandidateResult { failure_point, budget_used } =
                     target_failure.run_candidate(self.runner_pool.runner(), &plan, MAX_EVENTS_PER_RERUN);
-                remaining_work = remaining_work.saturating_sub(work);
+                remaining_work = remaining_work.saturating_sub(budget_used);
                 if let Some(failure_point) = failure_point {
                     // The failure still occurs without these faults. Restart the checks, because the
                     // earlier results apply to the previous plan.

@@ -30,7 +30,7 @@ const MIN_CANDIDATES_PER_THREAD: usize = 4;
 
 /// The number of events added to a candidate run's event limit, which is otherwise estimated from the
 /// current failing run.
-const EVENT_LIMIT_SLACK: u64 = 40;
+const EVENT_LIMIT_MARGIN: u64 = 40;
 
 /// A candidate plan that reproduces the failure and costs less than its limit.
 #[derive(Clone, Debug)]
@@ -48,7 +48,7 @@ pub(super) struct AcceptedCandidate {
 pub(super) type PlanWithCostLimit = (Plan, u64);
 
 /// A candidate plan that is ready to run, with its cost limit and its limit on simulator events.
-struct CandidateRun {
+struct PreparedCandidate {
     plan: Plan,
     max_cost: u64,
     max_events: u64,
@@ -57,7 +57,7 @@ struct CandidateRun {
     cache_key: u64,
 }
 
-impl CandidateRun {
+impl PreparedCandidate {
     /// Prepares a candidate plan to run, with an event limit that ends the run once it is too long to be
     /// accepted. The ratio of events to steps is estimated from `current_failure_point`, the current failing run.
     fn new(
@@ -65,15 +65,16 @@ impl CandidateRun {
         target_failure: &TargetFailure,
         current_failure_point: FailurePoint,
     ) -> Self {
-        // Limit the steps to what the cost limit allows, and to a little more than the current run has.
+        // Allow no more steps than the cost limit permits, and only slightly more than the current failing
+        // run takes.
         let max_steps = max_cost
             .saturating_sub(cost_without_steps(&plan))
             .min(u64::from(current_failure_point.step) * 5 / 4 + 150);
         let max_events =
             max_steps * current_failure_point.event_count / u64::from(current_failure_point.step) * 9 / 8
-                + EVENT_LIMIT_SLACK;
+                + EVENT_LIMIT_MARGIN;
         let mut hasher = DefaultHasher::new();
-        (&plan, target_failure.causal_trail.is_some()).hash(&mut hasher);
+        (&plan, target_failure.cause_labels.is_some()).hash(&mut hasher);
         Self { plan, max_cost, max_events, cache_key: hasher.finish() }
     }
 
@@ -85,10 +86,10 @@ impl CandidateRun {
 /// A cache of rejected candidate plans, keyed by plan hash. Each value holds the event limit of the run
 /// and the point at which the run reproduced the failure, if it did.
 #[derive(Default)]
-struct RejectionCache(BTreeMap<u64, (u64, Option<FailurePoint>)>);
+struct RejectedPlanCache(BTreeMap<u64, (u64, Option<FailurePoint>)>);
 
-impl RejectionCache {
-    fn is_known_rejected(&self, candidate_run: &CandidateRun) -> bool {
+impl RejectedPlanCache {
+    fn is_known_rejected(&self, candidate_run: &PreparedCandidate) -> bool {
         self.0.get(&candidate_run.cache_key).is_some_and(|(max_events, failure_point)| match failure_point {
             Some(failure_point) => !candidate_run.is_below_cost_limit(*failure_point),
             // The cached run did not reach the failure. That rules out a new run only if the new event limit
@@ -101,7 +102,7 @@ impl RejectionCache {
 /// A batch of candidate plans that the threads run in parallel.
 struct CandidateBatch {
     /// Each candidate, with a flag that is false if the candidate is already known to be rejected.
-    candidate_runs: Vec<(CandidateRun, bool)>,
+    candidate_runs: Vec<(PreparedCandidate, bool)>,
     target_failure: TargetFailure,
     next_index: AtomicUsize,
     /// The lowest index of a candidate accepted so far. `usize::MAX` if none was accepted.
@@ -174,7 +175,7 @@ impl Worker {
                     continue;
                 }
                 // The process shared by the interleaved runs failed, so rerun those candidates one at a time.
-                Some(Err(aborted_runs)) => aborted_runs.run_keys,
+                Some(Err(aborted_runs)) => aborted_runs.run_ids,
                 None => match batch.claim_next() {
                     Some(index) => vec![index],
                     None => return,
@@ -200,8 +201,8 @@ pub(super) struct RunnerPool<'a> {
     helper_threads: Vec<HelperThread>,
     /// When set, no more candidates are tried.
     abort: &'a AtomicBool,
-    rejection_cache: RejectionCache,
-    /// The work counted against the budget so far, in steps.
+    rejected_plans: RejectedPlanCache,
+    /// The number of simulation steps that have been charged to the shrink budget so far.
     pub work_spent: u64,
 }
 
@@ -224,7 +225,7 @@ impl<'a> RunnerPool<'a> {
             worker: Worker::new(make_runner, exemptions.clone(), allow_interleaving),
             helper_threads,
             abort,
-            rejection_cache: RejectionCache::default(),
+            rejected_plans: RejectedPlanCache::default(),
             work_spent: 0,
         }
     }
@@ -249,8 +250,8 @@ impl<'a> RunnerPool<'a> {
         current_failure_point: FailurePoint,
         work_limit: u64,
     ) -> Option<AcceptedCandidate> {
-        let mut candidate_runs =
-            candidates.map(|candidate| CandidateRun::new(candidate, target_failure, current_failure_point));
+        let mut candidate_runs = candidates
+            .map(|candidate| PreparedCandidate::new(candidate, target_failure, current_failure_point));
         let (mut tried_count, mut batch_size) = (0, 1);
         while !self.is_out_of_work(work_limit) {
             // Batches start at size 1, because a pass usually succeeds either at once or only after many
@@ -261,7 +262,7 @@ impl<'a> RunnerPool<'a> {
                 } else {
                     batch_size
                 };
-            let batch: Vec<CandidateRun> = candidate_runs.by_ref().take(next_batch_size).collect();
+            let batch: Vec<PreparedCandidate> = candidate_runs.by_ref().take(next_batch_size).collect();
             if batch.is_empty() {
                 return None;
             }
@@ -282,12 +283,12 @@ impl<'a> RunnerPool<'a> {
 
     fn try_batch(
         &mut self,
-        candidate_runs: Vec<CandidateRun>,
+        candidate_runs: Vec<PreparedCandidate>,
         target_failure: &TargetFailure,
         work_limit: u64,
     ) -> Option<AcceptedCandidate> {
         let with_needs_run_flag = |candidate_run| {
-            let needs_run = !self.rejection_cache.is_known_rejected(&candidate_run);
+            let needs_run = !self.rejected_plans.is_known_rejected(&candidate_run);
             (candidate_run, needs_run)
         };
         let candidate_runs: Vec<_> = candidate_runs.into_iter().map(with_needs_run_flag).collect();
@@ -321,15 +322,15 @@ impl<'a> RunnerPool<'a> {
             }
             // Check the rejection cache again: a single thread would have skipped a plan that was rejected
             // earlier in this batch.
-            let Some(CandidateResult { failure_point, work_done: work }) =
-                result.filter(|_| !self.rejection_cache.is_known_rejected(candidate_run))
+            let Some(CandidateResult { failure_point, budget_used }) =
+                result.filter(|_| !self.rejected_plans.is_known_rejected(candidate_run))
             else {
                 // Charge one step for a skipped candidate, so that an endless stream of skipped candidates
                 // still exhausts the budget.
                 self.work_spent += 1;
                 continue;
             };
-            self.work_spent += work;
+            self.work_spent += budget_used;
             if let Some(failure_point) =
                 failure_point.filter(|failure_point| candidate_run.is_below_cost_limit(*failure_point))
             {
@@ -340,7 +341,7 @@ impl<'a> RunnerPool<'a> {
                     work_spent_before,
                 });
             }
-            self.rejection_cache.0.insert(candidate_run.cache_key, (candidate_run.max_events, failure_point));
+            self.rejected_plans.0.insert(candidate_run.cache_key, (candidate_run.max_events, failure_point));
         }
         None
     }

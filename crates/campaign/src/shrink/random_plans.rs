@@ -7,7 +7,7 @@
 
 use crate::shrink::annealing::{KeyedRng, random_node, random_time_near_action, random_timeline_entry};
 use crate::shrink::candidate::FailurePoint;
-use crate::shrink::scripted::{disable_election_timers, due_time, with_constant_delays};
+use crate::shrink::scripted::{disable_election_timers, scheduled_time, with_constant_delays};
 use crate::shrink::simplify::without_nodes;
 use crate::shrink::{Candidate, MS, Shrinker};
 use std::collections::BTreeSet;
@@ -21,11 +21,11 @@ use whitewater_sim::actions::ActionLog;
 
 /// If the best plan still costs more than this after two rounds, the shrinker accepts any violation of
 /// the same property, regardless of the events that caused the violation.
-const RELAXED_MATCH_COST_THRESHOLD: u64 = 300;
+const ANY_CAUSE_COST_THRESHOLD: u64 = 300;
 
 /// How much more than the best plan a generated plan may cost and still be accepted. Most actions of a
 /// generated plan have no effect and are removed later.
-const GENERATED_PLAN_COST_SLACK: u64 = 150;
+const GENERATED_PLAN_COST_MARGIN: u64 = 150;
 
 /// The maximum number of generated failing plans that are shrunk per round.
 const MAX_GENERATED_PLANS_PER_ROUND: u32 = 4;
@@ -34,7 +34,7 @@ const MAX_GENERATED_PLANS_PER_ROUND: u32 = 4;
 const ASSUMED_STEPS_PER_PLAN: u32 = 200;
 
 /// The actions that generated plans draw from: one for each kind of action in the failing run.
-pub(super) fn example_actions(action_log: Option<&ActionLog>) -> Vec<Action> {
+pub(super) fn action_templates(action_log: Option<&ActionLog>) -> Vec<Action> {
     let mut actions: Vec<Action> = Vec::new();
     for action in action_log.iter().flat_map(|action_log| &action_log.acts).map(|action| &action.act) {
         if !actions.iter().any(|existing_action| discriminant(existing_action) == discriminant(action)) {
@@ -69,34 +69,34 @@ fn intercepted_message_kind(action: &Action) -> Option<Kind> {
 }
 
 impl Shrinker<'_> {
-    /// Generates short random plans and shrinks those that reproduce the failure. Does nothing for a stall,
-    /// because a generated plan has no settle phase in which a stall could be detected.
+    /// Generates short random plans and shrinks those that reproduce the failure. Does nothing for a
+    /// liveness failure, which is detected only in a final fault-free phase that generated plans lack.
     pub(super) fn try_random_plans(&mut self, round: u64, max_work: u64) {
         if self.target_failure.is_stall() {
             return;
         }
         // If the best plan is still long after two rounds, accept any violation of the same property.
-        if round > 1 && self.best.cost > RELAXED_MATCH_COST_THRESHOLD {
-            self.target_failure.causal_trail = None;
+        if round > 1 && self.best.cost > ANY_CAUSE_COST_THRESHOLD {
+            self.target_failure.cause_labels = None;
         }
         let plan = if round.is_multiple_of(2) { &self.original_plan } else { &self.best.plan }.clone();
-        let cluster_plans = plans_without_actions(&plan);
-        let message_filters = self.message_filters_per_cluster(&cluster_plans);
-        let action_kinds = self.example_actions.clone();
+        let base_plans = plans_without_actions(&plan);
+        let message_filters = self.message_filters_per_cluster(&base_plans);
+        let action_kinds = self.action_templates.clone();
         let rng_key = Key::new(plan.seed, KeyPurpose::Scenario, (2 + round) << 32);
         let (mut next_index, work_limit) = (0, self.runner_pool.work_spent + max_work);
         for _ in 0..MAX_GENERATED_PLANS_PER_ROUND {
             // The event limit of each candidate is derived from the current run, so pretend that the
             // current run is short.
-            self.current = placeholder_candidate(&cluster_plans[0]);
-            let max_cost = self.best.cost.saturating_add(GENERATED_PLAN_COST_SLACK);
+            self.current = placeholder_candidate(&base_plans[0]);
+            let max_cost = self.best.cost.saturating_add(GENERATED_PLAN_COST_MARGIN);
             let mut plans = (next_index..).map(|plan_number| {
-                let cluster_index = (plan_number % cluster_plans.len() as u64) as usize;
+                let base_plan_index = (plan_number % base_plans.len() as u64) as usize;
                 let mut rng = KeyedRng::new(rng_key.subkey(plan_number));
                 (
                     random_plan(
-                        &cluster_plans[cluster_index],
-                        &message_filters[cluster_index],
+                        &base_plans[base_plan_index],
+                        &message_filters[base_plan_index],
                         &action_kinds,
                         &mut rng,
                     ),
@@ -104,7 +104,7 @@ impl Shrinker<'_> {
                 )
             });
             let mut accepted_index = None;
-            self.with_budget(work_limit.saturating_sub(self.runner_pool.work_spent), |shrinker| {
+            self.run_with_work_limit(work_limit.saturating_sub(self.runner_pool.work_spent), |shrinker| {
                 accepted_index = shrinker.accept_first_within_limit(&mut plans)
             });
             let Some(index) = accepted_index else { break };
@@ -114,25 +114,25 @@ impl Shrinker<'_> {
         }
     }
 
-    /// For each cluster plan, runs a sample plan and returns a filter for each message that was sent.
-    fn message_filters_per_cluster(&mut self, cluster_plans: &[Plan]) -> Vec<Vec<MessageFilter>> {
-        let message_filters_of = |cluster_plan: &Plan| {
-            let mut rng = KeyedRng::new(Key::new(cluster_plan.seed, KeyPurpose::Scenario, 1 << 32));
-            self.current = placeholder_candidate(&random_plan(cluster_plan, &[], &[], &mut rng));
+    /// Runs a sample plan on each base plan's cluster, and returns a filter for each message sent.
+    fn message_filters_per_cluster(&mut self, base_plans: &[Plan]) -> Vec<Vec<MessageFilter>> {
+        let message_filters_of = |base_plan: &Plan| {
+            let mut rng = KeyedRng::new(Key::new(base_plan.seed, KeyPurpose::Scenario, 1 << 32));
+            self.current = placeholder_candidate(&random_plan(base_plan, &[], &[], &mut rng));
             self.message_filters_of_run()
         };
-        cluster_plans.iter().map(message_filters_of).collect()
+        base_plans.iter().map(message_filters_of).collect()
     }
 }
 
-/// A placeholder candidate for a plan that has not been run yet.
-fn placeholder_candidate(cluster_plan: &Plan) -> Candidate {
+/// Wraps a plan that has not run yet as a candidate, with an assumed short run length.
+fn placeholder_candidate(base_plan: &Plan) -> Candidate {
     let failure_point = FailurePoint {
         step: ASSUMED_STEPS_PER_PLAN,
-        time: cluster_plan.run_for,
+        time: base_plan.run_for,
         event_count: 2 * u64::from(ASSUMED_STEPS_PER_PLAN),
     };
-    Candidate { plan: cluster_plan.clone(), failure_point, cost: u64::MAX }
+    Candidate { plan: base_plan.clone(), failure_point, cost: u64::MAX }
 }
 
 /// Returns the base plans, without actions, to which random actions are added.
@@ -153,27 +153,26 @@ fn plans_without_actions(plan: &Plan) -> Vec<Plan> {
     let with_node_count = |size| {
         without_nodes(&empty_plan, (size..plan.nodes).fold(0, |removed_mask, node| removed_mask | 1 << node))
     };
-    let constant_and_random_versions = |cluster_plan: Plan| {
-        [with_constant_delays(&cluster_plan, MS, MS / 10, CrashMode::Nothing), cluster_plan]
-    };
-    let mut cluster_plans: Vec<Plan> =
+    let constant_and_random_versions =
+        |base_plan: Plan| [with_constant_delays(&base_plan, MS, MS / 10, CrashMode::Nothing), base_plan];
+    let mut base_plans: Vec<Plan> =
         cluster_sizes.map(with_node_count).flat_map(constant_and_random_versions).collect();
     if !plan.stored.is_empty() {
         let empty_disk_plans =
-            cluster_plans.iter().map(|cluster_plan| Plan { stored: Vec::new(), ..cluster_plan.clone() });
-        cluster_plans = empty_disk_plans.chain(cluster_plans.iter().cloned()).collect();
+            base_plans.iter().map(|base_plan| Plan { stored: Vec::new(), ..base_plan.clone() });
+        base_plans = empty_disk_plans.chain(base_plans.iter().cloned()).collect();
     }
-    cluster_plans
+    base_plans
 }
 
 /// Generates a plan with random actions.
 fn random_plan(
-    cluster_plan: &Plan,
+    base_plan: &Plan,
     message_filters: &[MessageFilter],
     action_kinds: &[Action],
     rng: &mut KeyedRng,
 ) -> Plan {
-    let mut plan = Plan { seed: rng.next_u64(), ..cluster_plan.clone() };
+    let mut plan = Plan { seed: rng.next_u64(), ..base_plan.clone() };
     let timeline_entry_at = |time, action| TimelineEntry {
         due: Trigger::At(time),
         act: action,
@@ -193,15 +192,15 @@ fn random_plan(
     if rng.next_below(2) == 0 {
         add_client_requests(&mut plan, rng);
     }
-    plan.timeline.sort_by_key(due_time);
+    plan.timeline.sort_by_key(scheduled_time);
     // Leave time for the last action to take effect.
-    plan.run_for = plan.timeline.last().map_or(0, due_time) + 50 * MS;
+    plan.run_for = plan.timeline.last().map_or(0, scheduled_time) + 50 * MS;
     plan
 }
 
 /// Adds a client write at a random time, and a read by another client after the plan's last action.
 fn add_client_requests(plan: &mut Plan, rng: &mut KeyedRng) {
-    let last_action_time = plan.timeline.iter().map(due_time).max().unwrap_or(0);
+    let last_action_time = plan.timeline.iter().map(scheduled_time).max().unwrap_or(0);
     let request_times = [random_time_near_action(plan, rng), last_action_time + rng.choose(&[1, 5, 20]) * MS];
     for ((client, request), time) in
         (1..).zip([ScriptedRequest::Put(0), ScriptedRequest::Get(0)]).zip(request_times)
@@ -241,11 +240,11 @@ mod tests {
     }
 
     #[test]
-    fn random_plans_draw_from_one_example_of_each_action_kind_in_the_run() {
+    fn each_action_kind_in_the_failing_run_yields_one_template() {
         let action_log =
             action_log_with(&[Action::Heal, Action::Ring, Action::Heal], &[Kind::AppendEntries; 2]);
-        assert_eq!(example_actions(Some(&action_log)), [Action::Heal, Action::Ring]);
-        assert_eq!(example_actions(None), []);
+        assert_eq!(action_templates(Some(&action_log)), [Action::Heal, Action::Ring]);
+        assert_eq!(action_templates(None), []);
     }
 
     #[test]
@@ -261,7 +260,7 @@ mod tests {
         };
         let message_faults = [Interference::Delay(20 * MS), Interference::Duplicate(20 * MS)];
         assert_eq!(
-            example_actions(Some(&action_log)),
+            action_templates(Some(&action_log)),
             message_faults.map(|message_fault| Action::Intercept(message_filter, message_fault))
         );
     }

@@ -12,8 +12,8 @@ const LONG_PLAN_COST: u64 = 90;
 const PASS_WORK_DIVISOR: u64 = 6;
 const MIN_PASS_WORK: u64 = 8_000;
 
-/// While the best plan is long, the random plan, seed search and delta debugging passes get at least the
-/// work of this many runs of the shortest failing run that is still random.
+/// While the best plan is long, these three passes (random plans, seed search, delta debugging) get
+/// enough budget to repeat the shortest randomly generated failing run at least this many times.
 const RANDOM_PLAN_PASS_RUNS: u64 = 40;
 const SEED_SEARCH_PASS_RUNS: u64 = 20;
 const DDMIN_PASS_RUNS: u64 = 200;
@@ -35,26 +35,28 @@ impl Shrinker<'_> {
             let is_best_plan_long = |shrinker: &Self| {
                 shrinker.best.cost > LONG_PLAN_COST || randomness_cost(&shrinker.best.plan) > 0
             };
-            let pass_work_for_runs = |shrinker: &Self, run_count: u64| {
+            let budget_for_runs = |shrinker: &Self, run_count: u64| {
                 work_per_pass.max(run_count * u64::from(shrinker.best_unscripted.failure_point.step))
             };
             if is_best_plan_long(self) {
-                self.try_random_plans(round, pass_work_for_runs(self, RANDOM_PLAN_PASS_RUNS * round.min(2)));
+                self.try_random_plans(round, budget_for_runs(self, RANDOM_PLAN_PASS_RUNS * round.min(2)));
             } else if round.is_multiple_of(2) {
                 self.try_random_plans(round, work_per_pass);
             }
             if is_best_plan_long(self) {
-                self.with_budget(
-                    pass_work_for_runs(self, SEED_SEARCH_PASS_RUNS),
+                self.run_with_work_limit(
+                    budget_for_runs(self, SEED_SEARCH_PASS_RUNS),
                     Self::search_for_earlier_failing_seed,
                 );
-                self.with_budget(
-                    pass_work_for_runs(self, DDMIN_PASS_RUNS).min(MAX_DDMIN_WORK).max(2 * work_per_pass),
-                    Self::script_and_reduce,
+                self.run_with_work_limit(
+                    budget_for_runs(self, DDMIN_PASS_RUNS).min(MAX_DDMIN_WORK).max(2 * work_per_pass),
+                    Self::script_then_remove_actions,
                 );
             }
             if is_best_plan_long(self) {
-                self.with_budget(work_per_pass, |shrinker| shrinker.replace_message_faults(round));
+                self.run_with_work_limit(work_per_pass, |shrinker| {
+                    shrinker.retry_without_message_faults(round)
+                });
             }
             // Annealing needs a starting point, and there is none until a candidate has been accepted.
             if self.best.cost < u64::MAX {

@@ -24,7 +24,7 @@ const ELECTION_DURATION: Nanos = 50 * MS;
 pub(super) const DISABLED_ELECTION_TIMEOUT_RANGE: (Nanos, Nanos) = (10_000 * MS, 20_000 * MS);
 
 /// The virtual time at which a timeline entry fires. `Nanos::MAX` if the entry waits for a condition.
-pub(super) fn due_time(timeline_entry: &TimelineEntry) -> Nanos {
+pub(super) fn scheduled_time(timeline_entry: &TimelineEntry) -> Nanos {
     match timeline_entry.due {
         Trigger::At(time) => time,
         Trigger::When(..) | Trigger::Whenever(..) => Nanos::MAX,
@@ -38,10 +38,10 @@ pub(super) fn script_all_events(plan: &Plan, action_log: &ActionLog, end_time: N
     let timeline_entries = logged_event_lists
         .into_iter()
         .flatten()
-        .filter(|timeline_entry| due_time(timeline_entry) <= end_time)
+        .filter(|timeline_entry| scheduled_time(timeline_entry) <= end_time)
         .cloned();
     let mut timeline: Vec<TimelineEntry> = timeline_entries.collect();
-    timeline.sort_by_key(due_time);
+    timeline.sort_by_key(scheduled_time);
     Plan {
         run_for: end_time,
         settles: false,
@@ -59,15 +59,15 @@ pub(super) fn script_faults(plan: &Plan, action_log: &ActionLog, end_time: Nanos
     let timeline = action_log
         .acts
         .iter()
-        .filter(|timeline_entry| due_time(timeline_entry) <= end_time)
+        .filter(|timeline_entry| scheduled_time(timeline_entry) <= end_time)
         .cloned()
         .collect();
     Plan { run_for: end_time, settles: false, timeline, chaos: Vec::new(), ..plan.clone() }
 }
 
-/// Returns two plans for a stalled run, with the run's faults as explicit timeline actions. The script
-/// stops before the settle phase, because nodes restart there without an action. Election timers expire
-/// by themselves in both plans; the second plan also has the run's timeouts as actions.
+/// Returns two plans for a run that failed to recover, with its faults as explicit timeline
+/// actions. The actions stop before the final fault-free phase, where the simulator restarts nodes
+/// itself. Election timers run in both plans; the second also has the run's timeouts as actions.
 pub(super) fn script_stalled_run(plan: &Plan, action_log: &ActionLog) -> [Plan; 2] {
     let end_time = plan.run_for.saturating_sub(1);
     let mut scripted_plan =
@@ -75,7 +75,7 @@ pub(super) fn script_stalled_run(plan: &Plan, action_log: &ActionLog) -> [Plan; 
     // Random fault injection may end with a crash that leaves only a minimal quorum. The scripted plan
     // has no random faults, so that crash must be an explicit action.
     let is_final_crash = |timeline_entry: &&TimelineEntry| {
-        due_time(timeline_entry) == plan.run_for && matches!(timeline_entry.act, Action::Crash(_))
+        scheduled_time(timeline_entry) == plan.run_for && matches!(timeline_entry.act, Action::Crash(_))
     };
     let final_crashes = action_log.acts.iter().filter(is_final_crash).filter(|_| !plan.chaos.is_empty());
     scripted_plan.timeline.extend(
@@ -84,18 +84,22 @@ pub(super) fn script_stalled_run(plan: &Plan, action_log: &ActionLog) -> [Plan; 
     );
     let without_timeouts = scripted_plan.clone();
     scripted_plan.timeline.extend(
-        action_log.timeouts.iter().filter(|timeline_entry| due_time(timeline_entry) <= end_time).cloned(),
+        action_log
+            .timeouts
+            .iter()
+            .filter(|timeline_entry| scheduled_time(timeline_entry) <= end_time)
+            .cloned(),
     );
-    scripted_plan.timeline.sort_by_key(due_time);
+    scripted_plan.timeline.sort_by_key(scheduled_time);
     [without_timeouts, scripted_plan]
 }
 
 /// Returns the plan with its random clients replaced by the requests that they sent in the logged run.
 pub(super) fn script_requests(plan: &Plan, action_log: &ActionLog) -> Plan {
     let requests =
-        action_log.requests.iter().filter(|timeline_entry| due_time(timeline_entry) <= plan.run_for);
+        action_log.requests.iter().filter(|timeline_entry| scheduled_time(timeline_entry) <= plan.run_for);
     let mut timeline: Vec<TimelineEntry> = requests.chain(&plan.timeline).cloned().collect();
-    timeline.sort_by_key(due_time);
+    timeline.sort_by_key(scheduled_time);
     Plan { timeline, clients: Vec::new(), ..plan.clone() }
 }
 
@@ -108,7 +112,7 @@ pub(super) fn script_all_with_low_client_latency(
 ) -> Plan {
     let mut plan = script_all_events(plan, action_log, end_time);
     let all_nodes_mask = (1 << plan.nodes) - 1;
-    let client_link = constant_network(&plan.network, LOW_CLIENT_LATENCY).all;
+    let client_link = constant_latency_network(&plan.network, LOW_CLIENT_LATENCY).all;
     let node_link = std::mem::replace(&mut plan.network.all, client_link);
     // Clients use the default link settings, so override the links between nodes with the original settings.
     plan.network.links.insert(0, (all_nodes_mask, all_nodes_mask, node_link));
@@ -144,7 +148,7 @@ pub(super) fn keep_timeline_suffix(plan: &Plan, suffix_duration: Nanos, node: No
     let suffix_start = plan.run_for.saturating_sub(suffix_duration);
     let move_after_election = |timeline_entry: &TimelineEntry| {
         // Drop the actions before the kept suffix, and move the remaining actions to after the election.
-        let time = due_time(timeline_entry).checked_sub(suffix_start)?;
+        let time = scheduled_time(timeline_entry).checked_sub(suffix_start)?;
         Some(TimelineEntry { due: Trigger::At(time + ELECTION_DURATION), ..timeline_entry.clone() })
     };
     let action = Action::Timeout(Target::node(node));
@@ -155,14 +159,15 @@ pub(super) fn keep_timeline_suffix(plan: &Plan, suffix_duration: Nanos, node: No
     Plan { timeline, run_for: suffix_duration + 2 * ELECTION_DURATION, ..plan.clone() }
 }
 
-/// The plan with the delivery or loss of every message scripted.
+/// Returns the plan with an explicit action for each message of the logged run, which fixes when
+/// the message arrives or that it is lost.
 pub(super) fn script_messages(plan: &Plan, action_log: &ActionLog, latency: Nanos) -> Plan {
     let timeline = action_log.messages.iter().chain(&plan.timeline).cloned().collect();
-    Plan { timeline, network: constant_network(&plan.network, latency), ..plan.clone() }
+    Plan { timeline, network: constant_latency_network(&plan.network, latency), ..plan.clone() }
 }
 
 /// The network with the same delay for every message.
-pub(super) fn constant_network(network: &NetworkPlan, latency: Nanos) -> NetworkPlan {
+pub(super) fn constant_latency_network(network: &NetworkPlan, latency: Nanos) -> NetworkPlan {
     let link = LinkPlan::reliable(Distribution::constant(latency));
     let unordered_network = NetworkPlan { all: link, links: Vec::new(), asymmetry: Chance::NEVER };
     // Keep in-order delivery if the original network had it, because the system may depend on it.
@@ -177,7 +182,7 @@ pub(super) fn with_constant_delays(
     crash_mode: CrashMode,
 ) -> Plan {
     let mut plan = Plan {
-        network: constant_network(&plan.network, latency),
+        network: constant_latency_network(&plan.network, latency),
         clock: ClockPlan::default(),
         ..plan.clone()
     };

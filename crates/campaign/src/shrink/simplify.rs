@@ -2,7 +2,7 @@
 //! and rounder times, and default values for the other settings.
 
 use crate::shrink::candidate::{is_fault, randomness_cost};
-use crate::shrink::scripted::{constant_network, due_time, with_constant_delays};
+use crate::shrink::scripted::{constant_latency_network, scheduled_time, with_constant_delays};
 use crate::shrink::{MS, Shrinker};
 use std::collections::BTreeSet;
 use whitewater_check::types::{Nanos, NodeId, Term};
@@ -39,14 +39,12 @@ impl Shrinker<'_> {
         while randomness_cost(&self.current.plan) > 0 {
             let plan = self.current.plan.clone();
             let mut candidates = vec![Plan { clock: ClockPlan::default(), ..plan.clone() }];
-            // A long constant delay could cause a stall of its own, which would be a different failure.
+            // A long constant delay could by itself stop the cluster's progress, which is a different failure.
             let latencies = [MS, 5 * MS].into_iter().filter(|latency| self.is_acceptable_delay(*latency));
-            candidates.extend(
-                latencies.map(|latency| Plan {
-                    network: constant_network(&plan.network, latency),
-                    ..plan.clone()
-                }),
-            );
+            candidates.extend(latencies.map(|latency| Plan {
+                network: constant_latency_network(&plan.network, latency),
+                ..plan.clone()
+            }));
             let fsync_delays = [MS / 10, MS, 5 * MS]
                 .into_iter()
                 .filter(|fsync_delay| self.is_acceptable_delay(*fsync_delay));
@@ -76,7 +74,7 @@ impl Shrinker<'_> {
             if self.target_failure.is_stall() {
                 self.remove_random_clients_and_faults();
             }
-            self.remove_unneeded_terms();
+            self.remove_unneeded_elections();
             self.simplify_actions();
             self.remove_nodes();
             self.shrink_initial_state();
@@ -133,12 +131,12 @@ impl Shrinker<'_> {
         while self.fails_at_end_of_run() {
             let plan = self.current.plan.clone();
             let run_end = plan.run_for;
-            let earlier_ends = TIME_SCALE_EIGHTHS
+            let shorter_durations = TIME_SCALE_EIGHTHS
                 .map(|scale_eighths| run_end / 8 * scale_eighths)
                 .into_iter()
                 .chain([run_end.saturating_sub(MS)]);
             let mut candidates =
-                earlier_ends.map(|run_duration| Plan { run_for: run_duration, ..plan.clone() });
+                shorter_durations.map(|run_duration| Plan { run_for: run_duration, ..plan.clone() });
             if self.accept_first_cheaper(&mut candidates, self.current.cost).is_none() {
                 return;
             }
@@ -147,23 +145,24 @@ impl Shrinker<'_> {
 
     /// Tries to remove elections that the failure does not need. Each attempt deletes one election timeout
     /// and decrements the later terms in the plan's message filters.
-    fn remove_unneeded_terms(&mut self) {
+    fn remove_unneeded_elections(&mut self) {
         while !self.is_out_of_work() {
             let plan = self.current.plan.clone();
-            let terms: BTreeSet<Term> = plan.timeline.iter().filter_map(intercepted_term).collect();
+            let terms: BTreeSet<Term> = plan.timeline.iter().filter_map(message_filter_term).collect();
             let timeout_indexes =
                 (0..plan.timeline.len()).filter(|&n| matches!(plan.timeline[n].act, Action::Timeout(_)));
             let timeout_term_pairs = timeout_indexes
                 .flat_map(|timeline_index| terms.iter().map(move |term| (timeline_index, *term)));
-            let mut candidates =
-                timeout_term_pairs.map(|(timeline_index, term)| without_term(&plan, timeline_index, term));
+            let mut candidates = timeout_term_pairs
+                .map(|(timeline_index, term)| without_election(&plan, timeline_index, term));
             if self.accept_first_cheaper(&mut candidates, self.current.cost).is_none() {
                 return;
             }
         }
     }
 
-    /// Simplifies the actions, one at a time.
+    /// Tries to replace each action of the current plan with a simpler one, such as one that targets
+    /// fewer nodes.
     fn simplify_actions(&mut self) {
         let mut timeline_index = 0;
         while timeline_index < self.current.plan.timeline.len() && !self.is_out_of_work() {
@@ -188,12 +187,12 @@ impl Shrinker<'_> {
             // Try removing two nodes at once first, so that an odd cluster size stays odd.
             let node_pairs =
                 node_bits.iter().flat_map(|a| node_bits.iter().filter(move |b| *b > a).map(move |b| a | b));
-            let removal_masks: Vec<u64> = node_pairs
+            let node_sets_to_remove: Vec<u64> = node_pairs
                 .chain(node_bits.iter().copied())
                 .filter(|removed_mask| *removed_mask != all_nodes_mask)
                 .collect();
             let mut candidates =
-                removal_masks.into_iter().map(|removed_mask| without_nodes(&plan, removed_mask));
+                node_sets_to_remove.into_iter().map(|removed_mask| without_nodes(&plan, removed_mask));
             if self.accept_first_cheaper(&mut candidates, self.current.cost).is_none() {
                 return;
             }
@@ -207,15 +206,15 @@ impl Shrinker<'_> {
             let plan = self.current.plan.clone();
             let previous_time = timeline_index
                 .checked_sub(1)
-                .map_or(0, |timeline_index| due_time(&plan.timeline[timeline_index]));
-            let time = due_time(&plan.timeline[timeline_index]);
+                .map_or(0, |timeline_index| scheduled_time(&plan.timeline[timeline_index]));
+            let time = scheduled_time(&plan.timeline[timeline_index]);
             let gap = time.saturating_sub(previous_time);
             let shorter_gaps = [0, MS / 10, MS, 2 * MS, 3 * MS, 5 * MS, gap / 4, gap / 2, gap * 3 / 4];
             let is_smaller = |new_gap: &Nanos| *new_gap < gap;
             let mut candidates = shorter_gaps
                 .into_iter()
                 .filter(is_smaller)
-                .map(|new_gap| shift_earlier(&plan, timeline_index, gap - new_gap));
+                .map(|new_gap| move_actions_earlier(&plan, timeline_index, gap - new_gap));
             // Closer actions are easier to read even if the cost stays the same, so accept equal costs.
             self.accept_first_cheaper(&mut candidates, self.current.cost.saturating_add(1));
             timeline_index += 1;
@@ -230,7 +229,7 @@ impl Shrinker<'_> {
                 return;
             };
             let plan = self.current.plan.clone();
-            let time = due_time(&timeline_entry);
+            let time = scheduled_time(&timeline_entry);
             let granularities = [10 * MS, MS, MS / 10].into_iter();
             let rounded_times = granularities.flat_map(|granularity| {
                 [time / granularity * granularity, time.div_ceil(granularity) * granularity]
@@ -272,7 +271,7 @@ pub(super) fn default_setting_restorers(seed: u64, is_stall: bool) -> [PlanVaria
 fn with_timeline_entry(plan: &Plan, timeline_index: usize, timeline_entry: TimelineEntry) -> Plan {
     let mut plan = plan.clone();
     plan.timeline[timeline_index] = timeline_entry;
-    plan.timeline.sort_by_key(due_time);
+    plan.timeline.sort_by_key(scheduled_time);
     plan
 }
 
@@ -287,7 +286,7 @@ fn with_entry_moved_to(plan: &Plan, timeline_index: usize, time: Nanos) -> Plan 
 
 /// Returns the plan with the timeline entry at this index, and all later timeline entries, moved earlier
 /// by `offset`.
-fn shift_earlier(plan: &Plan, timeline_index: usize, offset: Nanos) -> Plan {
+fn move_actions_earlier(plan: &Plan, timeline_index: usize, offset: Nanos) -> Plan {
     let mut plan = plan.clone();
     for timeline_entry in &mut plan.timeline[timeline_index..] {
         if let Trigger::At(time) = timeline_entry.due {
@@ -310,13 +309,13 @@ fn scale_times(plan: &Plan, scale_eighths: Nanos) -> Plan {
 }
 
 /// The term of the messages that an action selects, if it selects them by term.
-fn intercepted_term(timeline_entry: &TimelineEntry) -> Option<Term> {
+fn message_filter_term(timeline_entry: &TimelineEntry) -> Option<Term> {
     if let Action::Intercept(message_filter, _) = &timeline_entry.act { message_filter.term } else { None }
 }
 
 /// Returns the plan without the timeline entry at this index. Message filters that name `removed_term` or
 /// a later term have their term decremented.
-fn without_term(plan: &Plan, timeline_index: usize, removed_term: Term) -> Plan {
+fn without_election(plan: &Plan, timeline_index: usize, removed_term: Term) -> Plan {
     let mut plan = plan.clone();
     plan.timeline.remove(timeline_index);
     for timeline_entry in &mut plan.timeline {
@@ -329,7 +328,8 @@ fn without_term(plan: &Plan, timeline_index: usize, removed_term: Term) -> Plan 
     plan
 }
 
-/// Simpler versions of a timeline entry.
+/// Returns simpler versions of a timeline entry for the shrinker to try, such as the same action on
+/// fewer nodes.
 fn simpler_timeline_entries(timeline_entry: &TimelineEntry, node_count: u8) -> Vec<TimelineEntry> {
     let mut candidates = Vec::new();
     if let Some(Target::Nodes(target_mask)) = timeline_entry.act.target() {
@@ -372,21 +372,23 @@ fn simpler_timeline_entries(timeline_entry: &TimelineEntry, node_count: u8) -> V
 
 /// The plan without the nodes in the bit set `removed_mask`. The remaining nodes are renumbered.
 pub(super) fn without_nodes(plan: &Plan, removed_mask: u64) -> Plan {
-    let remap_node_mask = |node_mask: u64| {
+    let renumber_mask = |node_mask: u64| {
         let remaining_nodes = (0..plan.nodes).filter(|node| removed_mask & 1 << node == 0);
         remaining_nodes
             .enumerate()
             .filter(|(_, node)| node_mask & 1 << node != 0)
             .fold(0, |mask, (new_node_index, _)| mask | 1 << new_node_index)
     };
-    let renumber_node = |node: NodeId| match remap_node_mask(node.bit()) {
+    let renumber_node = |node: NodeId| match renumber_mask(node.bit()) {
         0 => None,
         node_bit => Some(NodeId(u64::trailing_zeros(node_bit) as u8)),
     };
-    let remap_timeline_entry = |(timeline_entry, decoded_entry): (&TimelineEntry, DecodedEntry<'_>)| {
+    let renumber_timeline_entry = |(timeline_entry, decoded_entry): (&TimelineEntry, DecodedEntry<'_>)| {
         // Replace an expectation with a no-op, because its condition may name a removed node.
         let action = match decoded_entry {
-            DecodedEntry::Action(decoded_action) => remap_action(decoded_action.action, &remap_node_mask)?,
+            DecodedEntry::Action(decoded_action) => {
+                renumber_action_nodes(decoded_action.action, &renumber_mask)?
+            }
             DecodedEntry::Expectation(..) => Action::Nothing,
         };
         Some(TimelineEntry { act: action, ..timeline_entry.clone() })
@@ -394,17 +396,22 @@ pub(super) fn without_nodes(plan: &Plan, removed_mask: u64) -> Plan {
     let mut initial_states = plan.stored.clone();
     initial_states
         .iter_mut()
-        .for_each(|initial_state| initial_state.nodes = remap_node_mask(initial_state.nodes));
+        .for_each(|initial_state| initial_state.nodes = renumber_mask(initial_state.nodes));
     initial_states.retain(|initial_state| initial_state.nodes != 0);
     let mut network = plan.network.clone();
     network
         .links
         .iter_mut()
-        .for_each(|(from, to, _)| (*from, *to) = (remap_node_mask(*from), remap_node_mask(*to)));
+        .for_each(|(from, to, _)| (*from, *to) = (renumber_mask(*from), renumber_mask(*to)));
     network.links.retain(|(from, to, _)| *from != 0 && *to != 0);
     Plan {
         nodes: plan.nodes - removed_mask.count_ones() as u8,
-        timeline: plan.timeline.iter().zip(timeline_entries(plan)).filter_map(remap_timeline_entry).collect(),
+        timeline: plan
+            .timeline
+            .iter()
+            .zip(timeline_entries(plan))
+            .filter_map(renumber_timeline_entry)
+            .collect(),
         stored: initial_states,
         network,
         system: with_fewer_initial_members(plan.system.with_nodes_renumbered(renumber_node), removed_mask),
@@ -426,47 +433,47 @@ fn with_fewer_initial_members(mut system: SystemConfig, removed_mask: u64) -> Sy
 }
 
 /// The action with its nodes renumbered. `None` if all of its nodes were removed.
-fn remap_action(action: &Action, remap_node_mask: &impl Fn(u64) -> u64) -> Option<Action> {
+fn renumber_action_nodes(action: &Action, renumber_mask: &impl Fn(u64) -> u64) -> Option<Action> {
     if let Action::Partition(partition_masks) = action {
         let partition_masks = partition_masks
             .iter()
-            .map(|group_mask| remap_node_mask(*group_mask))
+            .map(|group_mask| renumber_mask(*group_mask))
             .filter(|group_mask| *group_mask != 0);
         let partition_masks: Vec<u64> = partition_masks.collect();
         return (!partition_masks.is_empty()).then_some(Action::Partition(partition_masks));
     }
     if let Action::Intercept(message_filter, interference) = action {
         // A mask of `u64::MAX` means "any node", so leave it unchanged.
-        let remap_endpoint =
-            |node_mask: u64| if node_mask == u64::MAX { node_mask } else { remap_node_mask(node_mask) };
+        let renumber_endpoint =
+            |node_mask: u64| if node_mask == u64::MAX { node_mask } else { renumber_mask(node_mask) };
         let message_filter = MessageFilter {
-            from: remap_endpoint(message_filter.from),
-            to: remap_endpoint(message_filter.to),
+            from: renumber_endpoint(message_filter.from),
+            to: renumber_endpoint(message_filter.to),
             ..*message_filter
         };
         // If all senders or all receivers were removed, the message filter can never match.
         return (message_filter.from != 0 && message_filter.to != 0)
             .then_some(Action::Intercept(message_filter, *interference));
     }
-    let remap_target = |target: Target| {
+    let renumber_target = |target: Target| {
         let Target::Nodes(node_mask) = target else { return Some(target) };
-        Some(remap_node_mask(node_mask)).filter(|node_mask| *node_mask != 0).map(Target::Nodes)
+        Some(renumber_mask(node_mask)).filter(|node_mask| *node_mask != 0).map(Target::Nodes)
     };
     if let Action::Administer(target, request) = action {
         let request = match request {
-            AdminRequest::Transfer(transferee) => AdminRequest::Transfer(remap_target(*transferee)?),
+            AdminRequest::Transfer(transferee) => AdminRequest::Transfer(renumber_target(*transferee)?),
             AdminRequest::Members(membership_change) => {
-                AdminRequest::Members(membership_change.map_targets(remap_target)?)
+                AdminRequest::Members(membership_change.map_targets(renumber_target)?)
             }
             AdminRequest::Snapshot | _ => request.clone(),
         };
-        return Some(Action::Administer(remap_target(*target)?, request));
+        return Some(Action::Administer(renumber_target(*target)?, request));
     }
     if let Action::Traffic(traffic_action) = action {
-        return traffic_action.map_targets(remap_target).map(Action::Traffic);
+        return traffic_action.map_targets(renumber_target).map(Action::Traffic);
     }
     match action.target() {
-        Some(target) => remap_target(target).map(|target| action.with_target(target)),
+        Some(target) => renumber_target(target).map(|target| action.with_target(target)),
         None => Some(action.clone()),
     }
 }
@@ -498,7 +505,7 @@ mod tests {
     fn compressing_a_timeline_scales_action_times_and_fault_durations() {
         let (plan, scaled_plan) = (sample_plan(), scale_times(&sample_plan(), 2));
         let due_times_ms = |plan: &Plan| {
-            plan.timeline.iter().map(|timeline_entry| due_time(timeline_entry) / MS).collect::<Vec<_>>()
+            plan.timeline.iter().map(|timeline_entry| scheduled_time(timeline_entry) / MS).collect::<Vec<_>>()
         };
         assert_eq!(
             (due_times_ms(&plan), due_times_ms(&scaled_plan)),
@@ -537,9 +544,9 @@ mod tests {
     #[test]
     fn removing_an_election_decrements_later_terms_in_message_filters() {
         let filter_terms =
-            |plan: &Plan| plan.timeline.iter().filter_map(intercepted_term).collect::<Vec<_>>();
+            |plan: &Plan| plan.timeline.iter().filter_map(message_filter_term).collect::<Vec<_>>();
         for (removed_term, expected_terms) in [(1, [0, 2]), (2, [1, 2]), (3, [1, 2]), (4, [1, 3])] {
-            let plan = without_term(&sample_plan(), 2, removed_term);
+            let plan = without_election(&sample_plan(), 2, removed_term);
             assert_eq!(
                 (plan.timeline.len(), filter_terms(&plan)),
                 (4, expected_terms.to_vec()),

@@ -37,7 +37,7 @@ const MAX_REQUEST_CHUNKS: usize = 32;
 impl Shrinker<'_> {
     /// Converts the events of the shortest random failing run to explicit actions, then removes as many
     /// actions as possible. Each call tries the removals in a different order.
-    pub(super) fn script_and_reduce(&mut self) {
+    pub(super) fn script_then_remove_actions(&mut self) {
         self.current = self.best_unscripted.clone();
         let Some(action_log) = self.run_with_action_log().and_then(|verdict| verdict.story) else { return };
         self.script_events(&action_log);
@@ -48,7 +48,7 @@ impl Shrinker<'_> {
             self.remove_random_clients_and_faults();
             self.shorten_run();
         }
-        self.remove_action_kinds();
+        self.remove_actions_by_kind();
         // Remove large chunks of actions first, so that the following stages work on a shorter plan.
         self.remove_actions(COARSE_DDMIN_CHUNK_SIZE, true);
         self.lengthen_heartbeat_interval();
@@ -60,7 +60,7 @@ impl Shrinker<'_> {
 
     /// Tries to remove all actions of one kind, or all but the last few of that kind. This complements delta
     /// debugging, whose contiguous chunks mix many kinds and so usually contain a needed action.
-    fn remove_action_kinds(&mut self) {
+    fn remove_actions_by_kind(&mut self) {
         let mut action_kinds = Vec::new();
         for action_kind in
             self.current.plan.timeline.iter().map(|timeline_entry| discriminant(&timeline_entry.act))
@@ -108,14 +108,14 @@ impl Shrinker<'_> {
                 script_all_with_original_min_timeout,
                 script_faults,
             ]
-            .map(|script_plan| script_plan(&plan, action_log, end_time))
+            .map(|make_scripted_plan| make_scripted_plan(&plan, action_log, end_time))
             .to_vec(),
         };
         // First require that the same kinds of events cause the violation. If no scripted plan meets
         // that, accept any violation of the property for the rest of the shrinking.
-        for causal_trail in [self.target_failure.causal_trail.clone(), None] {
-            self.target_failure.causal_trail = causal_trail;
-            // Accept any cost: scripting adds many actions, which the later stages remove.
+        for required_causes in [self.target_failure.cause_labels.clone(), None] {
+            self.target_failure.cause_labels = required_causes;
+            // Accept any cost: listing the events explicitly adds many actions, which later stages remove.
             if self.accept_first_cheaper(&mut candidates.clone().into_iter(), u64::MAX).is_some() {
                 break;
             }
@@ -130,11 +130,11 @@ impl Shrinker<'_> {
         if self.target_failure.is_stall() || !plan.clients.is_empty() || !plan.chaos.is_empty() {
             return;
         }
-        let constant_plan = with_constant_delays(&plan, MS, MS / 10, CrashMode::Nothing);
+        let fixed_delay_plan = with_constant_delays(&plan, MS, MS / 10, CrashMode::Nothing);
         let suffix_durations =
             (0..10).map(|n| (20 * MS) << n).filter(|suffix_duration| *suffix_duration < plan.run_for);
         let plans_with_suffix = suffix_durations.flat_map(|suffix_duration| {
-            [(constant_plan.clone(), suffix_duration), (plan.clone(), suffix_duration)]
+            [(fixed_delay_plan.clone(), suffix_duration), (plan.clone(), suffix_duration)]
         });
         let mut candidates = plans_with_suffix.flat_map(|(plan, suffix_duration)| {
             (0..plan.nodes).map(move |node| keep_timeline_suffix(&plan, suffix_duration, NodeId(node)))
@@ -158,7 +158,7 @@ impl Shrinker<'_> {
             let plan = &self.current.plan;
             let candidates =
                 [script_all_events, script_all_with_low_client_latency, script_all_with_original_min_timeout]
-                    .map(|script_plan| script_plan(plan, action_log, plan.run_for));
+                    .map(|make_scripted_plan| make_scripted_plan(plan, action_log, plan.run_for));
             self.accept_first_cheaper(&mut candidates.into_iter(), u64::MAX);
             self.remove_actions(1, true);
         }
@@ -210,8 +210,8 @@ impl Shrinker<'_> {
         );
     }
 
-    /// Makes network latency constant by scripting the delivery of each message, then removes the message
-    /// actions that the failure does not need.
+    /// Makes network latency constant by giving each message an explicit action for its delivery, then
+    /// removes those actions that the failure does not need.
     fn make_network_constant(&mut self) {
         let Some(verdict) = self.run_with_action_log() else { return };
         let Some(action_log) = verdict.story.as_deref() else { return };

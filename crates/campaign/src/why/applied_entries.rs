@@ -3,7 +3,7 @@
 
 use crate::recording::Moment;
 use crate::recording::node_history::NodeState;
-use crate::why::explainer::{ExplainTask, Explainer, Topic};
+use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::format::{
     format_entry, format_entry_range, format_entry_with_command, format_trigger, join_list,
 };
@@ -23,7 +23,7 @@ impl Explainer<'_> {
         let has_unapplied_commits = |state: &NodeState| {
             state.up && state.last_applied == last_applied && state.commit_index > last_applied
         };
-        let Some(apply_lag_start) =
+        let Some(unapplied_since) =
             recording.history(node).state_matches_since(last_moment, has_unapplied_commits)
         else {
             return;
@@ -37,18 +37,18 @@ impl Explainer<'_> {
         else {
             return;
         };
-        let could_apply =
+        let was_free_to_apply =
             !is_blocked && recording.stored_entry(node, last_applied + 1, last_moment).is_some();
-        if could_apply
-            && self.inbox_idle_time(node, apply_lag_start.max(disk_log_change.moment), last_moment)
+        if was_free_to_apply
+            && self.inbox_idle_time(node, unapplied_since.max(disk_log_change.moment), last_moment)
                 > recording.election_timeout_max
         {
             let text = format!(
                 "{node} advances commitIndex to {} but never applies entry {}",
-                recording.state(node, apply_lag_start).commit_index,
+                recording.state(node, unapplied_since).commit_index,
                 last_applied + 1
             );
-            self.blame_step(node, apply_lag_start, "figure 2", text);
+            self.blame_step(node, unapplied_since, "figure 2", text);
         }
     }
 
@@ -59,13 +59,13 @@ impl Explainer<'_> {
             (self.recording.state(node, last_moment), self.recording.trace().records().len());
         let (last_update_pos, applied_index) = self.last_state_machine_update(node, trace_len);
         let Some(step_pos) = self
-            .find_apply_skipping_step(node, applied_index, (last_update_pos, trace_len))
+            .find_step_skipping_entries(node, applied_index, (last_update_pos, trace_len))
             .filter(|_| state.up)
         else {
             return;
         };
-        // Some systems advance lastApplied when entries are handed to the state machine, shortly before the
-        // entries are applied, so allow an election timeout of idle time.
+        // Some systems advance lastApplied when they hand entries to the state machine, shortly before the
+        // apply. Blame the node only if it then sat idle for longer than an election timeout.
         if self.inbox_idle_time(node, self.recording.moment_after(step_pos), last_moment)
             > self.recording.election_timeout_max
         {
@@ -79,7 +79,7 @@ impl Explainer<'_> {
             record.node == node && record.what == RecordKind::Applied && record.event().log_index() == index
         };
         let last_apply = self
-            .records(0, recording.trace_len(until_moment).max(self.min_trace_search_end(until_moment)))
+            .records(0, recording.trace_len(until_moment).max(self.min_search_end_pos(until_moment)))
             .rfind(|(_, record)| is_apply(record));
         let Some((pos, record)) = last_apply else { return };
         let moment = recording.step_end(record.step, node);
@@ -94,40 +94,40 @@ impl Explainer<'_> {
             self.explain_out_of_order_apply(out_of_order_pos);
         } else if record.step == start_step {
             let text = (
-                Topic::Apply,
+                LineTopic::Apply,
                 format!(
                     "{node} applies {entry_text} at startup, before it knows that the entry is committed"
                 ),
             );
-            self.blame_at(pos, "figure 2", text);
+            self.blame_record(pos, "figure 2", text);
         } else if !step_ended && self.check_conflicting_apply(index, record) {
             self.add_line(
                 Priority::ENTRY_APPLIED,
                 pos,
                 "§5.3",
-                (Topic::Apply, format!("{node} applies {entry_text}")),
+                (LineTopic::Apply, format!("{node} applies {entry_text}")),
             );
         } else if step_ended
             && recording.state(node, moment).up
             && recording.state(node, moment).commit_index < index
         {
             let text = (
-                Topic::Apply,
+                LineTopic::Apply,
                 format!(
                     "{node} applies {entry_text}, beyond its commitIndex {}",
                     recording.state(node, moment).commit_index
                 ),
             );
-            self.blame_at(pos, "figure 2", text);
+            self.blame_record(pos, "figure 2", text);
         } else {
             self.add_line(
                 Priority::ENTRY_APPLIED,
                 pos,
                 "§5.3",
-                (Topic::Apply, format!("{node} applies {entry_text}")),
+                (LineTopic::Apply, format!("{node} applies {entry_text}")),
             );
         }
-        self.enqueue(ExplainTask::Commit(node, index, moment));
+        self.queue_explanation(ExplainTask::Commit(node, index, moment));
     }
 
     /// Checks an apply in a step that was cut short by the end of the run, so that only the step's
@@ -136,7 +136,7 @@ impl Explainer<'_> {
     fn check_conflicting_apply(&mut self, index: Index, apply_record: &Record) -> bool {
         let Some((event_pos, _)) = self.recording.trace().step_start(apply_record.step) else { return false };
         let Some(append) = self.append_received_at(event_pos) else { return false };
-        if self.check_unfinished_append(&append) {
+        if self.check_interrupted_append(&append) {
             return true;
         }
         let ReceivedAppend { node, leader, prev_index, last_index, send_moment, pre_arrival_moment, .. } =
@@ -147,10 +147,10 @@ impl Explainer<'_> {
         let applied_local_entry = local_entry
             .command
             .map_or(apply_event.request().is_none(), |command| apply_event.concerns_command(command));
-        let is_matched_or_committed =
+        let is_known_to_match =
             index <= prev_index || index <= self.recording.state(node, pre_arrival_moment).commit_index;
         if !applied_local_entry
-            || is_matched_or_committed
+            || is_known_to_match
             || leader_entry.is_some_and(|leader_entry| leader_entry.command == local_entry.command)
         {
             return false;
@@ -158,7 +158,7 @@ impl Explainer<'_> {
         let (paper_section, text) = match leader_entry.filter(|_| index <= last_index) {
             Some(leader_entry) => {
                 let text = (
-                    Topic::Log,
+                    LineTopic::Log,
                     format!(
                         "{node} accepts {} from {leader} but keeps its conflicting {}",
                         format_entry(index, leader_entry),
@@ -169,7 +169,7 @@ impl Explainer<'_> {
             }
             None => {
                 let text = (
-                    Topic::Commit,
+                    LineTopic::Commit,
                     format!(
                         "{node} commits its own {}{}, which only verifies the log up to index {last_index}",
                         format_entry(index, local_entry),
@@ -179,7 +179,7 @@ impl Explainer<'_> {
                 ("figure 2", text)
             }
         };
-        self.blame_at(event_pos, paper_section, text);
+        self.blame_record(event_pos, paper_section, text);
         true
     }
 
@@ -222,14 +222,14 @@ impl Explainer<'_> {
         }
         let skipped_entries_text = format_entry_range(applied_index + 1, index - 1);
         let text = (
-            Topic::Apply,
+            LineTopic::Apply,
             format!("{node} applies entry {index} to a state machine that lacks {skipped_entries_text}"),
         );
         if let TraceEvent::Started { snapshot_index: snapshot_index @ 1.., .. } =
             self.record_at(last_update_pos).event()
         {
             self.add_line(Priority::OUT_OF_ORDER_APPLY, pos, "", text);
-            self.enqueue(ExplainTask::SnapshotWrite(
+            self.queue_explanation(ExplainTask::SnapshotWrite(
                 node,
                 snapshot_index.into(),
                 self.recording.moment_before(last_update_pos),
@@ -238,26 +238,26 @@ impl Explainer<'_> {
                 "{} but does not restore its snapshot at index {snapshot_index}",
                 self.describe_startup(last_update_pos)
             );
-            return self.blame_at(last_update_pos, "§7", (Topic::StepStart, text));
+            return self.blame_record(last_update_pos, "§7", (LineTopic::StepStart, text));
         }
         if self.record_at(last_update_pos).what != RecordKind::Applied {
             self.add_restart_line(node, pos);
         }
         match self
-            .find_apply_skipping_step(node, applied_index, (last_update_pos, pos))
+            .find_step_skipping_entries(node, applied_index, (last_update_pos, pos))
             .filter(|skip_pos| self.record_at(*skip_pos).step != step)
         {
             Some(skip_pos) => {
                 self.add_line(Priority::OUT_OF_ORDER_APPLY, pos, "", text);
                 self.blame_skipped_apply(skip_pos, applied_index);
             }
-            None => self.blame_at(pos, "figure 2", text),
+            None => self.blame_record(pos, "figure 2", text),
         }
     }
 
     /// Finds the step in which `node`'s lastApplied first exceeded `applied_index`. Returns the step's
     /// trace position, if the step lies within the given range of positions.
-    fn find_apply_skipping_step(
+    fn find_step_skipping_entries(
         &self,
         node: NodeId,
         applied_index: Index,
@@ -289,7 +289,7 @@ impl Explainer<'_> {
             "{node} advances lastApplied to {last_applied}{} without applying {skipped_entries_text}",
             format_trigger(event)
         );
-        self.blame_at(pos, "figure 2", (Topic::StepStart, text));
+        self.blame_record(pos, "figure 2", (LineTopic::StepStart, text));
     }
 
     /// Explains why a node applied an entry (at trace position `pos`) that its state machine had
@@ -309,7 +309,7 @@ impl Explainer<'_> {
             recording.step_event(node, *moment).is_some_and(|(_, event)| event.step < record.step)
         }) {
             Some(moment) if recording.state(node, moment).last_applied + 1 == index => {
-                self.add_line(Priority::OUT_OF_ORDER_APPLY, pos, "", (Topic::Apply, text));
+                self.add_line(Priority::OUT_OF_ORDER_APPLY, pos, "", (LineTopic::Apply, text));
                 let text = format!(
                     "{node} has lastApplied {}{}, although its state machine is at index {applied_index}",
                     index - 1,
@@ -317,14 +317,14 @@ impl Explainer<'_> {
                 );
                 self.blame_step(node, moment, "figure 2", text);
             }
-            _ => self.blame_at(pos, "figure 2", (Topic::Apply, text)),
+            _ => self.blame_record(pos, "figure 2", (LineTopic::Apply, text)),
         }
     }
 
     /// Returns the trace position that a search up to `until_moment` must at least reach. At the last moment
     /// of the run this is `usize::MAX`, because an unfinished final step writes records after that
     /// moment. Otherwise it is 0.
-    pub(super) fn min_trace_search_end(&self, until_moment: Moment) -> usize {
+    pub(super) fn min_search_end_pos(&self, until_moment: Moment) -> usize {
         let last_moment = self.recording.moments().len().saturating_sub(1);
         if until_moment >= last_moment { usize::MAX } else { 0 }
     }

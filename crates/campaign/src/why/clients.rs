@@ -1,7 +1,7 @@
 //! Explains the response that a client received (§8): which node replied, which log index the reply
 //! was based on, and whether the node could know that its state was up to date.
 
-use crate::why::explainer::{ExplainTask, Explainer, Topic};
+use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::priority::Priority;
 use whitewater_check::types::{Command, Index, NodeId};
 use whitewater_sim::trace::{Record, RecordKind};
@@ -14,7 +14,7 @@ impl Explainer<'_> {
         let response =
             self.records(0, usize::MAX).find(|(_, record)| is_for_command(record, RecordKind::Answered));
         let response_pos = response.map_or(usize::MAX, |(pos, _)| pos);
-        let is_responder =
+        let is_replying_node =
             |record: &Record| response.is_none_or(|(_, response)| response.node == record.node);
         // Find the reply that the client accepted: the first reply that the network did not lose.
         let is_reply_lost = |pos: usize| {
@@ -23,7 +23,7 @@ impl Explainer<'_> {
         };
         let mut replies = self
             .records(0, response_pos)
-            .filter(|(_, record)| is_for_command(record, RecordKind::Replied) && is_responder(record));
+            .filter(|(_, record)| is_for_command(record, RecordKind::Replied) && is_replying_node(record));
         let reply = replies.find(|(pos, _)| !is_reply_lost(*pos));
         if let Some((pos, reply)) = reply {
             self.explain_reply(command, pos, reply);
@@ -58,20 +58,20 @@ impl Explainer<'_> {
                 && same_request
                 && record.event().log_index() <= index
         });
-        // The recording captures commitIndex only when a step ends, so an unfinished step cannot be
-        // checked.
+        // A node's commitIndex is recorded only when a step ends, so a reply from a step that never
+        // finished cannot be checked against it.
         let step_ended = self.recording.moments()[moment].ended == Some((reply.step, node));
         if step_ended && state.up && !was_applied && state.commit_index < index {
             let text = format!(
                 "{node} replies to {command}{operation_text} before entry {index} is committed (commitIndex {})",
                 state.commit_index
             );
-            self.blame_at(pos, "§5.3", text);
-            self.enqueue(ExplainTask::EntryOrigin(node, index, moment));
+            self.blame_record(pos, "§5.3", text);
+            self.queue_explanation(ExplainTask::EntryOrigin(node, index, moment));
         } else {
             let text = format!("{node} replies to {command}{operation_text} at index {index}");
             self.add_line(Priority::CLIENT_REPLY, pos, "§8", text);
-            self.enqueue(ExplainTask::Commit(node, index, moment));
+            self.queue_explanation(ExplainTask::Commit(node, index, moment));
         }
     }
 
@@ -102,7 +102,7 @@ impl Explainer<'_> {
                 pos,
                 "§8",
                 (
-                    Topic::Apply,
+                    LineTopic::Apply,
                     format!("{} applies {command} at index {}", record.node, first_index_and_node.0),
                 ),
             );
@@ -120,14 +120,14 @@ impl Explainer<'_> {
                     "{node} returns a different result for {command} at index {second_index} than at index {first_index}"
                 ),
             };
-            self.blame_at(pos, "§8", (Topic::Apply, text));
+            self.blame_record(pos, "§8", (LineTopic::Apply, text));
             // Deduplication fails if a snapshot omitted the client's session or if the session expired by the
             // clock, so look into both causes.
             self.depends_on_clocks = true;
             let start_pos = self.last_record_pos(node, RecordKind::Started, 0, pos).unwrap_or(0);
             let snapshot_index = self.last_restored_index(node, start_pos, pos);
             if snapshot_index >= first_index {
-                self.enqueue(ExplainTask::SnapshotRestore(
+                self.queue_explanation(ExplainTask::SnapshotRestore(
                     node,
                     snapshot_index,
                     self.recording.moment_after(pos),
@@ -145,7 +145,7 @@ impl Explainer<'_> {
     /// Returns the trace position at which `command` first appeared at `index` in any node's log, or
     /// `usize::MAX` if it never did.
     fn first_append_pos(&self, index: Index, command: Command) -> usize {
-        let append_pos_on = |node: NodeId| {
+        let append_pos_on_node = |node: NodeId| {
             let log_changes = self.recording.history(node).memory.changes.iter();
             let mut covering_changes = log_changes.filter(|log_change| log_change.from <= index);
             let appending_change = covering_changes.find(|log_change| {
@@ -154,6 +154,6 @@ impl Explainer<'_> {
             });
             appending_change.map(|log_change| self.recording.trace_len(log_change.moment))
         };
-        self.node_ids().filter_map(append_pos_on).min().unwrap_or(usize::MAX)
+        self.node_ids().filter_map(append_pos_on_node).min().unwrap_or(usize::MAX)
     }
 }

@@ -4,7 +4,7 @@
 
 use crate::recording::Moment;
 use crate::recording::node_history::NodeState;
-use crate::why::explainer::{ExplainTask, Explainer, Topic};
+use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::format::{
     format_entry, format_message, format_node_list, format_optional_entry, format_trigger, nodes_in_mask,
 };
@@ -52,7 +52,7 @@ impl Explainer<'_> {
                 if self.was_committed_before_restart(node, index, entry, moment) => {}
             (Role::Follower | Role::Candidate, _) => {
                 let text = (
-                    Topic::Commit,
+                    LineTopic::Commit,
                     format!(
                         "{node} marks {} committed{}, without hearing from a leader",
                         format_entry(index, entry),
@@ -62,7 +62,7 @@ impl Explainer<'_> {
                 self.blame_step(node, moment, "§5.3", text);
             }
         }
-        self.enqueue(ExplainTask::EntryOrigin(node, index, moment));
+        self.queue_explanation(ExplainTask::EntryOrigin(node, index, moment));
     }
 
     /// Returns true if a node that has just started may consider `index` committed: either the node's
@@ -87,9 +87,9 @@ impl Explainer<'_> {
             .find(|(_, state)| has_committed(state));
         let prior_commit = prior_commit
             .filter(|(state_moment, _)| recording.entry(node, index, *state_moment) == Some(entry));
-        prior_commit
-            .into_iter()
-            .for_each(|(state_moment, _)| self.enqueue(ExplainTask::Commit(node, index, state_moment)));
+        prior_commit.into_iter().for_each(|(state_moment, _)| {
+            self.queue_explanation(ExplainTask::Commit(node, index, state_moment))
+        });
         prior_commit.is_some() || recording.state(node, moment).covered >= index
     }
 
@@ -104,71 +104,74 @@ impl Explainer<'_> {
     ) {
         let state = self.recording.state(node, moment);
         let (term, commit_index) = (state.term, state.commit_index);
-        let acks = self.acks_at(node, term, moment);
-        let covering_acks: Vec<Ack> = acks.iter().copied().filter(|ack| ack.index >= index).collect();
-        let replica_mask = covering_acks.iter().fold(node.bit(), |node_mask, ack| node_mask | ack.peer.bit());
+        let acks = self.highest_acks_at(node, term, moment);
+        let acks_through_index: Vec<Ack> = acks.iter().copied().filter(|ack| ack.index >= index).collect();
+        let replica_mask =
+            acks_through_index.iter().fold(node.bit(), |node_mask, ack| node_mask | ack.peer.bit());
         let commit_entry = self.recording.entry(node, commit_index, moment);
         let commits_old_term = commit_entry.is_some_and(|commit_entry| commit_entry.term != term)
             && !self.is_old_term_commit_safe(node, moment, pos);
         let entry_text = format_entry(index, entry);
         let members = self.config_for_commit(node, index, moment, replica_mask);
-        let has_false_ack = covering_acks.iter().any(|ack| self.acked_without_entry(*ack, index, entry));
-        let supporter_label = if has_false_ack { "acks" } else { "replicas" };
+        let has_ack_without_entry =
+            acks_through_index.iter().any(|ack| self.acked_without_entry(*ack, index, entry));
+        let counted_noun = if has_ack_without_entry { "acks" } else { "replicas" };
         let tally_text = self.describe_quorum_tally(
             QuorumKind::Commit,
-            supporter_label,
+            counted_noun,
             (node, moment),
             members,
             replica_mask,
         );
         self.explain_quorum_config(QuorumKind::Commit, node, moment, members, replica_mask);
-        let are_acks_known = self.are_acks_observable() || !self.may_have_received_ack(node, moment);
-        if !are_acks_known {
+        let can_count_acks = self.are_acks_observable() || !self.may_have_received_ack(node, moment);
+        if !can_count_acks {
             self.add_line(
                 Priority::COMMIT_WITH_UNKNOWN_ACKS,
                 pos,
                 "§5.3",
-                (Topic::Commit, format!("{node} commits {entry_text}")),
+                (LineTopic::Commit, format!("{node} commits {entry_text}")),
             );
         } else if !self.is_quorum(QuorumKind::Commit, members, replica_mask) {
             self.report_stale_ack(node, index, replica_mask, moment);
             self.report_ack_below_index(node, index, &acks, pos);
             let trigger_text = self.describe_trigger(node, moment);
-            let text = (Topic::Commit, format!("{node} commits {entry_text} {tally_text}{trigger_text}"));
-            self.blame_at(pos, "§5.3", text);
+            let text = (LineTopic::Commit, format!("{node} commits {entry_text} {tally_text}{trigger_text}"));
+            self.blame_record(pos, "§5.3", text);
         } else if commits_old_term {
             let text = (
-                Topic::Commit,
+                LineTopic::Commit,
                 format!(
-                    "{node} commits {entry_text} in term {term} by counting {supporter_label} ({})",
+                    "{node} commits {entry_text} in term {term} by counting {counted_noun} ({})",
                     format_node_list(replica_mask)
                 ),
             );
-            self.blame_at(pos, "§5.4.2", text);
+            self.blame_record(pos, "§5.4.2", text);
         } else {
-            let text = (Topic::Commit, format!("{node} commits entry {index} in term {term} {tally_text}"));
+            let text =
+                (LineTopic::Commit, format!("{node} commits entry {index} in term {term} {tally_text}"));
             self.add_line(Priority::COMMIT_WITH_KNOWN_ACKS, pos, "§5.3", text);
         }
         let leader_log = self.recording.history(node).memory.entries_at(moment);
-        covering_acks.iter().for_each(|ack| self.check_acked_entries(node, index, &leader_log, *ack));
-        if are_acks_known {
+        acks_through_index.iter().for_each(|ack| self.check_acked_entries(node, index, &leader_log, *ack));
+        if can_count_acks {
             self.check_leader_durability(node, index, entry, (pos, moment), replica_mask);
         }
-        if self.investigated_entry.is_some_and(|investigated| investigated == (index, entry)) {
+        if self.disputed_entry.is_some_and(|disputed| disputed == (index, entry)) {
             let ack_send_moment =
                 |ack: &Ack| Some((ack.peer, self.sender_and_send_moment(ack.arrival_pos)?.1));
             let replicas: Vec<_> =
-                covering_acks.iter().filter_map(ack_send_moment).chain([(node, moment)]).collect();
+                acks_through_index.iter().filter_map(ack_send_moment).chain([(node, moment)]).collect();
             replicas.iter().for_each(|(peer, ack_moment)| {
-                self.enqueue(ExplainTask::EntryLoss(*peer, index, *ack_moment))
+                self.queue_explanation(ExplainTask::EntryLoss(*peer, index, *ack_moment))
             });
             if commits_old_term {
                 replicas.iter().for_each(|(peer, ack_moment)| {
-                    self.enqueue(ExplainTask::EntryOrigin(*peer, index, *ack_moment))
+                    self.queue_explanation(ExplainTask::EntryOrigin(*peer, index, *ack_moment))
                 });
             }
         }
-        self.enqueue(ExplainTask::Election(node, term));
+        self.queue_explanation(ExplainTask::Election(node, term));
     }
 
     /// Returns true if the follower that sent `ack` did not hold `entry` at `index` at the time of
@@ -200,7 +203,7 @@ impl Explainer<'_> {
                 ack.peer,
                 format_message(ack)
             );
-            self.add_line(Priority::ACK_WITHOUT_DURABLE_ENTRY, arrival_pos, "", (Topic::StepStart, text));
+            self.add_line(Priority::ACK_WITHOUT_DURABLE_ENTRY, arrival_pos, "", (LineTopic::StepStart, text));
         }
     }
 
@@ -231,13 +234,13 @@ impl Explainer<'_> {
     }
 
     /// Returns each peer's highest ack that `node`, as leader of `term`, had received by `moment`.
-    fn acks_at(&self, node: NodeId, term: Term, moment: Moment) -> Vec<Ack> {
-        self.acks_before(node, term, self.recording.trace_len(moment))
+    fn highest_acks_at(&self, node: NodeId, term: Term, moment: Moment) -> Vec<Ack> {
+        self.highest_acks_before(node, term, self.recording.trace_len(moment))
     }
 
     /// Returns each peer's highest ack that `node`, as leader of `term`, had received before trace
     /// position `end_pos`.
-    pub(super) fn acks_before(&self, node: NodeId, term: Term, end_pos: usize) -> Vec<Ack> {
+    pub(super) fn highest_acks_before(&self, node: NodeId, term: Term, end_pos: usize) -> Vec<Ack> {
         let mut highest_acks: Vec<Ack> = Vec::new();
         for (pos, record) in self.records(0, end_pos) {
             let is_ack = record.what == RecordKind::Received(Kind::AppendEntriesReply)
@@ -263,7 +266,7 @@ impl Explainer<'_> {
     /// Returns, for each peer, the highest index that the peer had acknowledged to `leader` in `term`
     /// by `moment`.
     pub(super) fn acked_indexes(&self, leader: NodeId, term: Term, moment: Moment) -> Vec<(NodeId, Index)> {
-        self.acks_at(leader, term, moment).into_iter().map(|ack| (ack.peer, ack.index)).collect()
+        self.highest_acks_at(leader, term, moment).into_iter().map(|ack| (ack.peer, ack.index)).collect()
     }
 
     /// Returns true if the trace shows which AppendEntries replies succeeded and which index they
@@ -313,10 +316,10 @@ impl Explainer<'_> {
                 .is_some()
         {
             let event_pos = recording.trace().step_start(step).map_or(send_pos, |(pos, _)| pos);
-            let text = (Topic::Log, self.describe_premature_ack(event_pos, ack.index, leader));
+            let text = (LineTopic::Log, self.describe_unpersisted_ack(event_pos, ack.index, leader));
             match self.check_ignored_disk_error(peer, send_pos) {
                 true => self.add_line(Priority::ACK_WITHOUT_DURABLE_ENTRY, send_pos, "figure 2", text),
-                false => self.blame_at(send_pos, "figure 2", text),
+                false => self.blame_record(send_pos, "figure 2", text),
             }
         }
     }
@@ -355,7 +358,7 @@ impl Explainer<'_> {
     pub(super) fn blame_first_mismatched_ack(&mut self) {
         let Some((pos, text)) = std::mem::take(&mut self.mismatched_acks).into_iter().min() else { return };
         if !self.lines.iter().any(|ranked_line| ranked_line.line.broken && ranked_line.trace_pos <= pos) {
-            self.blame_at(pos, "figure 2", (Topic::Log, text));
+            self.blame_record(pos, "figure 2", (LineTopic::Log, text));
         }
     }
 
@@ -376,11 +379,11 @@ impl Explainer<'_> {
         };
         // If the checker flagged this commit as a violation, the leader cannot have known that every voter
         // had the entry.
-        let checker_flagged_commit = self.verdict.violations().any(|finding| {
+        let commit_is_violation = self.verdict.violations().any(|finding| {
             finding.property == Property::CommittedByTheRule
                 && self.recording.step_end(finding.at.step, node) == moment
         });
-        !checker_flagged_commit && nodes_in_mask(config.voters | config.outgoing).all(has_entry)
+        !commit_is_violation && nodes_in_mask(config.voters | config.outgoing).all(has_entry)
             || self.node_ids().any(|other_node| {
                 has_entry(other_node) && self.highest_commit_index(other_node, pos) >= index
             })
@@ -408,8 +411,8 @@ impl Explainer<'_> {
             recording.trace().step_start(step).and_then(|(pos, _)| self.append_received_at(pos));
         let is_blamed = append_request.is_some_and(|append| self.check_append_rules(&append));
         if !is_blamed && !self.check_appends_between(peer, mismatch_index, (first_write_moment, moment)) {
-            self.enqueue(ExplainTask::EntryOrigin(peer, mismatch_index, moment));
-            self.enqueue(ExplainTask::EntryOrigin(leader, mismatch_index, moment));
+            self.queue_explanation(ExplainTask::EntryOrigin(peer, mismatch_index, moment));
+            self.queue_explanation(ExplainTask::EntryOrigin(leader, mismatch_index, moment));
         }
     }
 
@@ -418,7 +421,8 @@ impl Explainer<'_> {
     pub(super) fn explain_mismatched_ack(&mut self, leader: NodeId, peer: NodeId, last_moment: Moment) {
         let recording = self.recording;
         let term = recording.state(leader, last_moment).term;
-        let Some(ack) = self.acks_at(leader, term, last_moment).into_iter().find(|ack| ack.peer == peer)
+        let Some(ack) =
+            self.highest_acks_at(leader, term, last_moment).into_iter().find(|ack| ack.peer == peer)
         else {
             return;
         };
@@ -429,8 +433,8 @@ impl Explainer<'_> {
         };
         let log_of = |node: NodeId| recording.history(node).memory.entries_at(moment);
         if let Some(mismatch_index) = first_mismatch_index(&log_of(leader), &log_of(peer), ack.index) {
-            let text = (Topic::Log, format!("{peer} acks index {} to {leader}", ack.index));
-            self.add_line(Priority::MISMATCHED_ACK, send_pos, "§5.3", text);
+            let text = (LineTopic::Log, format!("{peer} acks index {} to {leader}", ack.index));
+            self.add_line(Priority::ACK_OF_WRONG_ENTRIES, send_pos, "§5.3", text);
             self.explain_log_divergence(
                 leader,
                 peer,
@@ -470,7 +474,7 @@ impl Explainer<'_> {
             && self.recording.stored_entry(node, index, moment) != Some(entry)
         {
             let text = (
-                Topic::Commit,
+                LineTopic::Commit,
                 format!(
                     "{node} commits {} before its own copy is durable, {}",
                     format_entry(index, entry),
@@ -484,7 +488,7 @@ impl Explainer<'_> {
                 ),
             );
             self.report_write_during_fsync(pos, index);
-            self.blame_at(pos, "thesis §10.2.1", text);
+            self.blame_record(pos, "thesis §10.2.1", text);
         }
     }
 
@@ -501,7 +505,7 @@ impl Explainer<'_> {
         let differs_from_leader = is_leader_up && leader_entry != Some(entry);
         if kind == Kind::AppendEntries && differs_from_leader && index > last_index && !is_blamed {
             let text = (
-                Topic::Commit,
+                LineTopic::Commit,
                 format!(
                     "{node} commits its own {}{}, which only verifies the log up to index \
                  {last_index}; {leader} has {}",
@@ -510,7 +514,7 @@ impl Explainer<'_> {
                     format_optional_entry(index, leader_entry)
                 ),
             );
-            self.blame_at(pos, "figure 2", text);
+            self.blame_record(pos, "figure 2", text);
         } else if kind == Kind::InstallSnapshot && differs_from_leader && leader_entry.is_some() && !is_blamed
         {
             let (local_entry, leader_entry) =
@@ -519,13 +523,13 @@ impl Explainer<'_> {
                 "{node} commits its own {local_entry}{} without verifying it; {leader} has {leader_entry}",
                 format_trigger(record)
             );
-            self.blame_at(pos, "§7", (Topic::Commit, text));
+            self.blame_record(pos, "§7", (LineTopic::Commit, text));
         } else {
             let text =
-                (Topic::Commit, format!("{node} learns from {leader} that index {index} is committed"));
+                (LineTopic::Commit, format!("{node} learns from {leader} that index {index} is committed"));
             self.add_line(Priority::FOLLOWER_COMMIT, pos, "§5.3", text);
         }
-        self.enqueue(ExplainTask::Commit(leader, index, send_moment));
+        self.queue_explanation(ExplainTask::Commit(leader, index, send_moment));
     }
 }
 

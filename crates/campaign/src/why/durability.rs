@@ -6,7 +6,7 @@
 //! never recorded, so this module checks the order of the trace records within the step.
 
 use crate::recording::indexed_trace::is_send_of;
-use crate::why::explainer::{ExplainTask, Explainer, Topic};
+use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::format::format_message;
 use crate::why::priority::Priority;
 use crate::why::quorums::QuorumKind;
@@ -37,12 +37,12 @@ impl Explainer<'_> {
     pub(super) fn explain_non_durable_commit(&mut self, finding: &Finding, evidence: &[Evidence]) {
         let Some((commit_location, index, command)) = committed_entry_in_evidence(evidence) else { return };
         let moment = self.recording.step_end(commit_location.step, commit_location.node);
-        command.into_iter().for_each(|command| self.enqueue(ExplainTask::ClientResponse(command)));
+        command.into_iter().for_each(|command| self.queue_explanation(ExplainTask::ClientResponse(command)));
         evidence.iter().for_each(|evidence_item| self.report_durable_copy_count(finding, evidence_item));
         if self.set_investigated_entry(commit_location.node, index, moment).is_some() {
-            self.enqueue(ExplainTask::Commit(commit_location.node, index, moment));
+            self.queue_explanation(ExplainTask::Commit(commit_location.node, index, moment));
             let violation_moment = self.recording.step_end(finding.at.step, finding.at.node);
-            self.node_ids().for_each(|node| self.enqueue_entry_loss_if_missing(node, violation_moment));
+            self.node_ids().for_each(|node| self.enqueue_if_entry_lost(node, violation_moment));
         }
         self.run_explain_tasks();
         self.report_data_loss_fault(finding.at, index);
@@ -68,7 +68,7 @@ impl Explainer<'_> {
         });
         if let Some((pos, _)) = last_record {
             let text = format!("entry {index} is durable on {durable_copies} of {voter_count} voters");
-            self.add_line(Priority::VIOLATION_SYMPTOM, pos, "", (Topic::FinalState, text));
+            self.add_line(Priority::VIOLATION_SYMPTOM, pos, "", (LineTopic::FinalState, text));
         }
     }
 
@@ -81,12 +81,12 @@ impl Explainer<'_> {
             (record.node, record.time) == (location.node, location.time) && is_crash_or_wipe(record)
         });
         match data_loss_fault.filter(|(pos, _)| {
-            self.lines
-                .iter()
-                .all(|ranked_line| ranked_line.trace_pos != *pos || ranked_line.topic == Topic::FinalState)
+            self.lines.iter().all(|ranked_line| {
+                ranked_line.trace_pos != *pos || ranked_line.topic == LineTopic::FinalState
+            })
         }) {
             Some((pos, record)) if record.what == RecordKind::Crashed => {
-                self.add_crash_line(Priority::DISK_LOSS, pos, None)
+                self.add_crash_line(Priority::LOST_NODE_STATE, pos, None)
             }
             Some((pos, _)) => {
                 _ = self.report_disk_wipe(location.node, pos, pos + 1, &format!("entry {index}"))
@@ -100,7 +100,7 @@ impl Explainer<'_> {
     fn check_premature_commit(&mut self, location: At, index: Index, command: Option<Command>) {
         let (recording, node) = (self.recording, location.node);
         let Some((step_start_pos, _)) = recording.trace().step_start(location.step) else { return };
-        let Some((pos, commit_effect)) = self.first_effect_of_commit(location.step, index, command) else {
+        let Some((pos, use_of_commit)) = self.first_use_of_commit(location.step, index, command) else {
             return;
         };
         let state = recording.state(node, recording.moment_before(step_start_pos));
@@ -110,7 +110,7 @@ impl Explainer<'_> {
         if state.role != Role::Leader && !is_sole_voter {
             return;
         }
-        let acks = self.acks_before(node, state.term, pos);
+        let acks = self.highest_acks_before(node, state.term, pos);
         let acks: Vec<_> = acks.into_iter().filter(|ack| ack.index >= index).collect();
         let log = recording.history(node).memory.entries_at(recording.moment_before(step_start_pos));
         acks.iter().for_each(|ack| self.check_acked_entries(node, index, &log, *ack));
@@ -121,46 +121,50 @@ impl Explainer<'_> {
         let replica_mask = acked_peer_mask | if is_durable { node.bit() } else { 0 };
         let moment = recording.step_end(location.step, node);
         let members = self.config_for_commit(node, index, moment, replica_mask);
-        let are_acks_known = is_sole_voter
+        let can_count_acks = is_sole_voter
             || self.are_acks_observable()
             || !self.may_have_received_ack(node, recording.moment_after(pos));
-        if !are_acks_known || self.is_quorum(QuorumKind::Commit, members, replica_mask) {
+        if !can_count_acks || self.is_quorum(QuorumKind::Commit, members, replica_mask) {
             return;
         }
-        // Remove any line that describes the same reply, apply or announcement without blame. The line
-        // added below repeats that text with the broken rule.
-        self.lines.retain(|ranked_line| ranked_line.line.text != commit_effect.1);
+        // If the explanation already describes this use of the commit without blaming it, remove that line.
+        // The line added below has the same text and also names the broken Raft rule.
+        self.lines.retain(|ranked_line| ranked_line.line.text != use_of_commit.1);
         if self.is_quorum(QuorumKind::Commit, members, replica_mask | node.bit()) {
-            let syncs_later = recording
+            let has_later_fsync = recording
                 .trace()
                 .step_records(location.step)
                 .any(|(record_pos, record)| record_pos > pos && record.what == RecordKind::Syncing);
-            let fsync_clause = if syncs_later { "; its fsync comes afterwards" } else { "" };
-            let (topic, text) = commit_effect;
+            let fsync_clause = if has_later_fsync { "; its fsync comes afterwards" } else { "" };
+            let (topic, text) = use_of_commit;
             self.report_write_during_fsync(step_start_pos, index);
             let text = format!("{text} before its own copy of that entry is durable{fsync_clause}");
-            self.blame_at(pos, "thesis §10.2.1", (topic, text));
+            self.blame_record(pos, "thesis §10.2.1", (topic, text));
         } else {
-            let tally_text = self.describe_quorum_tally(
+            let quorum_count_text = self.describe_quorum_tally(
                 QuorumKind::Commit,
                 "replicas",
                 (node, moment),
                 members,
                 acked_peer_mask | node.bit(),
             );
-            self.blame_at(pos, "§5.3", (commit_effect.0, format!("{} {tally_text}", commit_effect.1)));
+            self.blame_record(
+                pos,
+                "§5.3",
+                (use_of_commit.0, format!("{} {quorum_count_text}", use_of_commit.1)),
+            );
         }
     }
 
     /// Finds the trace record in which `step` first acted on the commit of `index`: the reply to
     /// `command` if a command is given, otherwise the apply or the commit announcement. Returns the
     /// record's position and a description.
-    fn first_effect_of_commit(
+    fn first_use_of_commit(
         &self,
         step: u32,
         index: Index,
         command: Option<Command>,
-    ) -> Option<(usize, (Topic, String))> {
+    ) -> Option<(usize, (LineTopic, String))> {
         let find_in_step = |predicate: &dyn Fn(&Record) -> bool| {
             self.recording.trace().step_records(step).find(|(_, record)| predicate(record))
         };
@@ -173,12 +177,12 @@ impl Explainer<'_> {
                 reply.node,
                 self.describe_operation(command)
             );
-            return Some((pos, (Topic::Other, text)));
+            return Some((pos, (LineTopic::Other, text)));
         }
         if let Some((pos, record)) =
             find_in_step(&|record| record.what == RecordKind::Applied && record.event().log_index() == index)
         {
-            return Some((pos, (Topic::Apply, format!("{} applies entry {index}", record.node))));
+            return Some((pos, (LineTopic::Apply, format!("{} applies entry {index}", record.node))));
         }
         let (pos, send_record) =
             find_in_step(&|record| is_send_of(record, "AppendEntries") || is_send_of(record, "Heartbeat"))?;
@@ -187,6 +191,6 @@ impl Explainer<'_> {
             send_record.node,
             format_message(send_record)
         );
-        Some((pos, (Topic::Commit, text)))
+        Some((pos, (LineTopic::Commit, text)))
     }
 }

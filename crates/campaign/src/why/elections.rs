@@ -4,7 +4,7 @@
 
 use crate::recording::Moment;
 use crate::recording::indexed_trace::sent_kind;
-use crate::why::explainer::{ExplainTask, Explainer, Topic};
+use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::format::{
     candidate_name, format_entry, format_log_end, format_trigger, join_list, nodes_in_mask,
 };
@@ -42,14 +42,14 @@ impl Explainer<'_> {
         let replies = self.vote_replies(node, term, moment);
         let voter_mask =
             replies.granted_votes.iter().fold(node.bit(), |node_mask, (voter, _)| node_mask | voter.bit());
-        let are_votes_known = self.are_votes_observable(moment) && !replies.has_unknown_result;
+        let can_count_votes = self.are_votes_observable(moment) && !replies.has_unknown_result;
         let missing_entry_clause = self.describe_missing_entry(node, moment);
-        let members = self.config_for_quorum_decision(QuorumKind::Election, node, moment, voter_mask);
-        let tally_text =
+        let members = self.config_used_for_quorum(QuorumKind::Election, node, moment, voter_mask);
+        let vote_count_text =
             self.describe_quorum_tally(QuorumKind::Election, "votes", (node, moment), members, voter_mask);
         self.explain_quorum_config(QuorumKind::Election, node, moment, members, voter_mask);
-        self.explain_candidacy(node, term);
-        if (are_votes_known || self.is_elected_without_votes(node, term, moment))
+        self.explain_election_start(node, term);
+        if (can_count_votes || self.is_elected_without_votes(node, term, moment))
             && !self.is_quorum(QuorumKind::Election, members, voter_mask)
         {
             let uncounted_clause = if replies.uncounted_reply_texts.is_empty() {
@@ -58,16 +58,16 @@ impl Explainer<'_> {
                 format!(", after receiving {}", join_list(&replies.uncounted_reply_texts))
             };
             let text = (
-                Topic::Election,
+                LineTopic::Election,
                 format!(
-                    "{node} becomes leader of term {term} {tally_text}{uncounted_clause}{missing_entry_clause}"
+                    "{node} becomes leader of term {term} {vote_count_text}{uncounted_clause}{missing_entry_clause}"
                 ),
             );
             self.blame_step(node, moment, "§5.2", text);
         } else {
-            let votes_clause = if are_votes_known { format!(" {tally_text}") } else { String::new() };
+            let votes_clause = if can_count_votes { format!(" {vote_count_text}") } else { String::new() };
             let text = (
-                Topic::Election,
+                LineTopic::Election,
                 format!("{node} becomes leader of term {term}{votes_clause}{missing_entry_clause}"),
             );
             self.add_step_line(
@@ -79,11 +79,11 @@ impl Explainer<'_> {
             );
         }
         for (voter, pos) in replies.granted_votes {
-            self.check_vote_up_to_date(node, voter, term, pos);
-            self.enqueue(ExplainTask::Votes(voter, term));
+            self.check_election_restriction(node, voter, term, pos);
+            self.queue_explanation(ExplainTask::Votes(voter, term));
         }
-        self.enqueue(ExplainTask::Votes(node, term));
-        self.enqueue_leader_log_tasks(node, term, moment);
+        self.queue_explanation(ExplainTask::Votes(node, term));
+        self.queue_leader_log_explanations(node, term, moment);
     }
 
     /// Collects the RequestVote replies that `node` received up to `moment`, since it entered `term` or
@@ -140,7 +140,7 @@ impl Explainer<'_> {
     /// committed entry under investigation. Otherwise returns an empty string.
     fn describe_missing_entry(&self, node: NodeId, moment: Moment) -> String {
         let Some((index, entry)) =
-            self.investigated_entry.filter(|_| self.was_investigated_entry_committed(moment))
+            self.disputed_entry.filter(|_| self.was_investigated_entry_committed(moment))
         else {
             return String::new();
         };
@@ -151,9 +151,10 @@ impl Explainer<'_> {
         }
     }
 
-    /// Returns true if any node had committed the entry under investigation before `moment`.
+    /// Returns true if, before `moment`, any node had committed the entry whose loss or divergence the
+    /// explanation is about.
     fn was_investigated_entry_committed(&self, moment: Moment) -> bool {
-        let Some((index, entry)) = self.investigated_entry else { return false };
+        let Some((index, entry)) = self.disputed_entry else { return false };
         let has_committed = |node: NodeId| {
             let earlier_states = self
                 .recording
@@ -184,7 +185,7 @@ impl Explainer<'_> {
     /// Blames a voter that voted for a candidate whose log was less up-to-date than the voter's own
     /// (§5.4.1). If a log changed during the request or the vote step, the comparison uses the version
     /// that makes the vote legal.
-    fn check_vote_up_to_date(&mut self, node: NodeId, voter: NodeId, term: Term, reply_pos: usize) {
+    fn check_election_restriction(&mut self, node: NodeId, voter: NodeId, term: Term, reply_pos: usize) {
         let is_grant = |record: &Record| {
             let kind = sent_kind(record.what).map(|(kind, _)| kind);
             (record.node, record.peer, kind) == (voter, node, Some(Kind::RequestVoteReply))
@@ -218,14 +219,14 @@ impl Explainer<'_> {
                 format_log_end((index, last_term))
             );
             self.add_step_line(
-                Priority::CANDIDATE_LOG_END,
+                Priority::CANDIDATE_LAST_ENTRY,
                 node,
                 request_moment,
                 "§5.2",
-                (Topic::Vote, text),
+                (LineTopic::Vote, text),
             );
             let text = (
-                Topic::Vote,
+                LineTopic::Vote,
                 format!(
                     "{voter} votes for {node}, although its own log is more up-to-date: it {}{compaction_clause}",
                     format_log_end((voter_last_index, voter_last_term))
@@ -257,18 +258,18 @@ impl Explainer<'_> {
     /// Queues follow-up explanations for a new leader that lacks the entry under investigation: where
     /// the leader's last entry came from, if that entry's higher term won the election, and what the
     /// leader holds in place of the missing entry.
-    fn enqueue_leader_log_tasks(&mut self, node: NodeId, term: Term, moment: Moment) {
-        let Some((index, entry)) = self.investigated_entry else { return };
+    fn queue_leader_log_explanations(&mut self, node: NodeId, term: Term, moment: Moment) {
+        let Some((index, entry)) = self.disputed_entry else { return };
         let local_entry = self.recording.entry(node, index, moment);
         let request_moment = self.vote_request_moment(node, moment).unwrap_or(moment);
         let (last_index, last_term) = self.recording.last_log_id(node, request_moment);
         if local_entry != Some(entry) && last_term > entry.term && last_index != index {
-            self.enqueue(ExplainTask::EntryOrigin(node, last_index, request_moment));
+            self.queue_explanation(ExplainTask::EntryOrigin(node, last_index, request_moment));
         }
         if local_entry.is_some_and(|local_entry| local_entry != entry && local_entry.term < term) {
-            self.enqueue(ExplainTask::EntryOrigin(node, index, moment));
+            self.queue_explanation(ExplainTask::EntryOrigin(node, index, moment));
         } else if local_entry.is_none() {
-            self.enqueue(ExplainTask::EntryLoss(node, index, 0));
+            self.queue_explanation(ExplainTask::EntryLoss(node, index, 0));
         }
     }
 
@@ -276,7 +277,7 @@ impl Explainer<'_> {
     pub(super) fn explain_erased_vote(&mut self, voter: NodeId, term: Term, until_moment: Moment) {
         let Some(&(candidate, pos)) = self.votes_cast(voter, term).first() else { return };
         let text = format!("{voter} votes for {} in term {term}", candidate_name(voter, candidate));
-        self.add_line(Priority::FIRST_VOTE_IN_TERM, pos, "§5.2", (Topic::Vote, text));
+        self.add_line(Priority::FIRST_VOTE_IN_TERM, pos, "§5.2", (LineTopic::Vote, text));
         self.check_vote_cleared(voter, term, self.recording.moment_before(pos), until_moment);
     }
 
@@ -292,7 +293,7 @@ impl Explainer<'_> {
                 Priority::FIRST_VOTE_IN_TERM,
                 previous_vote.1,
                 "§5.2",
-                (Topic::Vote, describe_vote(previous_vote.0)),
+                (LineTopic::Vote, describe_vote(previous_vote.0)),
             );
             // If the voter lost its earlier vote, blame the step that lost the vote, not the step that voted
             // again.
@@ -301,11 +302,13 @@ impl Explainer<'_> {
                     Priority::SECOND_VOTE_IN_TERM,
                     pos,
                     "§5.2",
-                    (Topic::Vote, describe_vote(candidate)),
+                    (LineTopic::Vote, describe_vote(candidate)),
                 ),
-                false => {
-                    self.blame_at(pos, "§5.2", (Topic::Vote, describe_vote(candidate) + ", its second vote"))
-                }
+                false => self.blame_record(
+                    pos,
+                    "§5.2",
+                    (LineTopic::Vote, describe_vote(candidate) + ", its second vote"),
+                ),
             }
             previous_vote = vote;
         }
@@ -385,15 +388,15 @@ impl Explainer<'_> {
             return false;
         }
         self.add_crash_line(Priority::LOST_VOTE, crash_pos, Some("the vote"));
-        let term_survived = recovered_state.stored_term == term;
+        let term_was_persisted = recovered_state.stored_term == term;
         if let Some((restart_pos, _)) =
-            restart_record.filter(|_| term_survived && recovered_state.stored_vote.is_none())
+            restart_record.filter(|_| term_was_persisted && recovered_state.stored_vote.is_none())
         {
             self.add_line(
                 Priority::LOST_VOTE,
                 restart_pos,
                 "",
-                (Topic::StepStart, self.describe_startup(restart_pos) + " with no vote on disk"),
+                (LineTopic::StepStart, self.describe_startup(restart_pos) + " with no vote on disk"),
             );
         }
         // A candidate may request votes before its vote for itself is durable, as long as the candidate
@@ -402,19 +405,19 @@ impl Explainer<'_> {
             .recording
             .history(voter)
             .first_moment_where(0, |state| state.role == Role::Leader && state.term == term);
-        let checker_flagged_vote = !self.recording.evidence(Property::OneVoteATerm).is_empty();
-        let must_persist_vote = candidate != voter || election_moment.is_some() || checker_flagged_vote;
+        let has_vote_violation = !self.recording.evidence(Property::OneVoteATerm).is_empty();
+        let must_persist_vote = candidate != voter || election_moment.is_some() || has_vote_violation;
         if !self.check_ignored_disk_error(voter, first_vote_pos) && must_persist_vote {
             let persistence_clause =
-                if term_survived { "without persisting the vote" } else { "before persisting it" };
+                if term_was_persisted { "without persisting the vote" } else { "before persisting it" };
             let text = (
-                Topic::Vote,
+                LineTopic::Vote,
                 format!(
                     "{voter} votes for {} in term {term} {persistence_clause}",
                     candidate_name(voter, candidate)
                 ),
             );
-            self.blame_at(first_vote_pos, "figure 2", text);
+            self.blame_record(first_vote_pos, "figure 2", text);
         }
         true
     }

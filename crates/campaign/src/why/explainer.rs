@@ -44,7 +44,7 @@ pub(super) enum ExplainTask {
 /// the order of these variants. Two lines about the same step and topic are merged, unless the
 /// topic is `Other`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Topic {
+pub(super) enum LineTopic {
     /// The event that begins the step, such as a restart.
     StepStart,
     Configuration,
@@ -68,16 +68,16 @@ pub(super) enum Topic {
 }
 
 /// The text of an explanation line, paired with the kind of event that the line describes.
-pub(super) struct LineText(Topic, String);
+pub(super) struct LineText(LineTopic, String);
 
 impl From<String> for LineText {
     fn from(text: String) -> Self {
-        Self(Topic::Other, text)
+        Self(LineTopic::Other, text)
     }
 }
 
-impl From<(Topic, String)> for LineText {
-    fn from((topic, text): (Topic, String)) -> Self {
+impl From<(LineTopic, String)> for LineText {
+    fn from((topic, text): (LineTopic, String)) -> Self {
         Self(topic, text)
     }
 }
@@ -87,9 +87,8 @@ impl From<(Topic, String)> for LineText {
 pub(super) struct Explainer<'a> {
     pub(super) recording: &'a Recording,
     pub(super) verdict: &'a Verdict,
-    /// The log entry under investigation, with its index: an entry that some nodes hold and others
-    /// lack.
-    pub(super) investigated_entry: Option<(Index, Entry)>,
+    /// The log entry that the explanation is about, with its index: some nodes hold it, others lack it.
+    pub(super) disputed_entry: Option<(Index, Entry)>,
     pub(super) lines: Vec<RankedLine>,
     /// Whether the failure depends on how the nodes measure time, so that clock faults matter.
     pub(super) depends_on_clocks: bool,
@@ -102,11 +101,11 @@ pub(super) struct Explainer<'a> {
     /// The trace position and description of each step in which a follower acknowledged entries that
     /// differ from the leader's, where the leader counted the ack.
     pub(super) mismatched_acks: Vec<(usize, String)>,
-    /// The result of `adopts_config_on_append`, computed on first use.
-    pub(super) cached_config_adoption_on_append: OnceCell<bool>,
-    /// The result of `trace_has_append_fields`, computed on first use.
+    /// Whether nodes use a configuration as soon as they append it to their log. Computed on first use.
+    pub(super) cached_adopts_on_append: OnceCell<bool>,
+    /// Whether the trace shows the fields of AppendEntries requests. Computed on first use.
     pub(super) cached_has_append_fields: OnceCell<bool>,
-    /// The result of `trace_has_ack_fields`, computed on first use.
+    /// Whether the trace shows the fields of AppendEntries replies. Computed on first use.
     pub(super) cached_has_ack_fields: OnceCell<bool>,
     pending_tasks: VecDeque<(u8, ExplainTask)>,
     completed_tasks: BTreeSet<ExplainTask>,
@@ -119,14 +118,14 @@ pub(super) struct Explainer<'a> {
 #[derive(Clone, Debug)]
 pub(super) struct RankedLine {
     pub(super) line: Line,
-    pub(super) topic: Topic,
+    pub(super) topic: LineTopic,
     /// The trace position used to order the line. A line about a step uses the position at which the
     /// step began. That keeps step numbers and times ascending, even when a step waits for an fsync and
     /// finishes after later steps.
     pub(super) trace_pos: usize,
     /// The importance of the line. If the explanation is too long, the lines with the lowest weight are
     /// dropped.
-    pub(super) weight: u8,
+    pub(super) importance: u8,
     /// The number of cause-and-effect links between the violation and this line. Of two lines about the
     /// same step, the deeper line gives the cause and is listed first.
     pub(super) causal_depth: u8,
@@ -137,12 +136,12 @@ impl<'a> Explainer<'a> {
         Self {
             recording,
             verdict,
-            investigated_entry: None,
+            disputed_entry: None,
             depends_on_clocks: false,
             configs_to_check: Vec::new(),
             stale_config_step: None,
             mismatched_acks: Vec::new(),
-            cached_config_adoption_on_append: OnceCell::new(),
+            cached_adopts_on_append: OnceCell::new(),
             cached_has_append_fields: OnceCell::new(),
             cached_has_ack_fields: OnceCell::new(),
             lines: Vec::new(),
@@ -153,7 +152,7 @@ impl<'a> Explainer<'a> {
     }
 
     /// Queues an event to be explained, as a cause of the event that is currently being explained.
-    pub(super) fn enqueue(&mut self, task: ExplainTask) {
+    pub(super) fn queue_explanation(&mut self, task: ExplainTask) {
         self.pending_tasks.push_back((self.causal_depth.saturating_add(1), task));
     }
 
@@ -200,7 +199,12 @@ impl<'a> Explainer<'a> {
         paper_section: &'static str,
         text: impl Into<LineText>,
     ) {
-        self.add_or_merge_line(Some(priority), self.locate_moment(node, moment), paper_section, text.into());
+        self.add_or_merge_line(
+            Some(priority),
+            self.step_start_location(node, moment),
+            paper_section,
+            text.into(),
+        );
     }
 
     /// Adds an explanation line that blames the step that `node` finished at `moment` for breaking a
@@ -212,7 +216,7 @@ impl<'a> Explainer<'a> {
         paper_section: &'static str,
         text: impl Into<LineText>,
     ) {
-        self.add_or_merge_line(None, self.locate_moment(node, moment), paper_section, text.into());
+        self.add_or_merge_line(None, self.step_start_location(node, moment), paper_section, text.into());
     }
 
     /// Adds an explanation line, without blame, about the trace record at position `pos`.
@@ -223,16 +227,23 @@ impl<'a> Explainer<'a> {
         paper_section: &'static str,
         text: impl Into<LineText>,
     ) {
-        self.add_or_merge_line(Some(priority), self.locate_record(pos), paper_section, text.into());
+        self.add_or_merge_line(Some(priority), self.line_location_of_record(pos), paper_section, text.into());
     }
 
     /// Adds an explanation line that blames the trace record at position `pos` for breaking a Raft
     /// rule.
-    pub(super) fn blame_at(&mut self, pos: usize, paper_section: &'static str, text: impl Into<LineText>) {
-        self.add_or_merge_line(None, self.locate_record(pos), paper_section, text.into());
+    pub(super) fn blame_record(
+        &mut self,
+        pos: usize,
+        paper_section: &'static str,
+        text: impl Into<LineText>,
+    ) {
+        self.add_or_merge_line(None, self.line_location_of_record(pos), paper_section, text.into());
     }
 
-    fn locate_moment(&self, node: NodeId, moment: Moment) -> (usize, At) {
+    /// Returns the trace position and location of the event that began the step which `node` finished
+    /// at `moment`. If it finished no step then, returns those of `moment` itself.
+    fn step_start_location(&self, node: NodeId, moment: Moment) -> (usize, At) {
         match self.recording.step_event(node, moment) {
             Some((pos, event)) => (pos, location_of(event)),
             None => {
@@ -243,7 +254,7 @@ impl<'a> Explainer<'a> {
 
     /// Returns the trace position and location at which to show a line about the record at `pos`. An
     /// output of a step, such as a send or a write, is shown at the start of that step.
-    fn locate_record(&self, pos: usize) -> (usize, At) {
+    fn line_location_of_record(&self, pos: usize) -> (usize, At) {
         use RecordKind::{Applied, Became, Refused, Replied, Restored, Wrote, WroteSnapshot};
         let record = self.record_at(pos);
         let is_step_output = sent_kind(record.what).is_some()
@@ -267,19 +278,20 @@ impl<'a> Explainer<'a> {
     ) {
         let causal_depth = self.causal_depth;
         let line = Line { at: location, text, section: paper_section.into(), broken: priority.is_none() };
-        let weight = line_weight(priority, causal_depth);
+        let importance = line_weight(priority, causal_depth);
         let is_duplicate = |ranked_line: &&mut RankedLine| {
             let same_event = (ranked_line.trace_pos, ranked_line.line.at.node) == (pos, location.node);
-            let text_may_repeat = matches!(topic, Topic::StepStart | Topic::Crash);
-            same_event && ranked_line.topic == topic && topic != Topic::Other
-                || !text_may_repeat && ranked_line.line.text == line.text
+            let allows_same_text = matches!(topic, LineTopic::StepStart | LineTopic::Crash);
+            same_event && ranked_line.topic == topic && topic != LineTopic::Other
+                || !allows_same_text && ranked_line.line.text == line.text
         };
         match self.lines.iter_mut().find(is_duplicate) {
-            Some(ranked_line) if (ranked_line.line.broken, ranked_line.weight) >= (line.broken, weight) => {}
+            Some(ranked_line)
+                if (ranked_line.line.broken, ranked_line.importance) >= (line.broken, importance) => {}
             Some(ranked_line) => {
-                *ranked_line = RankedLine { line, topic, trace_pos: pos, weight, causal_depth }
+                *ranked_line = RankedLine { line, topic, trace_pos: pos, importance, causal_depth }
             }
-            None => self.lines.push(RankedLine { line, topic, trace_pos: pos, weight, causal_depth }),
+            None => self.lines.push(RankedLine { line, topic, trace_pos: pos, importance, causal_depth }),
         }
     }
 
@@ -360,10 +372,10 @@ impl<'a> Explainer<'a> {
     /// Iterates, in order, over the recorded moments at which `node` finished a step.
     pub(super) fn step_end_moments(&self, node: NodeId) -> impl DoubleEndedIterator<Item = Moment> + use<'a> {
         let moments = self.recording.moments().iter().enumerate();
-        let is_own_step = move |ended_step: Option<(u32, NodeId)>| {
+        let is_step_of_node = move |ended_step: Option<(u32, NodeId)>| {
             ended_step.is_some_and(|(_, step_node)| step_node == node)
         };
-        moments.filter(move |(_, moment_info)| is_own_step(moment_info.ended)).map(|(moment, _)| moment)
+        moments.filter(move |(_, moment_info)| is_step_of_node(moment_info.ended)).map(|(moment, _)| moment)
     }
 
     /// Given the trace position at which a message arrived, returns the sender and the moment at which

@@ -1,8 +1,8 @@
-//! Explains violations for which the checker has already identified the faulty step, and adds the
-//! events that led to that step.
+//! Explains violations in membership changes, pre-vote, leadership transfer, snapshots and reads.
+//! The checker has already identified the faulty step; this module adds the events that led to it.
 
 use crate::recording::indexed_trace::is_receipt_of;
-use crate::why::explainer::{ExplainTask, Explainer, Topic};
+use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::format::{format_message, format_node_list, format_quorum_shortfall, format_trigger};
 use crate::why::priority::Priority;
 use whitewater_check::finding::Finding;
@@ -16,7 +16,7 @@ const MAX_SHOWN_SNAPSHOT_CHUNKS: usize = 6;
 
 /// The contents of an explanation line that blames a step: the section of the Raft paper or thesis
 /// that states the broken rule, the line's topic, and the line's text.
-type BlameDescription = (&'static str, Topic, String);
+type BlameDescription = (&'static str, LineTopic, String);
 
 #[expect(clippy::wildcard_enum_match_arm, reason = "each function selects the statements of one feature")]
 impl Explainer<'_> {
@@ -27,13 +27,13 @@ impl Explainer<'_> {
         let Some((pos, event)) = self.recording.trace().step_start(finding.at.step) else { return false };
         let evidence = self.recording.evidence(finding.property);
         let moment = self.recording.step_end(event.step, event.node);
-        let is_misconfigured = evidence
+        let uses_wrong_config = evidence
             .iter()
             .any(|evidence_item| matches!(evidence_item.says, Statement::UsesOtherMembers { .. }));
-        if is_misconfigured && self.check_configuration(event.node, moment) {
+        if uses_wrong_config && self.check_configuration(event.node, moment) {
             return true;
         }
-        let describe_functions = [
+        let blame_describers = [
             Self::describe_membership_blame,
             Self::describe_election_blame,
             Self::describe_snapshot_blame,
@@ -41,17 +41,17 @@ impl Explainer<'_> {
         ];
         let mut evidence_pairs = evidence.iter().zip(evidence.iter().rev());
         let blame_description = evidence_pairs.find_map(|(evidence_item, other_evidence)| {
-            describe_functions.iter().find_map(|describe_function| {
-                describe_function(self, pos, evidence_item.says, other_evidence)
-            })
+            blame_describers
+                .iter()
+                .find_map(|describe_blame| describe_blame(self, pos, evidence_item.says, other_evidence))
         });
         let Some((paper_section, topic, text)) = blame_description else { return false };
         if self.check_mixed_snapshot_chunk(evidence) {
             self.add_line(Priority::VIOLATION_SYMPTOM, pos, paper_section, (topic, text));
         } else if self.lines_of_step(event.step).all(|ranked_line| !ranked_line.line.broken)
-            && !(topic == Topic::Read && self.is_read_blamed_on_other_node(event.node))
+            && !(topic == LineTopic::Read && self.is_read_blamed_on_other_node(event.node))
         {
-            self.blame_at(pos, paper_section, (topic, text));
+            self.blame_record(pos, paper_section, (topic, text));
         }
         true
     }
@@ -71,7 +71,7 @@ impl Explainer<'_> {
             "{} adds chunk {chunk_number} of the snapshot at index {index} to another snapshot",
             location.node
         );
-        self.blame_at(pos, "figure 13", text);
+        self.blame_record(pos, "figure 13", text);
         true
     }
 
@@ -92,7 +92,7 @@ impl Explainer<'_> {
                     self.add_config_append_line(node, index, moment);
                 }
                 (
-                    Topic::Other,
+                    LineTopic::Other,
                     format!("{node} reports the change to {members} as complete, but {other_evidence}"),
                 )
             }
@@ -102,11 +102,11 @@ impl Explainer<'_> {
                     "{node} appends entry {index} ({members}) directly after {previous_config}; their quorums \
                      need not overlap"
                 );
-                (Topic::Log, text)
+                (LineTopic::Log, text)
             }
             (UsesOtherMembers { members }, _) => {
                 let text = format!("{node} uses {members}{}, but {other_evidence}", format_trigger(event));
-                return Some(("§6", Topic::Configuration, text));
+                return Some(("§6", LineTopic::Configuration, text));
             }
             _ => return None,
         };
@@ -128,7 +128,7 @@ impl Explainer<'_> {
                 let text = format!(
                     "{node} reports the transfer to {target} as complete{trigger_text}, but {other_evidence}"
                 );
-                return Some(("thesis §3.10", Topic::Other, text));
+                return Some(("thesis §3.10", LineTopic::Other, text));
             }
             (Stood { term }, PreVotesFrom { nodes: node_mask, members }) => {
                 let config_text = self.describe_config(node, members, self.recording.moment_before(pos));
@@ -148,7 +148,7 @@ impl Explainer<'_> {
         self.check_stale_pre_vote(pos, term);
         Some((
             "thesis §9.6",
-            Topic::Vote,
+            LineTopic::Vote,
             format!("{node} starts an election for term {term}{trigger_text} {reason}"),
         ))
     }
@@ -172,7 +172,7 @@ impl Explainer<'_> {
                     .for_each(|(config_index, _)| self.add_config_append_line(node, config_index, moment));
                 Some((
                     "§7",
-                    Topic::Snapshot,
+                    LineTopic::Snapshot,
                     format!("{node} writes a snapshot at index {index} with {members}, but {other_evidence}"),
                 ))
             }
@@ -182,11 +182,11 @@ impl Explainer<'_> {
                     .filter(|(_, record)| record.node == node && is_receipt_of(record, "InstallSnapshot"));
                 for (arrival_pos, chunk) in chunks.take(MAX_SHOWN_SNAPSHOT_CHUNKS) {
                     let text = format!("{node} receives {}'s {}", chunk.peer, format_message(chunk));
-                    self.add_line(Priority::SNAPSHOT_CHUNK, arrival_pos, "", (Topic::StepStart, text));
+                    self.add_line(Priority::SNAPSHOT_CHUNK, arrival_pos, "", (LineTopic::StepStart, text));
                 }
                 Some((
                     "figure 13",
-                    Topic::Snapshot,
+                    LineTopic::Snapshot,
                     format!("{node} restores a snapshot at index {index}, although {other_evidence}"),
                 ))
             }
@@ -213,7 +213,7 @@ impl Explainer<'_> {
         let (command, paper_section, reason) = match statement {
             ServedUnconfirmed { command, nodes: node_mask, members } => (
                 command,
-                self.read_rule_section(),
+                self.read_rule_citation(),
                 format!("with confirmation from {}", describe_confirmations(node_mask, members)),
             ),
             ServedWithoutLease { command, nodes: node_mask, members } => (
@@ -230,7 +230,7 @@ impl Explainer<'_> {
             _ => return None,
         };
         self.explain_served_read(command, pos);
-        Some((paper_section, Topic::Read, format!("{node} serves read {command} {reason}")))
+        Some((paper_section, LineTopic::Read, format!("{node} serves read {command} {reason}")))
     }
 
     /// Explains the reply to the read `command` that was sent in the step at trace position `pos`, even
@@ -241,7 +241,7 @@ impl Explainer<'_> {
             record.what == RecordKind::Replied && record.event().concerns_command(command)
         }) {
             Some((pos, reply)) => self.explain_read(command, pos, reply),
-            None => self.enqueue(ExplainTask::ClientResponse(command)),
+            None => self.queue_explanation(ExplainTask::ClientResponse(command)),
         }
     }
 }

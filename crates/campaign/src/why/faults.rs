@@ -1,7 +1,7 @@
 //! Adds the crashes, restarts, pauses, disk faults and clock faults that affected the steps of an explanation.
 
 use crate::recording::Moment;
-use crate::why::explainer::{Explainer, RankedLine, Topic};
+use crate::why::explainer::{Explainer, LineTopic, RankedLine};
 use crate::why::format::{format_entry_range, format_millis, join_list, pluralize};
 use crate::why::priority::Priority;
 use whitewater_check::observe::Role;
@@ -22,13 +22,13 @@ impl Explainer<'_> {
     pub(super) fn add_node_fault_lines(&mut self, lines: &[RankedLine]) {
         let Some(last_line_pos) = lines.last().map(|ranked_line| ranked_line.trace_pos) else { return };
         for node in self.node_ids() {
-            let is_on_node = |ranked_line: &&RankedLine| {
+            let is_line_about_node = |ranked_line: &&RankedLine| {
                 ranked_line.line.at.node == node
                     && self.record_at(ranked_line.trace_pos).what != RecordKind::Settling
             };
             let line_positions: Vec<usize> =
-                lines.iter().filter(is_on_node).map(|ranked_line| ranked_line.trace_pos).collect();
-            let earliest_line = lines.iter().find(is_on_node);
+                lines.iter().filter(is_line_about_node).map(|ranked_line| ranked_line.trace_pos).collect();
+            let earliest_line = lines.iter().find(is_line_about_node);
             earliest_line.into_iter().for_each(|ranked_line| self.add_earlier_fault_lines(ranked_line));
             line_positions.windows(2).for_each(|adjacent_positions| {
                 self.add_fault_lines_between(node, adjacent_positions[0], adjacent_positions[1])
@@ -38,7 +38,7 @@ impl Explainer<'_> {
                     self.add_fault_lines_between(node, 0, first_pos);
                 }
                 let next_election = lines.iter().find(|ranked_line| {
-                    ranked_line.trace_pos > last_pos && ranked_line.topic == Topic::Election
+                    ranked_line.trace_pos > last_pos && ranked_line.topic == LineTopic::Election
                 });
                 next_election.into_iter().for_each(|ranked_line| {
                     self.add_leader_failure_line(node, last_pos, ranked_line.trace_pos)
@@ -62,7 +62,7 @@ impl Explainer<'_> {
                 Priority::NODE_FAULT,
                 start_pos,
                 "",
-                (Topic::StepStart, self.describe_startup(start_pos)),
+                (LineTopic::StepStart, self.describe_startup(start_pos)),
             );
         } else if let Some(pause_pos) = self.last_record_pos(node, RecordKind::Paused, from_pos, to_pos) {
             self.add_pause_line(pause_pos);
@@ -91,15 +91,15 @@ impl Explainer<'_> {
             "{node}'s disk is wiped, including {lost_state_text}; Raft assumes that durable state survives"
         );
         if !self.report_replaced_disk(node, wipe_pos) {
-            self.add_line(Priority::DISK_LOSS, wipe_pos, "", (Topic::Crash, text));
+            self.add_line(Priority::LOST_NODE_STATE, wipe_pos, "", (LineTopic::Crash, text));
         }
         self.add_restart_line(node, to_pos);
         true
     }
 
-    /// Adds explanation lines for faults that precede a node's first line: the node's last disk wipe
-    /// and, if clocks matter and the first line blames the node, a restart less than an election
-    /// timeout earlier.
+    /// Adds to the explanation the faults that hit a node before the explanation first mentions it: its
+    /// last disk wipe and, if timing matters and that first mention blames the node, a restart less
+    /// than an election timeout earlier.
     fn add_earlier_fault_lines(&mut self, first_line: &RankedLine) {
         let node = first_line.line.at.node;
         if let Some(wipe_pos) =
@@ -164,7 +164,7 @@ impl Explainer<'_> {
                 Priority::NODE_RESTART,
                 start_pos,
                 "",
-                (Topic::StepStart, self.describe_startup(start_pos)),
+                (LineTopic::StepStart, self.describe_startup(start_pos)),
             );
         }
     }
@@ -242,17 +242,18 @@ impl Explainer<'_> {
             }
             None => self.describe_lost_writes(pos),
         };
-        self.add_line(priority, pos, "", (Topic::Crash, cause_text + &data_loss_clause));
+        self.add_line(priority, pos, "", (LineTopic::Crash, cause_text + &data_loss_clause));
     }
 
     /// Returns a clause such as ` and loses 2 unsynced writes` for the crash at trace position `crash_pos`.
     /// Returns an empty string if the crash lost no write.
     pub(super) fn describe_lost_writes(&self, crash_pos: usize) -> String {
         let record = self.record_at(crash_pos);
-        let TraceEvent::Crashed { survived: survived_count, lost: lost_count @ 1.. } = record.event() else {
+        let TraceEvent::Crashed { survived: kept_write_count, lost: lost_write_count @ 1.. } = record.event()
+        else {
             return String::new();
         };
-        let unsynced_count = survived_count + lost_count;
+        let unsynced_count = kept_write_count + lost_write_count;
         let node_records =
             self.records(0, crash_pos).rev().filter(|(_, other_record)| other_record.node == record.node);
         let write_texts = node_records
@@ -260,21 +261,24 @@ impl Explainer<'_> {
             .take(unsynced_count.min(MAX_LISTED_WRITES) as usize);
         let mut write_texts: Vec<String> = write_texts.collect();
         write_texts.reverse();
-        let text = match survived_count {
-            0 => format!(" and loses {}", pluralize(lost_count.into(), "unsynced write", "unsynced writes")),
-            _ => format!(" and loses {lost_count} of {unsynced_count} separate unsynced writes"),
+        let text = match kept_write_count {
+            0 => format!(
+                " and loses {}",
+                pluralize(lost_write_count.into(), "unsynced write", "unsynced writes")
+            ),
+            _ => format!(" and loses {lost_write_count} of {unsynced_count} separate unsynced writes"),
         };
         // If every unsynced write was lost, the line for the restart already shows the missing term and
         // entries. The list is then needed only for metadata keys, which appear in backticks.
         let should_list_writes =
-            survived_count > 0 || write_texts.iter().any(|write_text| write_text.contains('`'));
+            kept_write_count > 0 || write_texts.iter().any(|write_text| write_text.contains('`'));
         if !should_list_writes || unsynced_count > MAX_LISTED_WRITES {
             text
-        } else if survived_count == 0 || !self.recording.crash_keeps_write_order {
+        } else if kept_write_count == 0 || !self.recording.crash_keeps_write_order {
             format!("{text} ({})", join_list(write_texts))
         } else {
             let (kept_writes, lost_writes) =
-                write_texts.split_at(write_texts.len().min(survived_count as usize));
+                write_texts.split_at(write_texts.len().min(kept_write_count as usize));
             format!("{text} (kept: {}; lost: {})", join_list(kept_writes), join_list(lost_writes))
         }
     }

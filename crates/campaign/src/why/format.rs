@@ -43,11 +43,11 @@ pub(super) fn format_node_list(node_mask: u64) -> String {
     nodes_in_mask(node_mask).map(|node| node.to_string()).collect::<Vec<_>>().join(", ")
 }
 
-/// Describes why the nodes in `supporter_mask` do not form a quorum, such as `1 of 3 voters, n4 not
+/// Describes why the nodes in `counted_nodes` do not form a quorum, such as `1 of 3 voters, n4 not
 /// voting`.
-pub(super) fn format_quorum_shortfall(members: Membership, supporter_mask: u64) -> String {
+pub(super) fn format_quorum_shortfall(members: Membership, counted_nodes: u64) -> String {
     let format_count = |node_mask: u64| {
-        format!("{} of {}", (supporter_mask & node_mask).count_ones(), node_mask.count_ones())
+        format!("{} of {}", (counted_nodes & node_mask).count_ones(), node_mask.count_ones())
     };
     let (old_voters, new_voters) = (members.outgoing, members.voters);
     let counts_text = match members.is_joint() {
@@ -56,7 +56,7 @@ pub(super) fn format_quorum_shortfall(members: Membership, supporter_mask: u64) 
         }
         false => format!("{} voters", format_count(new_voters)),
     };
-    match supporter_mask & !(old_voters | new_voters) {
+    match counted_nodes & !(old_voters | new_voters) {
         0 => counts_text,
         non_voters => format!("{counts_text}, {} not voting", format_nodes(non_voters)),
     }

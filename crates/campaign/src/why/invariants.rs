@@ -2,7 +2,7 @@
 //! explanation lines, each attached to the step that the statement describes.
 
 use crate::recording::indexed_trace::received_kind;
-use crate::why::explainer::{ExplainTask, Explainer, Topic};
+use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::format::{
     format_log_end, format_millis, format_nodes, format_quorum_shortfall, format_trigger, role_name,
 };
@@ -31,10 +31,10 @@ impl Explainer<'_> {
             }
             _ => finding.at,
         };
-        let step_has_line = self.lines_of_step(location.step).next().is_some();
+        let is_step_mentioned = self.lines_of_step(location.step).next().is_some();
         let has_blamed_step = self.has_blamed_step();
         if self.lines_of_step(location.step).any(|ranked_line| ranked_line.line.broken)
-            || !is_primary_failure && has_blamed_step && !step_has_line
+            || !is_primary_failure && has_blamed_step && !is_step_mentioned
         {
             return;
         }
@@ -51,27 +51,27 @@ impl Explainer<'_> {
             .or_else(|| self.describe_leadership_violation(evidence, location))
             .or_else(|| self.describe_membership_violation(evidence, location));
         if let Some(text) = local_violation {
-            self.blame_at(pos, paper_section, text);
-        } else if step_has_line
+            self.blame_record(pos, paper_section, text);
+        } else if is_step_mentioned
             || has_blamed_step
-            || self.lines.iter().any(|ranked_line| ranked_line.topic == Topic::Read)
+            || self.lines.iter().any(|ranked_line| ranked_line.topic == LineTopic::Read)
         {
-            // Add nothing: the verdict already describes the violation, and the existing explanation lines give
-            // the cause.
+            // Add no line: the failure report already states the violation, and the explanation so far gives
+            // its cause.
         } else if finding.property == Property::PersistBeforeSend {
-            self.describe_premature_message(pos)
+            self.describe_unpersisted_send(pos)
                 .into_iter()
                 .for_each(|text| self.add_line(Priority::INVARIANT_VIOLATION, pos, paper_section, text));
-        } else if let Some(finding_detail) =
-            finding.facts.last().filter(|finding_detail| finding_detail.at.step == location.step)
+        } else if let Some(checker_message) =
+            finding.facts.last().filter(|checker_message| checker_message.at.step == location.step)
         {
-            self.add_line(Priority::INVARIANT_VIOLATION, pos, paper_section, finding_detail.text.clone());
+            self.add_line(Priority::INVARIANT_VIOLATION, pos, paper_section, checker_message.text.clone());
         }
     }
 
     /// Adds an explanation line, without blame, about a related step that happened before or after the
     /// violating step.
-    fn add_context_line(&mut self, location: At, topic: Topic, text: String) {
+    fn add_context_line(&mut self, location: At, topic: LineTopic, text: String) {
         if let Some((pos, _)) = self.recording.trace().step_start(location.step) {
             self.add_line(Priority::VIOLATION_CONTEXT, pos, "", (topic, text));
         }
@@ -86,7 +86,7 @@ impl Explainer<'_> {
 
     /// Returns a bitmask of the peers from which a node received messages between its steps `from_step` and
     /// `to_step`.
-    fn sender_mask_between(&self, from_step: At, to_step: At) -> u64 {
+    fn peers_heard_between(&self, from_step: At, to_step: At) -> u64 {
         let node_records = self.records(0, usize::MAX).filter(|(_, record)| {
             record.node == to_step.node && record.time > from_step.time && record.step < to_step.step
         });
@@ -96,7 +96,7 @@ impl Explainer<'_> {
     }
 
     /// Describes a commitIndex, matchIndex or nextIndex that is too low.
-    fn describe_index_violation(&self, evidence: &[Evidence], at: At) -> Option<(Topic, String)> {
+    fn describe_index_violation(&self, evidence: &[Evidence], at: At) -> Option<(LineTopic, String)> {
         use Statement::{CommitIndex, MatchIndex, NextIndex};
         let (node, trigger_text) = (at.node, self.describe_trigger_at(at));
         let text = match (evidence.first()?.says, evidence.last()?.says) {
@@ -113,14 +113,14 @@ impl Explainer<'_> {
             }
             _ => return None,
         };
-        Some((Topic::Other, text))
+        Some((LineTopic::Other, text))
     }
 
     /// Describes a mishandled PreVote, or a vote granted while the node had a live leader.
-    fn describe_election_violation(&mut self, evidence: &[Evidence], at: At) -> Option<(Topic, String)> {
+    fn describe_election_violation(&mut self, evidence: &[Evidence], at: At) -> Option<(LineTopic, String)> {
         use Statement::{AskedWithLog, Heard, PreVotedSoon, PreVotedWithLog, VotedSoon};
-        let (first_item, last_item, node) = (evidence.first()?, evidence.last()?, at.node);
-        let text = match (first_item.says, last_item.says) {
+        let (first_evidence, last_evidence, node) = (evidence.first()?, evidence.last()?, at.node);
+        let text = match (first_evidence.says, last_evidence.says) {
             (_, Statement::Changed(state_change)) => {
                 format!("{node} {}{}", describe_state_change(state_change), self.describe_trigger_at(at))
             }
@@ -129,8 +129,8 @@ impl Explainer<'_> {
                 PreVotedWithLog { candidate, term, index },
             ) => {
                 self.add_context_line(
-                    first_item.at,
-                    Topic::Vote,
+                    first_evidence.at,
+                    LineTopic::Vote,
                     format!(
                         "{candidate} requests pre-votes; its log {}",
                         format_log_end((last_index, candidate_term))
@@ -147,11 +147,12 @@ impl Explainer<'_> {
             ) => {
                 self.depends_on_clocks = true;
                 self.add_context_line(
-                    first_item.at,
-                    Topic::StepStart,
+                    first_evidence.at,
+                    LineTopic::StepStart,
                     format!("{node} hears from {leader}, the leader of term {term}"),
                 );
-                let vote_kind = if matches!(last_item.says, VotedSoon { .. }) { "vote" } else { "pre-vote" };
+                let vote_kind =
+                    if matches!(last_evidence.says, VotedSoon { .. }) { "vote" } else { "pre-vote" };
                 format!(
                     "{node} grants {candidate} a {vote_kind} {} after hearing from its leader, before \
                  the min election timeout has passed on its clock",
@@ -160,30 +161,34 @@ impl Explainer<'_> {
             }
             _ => return None,
         };
-        Some((Topic::Vote, text))
+        Some((LineTopic::Vote, text))
     }
 
     /// Describes a leader that did not step down after losing its quorum (CheckQuorum), or a premature
     /// or stale TimeoutNow in a leadership transfer.
-    fn describe_leadership_violation(&mut self, evidence: &[Evidence], at: At) -> Option<(Topic, String)> {
+    fn describe_leadership_violation(
+        &mut self,
+        evidence: &[Evidence],
+        at: At,
+    ) -> Option<(LineTopic, String)> {
         use Statement::{HandsOver, LastHeard, LeadsUnheard, LeadsWithLog, StandsForOldLeader};
-        let (first_item, node) = (evidence.first()?, at.node);
-        let text = match (first_item.says, evidence.last()?.says) {
+        let (first_evidence, node) = (evidence.first()?, at.node);
+        let text = match (first_evidence.says, evidence.last()?.says) {
             (
                 first_statement,
-                LeadsUnheard { term, waited: silent_duration, promised: step_down_limit, .. },
+                LeadsUnheard { term, waited: time_without_quorum, promised: step_down_limit, .. },
             ) => {
                 self.depends_on_clocks = true;
-                self.enqueue(ExplainTask::Election(node, term));
-                let sender_mask = self.sender_mask_between(first_item.at, at);
+                self.queue_explanation(ExplainTask::Election(node, term));
+                let sender_mask = self.peers_heard_between(first_evidence.at, at);
                 if let LastHeard { peer, .. } = first_statement {
                     let contact_clause = match sender_mask & peer.bit() {
                         0 => " for the last time",
                         _ => "; its later messages do not count for CheckQuorum",
                     };
                     self.add_context_line(
-                        first_item.at,
-                        Topic::Other,
+                        first_evidence.at,
+                        LineTopic::Other,
                         format!("{node} hears from {peer}{contact_clause}"),
                     );
                 }
@@ -204,32 +209,36 @@ impl Explainer<'_> {
                 };
                 format!(
                     "{node} does not step down after hearing from {senders_text} for {} (limit {}; {members})",
-                    format_millis(silent_duration),
+                    format_millis(time_without_quorum),
                     format_millis(step_down_limit)
                 )
             }
             (LeadsWithLog { term, last: last_index }, HandsOver { to: target, matches: match_index }) => {
-                self.enqueue(ExplainTask::Election(node, term));
+                self.queue_explanation(ExplainTask::Election(node, term));
                 let text = format!(
                     "{node} sends TimeoutNow to transfer target {target} before it has caught up \
                  (matchIndex {match_index}, last index {last_index})"
                 );
-                return Some((Topic::Transfer, text));
+                return Some((LineTopic::Transfer, text));
             }
             (_, StandsForOldLeader { term, leader, of: stale_term }) => {
                 let text = format!(
                     "{node} starts an election for term {term} on {leader}'s stale TimeoutNow from \
                  term {stale_term}"
                 );
-                return Some((Topic::Vote, text));
+                return Some((LineTopic::Vote, text));
             }
             _ => return None,
         };
-        Some((Topic::Other, text))
+        Some((LineTopic::Other, text))
     }
 
     /// Describes a premature membership change, or the use of a wrong configuration.
-    fn describe_membership_violation(&mut self, evidence: &[Evidence], at: At) -> Option<(Topic, String)> {
+    fn describe_membership_violation(
+        &mut self,
+        evidence: &[Evidence],
+        at: At,
+    ) -> Option<(LineTopic, String)> {
         use Statement::{ChangedMembers, HadCommittedOnly, HadNothingOfItsTerm, KnewMembers};
         use Statement::{Leads, ReturnsToMembers, Stood, UsesMembers};
         let (first, last, node) = (evidence.first()?, evidence.last()?, at.node);
@@ -241,13 +250,13 @@ impl Explainer<'_> {
         Some(match (first.says, last.says) {
             (ChangedMembers { index, members, .. }, HadCommittedOnly { index: commit_index }) => {
                 let pending_config = self.latest_config(node, index - 1, moment);
-                pending_config
-                    .into_iter()
-                    .for_each(|(index, _)| self.enqueue(ExplainTask::EntryOrigin(node, index, moment)));
+                pending_config.into_iter().for_each(|(index, _)| {
+                    self.queue_explanation(ExplainTask::EntryOrigin(node, index, moment))
+                });
                 let pending_text = pending_config
                     .map_or_else(String::new, |(index, members)| format!(", entry {index} ({members}),"));
                 (
-                    Topic::Log,
+                    LineTopic::Log,
                     format!(
                         "{node} appends entry {index} ({members}) before the previous \
                  configuration{pending_text} is committed (commitIndex {commit_index})"
@@ -255,9 +264,9 @@ impl Explainer<'_> {
                 )
             }
             (ChangedMembers { term, index, members }, HadNothingOfItsTerm { .. }) => {
-                self.enqueue(ExplainTask::Election(node, term));
+                self.queue_explanation(ExplainTask::Election(node, term));
                 (
-                    Topic::Log,
+                    LineTopic::Log,
                     format!(
                         "{node} appends configuration entry {index} ({members}) before committing any \
                  entry in term {term}"
@@ -266,30 +275,32 @@ impl Explainer<'_> {
             }
             (KnewMembers { members }, Leads { term }) => {
                 let text = format!("{node} is still leader of term {term}");
-                self.add_context_line(last.at, Topic::Other, text);
-                (Topic::Other, describe_removal(members) + " but does not step down")
+                self.add_context_line(last.at, LineTopic::Other, text);
+                (LineTopic::Other, describe_removal(members) + " but does not step down")
             }
             (KnewMembers { members }, Stood { term }) => {
-                self.add_context_line(first.at, Topic::Configuration, describe_removal(members));
-                self.explain_candidacy(node, term);
+                self.add_context_line(first.at, LineTopic::Configuration, describe_removal(members));
+                self.explain_election_start(node, term);
                 (
-                    Topic::Vote,
+                    LineTopic::Vote,
                     format!(
                         "{node} starts an election for term {term}{}, although it is not a voter",
                         self.describe_trigger_at(at)
                     ),
                 )
             }
-            (_, UsesMembers { members, .. }) => (Topic::Other, self.explain_config_not_in_log(at, members)),
-            (_, ReturnsToMembers { members, from: logged_config, index }) => {
-                self.enqueue(ExplainTask::EntryOrigin(node, index, moment));
+            (_, UsesMembers { members, .. }) => {
+                (LineTopic::Other, self.explain_config_not_in_log(at, members))
+            }
+            (_, ReturnsToMembers { members, from: config_in_log, index }) => {
+                self.queue_explanation(ExplainTask::EntryOrigin(node, index, moment));
                 let state = self.recording.state(node, moment);
                 let snapshot_text = self.describe_step_snapshot(at);
                 (
-                    Topic::Other,
+                    LineTopic::Other,
                     format!(
                         "{node} reverts to {members} as {} in term {}{snapshot_text}, ignoring entry {index} in its \
-                 log ({logged_config}; commitIndex {})",
+                 log ({config_in_log}; commitIndex {})",
                         role_name(state.role),
                         state.term,
                         state.commit_index
@@ -324,8 +335,8 @@ impl Explainer<'_> {
             .filter(|(_, previous_config)| *previous_config == members)
         {
             Some((index, _)) => {
-                self.enqueue(ExplainTask::EntryOrigin(node, index, previous_moment));
-                self.enqueue(ExplainTask::EntryLoss(node, index, previous_moment));
+                self.queue_explanation(ExplainTask::EntryOrigin(node, index, previous_moment));
+                self.queue_explanation(ExplainTask::EntryLoss(node, index, previous_moment));
                 format!("{node} keeps using {members} from the deleted entry {index}")
             }
             None => format!("{node} uses {members}, a configuration that is not in its log"),

@@ -1,7 +1,7 @@
 //! Selects the lines of an explanation: the most important steps, and the faults that affected
 //! those steps, in time order.
 
-use crate::why::explainer::{Explainer, Topic};
+use crate::why::explainer::{Explainer, LineTopic};
 use crate::why::{Line, MAX_LINES};
 use std::cmp::Reverse;
 
@@ -23,13 +23,13 @@ impl Explainer<'_> {
     /// Keeps the most important lines, and sorts them by time.
     fn keep_top_lines(&mut self, max_lines: usize) {
         self.lines.sort_by_key(|ranked_line| {
-            Reverse((ranked_line.line.broken, ranked_line.weight, ranked_line.trace_pos))
+            Reverse((ranked_line.line.broken, ranked_line.importance, ranked_line.trace_pos))
         });
         self.lines.truncate(max_lines);
         self.lines.sort_by_key(|ranked_line| {
             (
                 ranked_line.line.at.time,
-                ranked_line.topic == Topic::FinalState,
+                ranked_line.topic == LineTopic::FinalState,
                 ranked_line.trace_pos,
                 ranked_line.topic,
                 Reverse(ranked_line.causal_depth),

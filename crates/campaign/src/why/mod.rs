@@ -57,7 +57,7 @@ mod snapshots;
 mod terms;
 mod transfer;
 
-pub(crate) use crate::why::liveness::expectations::evaluate_single_run;
+pub(crate) use crate::why::liveness::expectations::apply_expectations_to_run;
 
 use crate::jobs::batch::Batch;
 use crate::recording::{Recording, record};
@@ -75,27 +75,27 @@ pub use crate::compat::why::*;
 /// The largest number of lines in an explanation.
 pub const MAX_LINES: usize = 15;
 
-/// The explanation of a run.
+/// A short timeline of the events that made a run fail.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Explanation {
     /// What happened, in order of time. Empty if there is nothing to explain.
     pub lines: Vec<Line>,
-    /// The required faults: descriptions of the faults without which the violation does not reproduce.
-    /// `None` if this was not tested.
+    /// Descriptions of the injected faults without which the violation does not reproduce. `None` if
+    /// the run was not retried without its faults.
     pub needs: Option<Vec<String>>,
 }
 
-/// One line of an explanation.
+/// One event in the explanation of a failed run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Line {
-    /// The time, the step and the node.
+    /// The virtual time and simulation step of the event, and the node on which it happened.
     pub at: At,
     /// What happened, as a sentence. A sentence about a node starts with the node's name.
     pub text: String,
     /// The section of the extended Raft paper or the thesis that states the relevant rule, such as
     /// `§5.3`. Empty if no rule applies.
     pub section: Cow<'static, str>,
-    /// Whether the line blames its step: true if the step broke the Raft rule cited in `section`.
+    /// True if this event is at fault: the node broke the Raft rule cited in `section`.
     pub broken: bool,
 }
 
@@ -105,16 +105,16 @@ pub fn explain(recording: &Recording, verdict: &Verdict) -> Explanation {
     let mut explainer = Explainer::new(recording, verdict);
     explainer.explain_primary_failure();
     explainer.run_explain_tasks();
-    explainer.add_remaining_lines();
+    explainer.finish_explanation();
     Explanation { lines: explainer.select_lines(), needs: None }
 }
 
-/// Runs, records and explains one seed of a batch. Returns the verdict, which includes the whole
-/// trace, and the explanation.
+/// Runs one seed of the batch's scenario and explains the result. Returns the verdict, which
+/// includes the whole trace, and the explanation.
 ///
 /// # Errors
 ///
-/// Returns an error if the system cannot run the plan.
+/// Returns an error if the system under test does not support the scenario's settings.
 pub fn run_and_explain(
     batch: &Batch<'_>,
     seed: u64,
@@ -127,7 +127,7 @@ pub fn run_and_explain(
 ///
 /// # Errors
 ///
-/// Returns an error if the system cannot run the plan.
+/// Returns an error if the system under test does not support the plan's settings.
 pub fn run_and_explain_plan(
     runner: &mut dyn Runner,
     plan: Plan,

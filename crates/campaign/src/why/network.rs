@@ -1,7 +1,7 @@
 //! Adds the partitions and the lost, delayed and duplicated messages that affected the steps of an explanation.
 
 use crate::recording::indexed_trace::{begins_step, received_kind};
-use crate::why::explainer::{Explainer, RankedLine, Topic};
+use crate::why::explainer::{Explainer, LineTopic, RankedLine};
 use crate::why::format::{
     format_message, format_millis, format_node_list, format_nodes, join_list, message_name,
 };
@@ -24,7 +24,7 @@ impl Explainer<'_> {
                 continue;
             }
             let is_leader = |moment| self.recording.state(node, moment).role == Role::Leader;
-            if ranked_line.topic == Topic::Election {
+            if ranked_line.topic == LineTopic::Election {
                 // Lost messages explain why the new leader stopped hearing from earlier leaders.
                 let is_sent_by_leader = |pos: &usize| {
                     undelivered_endpoints(self.record_at(*pos)).is_some_and(|(sender, _)| {
@@ -39,8 +39,8 @@ impl Explainer<'_> {
                 leader_mask |= node.bit();
             } else if is_leader(self.recording.moment_before(ranked_line.trace_pos)) {
                 leader_mask |= node.bit();
-                if ranked_line.topic == Topic::Read || ranked_line.line.broken && self.depends_on_clocks {
-                    // Lost messages in either direction explain why the leader was cut off.
+                if ranked_line.topic == LineTopic::Read || ranked_line.line.broken && self.depends_on_clocks {
+                    // Messages lost to or from this leader explain why it was cut off from the cluster.
                     lost_positions.extend(self.undelivered_positions(
                         node.bit(),
                         u64::MAX,
@@ -68,13 +68,13 @@ impl Explainer<'_> {
         receiver_mask: u64,
         end_pos: usize,
     ) -> Vec<usize> {
-        let mut delivered_sender_masks = [0_u64; NodeId::MAX];
+        let mut heard_from_by_node = [0_u64; NodeId::MAX];
         let mut lost_positions = Vec::new();
         for (pos, record) in self.records(0, end_pos).rev() {
             if received_kind(record.what).is_some() && record.event().message().is_some() {
-                delivered_sender_masks[record.node.slot()] |= record.peer.bit();
+                heard_from_by_node[record.node.slot()] |= record.peer.bit();
             } else if let Some((sender, receiver)) = undelivered_endpoints(record)
-                && sender_mask & !delivered_sender_masks[receiver.slot()] & sender.bit() != 0
+                && sender_mask & !heard_from_by_node[receiver.slot()] & sender.bit() != 0
                 && receiver_mask & receiver.bit() != 0
             {
                 lost_positions.push(pos);
@@ -102,16 +102,16 @@ impl Explainer<'_> {
         }
         for (link, pos) in cut_links {
             let mut link_state = LinkState::after_records(&self.recording.trace().records()[..pos]);
-            let causing_partition = link_state
+            let blocking_partition = link_state
                 .partitions()
                 .find(|(_, partition)| partition.cut_links().any(|other_link| other_link == link));
-            let Some((partition_pos, partition)) = causing_partition else { continue };
+            let Some((partition_pos, partition)) = blocking_partition else { continue };
             let heal_record = self.records(pos, usize::MAX).find(|(pos, record)| {
                 link_state.apply(*pos, record);
                 link_state.partitions().all(|(other_pos, _)| other_pos != partition_pos)
             });
-            let duration_clause = heal_record.map(|(_, end_record)| {
-                format!(" for {}", format_millis(end_record.time - self.record_at(partition_pos).time))
+            let duration_clause = heal_record.map(|(_, healing_record)| {
+                format!(" for {}", format_millis(healing_record.time - self.record_at(partition_pos).time))
             });
             self.add_fault_line(
                 partition_pos,
@@ -132,7 +132,7 @@ impl Explainer<'_> {
                     "{sender}'s messages to {receiver_names} are {fault_text} ({message_count} messages)"
                 ),
             };
-            self.add_line(Priority::LOST_MESSAGE, positions[0], "", (Topic::Network, text));
+            self.add_line(Priority::LOST_MESSAGE, positions[0], "", (LineTopic::Network, text));
         }
     }
 
@@ -167,7 +167,7 @@ impl Explainer<'_> {
             Priority::LATE_MESSAGE,
             send_pos,
             "",
-            (Topic::Network, format!("{sender}'s {} to {receiver} {fault_text}", message_name(record))),
+            (LineTopic::Network, format!("{sender}'s {} to {receiver} {fault_text}", message_name(record))),
         );
     }
 }

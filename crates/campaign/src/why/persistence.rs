@@ -3,7 +3,7 @@
 
 use crate::recording::Moment;
 use crate::recording::indexed_trace::sent_kind;
-use crate::why::explainer::{Explainer, Topic};
+use crate::why::explainer::{Explainer, LineTopic};
 use crate::why::format::{candidate_name, format_entry_range, format_optional_entry};
 use crate::why::priority::Priority;
 use whitewater_check::finding::Finding;
@@ -21,24 +21,24 @@ impl Explainer<'_> {
     pub(super) fn explain_unpersisted_send(&mut self, finding: &Finding) {
         let (node, step) = (finding.at.node, finding.at.step);
         let Some((pos, _)) = self.recording.trace().step_start(step) else { return };
-        let Some(text) = self.describe_premature_message(pos) else { return };
+        let Some(text) = self.describe_unpersisted_send(pos) else { return };
         if self.check_ignored_disk_error(node, pos + 1) || self.check_recovered_state(node, pos + 1) {
             return self.add_line(Priority::UNPERSISTED_STATE, pos, "figure 2", text);
         }
         self.report_unpersisted_term(node, step);
-        self.blame_at(pos, finding.property.paper_section(), text);
+        self.blame_record(pos, finding.property.paper_section(), text);
     }
 
     /// Describes the message that was sent before its term, vote or entries were durable (the property
     /// `persist_before_send`). `pos` is the trace position of the sending step.
-    pub(super) fn describe_premature_message(&mut self, pos: usize) -> Option<(Topic, String)> {
+    pub(super) fn describe_unpersisted_send(&mut self, pos: usize) -> Option<(LineTopic, String)> {
         let evidence = self.recording.evidence(Property::PersistBeforeSend);
         let Record { node, step, .. } = *self.record_at(pos);
         let mut hard_state = None;
         let mut sent_message = None;
         for evidence_item in evidence {
             if let Statement::Acknowledged { index, to: receiver } = evidence_item.says {
-                return Some((Topic::Log, self.describe_premature_ack(pos, index, receiver)));
+                return Some((LineTopic::Log, self.describe_unpersisted_ack(pos, index, receiver)));
             } else if let Statement::DiskHolds { term, vote } = evidence_item.says {
                 hard_state = Some((term, vote));
             } else if let Statement::Sent { kind, term, to: receiver } = evidence_item.says {
@@ -70,21 +70,21 @@ impl Explainer<'_> {
                 "{node} sends {} to {receiver} before persisting term {term} (on disk: term {stored_term})",
                 kind.name()
             );
-            return Some((Topic::Other, text));
+            return Some((LineTopic::Other, text));
         };
         let vote_text =
             vote.map_or("no vote".to_owned(), |vote| format!("vote for {}", candidate_name(node, vote)));
         let persistence_clause =
             if stored_term < term { "before persisting it" } else { "without persisting the vote" };
         Some((
-            Topic::Vote,
+            LineTopic::Vote,
             format!("{node} {action_text} {persistence_clause} (on disk: term {stored_term}, {vote_text})"),
         ))
     }
 
     /// Describes an ack of `index` that a follower sent before the entry was durable. `pos` is the
     /// trace position of the sending step.
-    pub(super) fn describe_premature_ack(&mut self, pos: usize, index: Index, receiver: NodeId) -> String {
+    pub(super) fn describe_unpersisted_ack(&mut self, pos: usize, index: Index, receiver: NodeId) -> String {
         let (recording, event) = (self.recording, self.record_at(pos));
         let (node, moment) = (event.node, recording.step_end(event.step, event.node));
         if event.what == RecordKind::Received(Kind::InstallSnapshot) {
@@ -142,14 +142,14 @@ impl Explainer<'_> {
                     write_pos,
                     "",
                     (
-                        Topic::Log,
+                        LineTopic::Log,
                         format!("{node} writes {written_text} while an earlier fsync is in progress"),
                     ),
                 );
                 let text = format!(
                     "{node}'s fsync from step {fsync_step} completes; it does not cover {written_text}"
                 );
-                self.add_line(Priority::WRITE_DURING_FSYNC, pos, "", (Topic::StepStart, text));
+                self.add_line(Priority::WRITE_DURING_FSYNC, pos, "", (LineTopic::StepStart, text));
             }
         }
     }
@@ -217,7 +217,7 @@ impl Explainer<'_> {
             return false;
         };
         if state.up {
-            self.blame_at(start_pos, "figure 2", (Topic::StepStart, text));
+            self.blame_record(start_pos, "figure 2", (LineTopic::StepStart, text));
         }
         state.up
     }
@@ -237,8 +237,8 @@ impl Explainer<'_> {
         else {
             return false;
         };
-        let text = (Topic::StepStart, format!("{node}'s disk write fails; {node} ignores the error"));
-        self.blame_at(disk_error_pos, "figure 2", text);
+        let text = (LineTopic::StepStart, format!("{node}'s disk write fails; {node} ignores the error"));
+        self.blame_record(disk_error_pos, "figure 2", text);
         true
     }
 }

@@ -1,7 +1,7 @@
 //! Explains what made a node start an election: a leadership transfer (thesis §3.10) or a pre-vote (§9.6).
 
 use crate::recording::indexed_trace::{is_positive_reply, is_receipt_of, is_send_of};
-use crate::why::explainer::{Explainer, Topic};
+use crate::why::explainer::{Explainer, LineTopic};
 use crate::why::format::{candidate_name, format_millis, format_trigger};
 use crate::why::priority::Priority;
 use whitewater_check::observe::Role;
@@ -20,12 +20,12 @@ impl Explainer<'_> {
 
     /// Adds an explanation line for the leadership transfer or pre-vote that made `node` start its
     /// election for `term`. A pre-vote is shown only if the cluster still had a leader.
-    pub(super) fn explain_candidacy(&mut self, node: NodeId, term: Term) {
+    pub(super) fn explain_election_start(&mut self, node: NodeId, term: Term) {
         let Some(pos) = self.election_start_pos(node, term) else { return };
         let event = self.record_at(pos);
         let text = format!("{node} starts an election for term {term}{}", format_trigger(event));
         if is_receipt_of(event, "TimeoutNow") {
-            self.add_line(Priority::ELECTION_AFTER_TRANSFER, pos, "thesis §3.10", (Topic::Vote, text));
+            self.add_line(Priority::ELECTION_AFTER_TRANSFER, pos, "thesis §3.10", (LineTopic::Vote, text));
             self.recording
                 .trace()
                 .send_pos(pos)
@@ -34,7 +34,7 @@ impl Explainer<'_> {
         } else if is_receipt_of(event, "PreVoteReply")
             && !self.leaders_at(self.recording.moment_before(pos)).is_empty()
         {
-            self.add_line(Priority::ELECTION_AFTER_PRE_VOTE, pos, "thesis §9.6", (Topic::Vote, text));
+            self.add_line(Priority::ELECTION_AFTER_PRE_VOTE, pos, "thesis §9.6", (LineTopic::Vote, text));
         }
     }
 
@@ -67,14 +67,14 @@ impl Explainer<'_> {
         let Some((start_pos, pre_vote_record)) = pre_vote else { return false };
         let vote_text = format!("its vote for {} in term {term}", candidate_name(node, vote));
         let text = format!("{node} starts a pre-vote, which must not clear {vote_text}");
-        self.add_line(Priority::ERASED_VOTE, start_pos, "thesis §9.6", (Topic::Vote, text));
+        self.add_line(Priority::POSSIBLY_ERASED_VOTE, start_pos, "thesis §9.6", (LineTopic::Vote, text));
         let text = format!(
             "{node} erases {vote_text} from disk{}; this is its first write since step {}, so it may have \
              cleared the vote there",
             format_trigger(event),
             pre_vote_record.step
         );
-        self.add_line(Priority::ERASED_VOTE, pos, "§5.2", (Topic::Vote, text));
+        self.add_line(Priority::POSSIBLY_ERASED_VOTE, pos, "§5.2", (LineTopic::Vote, text));
         true
     }
 
@@ -103,22 +103,24 @@ impl Explainer<'_> {
             Priority::VIOLATION_CONTEXT,
             start_pos,
             "thesis §9.6",
-            (Topic::Vote, format!("{node} starts a pre-vote")),
+            (LineTopic::Vote, format!("{node} starts a pre-vote")),
         );
         let last_contact = self.last_leader_contact_pos(node, term.saturating_sub(1), pos);
-        let Some(contact_pos) = last_contact.filter(|contact_pos| *contact_pos > start_pos) else {
+        let Some(leader_message_pos) =
+            last_contact.filter(|leader_message_pos| *leader_message_pos > start_pos)
+        else {
             return false;
         };
-        let Record { peer, term: leader_term, time: contact_time, .. } = *self.record_at(contact_pos);
+        let Record { peer, term: leader_term, time: contact_time, .. } = *self.record_at(leader_message_pos);
         let text = format!("{node} hears from {peer}, the leader of term {leader_term}");
-        self.add_line(Priority::VIOLATION_CONTEXT, contact_pos, "", (Topic::StepStart, text));
+        self.add_line(Priority::VIOLATION_CONTEXT, leader_message_pos, "", (LineTopic::StepStart, text));
         let text = format!(
             "{node} starts an election for term {term}{}, {} after last hearing from {peer}, which ended \
              its pre-vote",
             format_trigger(event),
             format_millis(event.time - contact_time)
         );
-        self.blame_at(pos, "thesis §9.6", (Topic::Vote, text));
+        self.blame_record(pos, "thesis §9.6", (LineTopic::Vote, text));
         true
     }
 }

@@ -31,7 +31,7 @@ pub(super) fn line_weight(priority: Option<Priority>, causal_depth: u8) -> u8 {
 }
 
 /// The highest priorities: lines that show the violation itself, or what keeps the cluster from
-/// making progress.
+/// making progress. Each constant's comment describes the event that such a line reports.
 impl Priority {
     /// The point in the run at which an expectation of the scenario failed.
     pub(super) const UNMET_EXPECTATION: Self = Self(230);
@@ -40,8 +40,8 @@ impl Priority {
     pub(super) const NODE_REMOVAL_DEADLOCK: Self = Self(230);
     /// A leader crashes or steps down after appending its own removal from the cluster.
     pub(super) const REMOVED_LEADER_STEP_DOWN: Self = Self(225);
-    /// The simulator crashes a node to check recovery. The explanation must say so, or the reader would
-    /// take the crash for a fault from the scenario.
+    /// The simulator crashes a node at the end of the run to test that the cluster recovers. Without
+    /// this line, the reader would take the crash for a fault from the scenario.
     pub(super) const RECOVERY_CHECK_CRASH: Self = Self(220);
     /// A candidate that cannot win without the vote of a removed node.
     pub(super) const BLOCKED_CANDIDATE: Self = Self(220);
@@ -52,12 +52,12 @@ impl Priority {
     /// A leader still rejects client requests long after a leadership transfer began.
     pub(super) const ENDLESS_LEADER_TRANSFER: Self = Self(213);
     /// A correct step in a leadership transfer that later fails to complete.
-    pub(super) const STUCK_TRANSFER_STEP: Self = Self(212);
+    pub(super) const STUCK_TRANSFER_CONTEXT: Self = Self(212);
     /// A fault that lasts until the end of the run.
     pub(super) const PERMANENT_FAULT: Self = Self(210);
     /// A leadership transfer ends, so the leader must accept client requests again.
     pub(super) const LEADER_TRANSFER_END: Self = Self(210);
-    /// A broken rule for which either the sender or the receiver may be responsible.
+    /// A Raft rule is broken, but the trace does not show whether by the sender or by the receiver.
     pub(super) const UNATTRIBUTED_VIOLATION: Self = Self(210);
     /// A node is correct but slow: events queue up in its inbox, or its log lags behind the leader's.
     pub(super) const SLOW_NODE: Self = Self(205);
@@ -68,19 +68,19 @@ impl Priority {
     pub(super) const VIOLATION_SYMPTOM: Self = Self(200);
     /// A crash or disk wipe destroys state on which other nodes rely. Also used for an ack that was
     /// sent before such a loss.
-    pub(super) const DISK_LOSS: Self = Self(200);
+    pub(super) const LOST_NODE_STATE: Self = Self(200);
     /// A step that may have erased a vote.
-    pub(super) const ERASED_VOTE: Self = Self(200);
-    /// Fault injection ends.
+    pub(super) const POSSIBLY_ERASED_VOTE: Self = Self(200);
+    /// The simulator stops injecting faults, so the cluster must make progress from here on.
     pub(super) const FAULT_INJECTION_END: Self = Self(200);
-    /// The state of the leader of a stalled cluster.
+    /// A summary of the leader's state in a cluster that has stopped making progress.
     pub(super) const STALLED_LEADER: Self = Self(190);
     /// A leader resends an AppendEntries that was rejected.
-    pub(super) const REPEATED_APPEND: Self = Self(182);
+    pub(super) const RESENT_APPEND_ENTRIES: Self = Self(182);
     /// A follower keeps rejecting AppendEntries.
     pub(super) const REPEATED_REJECTION: Self = Self(180);
     /// A follower acknowledges entries that differ from the leader's entries.
-    pub(super) const MISMATCHED_ACK: Self = Self(170);
+    pub(super) const ACK_OF_WRONG_ENTRIES: Self = Self(170);
     /// A step violates a protocol invariant, but is not blamed because another node may be the cause.
     pub(super) const INVARIANT_VIOLATION: Self = Self(150);
     /// A node's elections or pre-votes keep failing, or the node starts no election at all.
@@ -96,7 +96,7 @@ impl Priority {
     pub(super) const STALLED_REPLICATION: Self = Self(130);
     /// A node relies on a term, vote or log entry that the node has not persisted.
     pub(super) const UNPERSISTED_STATE: Self = Self(130);
-    /// A leader sends a snapshot or a chunk.
+    /// A leader sends a snapshot, or one chunk of it, to a follower.
     pub(super) const SNAPSHOT_SENT: Self = Self(130);
     /// A fault or election in the very step in which an expectation of the scenario failed.
     pub(super) const EVENT_AT_FAILED_EXPECTATION: Self = Self(130);
@@ -119,17 +119,17 @@ impl Priority {
     pub(super) const PARTIAL_READ_QUORUM: Self = Self(123);
     /// A message that determines whether a read is safe to serve, such as a read index request.
     pub(super) const READ_SAFETY_MESSAGE: Self = Self(122);
-    /// A leader last hears from a quorum.
+    /// The last time that a leader heard from a quorum before it served a read.
     pub(super) const LAST_QUORUM_CONTACT: Self = Self(121);
     /// A node becomes leader, or a voter that recently heard from the old leader votes for the new one.
     pub(super) const ELECTION: Self = Self(120);
     /// A summary of the logs or of the leader's state.
     pub(super) const CLUSTER_STATE: Self = Self(120);
     /// A node starts an election. The line also shows the candidate's last log entry.
-    pub(super) const CANDIDATE_LOG_END: Self = Self(119);
+    pub(super) const CANDIDATE_LAST_ENTRY: Self = Self(119);
     /// A node does not use the latest configuration in its log.
-    pub(super) const SUPERSEDED_CONFIGURATION: Self = Self(119);
-    /// A correct step that is needed to understand why the blamed step breaks a rule.
+    pub(super) const OUTDATED_CONFIGURATION: Self = Self(119);
+    /// A correct step that the reader must see to understand why the faulty step breaks a Raft rule.
     pub(super) const VIOLATION_CONTEXT: Self = Self(118);
     /// A client retries a command.
     pub(super) const CLIENT_RETRY: Self = Self(116);
@@ -154,9 +154,9 @@ impl Priority {
     pub(super) const CLIENT_REPLY: Self = Self(106);
     /// A follower replaces an entry with the leader's.
     pub(super) const REPLACED_ENTRY: Self = Self(105);
-    /// A leader receives a read.
+    /// A leader receives a client's read request.
     pub(super) const READ_REQUEST: Self = Self(104);
-    /// A leader commits an entry by counting replicas.
+    /// A leader commits an entry, and the trace shows which followers' acks it counted.
     pub(super) const COMMIT_WITH_KNOWN_ACKS: Self = Self(100);
     /// A log write that a crash interrupts.
     pub(super) const INTERRUPTED_WRITE: Self = Self(100);
@@ -170,7 +170,7 @@ impl Priority {
 
 /// Low priorities: background lines that show where an entry, a snapshot or an election came from.
 impl Priority {
-    /// A TimeoutNow starts an election.
+    /// A node starts an election because it received TimeoutNow in a leadership transfer.
     pub(super) const ELECTION_AFTER_TRANSFER: Self = Self(98);
     /// A leader sends the TimeoutNow that makes a transfer target start an election.
     pub(super) const TIMEOUT_NOW: Self = Self(97);
@@ -180,12 +180,12 @@ impl Priority {
     pub(super) const COMMIT_WITH_UNKNOWN_ACKS: Self = Self(90);
     /// A node obtains the entry being explained by installing a snapshot that covers the entry.
     pub(super) const SNAPSHOT_COVERING_ENTRY: Self = Self(90);
-    /// A leader appends a configuration.
-    pub(super) const CONFIGURATION_ENTRY: Self = Self(84);
+    /// A leader appends a configuration entry for a membership change.
+    pub(super) const CONFIG_ENTRY_APPENDED: Self = Self(84);
     /// A leader appends an entry.
     pub(super) const LEADER_APPEND: Self = Self(80);
     /// A node takes or installs a snapshot.
-    pub(super) const SNAPSHOT_ORIGIN: Self = Self(80);
+    pub(super) const SNAPSHOT_WRITTEN: Self = Self(80);
     /// The last crash of a node that lowered its term or changed its vote.
     pub(super) const LAST_CRASH: Self = Self(80);
     /// A follower appends the leader's entry.
@@ -209,7 +209,7 @@ impl Priority {
     pub(super) const LATE_MESSAGE: Self = Self(37);
     /// The network loses messages.
     pub(super) const LOST_MESSAGE: Self = Self(36);
-    /// A message in the causal chain of a step. Shown when no more specific explanation of the step was
+    /// One of the messages that led to a step. Shown when no more specific explanation of the step was
     /// found.
     pub(super) const CAUSAL_CHAIN_MESSAGE: Self = Self(20);
 }

@@ -24,7 +24,7 @@ impl Explainer<'_> {
 
     fn detect_append_fields(&self) -> bool {
         let is_append = |record: &Record| is_receipt_of(record, "AppendEntries");
-        let has_entry_range = self
+        let exposes_log_index = self
             .records(0, usize::MAX)
             .any(|(_, record)| is_append(record) && record.event().log_index() > 0);
         let has_received_entries = |node| {
@@ -41,7 +41,7 @@ impl Explainer<'_> {
                     .is_some_and(|(_, record)| is_append(record))
             })
         };
-        has_entry_range || !self.node_ids().any(has_received_entries)
+        exposes_log_index || !self.node_ids().any(has_received_entries)
     }
 
     fn detect_ack_fields(&self) -> bool {
@@ -58,13 +58,13 @@ impl Explainer<'_> {
             ack.event().log_index() == 0
                 && matches!(request, Some(Payload::AppendEntries { entries: 1.., .. }))
         };
-        let has_acked_index = acks().any(|(_, ack)| ack.event().log_index() > 0);
+        let exposes_acked_index = acks().any(|(_, ack)| ack.event().log_index() > 0);
         let has_replicated_entries = || {
             let mut follower_states =
                 acks().map(|(pos, ack)| self.recording.state(ack.node, self.recording.moment_after(pos)));
             follower_states.any(|state| state.last_index > 0)
         };
-        !acks().any(omits_index) && (has_acked_index || !has_replicated_entries())
+        !acks().any(omits_index) && (exposes_acked_index || !has_replicated_entries())
     }
 
     /// Returns the highest index acknowledged by the AppendEntries reply that arrives at trace position

@@ -3,7 +3,7 @@
 
 use crate::recording::Moment;
 use crate::recording::indexed_trace::is_sent;
-use crate::why::explainer::{ExplainTask, Explainer, Topic};
+use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::format::{format_admin_request, format_entry_with_command, format_message, format_trigger};
 use crate::why::priority::Priority;
 use whitewater_check::finding::Finding;
@@ -13,8 +13,8 @@ use whitewater_check::types::{Command, Entry, Index, NodeId, Term};
 use whitewater_sim::trace::{Record, RecordKind};
 use whitewater_sim::verdict::{Outcome, RecoveryOutcome};
 
-/// When no specific explanation of a step is found, the explanation shows up to this many messages
-/// from the step's causal chain.
+/// If a step has no more specific explanation, the explanation shows at most this many of the
+/// messages that led to the step.
 const MAX_CAUSAL_MESSAGES: usize = 2;
 
 impl Explainer<'_> {
@@ -32,8 +32,8 @@ impl Explainer<'_> {
                 if verdict.settling != RecoveryOutcome::Settled {
                     self.explain_stall();
                 }
-                // If the stall analysis found a step that broke a Raft rule, that step explains the unmet
-                // expectations, so add nothing more.
+                // If the search for the cause of the stall found a step that broke a Raft rule, that step also
+                // explains the scenario's unmet expectations, so add nothing more.
                 if !self.has_blamed_step() {
                     self.explain_unmet_expectations();
                 }
@@ -42,10 +42,10 @@ impl Explainer<'_> {
         }
     }
 
-    /// Completes the explanation after the task queue is empty. Adds the protocol invariant violations
-    /// that no line mentions yet. If the explanation still has fewer than two lines, adds the messages
-    /// that led to the violating step.
-    pub(super) fn add_remaining_lines(&mut self) {
+    /// Completes the explanation once all queued events have been explained. Adds the protocol
+    /// invariant violations that no line mentions yet. If the explanation still has fewer than two
+    /// lines, adds the messages that led to the violating step.
+    pub(super) fn finish_explanation(&mut self) {
         if self.recording.moments().is_empty() {
             return;
         }
@@ -80,7 +80,7 @@ impl Explainer<'_> {
             Property::AcknowledgedMeansKept | Property::CommitDurability => {
                 self.explain_non_durable_commit(finding, evidence)
             }
-            Property::Linearizability | Property::LogOrder => self.explain_responses(evidence),
+            Property::Linearizability | Property::LogOrder => self.explain_client_responses(evidence),
             Property::ExactlyOnce => self.explain_exactly_once(evidence),
             Property::OneVoteATerm | Property::PersistBeforeSend | Property::TermsGoUp => {
                 self.explain_hard_state_violation(finding, evidence)
@@ -96,7 +96,7 @@ impl Explainer<'_> {
                 evidence.iter().for_each(|evidence_item| self.enqueue_task_for_evidence(evidence_item))
             }
             Property::FreshReads => {
-                self.explain_responses(evidence);
+                self.explain_client_responses(evidence);
                 evidence.iter().for_each(|evidence_item| self.enqueue_task_for_evidence(evidence_item));
             }
             Property::PreVoteChangesNothing
@@ -113,32 +113,36 @@ impl Explainer<'_> {
         }
     }
 
-    /// Queues an explanation of the election, commit, truncation or snapshot that one of the checker's
-    /// statements describes. Ignores other statements.
+    /// If this item of a violation report describes an election, commit, truncation or snapshot, queues
+    /// that event to be explained.
     #[expect(clippy::wildcard_enum_match_arm, reason = "only these statements are claims")]
     fn enqueue_task_for_evidence(&mut self, evidence_item: &Evidence) {
         let (node, moment) = (evidence_item.at.node, self.evidence_moment(evidence_item));
         match evidence_item.says {
             Statement::Leads { term }
             | Statement::GrantedBy { term, .. }
-            | Statement::NeedsVotes { term, .. } => self.enqueue(ExplainTask::Election(node, term)),
+            | Statement::NeedsVotes { term, .. } => self.queue_explanation(ExplainTask::Election(node, term)),
             Statement::ChangedOwnLog { from: first_changed_index } => {
-                self.enqueue(ExplainTask::EntryLoss(node, first_changed_index, moment.saturating_sub(1)));
+                self.queue_explanation(ExplainTask::EntryLoss(
+                    node,
+                    first_changed_index,
+                    moment.saturating_sub(1),
+                ));
             }
             Statement::LeaderCommitted { index, .. } | Statement::CommittedBefore { index, .. } => {
-                self.enqueue(ExplainTask::Commit(node, index, moment))
+                self.queue_explanation(ExplainTask::Commit(node, index, moment))
             }
             Statement::WritesSnapshot { index } => {
-                self.enqueue(ExplainTask::SnapshotWrite(node, index, moment))
+                self.queue_explanation(ExplainTask::SnapshotWrite(node, index, moment))
             }
             Statement::RestoresSnapshot { index } => {
-                self.enqueue(ExplainTask::SnapshotRestore(node, index, moment))
+                self.queue_explanation(ExplainTask::SnapshotRestore(node, index, moment))
             }
             _ => {}
         }
     }
 
-    /// Returns the moment at which the step named in one of the checker's statements ended.
+    /// Returns the moment at which the step that this item of a violation report refers to ended.
     fn evidence_moment(&self, evidence_item: &Evidence) -> Moment {
         self.recording.step_end(evidence_item.at.step, evidence_item.at.node)
     }
@@ -152,8 +156,8 @@ impl Explainer<'_> {
         moment: Moment,
     ) -> Option<(Index, Entry)> {
         let log_entry = self.recording.entry(node, index, moment)?;
-        self.investigated_entry = Some((index, log_entry));
-        self.investigated_entry
+        self.disputed_entry = Some((index, log_entry));
+        self.disputed_entry
     }
 
     /// Explains a leader that lacks an entry that another node had committed.
@@ -165,62 +169,62 @@ impl Explainer<'_> {
             match evidence_item.says {
                 Statement::CommittedIn { index, .. } => {
                     self.set_investigated_entry(node, index, moment);
-                    self.enqueue(ExplainTask::Commit(node, index, moment));
+                    self.queue_explanation(ExplainTask::Commit(node, index, moment));
                 }
                 Statement::LeadsWithout { term, .. } => leader = Some((node, term, moment)),
                 _ => {}
             }
         }
         if let Some((node, term, moment)) = leader {
-            self.enqueue(ExplainTask::Election(node, term));
-            self.enqueue_entry_loss_if_missing(node, moment);
+            self.queue_explanation(ExplainTask::Election(node, term));
+            self.enqueue_if_entry_lost(node, moment);
         }
     }
 
-    /// If `node` lacks the entry under investigation, in memory or on disk, queues an explanation of
-    /// how the node lost the entry.
-    pub(super) fn enqueue_entry_loss_if_missing(&mut self, node: NodeId, moment: Moment) {
-        let Some((index, log_entry)) = self.investigated_entry else { return };
+    /// If `node` lacks the entry that the violation is about, in memory or on disk, queues an
+    /// explanation of how the node lost the entry.
+    pub(super) fn enqueue_if_entry_lost(&mut self, node: NodeId, moment: Moment) {
+        let Some((index, log_entry)) = self.disputed_entry else { return };
         let log_entry = Some(log_entry);
         if self.recording.entry(node, index, moment) != log_entry
             || self.recording.stored_entry(node, index, moment) != log_entry
         {
-            self.enqueue(ExplainTask::EntryLoss(node, index, 0));
+            self.queue_explanation(ExplainTask::EntryLoss(node, index, 0));
         }
     }
 
     /// Explains two nodes that applied different commands, or a snapshot with a wrong state.
     fn explain_state_machine_safety(&mut self, evidence: &[Evidence]) {
         evidence.iter().for_each(|evidence_item| self.enqueue_task_for_evidence(evidence_item));
-        let applies = evidence.iter().filter_map(|evidence_item| {
+        let applied_entries = evidence.iter().filter_map(|evidence_item| {
             let Statement::Applied { index, .. } = evidence_item.says else { return None };
             Some((evidence_item.at.node, index, self.evidence_moment(evidence_item)))
         });
-        let applies: Vec<(NodeId, Index, Moment)> = applies.collect();
+        let applied_entries: Vec<(NodeId, Index, Moment)> = applied_entries.collect();
         self.explain_dedup_mismatch(evidence);
         let entry_of =
             |(node, index, moment): (NodeId, Index, Moment)| self.recording.entry(node, index, moment);
-        let entries: Vec<Option<Entry>> = applies.iter().copied().map(entry_of).collect();
+        let entries: Vec<Option<Entry>> = applied_entries.iter().copied().map(entry_of).collect();
         let entries_differ = entries.first() != entries.last();
         if let ([Some(_), Some(_)], true) = (&entries[..], entries_differ) {
-            let (node, index, moment) = applies[0];
+            let (node, index, moment) = applied_entries[0];
             self.set_investigated_entry(node, index, moment);
         }
-        applies
-            .iter()
-            .for_each(|(node, index, moment)| self.enqueue(ExplainTask::EntryApply(*node, *index, *moment)));
-        if let ([first_apply, second_apply], true) = (&applies[..], entries_differ) {
+        applied_entries.iter().for_each(|(node, index, moment)| {
+            self.queue_explanation(ExplainTask::EntryApply(*node, *index, *moment))
+        });
+        if let ([first_apply, second_apply], true) = (&applied_entries[..], entries_differ) {
             for (node, index, moment) in [first_apply, second_apply] {
-                self.enqueue(ExplainTask::Commit(*node, *index, *moment));
+                self.queue_explanation(ExplainTask::Commit(*node, *index, *moment));
             }
-            self.enqueue(ExplainTask::EntryLoss(second_apply.0, second_apply.1, 0));
+            self.queue_explanation(ExplainTask::EntryLoss(second_apply.0, second_apply.1, 0));
         }
     }
 
     /// Explains two nodes that applied the same retried command, where one node deduplicated the
     /// command and the other executed it again.
     fn explain_dedup_mismatch(&mut self, evidence: &[Evidence]) {
-        let apply_with_effect = |evidence_item: &Evidence, predicate: fn(Effect) -> bool| {
+        let match_apply_effect = |evidence_item: &Evidence, predicate: fn(Effect) -> bool| {
             let Statement::Applied { index, command: Some(command), then: apply_effect } = evidence_item.says
             else {
                 return None;
@@ -228,10 +232,10 @@ impl Explainer<'_> {
             predicate(apply_effect).then_some((evidence_item.at.node, index, command))
         };
         let state_changing_apply = evidence.iter().find_map(|evidence_item| {
-            apply_with_effect(evidence_item, |apply_effect| matches!(apply_effect, Effect::State(_)))
+            match_apply_effect(evidence_item, |apply_effect| matches!(apply_effect, Effect::State(_)))
         });
         let was_deduplicated = evidence.iter().any(|evidence_item| {
-            apply_with_effect(evidence_item, |apply_effect| matches!(apply_effect, Effect::SameState(_)))
+            match_apply_effect(evidence_item, |apply_effect| matches!(apply_effect, Effect::SameState(_)))
                 .is_some()
         });
         let Some((node, index, command)) = state_changing_apply.filter(|_| was_deduplicated) else { return };
@@ -295,16 +299,16 @@ impl Explainer<'_> {
                 log_b.0,
                 log_b.1,
                 "§5.3",
-                (Topic::FinalState, text),
+                (LineTopic::FinalState, text),
             );
         }
         for index in indexes_to_explain {
-            self.enqueue(ExplainTask::EntryOrigin(log_b.0, index, log_b.1));
-            self.enqueue(ExplainTask::EntryOrigin(log_a.0, index, log_a.1));
+            self.queue_explanation(ExplainTask::EntryOrigin(log_b.0, index, log_b.1));
+            self.queue_explanation(ExplainTask::EntryOrigin(log_a.0, index, log_a.1));
         }
     }
 
-    fn explain_responses(&mut self, evidence: &[Evidence]) {
+    fn explain_client_responses(&mut self, evidence: &[Evidence]) {
         let history = self.verdict.history.as_ref();
         let has_response = |command: &Command| {
             let client_operation = history.and_then(|history| history.get(*command));
@@ -315,7 +319,7 @@ impl Explainer<'_> {
             .rev()
             .filter_map(|evidence_item| evidence_item.says.command())
             .filter(has_response);
-        commands.for_each(|command| self.enqueue(ExplainTask::ClientResponse(command)));
+        commands.for_each(|command| self.queue_explanation(ExplainTask::ClientResponse(command)));
     }
 
     /// Explains a command that took effect at two indexes.
@@ -334,12 +338,12 @@ impl Explainer<'_> {
             (second_index, second_apply.at.node),
             changed_state,
         );
-        self.enqueue(ExplainTask::EntryOrigin(
+        self.queue_explanation(ExplainTask::EntryOrigin(
             first_apply.at.node,
             first_index,
             self.evidence_moment(first_apply),
         ));
-        self.enqueue(ExplainTask::EntryOrigin(
+        self.queue_explanation(ExplainTask::EntryOrigin(
             second_apply.at.node,
             second_index,
             self.evidence_moment(second_apply),
@@ -361,7 +365,7 @@ impl Explainer<'_> {
             _ => None,
         };
         let highest_term: Option<Term> = evidence.iter().filter_map(term_of).max();
-        highest_term.into_iter().for_each(|term| self.enqueue(ExplainTask::Votes(node, term)));
+        highest_term.into_iter().for_each(|term| self.queue_explanation(ExplainTask::Votes(node, term)));
         if finding.property == Property::OneVoteATerm
             && let Some(Statement::DiskHolds { term, .. }) =
                 evidence.last().map(|evidence_item| evidence_item.says)
@@ -386,8 +390,8 @@ impl Explainer<'_> {
     /// that event.
     pub(super) fn add_causal_chain_lines(&mut self, step: u32) {
         let trace = self.recording.trace();
-        let step_has_line = self.lines_of_step(step).next().is_some();
-        for (pos, event) in trace.causes(step).take(if step_has_line { 1 } else { MAX_CAUSAL_MESSAGES }) {
+        let is_step_explained = self.lines_of_step(step).next().is_some();
+        for (pos, event) in trace.causes(step).take(if is_step_explained { 1 } else { MAX_CAUSAL_MESSAGES }) {
             let Some(send_pos) = trace.send_pos(pos).filter(|send_pos| is_sent(self.record_at(*send_pos)))
             else {
                 break;
@@ -402,7 +406,7 @@ impl Explainer<'_> {
                     send_pos,
                     "",
                     (
-                        Topic::Network,
+                        LineTopic::Network,
                         format!(
                             "{} sends {} to {}{trigger_text}",
                             event.peer,
@@ -413,7 +417,8 @@ impl Explainer<'_> {
                 );
             }
         }
-        let Some((pos, event)) = trace.step_start(step).filter(|_| !step_has_line || self.lines.len() < 2)
+        let Some((pos, event)) =
+            trace.step_start(step).filter(|_| !is_step_explained || self.lines.len() < 2)
         else {
             return;
         };
@@ -430,7 +435,7 @@ impl Explainer<'_> {
             (.., RecordKind::Failed) => format!("{node}'s disk write fails"),
             _ => format!("{node}'s timer fires"),
         };
-        self.add_line(Priority::STEP_TRIGGER, pos, "", (Topic::StepStart, text));
+        self.add_line(Priority::STEP_TRIGGER, pos, "", (LineTopic::StepStart, text));
     }
 
     /// Adds explanation lines for the event that triggered the violating step. This is the fallback for
@@ -443,7 +448,7 @@ impl Explainer<'_> {
             .iter()
             .find(|ranked_line| ranked_line.line.broken)
             .map(|ranked_line| ranked_line.line.at.step);
-        let evidence_index = self
+        let reported_log_index = self
             .recording
             .evidence(finding.property)
             .iter()
@@ -451,7 +456,7 @@ impl Explainer<'_> {
             .filter(|_| blamed_step.is_none());
         let is_in_any_log =
             |index: &Index| self.node_ids().any(|node| self.recording.entry(node, *index, moment).is_some());
-        if let Some(index) = evidence_index.filter(is_in_any_log) {
+        if let Some(index) = reported_log_index.filter(is_in_any_log) {
             let text = format!("the logs contain {}", self.describe_entries_at(index, moment));
             self.add_step_line(Priority::CLUSTER_STATE, node, moment, "", text);
         }

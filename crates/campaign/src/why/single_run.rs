@@ -1,6 +1,6 @@
-//! Explains a run as if it were the only run of its scenario.
+//! Explains one run, and evaluates the scenario's multi-seed expectations on that run alone.
 
-use crate::why::liveness::expectations::evaluate_single_run;
+use crate::why::liveness::expectations::apply_expectations_to_run;
 use crate::why::{Explanation, record_and_explain};
 use whitewater_scenario::plan::Plan;
 use whitewater_sim::replica::Unsupported;
@@ -20,5 +20,7 @@ pub fn explain_single_run(
     settings: &Settings,
     enforce_sometimes: bool,
 ) -> Result<(Verdict, Explanation), Unsupported> {
-    record_and_explain(runner, plan, settings, |verdict| evaluate_single_run(verdict, enforce_sometimes))
+    record_and_explain(runner, plan, settings, |verdict| {
+        apply_expectations_to_run(verdict, enforce_sometimes)
+    })
 }

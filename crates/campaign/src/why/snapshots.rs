@@ -3,7 +3,7 @@
 
 use crate::recording::Moment;
 use crate::recording::indexed_trace::{is_sent, received_kind, sent_kind};
-use crate::why::explainer::{ExplainTask, Explainer, Topic};
+use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::format::{format_entry, format_optional_entry, join_list};
 use crate::why::priority::Priority;
 use std::collections::BTreeSet;
@@ -32,15 +32,16 @@ impl Explainer<'_> {
         let (leader, term, last_index) = (record.peer, Term::from(record.term), record.event().log_index());
         self.check_snapshot_term(node, pos, moment);
         if index > last_index {
-            return self.blame_kept_log_suffix(node, index, entry, moment, pos);
+            return self.blame_undiscarded_entries(node, index, entry, moment, pos);
         }
-        let text = (Topic::Snapshot, format!("{node} installs {leader}'s snapshot at index {last_index}"));
+        let text =
+            (LineTopic::Snapshot, format!("{node} installs {leader}'s snapshot at index {last_index}"));
         self.add_step_line(Priority::SNAPSHOT_COVERING_ENTRY, node, moment, "§7", text);
-        self.enqueue(ExplainTask::Election(leader, term));
+        self.queue_explanation(ExplainTask::Election(leader, term));
         if let Some((_, send_moment)) = self.sender_and_send_moment(pos) {
-            self.enqueue(ExplainTask::EntryOrigin(leader, index, send_moment));
+            self.queue_explanation(ExplainTask::EntryOrigin(leader, index, send_moment));
         }
-        self.enqueue(ExplainTask::SnapshotRestore(node, last_index, moment));
+        self.queue_explanation(ExplainTask::SnapshotRestore(node, last_index, moment));
     }
 
     /// Blames a node that installed a snapshot sent in an earlier term. The node must ignore such a
@@ -50,7 +51,7 @@ impl Explainer<'_> {
         let current_term = self.recording.state(node, moment.saturating_sub(1)).term;
         if current_term > Term::from(record.term) {
             let text = (
-                Topic::Snapshot,
+                LineTopic::Snapshot,
                 format!(
                     "{node} installs {}'s snapshot from term {}, although it is in term {current_term}",
                     record.peer, record.term
@@ -62,7 +63,7 @@ impl Explainer<'_> {
 
     /// Blames a node that kept log entries after an installed snapshot, although its log did not
     /// contain the snapshot's last entry. The node must discard its whole log in that case (§7).
-    fn blame_kept_log_suffix(
+    fn blame_undiscarded_entries(
         &mut self,
         node: NodeId,
         index: Index,
@@ -75,7 +76,7 @@ impl Explainer<'_> {
         let entry_before = self.recording.entry(node, last_index, moment.saturating_sub(1));
         let entry_after = self.recording.entry(node, last_index, moment);
         let text = (
-            Topic::Snapshot,
+            LineTopic::Snapshot,
             format!(
                 "{node} installs {leader}'s snapshot and keeps {} after it, although the \
                  snapshot ends at {} and its log had {}",
@@ -110,18 +111,18 @@ impl Explainer<'_> {
             recording.entry(node, last_index, previous_moment) == recording.entry(node, last_index, moment);
         if last_index <= commit_index {
             let text = (
-                Topic::Snapshot,
+                LineTopic::Snapshot,
                 format!("{action_text}, although its commitIndex is already {commit_index}"),
             );
             self.blame_step(node, moment, "§7", text);
         } else if index > last_index && log_matches {
             let text = (
-                Topic::Snapshot,
+                LineTopic::Snapshot,
                 format!("{action_text}, although its log matches the snapshot's last entry"),
             );
             self.blame_step(node, moment, "§7", text);
         } else {
-            self.add_step_line(Priority::LOST_ENTRY, node, moment, "§7", (Topic::Snapshot, action_text));
+            self.add_step_line(Priority::LOST_ENTRY, node, moment, "§7", (LineTopic::Snapshot, action_text));
         }
     }
 
@@ -131,7 +132,7 @@ impl Explainer<'_> {
         let is_restore = |record: &Record| {
             record.node == node && record.what == RecordKind::Restored && record.event().log_index() == index
         };
-        let end_pos = self.recording.trace_len(until_moment).max(self.min_trace_search_end(until_moment));
+        let end_pos = self.recording.trace_len(until_moment).max(self.min_search_end_pos(until_moment));
         let Some((pos, record)) = self.records(0, end_pos).rfind(|(_, record)| is_restore(record)) else {
             return;
         };
@@ -139,20 +140,20 @@ impl Explainer<'_> {
         let is_message =
             |event: &Record| received_kind(event.what).is_some() && AdminEvent::from_record(event).is_none();
         let sender = event.filter(|(_, event)| is_message(event)).map(|(_, event)| event.peer);
-        let owner_text = sender.map_or("its own".to_owned(), |sender| format!("{sender}'s"));
+        let whose_snapshot = sender.map_or("its own".to_owned(), |sender| format!("{sender}'s"));
         let applied_index = snapshot_state_index(record);
-        let mut text = format!("{node} restores {owner_text} snapshot at index {index}");
+        let mut text = format!("{node} restores {whose_snapshot} snapshot at index {index}");
         if applied_index != index {
             text += &format!(", which contains the state at index {applied_index}");
         }
-        self.add_line(Priority::SNAPSHOT_RESTORED, pos, "§7", (Topic::Snapshot, text));
+        self.add_line(Priority::SNAPSHOT_RESTORED, pos, "§7", (LineTopic::Snapshot, text));
         self.explain_snapshot_origin(sender.unwrap_or(node), index, pos);
     }
 
     /// Explains a snapshot at `index` that `node` took or received and wrote to disk. Also checks that
     /// the snapshot contains the state as of that index.
     pub(super) fn explain_snapshot_write(&mut self, node: NodeId, index: Index, until_moment: Moment) {
-        let end_pos = self.recording.trace_len(until_moment).max(self.min_trace_search_end(until_moment));
+        let end_pos = self.recording.trace_len(until_moment).max(self.min_search_end_pos(until_moment));
         self.explain_snapshot_origin(node, index, end_pos);
     }
 
@@ -178,7 +179,7 @@ impl Explainer<'_> {
             None => format!("{node} takes a snapshot at index {index}"),
         };
         if applied_index == index {
-            return self.add_line(Priority::SNAPSHOT_ORIGIN, pos, "§7", (Topic::Snapshot, text));
+            return self.add_line(Priority::SNAPSHOT_WRITTEN, pos, "§7", (LineTopic::Snapshot, text));
         }
         let text = format!("{text}, which contains the state at index {applied_index}");
         let Some((arrival_pos, sender)) =
@@ -191,22 +192,22 @@ impl Explainer<'_> {
                 ),
                 false => text,
             };
-            return self.blame_at(pos, "§7", (Topic::Snapshot, text));
+            return self.blame_record(pos, "§7", (LineTopic::Snapshot, text));
         };
         if let Some((chunk_sender, chunk_numbers)) =
-            self.chunks_of_other_snapshot(node, applied_index, arrival_pos)
+            self.find_mixed_snapshot_chunks(node, applied_index, arrival_pos)
         {
             let chunk_noun = if chunk_numbers.len() == 1 { "chunk" } else { "chunks" };
             let text = (
-                Topic::Snapshot,
+                LineTopic::Snapshot,
                 format!(
                     "{text}: it had received {chunk_noun} {} of {chunk_sender}'s snapshot at index {applied_index}",
                     join_list(chunk_numbers)
                 ),
             );
-            return self.blame_at(pos, "figure 13", text);
+            return self.blame_record(pos, "figure 13", text);
         }
-        self.add_line(Priority::SNAPSHOT_CHUNK, pos, "§7", (Topic::Snapshot, text));
+        self.add_line(Priority::SNAPSHOT_CHUNK, pos, "§7", (LineTopic::Snapshot, text));
         let has_wrong_state = |record: &Record| {
             is_write(record) && record.node == sender && snapshot_state_index(record) != index
         };
@@ -218,7 +219,7 @@ impl Explainer<'_> {
                     "{sender} sends {node} a snapshot labelled index {index} that contains its \
                  current state, at index {applied_index}"
                 );
-                self.blame_at(send_pos, "§7", text);
+                self.blame_record(send_pos, "§7", text);
             }
             (false, _) => {}
         }
@@ -227,7 +228,7 @@ impl Explainer<'_> {
     /// Detects a snapshot assembled from chunks of two different snapshots. If `node` had received
     /// chunks of the snapshot at `index` before the chunk at trace position `last_chunk_pos`, returns the
     /// sender and the numbers of those earlier chunks.
-    fn chunks_of_other_snapshot(
+    fn find_mixed_snapshot_chunks(
         &self,
         node: NodeId,
         index: Index,
@@ -286,7 +287,7 @@ impl Explainer<'_> {
                     "{leader} sends {peer} chunk {chunk_number} of its snapshot at index {last_index}, \
                  although {peer} reported having {received_chunk_count} chunks"
                 );
-                self.blame_at(pos, "figure 13", text);
+                self.blame_record(pos, "figure 13", text);
             }
             None => {
                 self.add_line(

@@ -2,7 +2,7 @@
 //! the end of the log (figure 2).
 
 use crate::recording::Moment;
-use crate::why::explainer::{ExplainTask, Explainer, Topic};
+use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::format::format_trigger;
 use whitewater_check::types::{NodeId, Term};
 use whitewater_sim::trace::{Record, RecordKind};
@@ -70,7 +70,7 @@ impl Explainer<'_> {
         else {
             return false;
         };
-        self.blame_at(pos, "§5.1", format!("{node} persists term {} after term {term}", record.term));
+        self.blame_record(pos, "§5.1", format!("{node} persists term {} after term {term}", record.term));
         true
     }
 
@@ -82,14 +82,18 @@ impl Explainer<'_> {
         let trigger_text = self.describe_trigger(node, moment);
         if state_before.life == state_after.life && state_after.commit_index < state_before.commit_index {
             let text = (
-                Topic::Commit,
+                LineTopic::Commit,
                 format!(
                     "{node} lowers commitIndex from {} to {}{trigger_text}",
                     state_before.commit_index, state_after.commit_index
                 ),
             );
             self.blame_step(node, moment, "figure 2", text);
-            self.enqueue(ExplainTask::Commit(node, state_before.commit_index, moment.saturating_sub(1)));
+            self.queue_explanation(ExplainTask::Commit(
+                node,
+                state_before.commit_index,
+                moment.saturating_sub(1),
+            ));
         } else if state_before.life == state_after.life
             && state_after.last_applied < state_before.last_applied
         {

@@ -2,7 +2,7 @@
 //! the reason why a stuck transfer does not complete.
 
 use crate::recording::indexed_trace::{is_receipt_of, is_send_of};
-use crate::why::explainer::{Explainer, Topic};
+use crate::why::explainer::{Explainer, LineTopic};
 use crate::why::format::{format_trigger, is_voter_in};
 use crate::why::priority::Priority;
 use whitewater_check::types::NodeId;
@@ -30,7 +30,7 @@ impl Explainer<'_> {
     pub(super) fn add_timeout_now_line(&mut self, priority: Priority, send_pos: usize) {
         let Record { node, peer, .. } = *self.record_at(send_pos);
         let text = format!("{node} sends TimeoutNow to transfer leadership to {peer}");
-        self.add_line(priority, send_pos, "", (Topic::Transfer, text));
+        self.add_line(priority, send_pos, "", (LineTopic::Transfer, text));
     }
 
     pub(super) fn check_stuck_transfer(&mut self, since_pos: usize) {
@@ -48,14 +48,14 @@ impl Explainer<'_> {
         }
         let last_index = |moment| self.recording.state(leader, moment).last_index;
         if self.step_has_admin_event(pos, refusal_event) {
-            self.blame_at(
+            self.blame_record(
                 pos,
                 TRANSFER_THESIS_SECTION,
                 format!("{leader} rejects the leadership transfer to {target}"),
             );
         } else if let Some(caught_up_pos) = self.caught_up_pos(target, pos, last_index) {
             let text = format!("{leader} sends no TimeoutNow, although {target} has acked its whole log");
-            self.blame_at(caught_up_pos, TRANSFER_THESIS_SECTION, text);
+            self.blame_record(caught_up_pos, TRANSFER_THESIS_SECTION, text);
         }
     }
 
@@ -76,7 +76,7 @@ impl Explainer<'_> {
                 node,
                 moment,
                 TRANSFER_THESIS_SECTION,
-                (Topic::Configuration, text),
+                (LineTopic::Configuration, text),
             );
         }
     }
@@ -87,11 +87,11 @@ impl Explainer<'_> {
     fn check_transfer_election(&mut self, arrival_pos: usize, target: NodeId) {
         let (recording, timeout_now) = (self.recording, self.record_at(arrival_pos));
         let Some(send_pos) = recording.trace().send_pos(arrival_pos) else { return };
-        self.add_timeout_now_line(Priority::STUCK_TRANSFER_STEP, send_pos);
+        self.add_timeout_now_line(Priority::STUCK_TRANSFER_CONTEXT, send_pos);
         if timeout_now.node != target {
             let text =
                 format!("{} sends TimeoutNow to {} instead of {target}", timeout_now.peer, timeout_now.node);
-            return self.blame_at(send_pos, TRANSFER_THESIS_SECTION, (Topic::Transfer, text));
+            return self.blame_record(send_pos, TRANSFER_THESIS_SECTION, (LineTopic::Transfer, text));
         }
         let term = recording.state(target, recording.step_end(timeout_now.step, target)).term;
         if term <= timeout_now.term.into() {
@@ -101,7 +101,7 @@ impl Explainer<'_> {
                 .any(|(_, record)| is_send_of(record, "PreVote"));
             let started_text =
                 if starts_pre_vote { "a pre-vote instead of an election" } else { "no election" };
-            return self.blame_at(
+            return self.blame_record(
                 arrival_pos,
                 TRANSFER_THESIS_SECTION,
                 format!("{target} starts {started_text}{}", format_trigger(timeout_now)),
@@ -109,10 +109,10 @@ impl Explainer<'_> {
         }
         let text = format!("{target} starts an election for term {term}{}", format_trigger(timeout_now));
         self.add_line(
-            Priority::STUCK_TRANSFER_STEP,
+            Priority::STUCK_TRANSFER_CONTEXT,
             arrival_pos,
             TRANSFER_THESIS_SECTION,
-            (Topic::Vote, text),
+            (LineTopic::Vote, text),
         );
         let ignored_request = self.records(arrival_pos, usize::MAX).find(|(_, record)| {
             (record.peer, record.term.into()) == (target, term)
@@ -129,7 +129,7 @@ impl Explainer<'_> {
                 record.node,
                 format_trigger(record)
             );
-            self.blame_at(pos, TRANSFER_THESIS_SECTION, text);
+            self.blame_record(pos, TRANSFER_THESIS_SECTION, text);
         }
     }
 }

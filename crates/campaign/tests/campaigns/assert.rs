@@ -96,7 +96,7 @@ fn unmet_expectation_is_reported_with_count_and_first_seed() {
 }
 
 #[test]
-fn expected_condition_that_no_run_reaches_is_reported() {
+fn trial_fails_if_no_run_reaches_an_expected_condition() {
     let message = failure_message(&write_scenario("unseen", r#""expect": [{ "sometimes": "term > 1000" }]"#));
     assert!(message.contains("no run met `sometimes term > 1000`"), "{message}");
     assert!(message.ends_with("--seeds 1..60\n"), "{message}");
@@ -124,7 +124,7 @@ fn non_numeric_seeds_environment_variable_is_rejected() {
 #[test]
 fn trial_builder_matches_struct_literal() {
     let runner = SYSTEMS[0].runner;
-    let literal_trial = Trial {
+    let trial_from_literal = Trial {
         system: "mine",
         runner,
         scenario: "first.json",
@@ -132,6 +132,9 @@ fn trial_builder_matches_struct_literal() {
         capsules: "kept",
         command: "cargo run --bin mine --",
     };
-    let built_trial = Trial::new("mine", runner, "first.json").seeds(3..=4).capsules("kept");
-    assert_eq!(format!("{:?}", built_trial.command("cargo run --bin mine --")), format!("{literal_trial:?}"));
+    let trial_from_builder = Trial::new("mine", runner, "first.json").seeds(3..=4).capsules("kept");
+    assert_eq!(
+        format!("{:?}", trial_from_builder.command("cargo run --bin mine --")),
+        format!("{trial_from_literal:?}")
+    );
 }

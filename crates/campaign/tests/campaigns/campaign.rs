@@ -44,8 +44,11 @@ fn summary_reports_run_count_and_lowest_seed_per_outcome() {
     assert_eq!(run_count_and_first_seed(Property::LogMatching), Some((3, 3)));
     assert_eq!(run_count_and_first_seed(Property::Monotonicity), Some((3, 3)));
     assert_eq!(run_count_and_first_seed(Property::Audit), None);
-    let (_, sometimes_counts) = summary.expectations.first_key_value().unwrap();
-    assert_eq!((sometimes_counts.met, sometimes_counts.first_met, sometimes_counts.unmet), (3, Some(5), 27));
+    let (_, expectation_counts) = summary.expectations.first_key_value().unwrap();
+    assert_eq!(
+        (expectation_counts.met, expectation_counts.first_met, expectation_counts.unmet),
+        (3, Some(5), 27)
+    );
     assert_eq!(summary.status(), ScenarioStatus::Violated);
 }
 
@@ -95,12 +98,12 @@ fn summary_aggregates_faults_stalls_and_measurements() {
 /// time. Returns the campaign's status and, for each evaluated bound, its position among the
 /// expectations and whether it was met.
 fn check_median_bound(
-    has_unpinned_seed: bool,
+    allows_any_seed: bool,
     bound: Bound,
     seeds: &[u64],
 ) -> (ScenarioStatus, Vec<(usize, bool)>) {
     let scenario = Scenario::parse("made-up.json", MOCK_SCENARIO_JSON).expect("it is a scenario");
-    let mut plan = Plan { free: has_unpinned_seed, ..scenario.plan(1) };
+    let mut plan = Plan { free: allows_any_seed, ..scenario.plan(1) };
     plan.expect = vec![
         Expect::LeaderWithin(5),
         Expect::Measured { measure: Measure::ElectionTime, percent: 50, bound },
@@ -117,7 +120,7 @@ fn check_median_bound(
         let mut verdict =
             (batch.runner)().run(batch.plan(seed), &Settings::default()).expect("it has the bug");
         let unmet_result =
-            ExpectationResult { held: false, over_seeds: has_unpinned_seed, ..verdict.expected[0].clone() };
+            ExpectationResult { held: false, over_seeds: allows_any_seed, ..verdict.expected[0].clone() };
         verdict.expected =
             vec![ExpectationResult { held: true, over_seeds: false, ..unmet_result.clone() }, unmet_result];
         summary.add(verdict);
@@ -129,7 +132,7 @@ fn check_median_bound(
 }
 
 #[test]
-fn percentile_bound_is_checked_across_all_runs_unless_seed_is_pinned() {
+fn percentile_bound_covers_all_runs_unless_scenario_fixes_the_seed() {
     let all_seeds = [2, 3, 1];
     assert_eq!(check_median_bound(true, Bound::AtMost(3), &[2, 1]), (ScenarioStatus::Unfinished, vec![]));
     let (status, bound_results) = check_median_bound(true, Bound::AtMost(2), &all_seeds);
@@ -268,22 +271,22 @@ fn summary_lists_property_as_unchecked_only_if_no_run_checked_it() {
     use Property::{Audit, ExactlyOnce, FreshReads};
     let plan = Scenario::parse("made-up.json", MOCK_SCENARIO_JSON).unwrap().plan(1);
     let verdict = MOCK_RUNNER_FACTORY().run(plan, &Settings::default()).unwrap();
-    let summarize = |unobserved_per_run: &[[Property; 2]]| {
+    let summarize = |unchecked_per_run: &[[Property; 2]]| {
         let mut summary = Summary::new("1..2".parse().unwrap());
-        for unobserved_properties in unobserved_per_run {
+        for unchecked_properties in unchecked_per_run {
             summary.add(whitewater_sim::verdict::Verdict {
-                not_observed: unobserved_properties.to_vec(),
+                not_observed: unchecked_properties.to_vec(),
                 ..verdict.clone()
             });
         }
         summary
     };
-    let (first_unobserved, second_unobserved) = ([ExactlyOnce, FreshReads], [Audit, FreshReads]);
-    assert_eq!(summarize(&[first_unobserved, second_unobserved]).not_observed, [FreshReads]);
+    let (first_unchecked, second_unchecked) = ([ExactlyOnce, FreshReads], [Audit, FreshReads]);
+    assert_eq!(summarize(&[first_unchecked, second_unchecked]).not_observed, [FreshReads]);
     // Merging an empty summary (a thread or shard without runs) must not change the result.
     let mut merged_summary = summarize(&[]);
-    [&[first_unobserved][..], &[], &[second_unobserved]]
+    [&[first_unchecked][..], &[], &[second_unchecked]]
         .into_iter()
-        .for_each(|unobserved_per_run| merged_summary.merge(&summarize(unobserved_per_run), 0));
+        .for_each(|unchecked_per_run| merged_summary.merge(&summarize(unchecked_per_run), 0));
     assert_eq!(merged_summary.not_observed, [FreshReads]);
 }

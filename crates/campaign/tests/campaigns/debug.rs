@@ -51,7 +51,7 @@ fn execute_command(debugger: &mut Debugger, text: &str) -> Response {
 /// The cluster state at a point where the debugger can stop. The tests compare this state between
 /// the debugger and a simple reference implementation.
 #[derive(Clone, Debug, PartialEq)]
-struct ClusterStopState {
+struct ClusterStateAtStop {
     step: u32,
     time: u64,
     observations: Vec<Observation>,
@@ -61,28 +61,28 @@ struct ClusterStopState {
 
 /// Runs the plan without the debugger. Returns the cluster state at every point where the debugger
 /// can stop, and the run's digest (trace hash).
-fn reference_stop_states(plan: &Plan) -> (Vec<ClusterStopState>, u64) {
+fn expected_stop_states(plan: &Plan) -> (Vec<ClusterStateAtStop>, u64) {
     let collected_states = Rc::new(RefCell::new(Vec::new()));
-    let state_sink = Rc::clone(&collected_states);
+    let shared_states = Rc::clone(&collected_states);
     let break_condition =
         Predicate::parse("count(leaders) > 0 and commit > 3", &[]).expect("it is a predicate");
     let observer = move |cluster: &dyn ClusterState| {
         let observations = (0..cluster.nodes()).map(|node_id| cluster.look(NodeId(node_id))).collect();
-        let state = ClusterStopState {
+        let state = ClusterStateAtStop {
             step: cluster.step(),
             time: cluster.time(),
             observations,
             in_flight_count: cluster.flights().len(),
             is_break_condition_true: cluster.holds(&break_condition),
         };
-        state_sink.borrow_mut().push((cluster.noted(), state));
+        shared_states.borrow_mut().push((cluster.noted(), state));
         ControlFlow::Continue(())
     };
     let settings = Settings { keep: TraceRetention::All, ..Settings::default() };
     let verdict = runner_for(plan).watched(plan.clone(), &settings, Box::new(observer)).expect("it runs");
-    let mut stop_states: Vec<(usize, ClusterStopState)> = Vec::new();
+    let mut stop_states: Vec<(usize, ClusterStateAtStop)> = Vec::new();
     for (trace_len, state) in collected_states.take() {
-        let is_same_stop_as = |previous_stop: &(usize, ClusterStopState)| {
+        let is_same_stop_as = |previous_stop: &(usize, ClusterStateAtStop)| {
             previous_stop.1.time == state.time
                 && verdict.trace[previous_stop.0..trace_len]
                     .iter()
@@ -105,7 +105,7 @@ fn current_cluster_state(debugger: &mut Debugger) -> (u32, u64, Vec<Observation>
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Navigation {
+enum MoveCommand {
     Step(usize),
     Back(usize),
     Continue,
@@ -114,24 +114,24 @@ enum Navigation {
     ToTime(u64),
 }
 
-fn navigation_strategy() -> impl Strategy<Value = Vec<Navigation>> {
-    let navigation = prop_oneof![
-        (0..400_usize).prop_map(Navigation::Step),
-        (0..400_usize).prop_map(Navigation::Back),
-        Just(Navigation::Continue),
-        Just(Navigation::ReverseContinue),
-        (0..1_500_u32).prop_map(Navigation::ToStep),
-        (0..9_000_000_000_u64).prop_map(Navigation::ToTime),
+fn arbitrary_navigations() -> impl Strategy<Value = Vec<MoveCommand>> {
+    let move_command = prop_oneof![
+        (0..400_usize).prop_map(MoveCommand::Step),
+        (0..400_usize).prop_map(MoveCommand::Back),
+        Just(MoveCommand::Continue),
+        Just(MoveCommand::ReverseContinue),
+        (0..1_500_u32).prop_map(MoveCommand::ToStep),
+        (0..9_000_000_000_u64).prop_map(MoveCommand::ToTime),
     ];
-    proptest::collection::vec(navigation, 1..12)
+    proptest::collection::vec(move_command, 1..12)
 }
 
 /// The reference implementation of debugger navigation. Returns the position in the list of stop
 /// points that a navigation command reaches, found by a linear scan.
-fn reference_stop_after(
-    stop_states: &[ClusterStopState],
+fn expected_stop_after(
+    stop_states: &[ClusterStateAtStop],
     stop_position: usize,
-    navigation: Navigation,
+    move_command: MoveCommand,
 ) -> usize {
     let last_stop = stop_states.len() - 1;
     let hits_breakpoint = |index: usize| {
@@ -139,25 +139,25 @@ fn reference_stop_after(
             && (index == 0 || !stop_states[index - 1].is_break_condition_true)
     };
     let mut stop_position = stop_position;
-    match navigation {
-        Navigation::Step(count) => stop_position = (stop_position + count).min(last_stop),
-        Navigation::Back(count) => stop_position = stop_position.saturating_sub(count),
-        Navigation::Continue => loop {
+    match move_command {
+        MoveCommand::Step(count) => stop_position = (stop_position + count).min(last_stop),
+        MoveCommand::Back(count) => stop_position = stop_position.saturating_sub(count),
+        MoveCommand::Continue => loop {
             stop_position += 1;
             if stop_position >= last_stop || hits_breakpoint(stop_position) {
                 return stop_position.min(last_stop);
             }
         },
-        Navigation::ReverseContinue => loop {
+        MoveCommand::ReverseContinue => loop {
             stop_position = stop_position.saturating_sub(1);
             if stop_position == 0 || hits_breakpoint(stop_position) {
                 return stop_position;
             }
         },
-        Navigation::ToStep(step) => {
+        MoveCommand::ToStep(step) => {
             stop_position = stop_states.iter().position(|state| state.step >= step).unwrap_or(last_stop)
         }
-        Navigation::ToTime(time) => {
+        MoveCommand::ToTime(time) => {
             stop_position = stop_states.iter().rposition(|state| state.time <= time).unwrap_or(0)
         }
     }
@@ -170,27 +170,27 @@ proptest! {
     })]
 
     #[test]
-    fn random_navigation_matches_reference_debugger(seed in 1..40_u64, navigations in navigation_strategy()) {
+    fn random_navigation_matches_reference_debugger(seed in 1..40_u64, navigations in arbitrary_navigations()) {
         let plan = load_plan("campaign/small", seed, None);
-        let (stop_states, digest) = reference_stop_states(&plan);
+        let (stop_states, digest) = expected_stop_states(&plan);
         let mut debugger = new_debugger(&plan);
         prop_assert_eq!(debugger.stop_table().verdict.digest, digest);
         prop_assert_eq!(debugger.stop_table().moments.len(), stop_states.len());
         execute_command(&mut debugger, "break count(leaders) > 0 and commit > 3");
         let mut stop_position = 0;
-        for navigation in navigations {
-            stop_position = reference_stop_after(&stop_states, stop_position, navigation);
-            let command = match navigation {
-                Navigation::Step(count) => Command::Step(count),
-                Navigation::Back(count) => Command::Back(count),
-                Navigation::Continue => Command::Continue,
-                Navigation::ReverseContinue => Command::ReverseContinue,
-                Navigation::ToStep(step) => Command::Go(GotoTarget::Step(step)),
-                Navigation::ToTime(time) => Command::Go(GotoTarget::Time(time)),
+        for move_command in navigations {
+            stop_position = expected_stop_after(&stop_states, stop_position, move_command);
+            let command = match move_command {
+                MoveCommand::Step(count) => Command::Step(count),
+                MoveCommand::Back(count) => Command::Back(count),
+                MoveCommand::Continue => Command::Continue,
+                MoveCommand::ReverseContinue => Command::ReverseContinue,
+                MoveCommand::ToStep(step) => Command::Go(GotoTarget::Step(step)),
+                MoveCommand::ToTime(time) => Command::Go(GotoTarget::Time(time)),
             };
             debugger.dispatch(&command);
-            let ClusterStopState { step, time, observations, in_flight_count, .. } = stop_states[stop_position].clone();
-            prop_assert_eq!(current_cluster_state(&mut debugger), (step, time, observations, in_flight_count), "after {:?} at {}", navigation, stop_position);
+            let ClusterStateAtStop { step, time, observations, in_flight_count, .. } = stop_states[stop_position].clone();
+            prop_assert_eq!(current_cluster_state(&mut debugger), (step, time, observations, in_flight_count), "after {:?} at {}", move_command, stop_position);
         }
     }
 
@@ -249,7 +249,7 @@ fn debugger_stops_at_violations_and_breakpoints() {
 }
 
 #[test]
-fn debugger_traces_causal_chain_from_violation_back_to_node_start() {
+fn cause_command_lists_events_from_violation_back_to_node_start() {
     let mut debugger = new_debugger(&figure_8_plan());
     execute_command(&mut debugger, "g violation");
     let Response::Causes(causal_links) = execute_command(&mut debugger, "cause") else {
@@ -338,16 +338,16 @@ fn deliver_command_delivers_message_immediately() {
     let is_due_later =
         |message: &&InFlightMessage| message.flight.due.is_some_and(|due_time| due_time > now + 1);
     let message = *in_flight_messages.iter().rfind(is_due_later).expect("one takes its time");
-    let past_stops = debugger.stop_table().moments[..=debugger.cursor()].to_vec();
+    let stops_before_edit = debugger.stop_table().moments[..=debugger.cursor()].to_vec();
     assert_eq!(execute_command(&mut debugger, &format!("deliver {}", message.number)), Response::Left);
     let record_range = debugger.stop_table().records_of(debugger.cursor());
     let record = debugger.stop_table().verdict.trace[record_range][0];
     assert_eq!((record.time, record.node, record.peer), (now, message.flight.to, message.flight.from));
     assert!(matches!(record.what, RecordKind::Received(_)), "{record:?}");
-    let stops = debugger.stop_table().moments[..past_stops.len()].iter();
+    let stops = debugger.stop_table().moments[..stops_before_edit.len()].iter();
     assert!(
         stops
-            .zip(&past_stops)
+            .zip(&stops_before_edit)
             .all(|(new_stop, old_stop)| (new_stop.step, new_stop.time) == (old_stop.step, old_stop.time))
     );
     let Response::Net(in_flight_messages) = execute_command(&mut debugger, "net") else {
@@ -388,7 +388,8 @@ fn debugger_explanation_reflects_newly_injected_crash() {
     );
 }
 
-/// A cluster of a third-party Raft that ends without a leader, because two of three nodes crash.
+/// A scenario for a third-party Raft implementation. It ends without a leader, because two of the
+/// three nodes crash.
 const THIRD_PARTY_SCENARIO: &str = r#"{
     "version": 1, "name": "others", "about": "Two of three crash.", "nodes": 3, "seed": 4, "run_for": "600ms",
     "system": "noraft", "network": { "latency": "5ms" }, "clients": [{ "count": 2, "every": "40ms" }],

@@ -20,7 +20,8 @@ fn new_runner() -> Box<dyn Runner> {
     Box::new(Simulation::<Whitewater>::new())
 }
 
-/// A search over three nodes with at most this many timeouts, heartbeats, requests and crashes.
+/// Creates an exhaustive search of a three-node cluster. Each schedule has at most the given
+/// numbers of timeouts, heartbeats, client requests and crashes.
 pub(crate) fn new_search(
     bug: Option<&str>,
     [max_timeouts, max_heartbeats, max_requests, max_crashes]: [u8; 4],
@@ -65,21 +66,21 @@ fn search_finds_shortest_failing_schedule_of_each_bug() {
         ("half-is-a-majority-of-votes", [2, 0, 0, 0], Property::ElectionSafety, 2),
         ("counts-refusals", [2, 0, 0, 0], Property::ElectionSafety, 6),
     ] {
-        let unreduced_result = explore_fully(&new_search(Some(bug), bounds, Granularity::Events));
+        let all_events_result = explore_fully(&new_search(Some(bug), bounds, Granularity::Events));
         assert_eq!(
-            (unreduced_result.end, unreduced_result.depth()),
+            (all_events_result.end, all_events_result.depth()),
             (EndReason::Violated, event_count),
             "{bug}"
         );
         let properties: Vec<Property> =
-            unreduced_result.violations.iter().map(|violation| violation.finding.property).collect();
+            all_events_result.violations.iter().map(|violation| violation.finding.property).collect();
         assert!(properties.contains(&property), "{bug}: {properties:?}");
-        let reduced_result = explore_fully(&new_search(Some(bug), bounds, Granularity::Changes));
+        let changes_only_result = explore_fully(&new_search(Some(bug), bounds, Granularity::Changes));
         assert!(
-            reduced_result.end == EndReason::Violated && reduced_result.depth() <= event_count,
-            "{bug}: {reduced_result:?}"
+            changes_only_result.end == EndReason::Violated && changes_only_result.depth() <= event_count,
+            "{bug}: {changes_only_result:?}"
         );
-        for violation in unreduced_result.violations.iter().chain(&reduced_result.violations) {
+        for violation in all_events_result.violations.iter().chain(&changes_only_result.violations) {
             let property = violation.finding.property;
             let failure_capsule = explored_capsule(&violation.plan, property, new_runner, "It was found.");
             let (text, step) =
@@ -189,16 +190,16 @@ fn search_stops_at_depth_and_memory_limits() {
 /// Progress output shows an estimate of the states left to explore. Once the breadth-first search has
 /// passed the depth with the most states, the estimate must be within a factor of three.
 #[test]
-fn remaining_state_estimate_is_within_3x_after_widest_search_depth() {
+fn estimate_of_states_left_is_within_3x_once_search_passes_its_peak() {
     let result = explore_fully(&new_search(None, [2, 1, 1, 0], Granularity::Changes));
     let states_per_depth = &result.levels;
-    let widest_depth = states_per_depth
+    let peak_depth = states_per_depth
         .iter()
         .enumerate()
         .max_by_key(|(_, state_count)| **state_count)
         .map_or(0, |(depth, _)| depth);
     assert_eq!(estimate_remaining_states(&states_per_depth[..4]), None, "it is too soon to say");
-    for depths_done in widest_depth + 1..states_per_depth.len() - 4 {
+    for depths_done in peak_depth + 1..states_per_depth.len() - 4 {
         let actual_remaining = states_per_depth[depths_done..].iter().sum::<u64>();
         let estimate =
             estimate_remaining_states(&states_per_depth[..depths_done]).expect("the end is in sight");
@@ -220,12 +221,11 @@ fn brute_force_min_events(search: &Search, max_events: usize) -> Option<usize> {
     let simulation = Simulation::<Whitewater>::new();
     let explorer = simulation.explorer(&plan, search.bounds, Granularity::Events);
     let mut explorer = explorer.expect("it is supported").expect("it can be explored");
-    (0..=max_events).find(|schedule_length| {
-        any_continuation_violates(explorer.as_mut(), &mut Vec::new(), *schedule_length)
-    })
+    (0..=max_events)
+        .find(|schedule_length| can_reach_violation(explorer.as_mut(), &mut Vec::new(), *schedule_length))
 }
 
-fn any_continuation_violates(
+fn can_reach_violation(
     explorer: &mut dyn Explorer,
     schedule: &mut Vec<Choice>,
     remaining_events: usize,
@@ -238,7 +238,7 @@ fn any_continuation_violates(
     explorer.look_ahead(&mut |choice, _| choices.push(choice)).expect("few messages are on their way");
     choices.into_iter().any(|choice| {
         schedule.push(choice);
-        let is_violated = any_continuation_violates(explorer, schedule, remaining_events - 1);
+        let is_violated = can_reach_violation(explorer, schedule, remaining_events - 1);
         schedule.pop();
         is_violated
     })
@@ -272,12 +272,13 @@ fn search_with_state_caching_matches_brute_force() {
 fn symmetry_reduction_merges_at_most_six_states_of_three_nodes() {
     for bounds in [[1, 0, 0, 1], [1, 0, 1, 0]] {
         let mut search = new_search(None, bounds, Granularity::Events);
-        let reduced_states = explore_fully(&search).states;
+        let states_with_symmetry = explore_fully(&search).states;
         search.plan.stored = vec![EMPTY_DISK];
-        let unreduced_states = explore_fully(&search).states;
+        let states_without_symmetry = explore_fully(&search).states;
         assert!(
-            reduced_states < unreduced_states && unreduced_states <= 6 * reduced_states,
-            "{bounds:?}: {reduced_states} of {unreduced_states} states"
+            states_with_symmetry < states_without_symmetry
+                && states_without_symmetry <= 6 * states_with_symmetry,
+            "{bounds:?}: {states_with_symmetry} of {states_without_symmetry} states"
         );
     }
 }

@@ -22,7 +22,8 @@ const MS: Nanos = 1_000_000;
 const SECOND: Nanos = 1_000 * MS;
 const MAX_EVENTS: usize = 24;
 
-/// A plan in which no timer fires and no message is delivered unless the timeline says so.
+/// Creates a plan in which timers fire and messages are delivered only when a scripted action says
+/// so.
 fn scripted_plan(search: &Search) -> Plan {
     let text = r#"{ "version": 1, "name": "quiet", "about": "Quiet.", "nodes": 3, "run_for": "1s",
         "settle": false, "network": { "latency": "0ms" }, "disk": { "sync": "0ms" },
@@ -95,13 +96,14 @@ fn run_random_schedule(
         let events = enabled_events(&plan, &verdict.trace, remaining_budget);
         // Draw up to three events, and prefer one that is likely to make progress, such as the first
         // delivery of a message, over a crash, a timeout or a repeated action.
-        let is_low_priority = |action: &Action| {
+        let is_unlikely_to_progress = |action: &Action| {
             matches!(action, Action::Crash(_) | Action::Timeout(_))
                 || plan.timeline.iter().any(|timeline_entry| timeline_entry.act == *action)
         };
         let candidate_events =
             (0..=seed % 3).filter_map(|draw_id| events.get(random_index_below(draw_id, events.len())));
-        let (target, action) = candidate_events.min_by_key(|(_, action)| is_low_priority(action))?.clone();
+        let (target, action) =
+            candidate_events.min_by_key(|(_, action)| is_unlikely_to_progress(action))?.clone();
         let mut actions = Vec::new();
         if matches!(action, Action::Timeout(_)) {
             remaining_budget.timeouts -= 1;

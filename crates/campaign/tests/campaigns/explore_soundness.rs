@@ -28,7 +28,8 @@ struct ToyNode {
     is_leader: bool,
     /// The last message that this node received.
     last_message: u64,
-    /// The number of messages received. It is deliberately left out of the node's state fingerprint.
+    /// The number of messages received. The hash by which the search recognises visited states
+    /// deliberately omits it.
     received_count: u64,
 }
 
@@ -108,7 +109,7 @@ impl Observe for ToyNode {
     fn seen(&mut self) {}
 }
 
-/// A system of `ToyNode`s that is exempt from the `log_order` property check.
+/// A cluster of `ToyNode`s for which the check that client responses follow log order is disabled.
 struct LogOrderExemptSystem(ToyNode);
 
 impl System for LogOrderExemptSystem {
@@ -205,9 +206,9 @@ fn search_fails_if_acknowledged_write_was_never_applied() {
     assert_finds_violation(&lost_write_search, Property::LogOrder);
     let early_reply_search = new_search(Some("answers-before-commit"), [1, 0, 1, 0], Granularity::Events);
     assert_finds_violation(&early_reply_search, Property::AcknowledgedMeansKept);
-    let exempt_search =
+    let no_log_order_search =
         Search { runner: || Box::new(Simulation::<LogOrderExemptSystem>::new()), ..lost_write_search };
-    let Unsupported(error) = run_search(&exempt_search).unwrap_err();
+    let Unsupported(error) = run_search(&no_log_order_search).unwrap_err();
     assert!(error.contains("acknowledged a write that no node had applied"), "{error}");
 }
 

@@ -191,7 +191,7 @@ fn resumed_campaign_equals_uninterrupted_campaign() {
 }
 
 #[test]
-fn fuzzing_saves_one_failing_run_per_failure_group() {
+fn fuzzing_saves_one_failing_run_for_each_distinct_failure() {
     let (results, store) = run_fuzz(&["1..90"], 4, "1/1");
     let summary = &results.summaries[0];
     assert_eq!((summary.violated, summary.unmet, summary.held), (9, 9, 72));
@@ -256,7 +256,7 @@ fn determinism_check_repeats_first_run_and_one_percent_of_others() {
 }
 
 #[test]
-fn stopped_campaign_has_run_a_prefix_of_the_seeds() {
+fn stopped_campaign_has_run_the_lowest_seeds_without_gaps() {
     let fuzz_campaign = Fuzz::start(
         vec![new_job("100..18446744073709551615", MOCK_RUNNER_FACTORY)],
         fuzz_options(3, "1/1"),

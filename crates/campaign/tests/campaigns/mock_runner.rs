@@ -52,15 +52,15 @@ impl Runner for MockRunner {
         let invariant_violation =
             InvariantViolation { finding: violation_of(Property::Monotonicity), count: 2 };
         let is_violated = plan.seed % 10 == 3;
-        let expectation_result = |description: &str, passed, is_across_seeds| ExpectationResult {
+        let expectation_result = |description: &str, passed, spans_all_seeds| ExpectationResult {
             what: description.to_owned(),
             measured: String::new(),
             held: passed,
-            over_seeds: is_across_seeds,
+            over_seeds: spans_all_seeds,
         };
         let digest_offset = u64::from(plan.seed == 20) * self.run_count;
-        let mut coverage_markers = Markers::default();
-        coverage_markers.add(Marker::Crashes);
+        let mut coverage_counts = Markers::default();
+        coverage_counts.add(Marker::Crashes);
         Ok(Verdict {
             scenario: plan.name,
             seed: plan.seed,
@@ -85,7 +85,7 @@ impl Runner for MockRunner {
                 expectation_result("not seven", plan.seed % 10 != 7, false),
             ],
             not_observed: Vec::new(),
-            markers: coverage_markers,
+            markers: coverage_counts,
             families: fault_counts(plan.seed as u32 % 3),
             measures: vec![(Measure::ElectionTime, histogram_of([plan.seed, 1_000]))],
             settling: match plan.seed % 8 {

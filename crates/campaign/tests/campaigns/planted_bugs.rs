@@ -134,7 +134,8 @@ pub(crate) const FAILING_SEED_BY_BUG: &[(&str, u64)] = &[
     ("writes-entries-apart", 87),
 ];
 
-/// Performance bugs. No single run fails; they exceed bounds on campaign-wide measurements.
+/// The planted bugs that only slow the cluster down. No single run fails, but a measurement taken
+/// over all runs of a campaign exceeds its bound.
 pub(crate) const PERFORMANCE_BUGS: [&str; 3] =
     ["redirects-to-itself", "resets-timer-on-any-rpc", "same-timeout-for-all"];
 

@@ -42,7 +42,7 @@ fn replay_matches_recorded_failure(follower_count: u8, step_offset: i64, digest_
 }
 
 #[test]
-fn replay_accepts_earlier_violation_only_if_it_recurs_in_identical_run() {
+fn earlier_violation_matches_saved_failure_only_if_same_run_repeats_it() {
     assert!(replay_matches_recorded_failure(1, 0, 0));
     assert!(replay_matches_recorded_failure(2, 1, 0));
     assert!(!replay_matches_recorded_failure(2, 1, 1), "the run differs");

@@ -22,7 +22,7 @@ const SAFETY_BUGS: [(&str, Property); 4] = [
     ("reads-locally", Property::Linearizability),
 ];
 
-/// A shrink budget that suffices for these tests.
+/// A limit on the simulation work that the shrinker may do, high enough for these tests.
 const SHRINK_BUDGET: u64 = 1_500_000;
 
 fn new_runner() -> Box<dyn Runner> {
@@ -197,7 +197,7 @@ fn violation_detected_at_end_of_run_shrinks_to_few_steps() {
 }
 
 #[test]
-fn explanation_of_shrunk_figure_8_failure_blames_commit_of_older_term() {
+fn shrunk_figure_8_run_is_blamed_on_committing_entry_of_older_term() {
     let property = Property::LeaderCompleteness;
     let plan = failing_plan_from_seed(101, "commits-older-term", property);
     let ShrinkResult { plan, needs: needed_fault_positions, .. } = shrink_plan(plan, property, 2);

@@ -71,7 +71,7 @@ fn bug_shrinks_to_same_short_run_for_any_thread_count() {
 /// a message with a term.
 #[test]
 fn bug_that_affects_no_run_counts_as_untriggered() {
-    let untriggered_count = |node_count: u8, bug: &str| {
+    let count_untriggered = |node_count: u8, bug: &str| {
         let text = format!(
             r#"{{ "version": 1, "name": "a", "about": "b", "nodes": {node_count}, "run_for": "1s",
                 "clients": [{{ "count": 1, "every": "100ms" }}] }}"#
@@ -101,7 +101,7 @@ fn bug_that_affects_no_run_counts_as_untriggered() {
             &abort_flag,
         )
     };
-    assert_eq!([untriggered_count(1, "takes-any-term"), untriggered_count(3, "waits-for-everybody")], [3, 0]);
+    assert_eq!([count_untriggered(1, "takes-any-term"), count_untriggered(3, "waits-for-everybody")], [3, 0]);
 }
 
 #[test]

@@ -41,7 +41,7 @@ fn rejection_reasons(system_json: &str) -> BTreeMap<ConfigPart, String> {
     unsupported_parts(&scenario_with_system(system_json), || Box::new(StrictRunner)).into_iter().collect()
 }
 
-fn option_part(name: &str) -> ConfigPart {
+fn setting_for_option(name: &str) -> ConfigPart {
     ConfigPart::Option(name.to_owned())
 }
 
@@ -50,7 +50,8 @@ fn each_unsupported_system_setting_is_reported_once() {
     assert_eq!(rejection_reasons(r#"{ "whitewater": { "size": 5 } }"#), BTreeMap::new());
     assert_eq!(rejection_reasons(r#""whitewater""#), [(ConfigPart::System, "what size?".to_owned())].into());
     let config = r#"{ "whitewater": { "size": { "between": [5, 12] }, "bug": "nobodys" } }"#;
-    let expected = [(option_part("size"), "too large"), (ConfigPart::Bug, "whitewater has no bug `nobodys`")];
+    let expected =
+        [(setting_for_option("size"), "too large"), (ConfigPart::Bug, "whitewater has no bug `nobodys`")];
     assert_eq!(
         rejection_reasons(config),
         expected.map(|(config_part, reason)| (config_part, reason.to_owned())).into()
@@ -58,17 +59,17 @@ fn each_unsupported_system_setting_is_reported_once() {
     let random_choice_config = r#"{ "whitewater": { "size": { "one_of": [5, 11, 6, 12] } } }"#;
     assert_eq!(
         rejection_reasons(random_choice_config),
-        [(option_part("size"), "too large".to_owned())].into()
+        [(setting_for_option("size"), "too large".to_owned())].into()
     );
 }
 
 #[test]
 fn only_a_minimal_set_of_options_is_reported_as_unsupported() {
-    let excess_option_rejections =
+    let too_many_options_errors =
         rejection_reasons(r#"{ "whitewater": { "a": 1, "b": 1, "c": 1, "size": 5 } }"#);
     assert_eq!(
-        excess_option_rejections,
-        [option_part("a"), option_part("b")]
+        too_many_options_errors,
+        [setting_for_option("a"), setting_for_option("b")]
             .map(|config_part| (config_part, "too much is asked".to_owned()))
             .into()
     );
@@ -78,12 +79,12 @@ fn only_a_minimal_set_of_options_is_reported_as_unsupported() {
 fn unsupported_per_node_option_is_reported_with_its_node() {
     let per_node_config =
         r#"{ "whitewater": { "entries_per_append": 2, "n2": { "entries_per_append": 0 } } }"#;
-    let config_parts: Vec<ConfigPart> =
+    let rejected_settings: Vec<ConfigPart> =
         unsupported_parts(&scenario_with_system(per_node_config), SYSTEMS[0].runner)
             .into_iter()
             .map(|(config_part, _)| config_part)
             .collect();
-    assert_eq!(config_parts, [option_part("n2.entries_per_append")]);
+    assert_eq!(rejected_settings, [setting_for_option("n2.entries_per_append")]);
 }
 
 #[test]

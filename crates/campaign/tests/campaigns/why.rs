@@ -1,5 +1,5 @@
-//! Tests of explanations (for every planted bug, and verbatim for the paper's figure 8) and of the
-//! recordings that they are built from.
+//! Tests of failure explanations (for every planted bug, and verbatim for the paper's figure 8) and
+//! of the per-step node states that are recorded to build them.
 
 use crate::planted_bugs::{
     BUGS_WITHOUT_FAULTY_STEP, CITED_SECTION_OVERRIDES, EXPECTED_CAUSE_TEXTS, FAILING_SEED_BY_BUG,
@@ -70,10 +70,10 @@ fn first_failure(bug: &str, seed: u64) -> (Verdict, Explanation, Vec<At>) {
         plan.system.bug = Some(bug.to_owned());
         plan
     });
-    // Recording is much slower than running, so only the failing run is recorded.
-    let untraced_settings = Settings { keep: TraceRetention::Nothing, ..Settings::default() };
+    // Recording every node's state after each step is slow, so find the failing seed without it first.
+    let no_trace_settings = Settings { keep: TraceRetention::Nothing, ..Settings::default() };
     let failing_plan = plans.find(|plan| {
-        runner.run(plan.clone(), &untraced_settings).expect("it runs").outcome() != Outcome::Held
+        runner.run(plan.clone(), &no_trace_settings).expect("it runs").outcome() != Outcome::Held
     });
     let mut plan = failing_plan.unwrap_or_else(|| panic!("{bug} is not found"));
     plan.system.options.insert(HONEST_AFTER.to_owned(), u32::MAX.into());
@@ -225,7 +225,7 @@ fn entry_reappearing_after_crash_is_blamed_on_unpersisted_truncation() {
 }
 
 #[test]
-fn commit_index_regression_explanation_shows_the_earlier_commit() {
+fn explanation_of_lowered_commit_index_shows_the_earlier_commit() {
     let text = render_lines(&explain_seed(&load_scenario("campaign/small"), Some("commit-goes-back"), 1).1);
     let find_line = |needle: &str| text.iter().position(|line| line.contains(needle));
     let (commit_line, follower_commit_line) =
@@ -273,7 +273,7 @@ fn node_with_failing_pre_votes_is_not_reported_as_idle() {
 /// For each scenario in `scenarios/teaching`, the explanation must cite the section of the paper that
 /// the scenario's planted bug violates.
 #[test]
-fn tutorial_scenario_explanation_cites_paper_section_of_its_bug() {
+fn explanation_of_each_tutorial_cites_the_rule_that_its_bug_breaks() {
     let folder = format!("{}/../../scenarios/teaching", env!("CARGO_MANIFEST_DIR"));
     let mut scenario_names: Vec<String> = fs::read_dir(folder)
         .expect("there are stories")
@@ -312,37 +312,37 @@ fn figure_8_explanation_matches_the_paper() {
 /// Compares the disk contents in a recording with those seen during the run. The planted bug is a hard
 /// case: it replaces earlier entries without changing the log's length or last entry.
 #[test]
-fn recording_matches_live_disk_contents() {
+fn recorded_disk_contents_match_those_seen_during_the_run() {
     for seed in 1..=60 {
         let mut plan = load_scenario("campaign/small").plan(seed);
         plan.system.bug = Some("resurrects-truncated".to_owned());
         let new_runner = || (SYSTEMS[0].runner)();
         let (_, recording) =
             record(new_runner().as_mut(), plan.clone(), &Settings::default()).expect("it runs");
-        let stop_point_count = recording.moments().len();
-        let mut stop_position = 0;
+        let recorded_state_count = recording.moments().len();
+        let mut state_number = 0;
         let observer = move |cluster: &dyn ClusterState| {
             for node in (0..cluster.nodes()).map(NodeId) {
-                let recorded_log = recording.history(node).disk.entries_at(stop_position);
+                let recorded_log = recording.history(node).disk.entries_at(state_number);
                 assert_eq!(
                     recorded_log,
                     cluster.stored(node).log,
-                    "seed {seed}, the disk of {node} at {stop_position}"
+                    "seed {seed}, the disk of {node} at {state_number}"
                 );
             }
-            stop_position += 1;
+            state_number += 1;
             ControlFlow::Continue(())
         };
         let settings = Settings { keep: TraceRetention::All, ..Settings::default() };
         new_runner().watched(plan, &settings, Box::new(observer)).expect("it runs");
-        assert!(stop_point_count > 10, "seed {seed}: {stop_point_count} moments");
+        assert!(recorded_state_count > 10, "seed {seed}: {recorded_state_count} moments");
     }
 }
 
 /// Entries that a snapshot covers, in memory or on disk, must be recorded as they were before
 /// compaction.
 #[test]
-fn recording_retains_entries_covered_by_snapshots() {
+fn recorded_logs_keep_entries_after_compaction() {
     let mut total_compacted_entries = 0;
     for seed in 1..=40 {
         let mut plan = load_scenario("campaign/small").plan(seed);
@@ -350,7 +350,7 @@ fn recording_retains_entries_covered_by_snapshots() {
         let new_runner = || (SYSTEMS[0].runner)();
         let (_, recording) =
             record(new_runner().as_mut(), plan.clone(), &Settings::default()).expect("it runs");
-        let (mut stop_position, mut seen_entries) = (0, BTreeSet::new());
+        let (mut state_number, mut seen_entries) = (0, BTreeSet::new());
         let compacted_count = Arc::new(AtomicU64::new(0));
         let shared_compacted_count = Arc::clone(&compacted_count);
         let observer = move |cluster: &dyn ClusterState| {
@@ -359,23 +359,23 @@ fn recording_retains_entries_covered_by_snapshots() {
                 let history = recording.history(node);
                 let logs = [(&history.memory, snapshot_index), (&history.disk, disk_state.covered)];
                 assert_eq!(
-                    history.disk.entries_at(stop_position)[disk_state.covered as usize..],
+                    history.disk.entries_at(state_number)[disk_state.covered as usize..],
                     *disk_state.log
                 );
                 for (log, snapshot_index) in logs.into_iter().filter(|_| cluster.server(node).up) {
-                    let full_log = (1_u64..).zip(log.entries_at(stop_position));
+                    let full_log = (1_u64..).zip(log.entries_at(state_number));
                     let full_log = full_log.map(|(index, entry)| (index, entry.term, entry.command));
                     let (compacted_entries, retained_entries): (Vec<_>, Vec<_>) =
                         full_log.partition(|(index, ..)| *index <= snapshot_index);
                     seen_entries.extend(retained_entries);
                     assert!(
                         compacted_entries.iter().all(|entry| seen_entries.contains(entry)),
-                        "seed {seed}, {node} at {stop_position}"
+                        "seed {seed}, {node} at {state_number}"
                     );
                     shared_compacted_count.fetch_add(compacted_entries.len() as u64, Ordering::Relaxed);
                 }
             }
-            stop_position += 1;
+            state_number += 1;
             ControlFlow::Continue(())
         };
         let settings = Settings { keep: TraceRetention::All, ..Settings::default() };
@@ -390,14 +390,15 @@ fn recording_a_passing_run_does_not_change_its_digest() {
     let small_campaign = load_scenario("campaign/small");
     for seed in 1..=10 {
         let (verdict, explanation) = explain_seed(&small_campaign, None, seed);
-        let unrecorded_verdict =
+        let plain_run_verdict =
             (SYSTEMS[0].runner)().run(small_campaign.plan(seed), &Settings::default()).expect("it runs");
-        assert_eq!((verdict.digest, verdict.history.is_none()), (unrecorded_verdict.digest, true));
+        assert_eq!((verdict.digest, verdict.history.is_none()), (plain_run_verdict.digest, true));
         assert_eq!(explanation, Explanation::default(), "seed {seed}");
     }
 }
 
-/// Roles, commits and messages must be the same in a recording and in the trace of its run.
+/// The node states recorded after each step must show the same roles, commits and messages as the
+/// run's event trace.
 #[test]
 #[expect(clippy::wildcard_enum_match_arm, reason = "of many kinds of record, these show in a frame")]
 fn recording_agrees_with_trace() {
@@ -437,12 +438,13 @@ fn recording_agrees_with_trace() {
             checked_records += 1;
         }
         assert!(checked_records > 100, "seed {seed}: {checked_records} records checked");
-        let last_stop = recording.moments().len() - 1;
+        let last_state_number = recording.moments().len() - 1;
         for node in (0..recording.nodes()).map(NodeId) {
-            let full_log = recording.history(node).memory.entries_at(last_stop);
-            let entries = (1..=full_log.len() as u64).map(|index| recording.entry(node, index, last_stop));
+            let full_log = recording.history(node).memory.entries_at(last_state_number);
+            let entries =
+                (1..=full_log.len() as u64).map(|index| recording.entry(node, index, last_state_number));
             assert!(entries.eq(full_log.iter().map(|entry| Some(*entry))));
-            assert_eq!(full_log.len() as u64, recording.state(node, last_stop).last_index);
+            assert_eq!(full_log.len() as u64, recording.state(node, last_state_number).last_index);
         }
         let arrived_count =
             recording.trace().message_paths().iter().filter(|path| path.arrived.is_some()).count();
@@ -452,8 +454,8 @@ fn recording_agrees_with_trace() {
     }
 }
 
-/// The indexed trace finds the event that starts a simulation step by searching. The result must be
-/// the step's first trace record, regardless of disk activity.
+/// `step_start` searches the trace for the event that starts a simulation step. It must return the
+/// step's first trace record, regardless of disk activity.
 #[test]
 fn step_lookup_returns_first_trace_record_of_each_step() {
     for seed in 1..=5 {

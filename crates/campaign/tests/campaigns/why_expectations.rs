@@ -93,7 +93,7 @@ fn unmet_expectations_are_explained_without_marking_any_step_faulty() {
 }
 
 #[test]
-fn unmet_final_condition_is_traced_to_crash_injected_by_liveness_check() {
+fn explanation_shows_when_recovery_check_crash_fails_an_expectation() {
     let unmet_explanations = (1..=8).filter_map(|seed| {
         explain_if_unmet("whitewater", ELECT_N1_TIMELINE, r#"{ "finally": "n1.role == leader" }"#, seed)
     });

@@ -8,7 +8,8 @@ use whitewater_campaign::seeds::SeedRange;
 use whitewater_systems::SYSTEMS;
 use whitewater_systems::whitewater::{HONEST_AFTER, HONEST_IN};
 
-/// Runs of the correct Raft implementation pass, so the test explains each run as if it had stalled.
+/// Runs of the correct Raft implementation pass and so have nothing to explain. The test therefore
+/// treats each run as stalled, and checks that the explanation blames no step.
 #[test]
 fn explanation_never_marks_a_step_of_correct_raft_as_faulty() {
     let (campaign, overrides) = (load_scenario("campaign/combined"), Overrides::default());

@@ -54,28 +54,28 @@ const PATTERN_CHECKS: &[PatternCheck] = &[
     ("votes for @ in term #", |matched| {
         matched.step_has_record(|record| {
             message_name(record) == "RequestVote reply"
-                && matched.has_captured_peer(record, 0)
+                && matched.peer_matches_capture(record, 0)
                 && (record.term, record.b) == (matched.captured_number(1), 1)
         })
     }),
     (" on @'s ~ (term #", step_received_message),
     ("receives @'s ~ (term #", step_received_message),
     ("hears from @", |matched| {
-        matched.step_has_record(|record| is_receive(record) && matched.has_captured_peer(record, 0))
+        matched.step_has_record(|record| is_receive(record) && matched.peer_matches_capture(record, 0))
     }),
     ("learns from @", |matched| {
-        matched.step_has_record(|record| is_receive(record) && matched.has_captured_peer(record, 0))
+        matched.step_has_record(|record| is_receive(record) && matched.peer_matches_capture(record, 0))
     }),
     ("@ replies to a message sent #ms earlier", |matched| {
         let request = matched
             .triggering_record()
-            .filter(|reply| matched.has_captured_peer(reply, 0))
+            .filter(|reply| matched.peer_matches_capture(reply, 0))
             .and_then(|reply| matched.first_record_of_step(reply.cause));
         request.is_some_and(|request| {
             matched.trace.iter().any(|record| {
                 record.step == request.cause
-                    && matched.has_captured_peer(record, 0)
-                    && matched.age_ms(record) == u64::from(matched.captured_number(1))
+                    && matched.peer_matches_capture(record, 0)
+                    && matched.ms_since(record) == u64::from(matched.captured_number(1))
             })
         })
     }),
@@ -88,20 +88,20 @@ const PATTERN_CHECKS: &[PatternCheck] = &[
     ("#ms after last hearing from @", |matched| {
         matched.node_records().any(|record| {
             is_receive(record)
-                && matched.has_captured_peer(record, 1)
-                && matched.age_ms(record) == u64::from(matched.captured_number(0))
+                && matched.peer_matches_capture(record, 1)
+                && matched.ms_since(record) == u64::from(matched.captured_number(0))
         })
     }),
     ("#ms after sending", |matched| {
         matched.node_records().any(|record| {
             !message_name(record).is_empty()
                 && !is_receive(record)
-                && matched.age_ms(record) == u64::from(matched.captured_number(0))
+                && matched.ms_since(record) == u64::from(matched.captured_number(0))
         })
     }),
     ("transfer leadership to @", |matched| {
         matched.step_has_record(|record| {
-            message_name(record).starts_with('T') && matched.has_captured_peer(record, 0)
+            message_name(record).starts_with('T') && matched.peer_matches_capture(record, 0)
         })
     }),
     ("starts a pre-vote", |matched| {
@@ -143,7 +143,7 @@ const PATTERN_CHECKS: &[PatternCheck] = &[
         })
     }),
     (" crashes", |matched| {
-        matched.step_has_record(|record| record.what == RecordKind::Crashed && matched.age_ms(record) == 0)
+        matched.step_has_record(|record| record.what == RecordKind::Crashed && matched.ms_since(record) == 0)
     }),
     ("loses # unsynced", |matched| {
         matched.step_has_record(|record| {
@@ -152,12 +152,12 @@ const PATTERN_CHECKS: &[PatternCheck] = &[
     }),
     ("is wiped", |matched| {
         matched.step_has_record(|record| {
-            record.what == RecordKind::Disk(DiskState::Wiped) && matched.age_ms(record) == 0
+            record.what == RecordKind::Disk(DiskState::Wiped) && matched.ms_since(record) == 0
         })
     }),
     ("disk is replaced", |matched| {
         matched.step_has_record(|record| {
-            record.what == RecordKind::Disk(DiskState::Wiped) && matched.age_ms(record) == 0
+            record.what == RecordKind::Disk(DiskState::Wiped) && matched.ms_since(record) == 0
         })
     }),
     ("hearing from no other node for #ms", |matched| {
@@ -165,11 +165,11 @@ const PATTERN_CHECKS: &[PatternCheck] = &[
             is_receive(record)
                 && record.event().message().is_some()
                 && record.step < matched.line.at.step
-                && matched.age_ms(record) < u64::from(matched.captured_number(0)) / 2
+                && matched.ms_since(record) < u64::from(matched.captured_number(0)) / 2
         })
     }),
     ("is paused", |matched| {
-        matched.step_has_record(|record| record.what == RecordKind::Paused && matched.age_ms(record) == 0)
+        matched.step_has_record(|record| record.what == RecordKind::Paused && matched.ms_since(record) == 0)
     }),
     ("a partition isolates @", |matched| {
         matched.step_has_record(|record| {
@@ -178,15 +178,16 @@ const PATTERN_CHECKS: &[PatternCheck] = &[
         })
     }),
     ("starts its #~ election since the", |matched| {
-        matched.candidacies_since(|record| record.what == RecordKind::Settling) == matched.captured_number(0)
+        matched.elections_started_since(|record| record.what == RecordKind::Settling)
+            == matched.captured_number(0)
     }),
     ("starts its #~ election since @'s crash", |matched| {
-        matched.candidacies_since(|record| {
+        matched.elections_started_since(|record| {
             record.what == RecordKind::Crashed && u32::from(record.node.0) + 1 == matched.captured_number(2)
         }) == matched.captured_number(0)
     }),
     ("starts its #~ election since @ was elected", |matched| {
-        matched.candidacies_since(|record| record.what == RecordKind::Became(Role::Leader))
+        matched.elections_started_since(|record| record.what == RecordKind::Became(Role::Leader))
             == matched.captured_number(0)
     }),
     ("is crashed by the recovery check", |matched| {
@@ -196,7 +197,7 @@ const PATTERN_CHECKS: &[PatternCheck] = &[
             .any(|record| record.what == RecordKind::Settling && record.time <= matched.line.at.time);
         has_recovery_started
             && matched
-                .step_has_record(|record| record.what == RecordKind::Crashed && matched.age_ms(record) == 0)
+                .step_has_record(|record| record.what == RecordKind::Crashed && matched.ms_since(record) == 0)
     }),
     ("without applying entry #", |matched| {
         let mut records_since_restart = matched
@@ -218,7 +219,7 @@ fn step_received_message(matched: &MatchedLine<'_>) -> bool {
     };
     matched.step_has_record(|record| {
         is_receive(record)
-            && matched.has_captured_peer(record, 0)
+            && matched.peer_matches_capture(record, 0)
             && message_name(record) == kind
             && record.term == matched.captured_number(2)
     })
@@ -241,12 +242,12 @@ impl MatchedLine<'_> {
         self.captures[capture_index].split(", ").map(str::to_owned).collect()
     }
 
-    fn has_captured_peer(&self, record: &Record, capture_index: usize) -> bool {
+    fn peer_matches_capture(&self, record: &Record, capture_index: usize) -> bool {
         u32::from(record.peer.0) + 1 == self.captured_number(capture_index)
     }
 
     /// The milliseconds between a trace record and the event that the explanation line describes.
-    fn age_ms(&self, record: &Record) -> u64 {
+    fn ms_since(&self, record: &Record) -> u64 {
         self.line.at.time.abs_diff(record.time) / 1_000_000
     }
 
@@ -263,7 +264,7 @@ impl MatchedLine<'_> {
     }
 
     /// How often the line's node became a candidate after the last trace record that matches `predicate`.
-    fn candidacies_since(&self, predicate: impl Fn(&Record) -> bool) -> u32 {
+    fn elections_started_since(&self, predicate: impl Fn(&Record) -> bool) -> u32 {
         let records = self.trace[self.trace.iter().rposition(predicate).unwrap_or(0)..].iter();
         records
             .filter(|record| {
@@ -302,14 +303,14 @@ fn match_pattern<'a>(pattern: &str, text: &'a str) -> Option<Vec<&'a str>> {
         return text.starts_with(pattern).then(Vec::new);
     };
     let (text, placeholder) = (text.strip_prefix(&pattern[..offset])?, &pattern[offset..=offset]);
-    let is_allowed = |ch: char| match placeholder {
+    let fits_placeholder = |ch: char| match placeholder {
         "#" => ch.is_ascii_digit(),
         "@" => ch.is_ascii_digit() || ch == 'n',
         "*" => ch.is_ascii_digit() || "n, ".contains(ch),
         _ => ch.is_ascii_alphabetic() || ch == ' ',
     };
-    let candidate_ends = (1..=text.find(|ch| !is_allowed(ch)).unwrap_or(text.len())).rev();
-    candidate_ends
+    let possible_match_ends = (1..=text.find(|ch| !fits_placeholder(ch)).unwrap_or(text.len())).rev();
+    possible_match_ends
         .filter(|end| placeholder == "~" || text[..*end].ends_with(|ch: char| ch.is_ascii_digit()))
         .find_map(|end| {
             Some([vec![&text[..end]], match_pattern(&pattern[offset + 1..], &text[end..])?].concat())

@@ -32,7 +32,8 @@ impl ClientAckChecker {
         self.highest_ack = None;
     }
 
-    /// Records a client response that confirms the log up to `index`.
+    /// Records that a client received a successful response, which implies that the log is committed up
+    /// to `index`.
     #[inline]
     pub(crate) fn on_response(&mut self, at: At, command: Command, index: Index) {
         if self.highest_ack.is_none_or(|ack| index > ack.index) {
@@ -52,7 +53,7 @@ impl ClientAckChecker {
         // A read of the initial state (index 0) depends on no entry.
         let Some(ack) = self.highest_ack.filter(|ack| ack.index > 0) else { return };
         findings.mark_checked(Property::AcknowledgedMeansKept);
-        let durable_node_bit =
+        let node_bit_if_durable =
             |(node, log): (usize, &TrackedLog)| u64::from(log.last_durable_index() >= ack.index) << node;
         let (is_durable, durable_nodes) = match commits.hash_at(ack.index) {
             Some(prefix_hash) => {
@@ -62,7 +63,7 @@ impl ClientAckChecker {
             // No node has reported this index as committed, so the expected prefix hash is unknown.
             // Only the length of each durable log can be checked.
             None => {
-                let durable_nodes = logs.iter().enumerate().map(durable_node_bit).sum();
+                let durable_nodes = logs.iter().enumerate().map(node_bit_if_durable).sum();
                 (quorums.is_quorum_in_any_config(durable_nodes), durable_nodes)
             }
         };

@@ -18,8 +18,8 @@ use crate::types::{At, Index};
 /// Checks that committed entries are durable on a quorum, and tracks the highest verified index.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct CommitDurabilityChecker {
-    verified_durable_index: Index,
-    /// The step in which `verified_durable_index` last advanced.
+    quorum_durable_index: Index,
+    /// The step in which `quorum_durable_index` last advanced.
     verified_at: At,
 }
 
@@ -43,7 +43,7 @@ impl CommitDurabilityChecker {
         };
         findings.mark_checked(Property::CommitDurability);
         let durable_nodes = nodes_with_durable_prefix(logs, commit.index, commit.prefix_hash);
-        // A leader that commits its own removal steps down in the same step.
+        // Also check the role before the step: a leader that commits its own removal steps down at once.
         let was_leader =
             step.is_leader() || (step.before.role, step.before.term) == (Role::Leader, step.after.term);
         if quorums.accept_commit_quorum(step.at.node, was_leader, durable_nodes)
@@ -52,7 +52,7 @@ impl CommitDurabilityChecker {
             // A commit that conflicts with the cluster's committed log is not stored in that log, so its
             // durability cannot be rechecked later.
             if commit.status != CommitStatus::Conflicting {
-                (self.verified_durable_index, self.verified_at) = (commit.index, step.at);
+                (self.quorum_durable_index, self.verified_at) = (commit.index, step.at);
             }
             return;
         }
@@ -79,19 +79,18 @@ impl CommitDurabilityChecker {
         findings: &mut Findings,
     ) {
         // Overwriting uncommitted entries is normal conflict resolution (§5.3).
-        if from_index > self.verified_durable_index {
+        if from_index > self.quorum_durable_index {
             return;
         }
-        let prefix_hash =
-            commits.hash_at(self.verified_durable_index).expect("what was counted is committed");
-        let durable_nodes = nodes_with_durable_prefix(logs, self.verified_durable_index, prefix_hash);
+        let prefix_hash = commits.hash_at(self.quorum_durable_index).expect("what was counted is committed");
+        let durable_nodes = nodes_with_durable_prefix(logs, self.quorum_durable_index, prefix_hash);
         // One disk may lose a committed entry, as long as a quorum still holds it.
         if quorums.is_still_durable(durable_nodes) {
             return;
         }
         findings.report(Property::CommitDurability, at, || {
             let (index, (durable_count, voter_count)) =
-                (self.verified_durable_index, quorums.count_voters(durable_nodes));
+                (self.quorum_durable_index, quorums.count_voters(durable_nodes));
             let overwrite_statement =
                 Statement::DiskReplaced { from: from_index, index, disks: durable_count, nodes: voter_count };
             vec![
@@ -105,8 +104,8 @@ impl CommitDurabilityChecker {
 /// Returns a bitmask of the nodes whose durable log has this prefix hash at `index`.
 #[inline]
 pub(crate) fn nodes_with_durable_prefix(logs: &[TrackedLog], index: Index, prefix_hash: PrefixHash) -> u64 {
-    let durable_node_bit = |(node, log): (usize, &TrackedLog)| {
+    let node_bit_if_durable = |(node, log): (usize, &TrackedLog)| {
         u64::from(log.durable_hash_at(index) == Some(prefix_hash)) << node
     };
-    logs.iter().enumerate().map(durable_node_bit).sum()
+    logs.iter().enumerate().map(node_bit_if_durable).sum()
 }

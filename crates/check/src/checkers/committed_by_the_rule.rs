@@ -65,7 +65,7 @@ fn is_on_every_voter(
     quorums: &QuorumTracker,
     replica: &(impl Observe + ?Sized),
 ) -> bool {
-    let leader_knows_match =
+    let match_index_covers =
         |node| node == leader || replica.progress(node).is_none_or(|peer| peer.match_index >= commit.index);
     // The step may have changed the configuration, so accept either the old or the new configuration.
     quorums.configs_around_step(leader).iter().any(|members| {
@@ -73,6 +73,6 @@ fn is_on_every_voter(
         let nodes = (0..NodeId::MAX as u8).map(NodeId);
         voters != 0
             && voters & !durable_nodes == 0
-            && nodes.filter(|node| voters & node.bit() != 0).all(leader_knows_match)
+            && nodes.filter(|node| voters & node.bit() != 0).all(match_index_covers)
     })
 }

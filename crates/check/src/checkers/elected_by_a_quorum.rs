@@ -74,13 +74,13 @@ impl ElectionQuorumChecker {
     pub(crate) fn needs_own_vote(&self, at: At, term: Term, quorums: &QuorumTracker) -> bool {
         let votes = self.vote_tallies[at.node.slot()]
             .get(term)
-            .map(|tally| tally.voter_mask & !self.voters_granting_after_step(at, term));
+            .map(|tally| tally.voter_mask & !self.late_voters(at, term));
         votes.is_none_or(|votes| !quorums.is_election_quorum(at.node, votes))
     }
 
     /// Returns a bitmask of the voters that granted their vote after the candidate's step `at` began,
     /// while the candidate was blocked in an fsync. The candidate cannot have counted those votes.
-    fn voters_granting_after_step(&self, at: At, term: Term) -> u64 {
+    fn late_voters(&self, at: At, term: Term) -> u64 {
         let candidate_grants =
             &self.first_grant_sent[at.node.slot() * self.node_count as usize..][..self.node_count as usize];
         candidate_grants
@@ -98,7 +98,7 @@ impl ElectionQuorumChecker {
         }
         findings.mark_checked(Property::ElectedByAQuorum);
         let (node, term) = (step.at.node, step.after.term);
-        let late_voter_mask = self.voters_granting_after_step(step.at, term);
+        let late_voter_mask = self.late_voters(step.at, term);
         let tally = self.vote_tallies[node.slot()].get_or_insert_with(term, VoteTally::default);
         // A candidate's vote for itself needs no message (§5.2).
         let voter_mask = tally.voter_mask & !late_voter_mask | node.bit();
@@ -108,12 +108,12 @@ impl ElectionQuorumChecker {
         }
         let tally = *tally;
         findings.report(Property::ElectedByAQuorum, step.at, || {
-            // The report of the granted votes names the candidate, not the node that sent the last vote.
+            // In the violation report, attribute the vote tally to the candidate, not to the last voter.
             let votes_at =
                 if tally.voter_mask == 0 || late_voter_mask != 0 { step.at } else { tally.last_vote_at };
             let voter_count = quorums
                 .sizes
-                .voter_set_lacking_election_quorum(quorums.config_of(node), voter_mask)
+                .voter_set_lacking_election_quorum(quorums.active_config(node), voter_mask)
                 .count_ones();
             let quorum_statement = Statement::NeedsVotes {
                 term,

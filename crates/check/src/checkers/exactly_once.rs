@@ -12,38 +12,38 @@ use crate::property::Property;
 use crate::types::Index;
 
 /// Checks the application of a duplicate entry, whose command already took effect at a lower index.
-/// `preceding_application` is the application of the entry just before the duplicate. `is_latest_in_session` is false if the
+/// `previous_applied` is the application of the entry just before the duplicate. `is_latest_in_session` is false if the
 /// session has since sent a newer command. The state machine has then dropped its cached result, so
 /// the duplicate may return a different result.
 #[inline]
 pub(crate) fn check_duplicate(
     (first_index, original): (Index, &AppliedEntry),
-    preceding_application: &AppliedEntry,
-    (index, duplicate_application): (Index, &AppliedEntry),
+    previous_applied: &AppliedEntry,
+    (index, duplicate_applied): (Index, &AppliedEntry),
     is_latest_in_session: bool,
     findings: &mut Findings,
 ) {
     findings.mark_checked(Property::ExactlyOnce);
-    let state_changed = duplicate_application.state_hash != preceding_application.state_hash;
+    let state_changed = duplicate_applied.state_hash != previous_applied.state_hash;
     // A session caches only its latest result, so an older duplicate may return a different one.
-    if !state_changed && (duplicate_application.result == original.result || !is_latest_in_session) {
+    if !state_changed && (duplicate_applied.result == original.result || !is_latest_in_session) {
         return;
     }
-    findings.report(Property::ExactlyOnce, duplicate_application.at, || {
-        let apply_evidence = |index: Index, application: &AppliedEntry, effect| {
+    findings.report(Property::ExactlyOnce, duplicate_applied.at, || {
+        let apply_evidence = |index: Index, applied_entry: &AppliedEntry, effect| {
             Evidence::new(
-                application.at,
-                Statement::Applied { index, command: application.command, then: effect },
+                applied_entry.at,
+                Statement::Applied { index, command: applied_entry.command, then: effect },
             )
         };
         let duplicate_effect = if state_changed {
-            Effect::ChangedAgain(duplicate_application.result)
+            Effect::ChangedAgain(duplicate_applied.result)
         } else {
-            Effect::Result(duplicate_application.result)
+            Effect::Result(duplicate_applied.result)
         };
         vec![
             apply_evidence(first_index, original, Effect::Result(original.result)),
-            apply_evidence(index, duplicate_application, duplicate_effect),
+            apply_evidence(index, duplicate_applied, duplicate_effect),
         ]
     });
 }

@@ -74,7 +74,7 @@ impl LeaderCompletenessChecker {
         let term = step.after.term;
         // A leader needs only the commits of earlier terms (§5.4). Later terms may have committed entries
         // while this leader's votes were in flight.
-        let highest_commit = self.highest_commit_by_term.last_below(term).map(|(_, prefix)| prefix);
+        let highest_commit = self.highest_commit_by_term.highest_below(term).map(|(_, prefix)| prefix);
         let conflicting_commits = self.conflicting_commits.iter().filter(|conflict| conflict.term < term);
         for prefix in highest_commit.into_iter().chain(conflicting_commits) {
             check_leader_has_prefix(step.at, step.at, term, log, prefix, findings);
@@ -120,7 +120,7 @@ impl LeaderCompletenessChecker {
         // A new term starts with the highest commit of the terms below it.
         let lower_term_commit = self
             .highest_commit_by_term
-            .last_below(prefix.term)
+            .highest_below(prefix.term)
             .map_or(prefix, |&(_, lower_term_commit)| lower_term_commit);
         self.highest_commit_by_term.get_or_insert_with(prefix.term, || lower_term_commit);
         for highest_commit in self.highest_commit_by_term.values_from_term_mut(prefix.term) {

@@ -26,9 +26,9 @@ use crate::property::Property;
 use crate::state::model::KeyValueModel;
 use crate::types::{At, Command, Index};
 
-/// The step budget of the first linearization search. The budget halves after each search that runs
-/// out of steps, because a key's history only grows and a conclusive search usually needs few
-/// steps.
+/// The max number of search steps in a run's first search for a valid order of operations. The
+/// limit halves after each search that reaches it, because a key's history only grows and a
+/// conclusive search usually needs few steps.
 const MAX_SEARCH_STEPS: u64 = 1 << 20;
 
 /// The max number of linearization searches per run. A run that needs more has already failed.
@@ -52,7 +52,8 @@ pub(crate) struct LinearizabilityChecker {
 enum LogMismatch {
     /// No node has applied the operation, or no node has applied the index whose state was read.
     NotApplied,
-    /// The state at this index was read, but a later index had completed before the invocation.
+    /// A read returned the state at this log index, although an operation at a later index had
+    /// completed before the read was invoked.
     StaleRead(Index),
     /// The model computes a different result than the client received. Holds the log index and the
     /// model's result.
@@ -141,8 +142,8 @@ impl LinearizabilityChecker {
         findings.report(property, response.at, || {
             // If this response matches the log, cite the first response on this key that did not.
             let first_mismatch = || key_position.map(|position| self.mismatched_keys[position].1);
-            let explain_mismatch = |mismatch| self.explain_log_mismatch(record, response, mismatch, history);
-            let conflicting_evidence = mismatch.map(explain_mismatch).or_else(first_mismatch);
+            let describe_mismatch = |mismatch| self.explain_log_mismatch(record, response, mismatch, history);
+            let conflicting_evidence = mismatch.map(describe_mismatch).or_else(first_mismatch);
             conflicting_evidence.into_iter().chain([response_evidence()]).collect()
         });
         if key_position.is_none() {

@@ -46,10 +46,10 @@ impl LogMatchingChecker {
     #[inline]
     pub(crate) fn on_entry(&mut self, at: At, index: Index, entry: Entry, prefix_hash: PrefixHash) {
         let new_entry = ObservedEntry { term: entry.term, command: entry.command, prefix_hash, at };
-        let known_len = self.entries.len();
+        let observed_len = self.entries.len();
         let Some(observed) = self.entries.get_mut(index as usize - 1) else {
             // An entry that follows a snapshot matching no observed log would leave a gap, so skip it.
-            if index as usize - 1 == known_len {
+            if index as usize - 1 == observed_len {
                 self.entries.push(new_entry);
             }
             return;
@@ -64,7 +64,7 @@ impl LogMatchingChecker {
                 return;
             }
         };
-        // Same index and term, so the whole prefixes must be identical (§5.3).
+        // Both entries have the same index and term, so their logs must be identical up to here (§5.3).
         if first_entry.prefix_hash != prefix_hash {
             self.first_conflict.get_or_insert((index, first_entry, new_entry));
         }

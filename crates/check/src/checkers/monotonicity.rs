@@ -89,8 +89,8 @@ impl MonotonicityChecker {
         // Entries that a snapshot covers are committed, even if the node restarted with a lower commit index.
         let applied_past_commit =
             after.last_applied > after.commit_index && after.last_applied > replica.snapshot().0;
-        let out_of_bounds = applied_past_commit || after.commit_index > after.last_index;
-        if has_decreased || out_of_bounds {
+        let index_out_of_bounds = applied_past_commit || after.commit_index > after.last_index;
+        if has_decreased || index_out_of_bounds {
             report_index_violation(step, findings);
         }
         // matchIndex is reinitialized after each election (figure 2).
@@ -111,8 +111,8 @@ impl MonotonicityChecker {
         findings: &mut Findings,
     ) {
         let peer_mask = std::mem::take(&mut self.contacted_peers[at.node.slot()]);
-        // Check only the peers that the leader exchanged messages with in this step. The full comparison
-        // of all logs (`Checks::audit`) checks the other peers.
+        // Check only the peers that the leader exchanged messages with in this step. `Checks::audit`, the
+        // slow check of the whole cluster, covers the other peers.
         if peer_mask != 0 && state.role == Role::Leader {
             self.check_peers(at, state.term, peer_mask, replica, findings);
         }
@@ -173,16 +173,16 @@ impl MonotonicityChecker {
 
     /// Reports a log that changed by an implausibly large number of entries.
     #[cold]
-    pub(crate) fn report_implausible_log(
+    pub(crate) fn report_huge_log_change(
         at: At,
         previous_last_index: Index,
         last_index: Index,
         findings: &mut Findings,
     ) {
-        let tracked_statement = Statement::FollowedUpTo { index: previous_last_index };
-        let reported_statement = Statement::ReportedTooFar { last: last_index };
+        let previous_log_end = Statement::FollowedUpTo { index: previous_last_index };
+        let reported_log_end = Statement::ReportedTooFar { last: last_index };
         findings.report(Property::Monotonicity, at, || {
-            vec![Evidence::new(at, tracked_statement), Evidence::new(at, reported_statement)]
+            vec![Evidence::new(at, previous_log_end), Evidence::new(at, reported_log_end)]
         });
     }
 }

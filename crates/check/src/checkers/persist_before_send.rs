@@ -20,7 +20,8 @@ use crate::state::logs::TrackedLog;
 use crate::state::prefix_hashes::PrefixHash;
 use crate::types::{At, Index, NodeId, Term};
 
-/// The term and vote on each disk, and the acknowledgements that remain to be checked.
+/// Checks that a node persists its term, vote and entries before it sends a message that relies on
+/// them.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PersistBeforeSendChecker {
     senders: Vec<SenderState>,
@@ -35,11 +36,11 @@ struct SenderState {
     /// The last term in which the node requested votes, as long as its own vote is not durable.
     unsynced_self_vote_term: Option<Term>,
     /// The log acknowledgements that the node has sent in its current step, to be checked when it ends.
-    pending_acks: Vec<PendingAck>,
+    unchecked_acks: Vec<UncheckedAck>,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct PendingAck {
+struct UncheckedAck {
     term: Term,
     index: Index,
     /// The prefix hash of the durable log at `index` when the acknowledgement was sent.
@@ -54,7 +55,7 @@ impl PersistBeforeSendChecker {
         for sender in &mut self.senders {
             (sender.term, sender.vote, sender.persisted_at) = (0, None, At::default());
             sender.unsynced_self_vote_term = None;
-            sender.pending_acks.clear();
+            sender.unchecked_acks.clear();
         }
     }
 
@@ -89,7 +90,7 @@ impl PersistBeforeSendChecker {
         // holds now and compare it then.
         if let Some(index) = info.acknowledged.filter(|&index| index > 0) {
             findings.mark_exercised(OptionalCheck::Acknowledgements);
-            sender.pending_acks.push(PendingAck {
+            sender.unchecked_acks.push(UncheckedAck {
                 term: info.term,
                 index,
                 durable_prefix_hash: log.durable_hash_at(index),
@@ -98,7 +99,7 @@ impl PersistBeforeSendChecker {
             });
         }
         if sender.is_durable(info.term, one_vote_a_term::voted_candidate(at, to, info))
-            || sender.may_send_unsynced(info, log)
+            || sender.may_send_before_fsync(info, log)
         {
             return false;
         }
@@ -126,8 +127,8 @@ impl PersistBeforeSendChecker {
 
     /// Returns true if the node has sent acknowledgements that have not been checked yet.
     #[inline]
-    pub(crate) fn has_pending_acks(&self, node: NodeId) -> bool {
-        !self.senders[node.slot()].pending_acks.is_empty()
+    pub(crate) fn has_unchecked_acks(&self, node: NodeId) -> bool {
+        !self.senders[node.slot()].unchecked_acks.is_empty()
     }
 
     /// At the end of a step, checks that each entry the node acknowledged was durable when the
@@ -140,23 +141,23 @@ impl PersistBeforeSendChecker {
         replica: &(impl Observe + ?Sized),
         findings: &mut Findings,
     ) {
-        let acks = &mut self.senders[at.node.slot()].pending_acks;
+        let acks = &mut self.senders[at.node.slot()].unchecked_acks;
         for ack in &*acks {
             // The disk must have held these very entries, not older ones at the same indexes.
             let is_durable = ack.durable_prefix_hash.is_some()
                 && ack.durable_prefix_hash == log.in_memory.hash_at(ack.index);
-            if !is_durable && !ack.is_superseded(replica) {
+            if !is_durable && !ack.is_entry_replaced(replica) {
                 findings.report(Property::PersistBeforeSend, at, || ack.violation_evidence());
             }
         }
         acks.clear();
     }
 
-    /// Discards the crashed node's pending acknowledgements. If the node had a vote for itself that was
-    /// not durable, returns the lowest term in which such a vote may have been lost.
+    /// Discards the crashed node's unchecked acknowledgements. If the node had voted for itself without
+    /// persisting the vote, returns the lowest term in which such a vote may have been lost.
     pub(crate) fn on_crash(&mut self, node: NodeId) -> Option<Term> {
         let sender = &mut self.senders[node.slot()];
-        sender.pending_acks.clear();
+        sender.unchecked_acks.clear();
         sender.unsynced_self_vote_term.take()?;
         // A self-vote that is already on disk survives the crash, so only self-votes in later terms are
         // lost.
@@ -175,7 +176,7 @@ impl SenderState {
     /// Returns true if a message may be sent although its term or vote is not durable. For a
     /// RequestVote, also records that the candidate's vote for itself is not durable.
     #[cold]
-    fn may_send_unsynced(&mut self, info: &MessageInfo, log: &TrackedLog) -> bool {
+    fn may_send_before_fsync(&mut self, info: &MessageInfo, log: &TrackedLog) -> bool {
         // Rejections, pre-votes and heartbeat replies rely on no durable state, so they need no fsync.
         if info.kind != Kind::RequestVote {
             return info.granted == Some(false)
@@ -204,11 +205,11 @@ impl SenderState {
     }
 }
 
-impl PendingAck {
+impl UncheckedAck {
     /// Returns true if a later leader replaced the entry while the acknowledgement waited for an fsync.
     /// The later leader was elected without the entry, so the earlier leader can no longer commit it.
     #[cold]
-    fn is_superseded(&self, replica: &(impl Observe + ?Sized)) -> bool {
+    fn is_entry_replaced(&self, replica: &(impl Observe + ?Sized)) -> bool {
         let state = replica.look();
         (1..state.term).contains(&self.term)
             && (self.durable_prefix_hash.is_some()

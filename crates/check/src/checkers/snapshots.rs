@@ -107,7 +107,8 @@ impl SnapshotAssembly {
         })
     }
 
-    /// Hashes the state that affects later checks, excluding times and step numbers.
+    /// Hashes the state that affects later checks, excluding times and step numbers, so that the
+    /// exhaustive search can recognise a state that it has already visited.
     pub(crate) fn hash_state(&self, hasher: &mut impl Hasher) {
         self.chunks
             .iter()

@@ -14,13 +14,13 @@ use crate::types::StateMachineState;
 use crate::types::{At, Command, Index, Nanos, NodeId};
 use std::ops::RangeInclusive;
 
-/// The first application of each index, and how far each node has applied.
+/// Checks that all nodes apply the same commands in the same order, with the same results.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct StateMachineSafetyChecker {
-    /// The first application of each log index, starting at index 1.
-    first_applications: Vec<AppliedEntry>,
+    /// For each log index from 1, the command, result and state on the first node that applied it.
+    first_applied_entries: Vec<AppliedEntry>,
     /// How far each node has applied since its last start.
-    applied_positions: Vec<AppliedPosition>,
+    last_applied_by_node: Vec<LastApplied>,
 }
 
 /// The outcome of applying one log entry on one node.
@@ -42,13 +42,13 @@ impl AppliedEntry {
 
 /// The last index that a node has applied, and when.
 #[derive(Clone, Copy, Debug, Default)]
-struct AppliedPosition {
+struct LastApplied {
     index: Index,
     time: Nanos,
     step: u32,
 }
 
-impl AppliedPosition {
+impl LastApplied {
     fn new(index: Index, at: At) -> Self {
         Self { index, time: at.time, step: at.step }
     }
@@ -60,27 +60,27 @@ impl AppliedPosition {
 
 impl StateMachineSafetyChecker {
     pub(crate) fn reset(&mut self, node_count: usize) {
-        self.first_applications.clear();
-        self.applied_positions.clear();
-        self.applied_positions.resize(node_count, AppliedPosition::default());
+        self.first_applied_entries.clear();
+        self.last_applied_by_node.clear();
+        self.last_applied_by_node.resize(node_count, LastApplied::default());
     }
 
     /// Resets a crashed node's applied index, because its state machine restarts empty or from a
     /// snapshot.
     pub(crate) fn on_crash(&mut self, at: At) {
-        self.applied_positions[at.node.slot()] = AppliedPosition::new(0, at);
+        self.last_applied_by_node[at.node.slot()] = LastApplied::new(0, at);
     }
 
     /// The highest index that any node has applied.
     #[inline]
     pub(crate) fn last_applied_index(&self) -> Index {
-        self.first_applications.len() as Index
+        self.first_applied_entries.len() as Index
     }
 
-    /// The first application of an index; `None` if no node has applied it.
+    /// The command, result and state on the first node that applied `index`; `None` if no node has.
     #[inline]
     pub(crate) fn first_application(&self, index: Index) -> Option<&AppliedEntry> {
-        self.first_applications.get(position_of_index(index))
+        self.first_applied_entries.get(position_of_index(index))
     }
 
     /// Checks an applied entry. Returns true if no node has applied this index before.
@@ -88,22 +88,22 @@ impl StateMachineSafetyChecker {
     pub(crate) fn on_apply(
         &mut self,
         index: Index,
-        application: AppliedEntry,
+        applied_entry: AppliedEntry,
         findings: &mut Findings,
     ) -> bool {
-        self.advance_applied_index(application.at, index..=index, application.command, findings);
-        match self.first_applications.get(position_of_index(index)) {
-            Some(first_apply) if first_apply.matches(&application) => {}
+        self.advance_applied_index(applied_entry.at, index..=index, applied_entry.command, findings);
+        match self.first_applied_entries.get(position_of_index(index)) {
+            Some(first_apply) if first_apply.matches(&applied_entry) => {}
             Some(first_apply) => {
                 let first_apply = *first_apply;
                 let previous_hash =
                     self.first_application(index - 1).map_or(0, |previous_apply| previous_apply.state_hash);
-                findings.report(Property::StateMachineSafety, application.at, move || {
-                    divergence_evidence(index, previous_hash, first_apply, application)
+                findings.report(Property::StateMachineSafety, applied_entry.at, move || {
+                    divergence_evidence(index, previous_hash, first_apply, applied_entry)
                 });
             }
-            None if position_of_index(index) == self.first_applications.len() => {
-                self.first_applications.push(application);
+            None if position_of_index(index) == self.first_applied_entries.len() => {
+                self.first_applied_entries.push(applied_entry);
                 return true;
             }
             // The node skipped an index. `Self::advance_applied_index` has already reported the gap.
@@ -129,7 +129,7 @@ impl StateMachineSafetyChecker {
     ) {
         // Continue from the index of the snapshot's actual state, so that wrong snapshot metadata is not
         // also reported as a gap in the applied entries.
-        self.applied_positions[at.node.slot()] = AppliedPosition::new(state.applied, at);
+        self.last_applied_by_node[at.node.slot()] = LastApplied::new(state.applied, at);
         self.check_snapshot(
             at,
             Statement::RestoresSnapshot { index: snapshot_index },
@@ -174,11 +174,11 @@ impl StateMachineSafetyChecker {
     ) {
         findings.mark_checked(Property::StateMachineSafety);
         let (first_index, last_index) = indexes.into_inner();
-        let position = &mut self.applied_positions[at.node.slot()];
+        let position = &mut self.last_applied_by_node[at.node.slot()];
         if position.index.checked_add(1) != Some(first_index) {
             report_out_of_order_apply(*position, at, first_index, command, findings);
         }
-        *position = AppliedPosition::new(last_index, at);
+        *position = LastApplied::new(last_index, at);
     }
 }
 
@@ -208,17 +208,17 @@ fn position_of_index(index: Index) -> usize {
 /// Reports a node that skipped an index or applied one again.
 #[cold]
 fn report_out_of_order_apply(
-    previous_position: AppliedPosition,
+    previous_applied: LastApplied,
     at: At,
     index: Index,
     command: Option<Command>,
     findings: &mut Findings,
 ) {
     findings.report(Property::StateMachineSafety, at, || {
-        let previous_statement = Statement::HadApplied { index: previous_position.index };
+        let previous_statement = Statement::HadApplied { index: previous_applied.index };
         let apply_statement = Statement::Applied { index, command, then: Effect::Untold };
         vec![
-            Evidence::new(previous_position.applied_at(at.node), previous_statement),
+            Evidence::new(previous_applied.applied_at(at.node), previous_statement),
             Evidence::new(at, apply_statement),
         ]
     });
@@ -234,17 +234,17 @@ fn divergence_evidence(
 ) -> Vec<Evidence> {
     let same_command = first.command == second.command;
     let same_state = first.state_hash == second.state_hash;
-    let apply_evidence = |application: AppliedEntry| {
+    let apply_evidence = |applied_entry: AppliedEntry| {
         let effect = match (same_command, same_state) {
             // Different commands already explain the violation, so the result and state are omitted.
             (false, _) => Effect::Untold,
-            (true, true) => Effect::Result(application.result),
-            (true, false) if application.state_hash == previous_hash => Effect::SameState(previous_hash),
-            (true, false) => Effect::State(application.state_hash),
+            (true, true) => Effect::Result(applied_entry.result),
+            (true, false) if applied_entry.state_hash == previous_hash => Effect::SameState(previous_hash),
+            (true, false) => Effect::State(applied_entry.state_hash),
         };
         Evidence::new(
-            application.at,
-            Statement::Applied { index, command: application.command, then: effect },
+            applied_entry.at,
+            Statement::Applied { index, command: applied_entry.command, then: effect },
         )
     };
     vec![apply_evidence(first), apply_evidence(second)]

@@ -15,7 +15,7 @@ use crate::observe::{Kind, MessageInfo, Role};
 use crate::property::Property;
 use crate::types::{At, Nanos, NodeId, Term};
 
-/// Each node's last contact with a leader.
+/// Checks that a node does not vote for a candidate shortly after hearing from its leader.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct LeaderStickinessChecker {
     /// Whether leader contact is tracked. Tracking starts when a node declares stickiness or uses
@@ -58,7 +58,7 @@ impl LeaderStickinessChecker {
         self.voters.resize(node_count, VoterState::default());
     }
 
-    /// Starts tracking leader contact, because another checker needs it.
+    /// Starts recording when each node last heard from a leader, which the pre-vote checkers need.
     pub(crate) fn enable(&mut self) {
         self.is_enabled = true;
     }
@@ -100,7 +100,7 @@ impl LeaderStickinessChecker {
     /// Like [`LeaderStickinessChecker::active_leader`], but returns `None` for a candidate that has not replied
     /// to the leader. Such a candidate may not have processed the leader's message yet: the message may
     /// be queued behind a lost message or an fsync.
-    pub(crate) fn confirmed_active_leader(&self, at: At, term: Term, role: Role) -> Option<LeaderContact> {
+    pub(crate) fn acknowledged_leader(&self, at: At, term: Term, role: Role) -> Option<LeaderContact> {
         self.active_leader(at, term)
             .filter(|_| role != Role::Candidate || self.voters[at.node.slot()].has_replied_to_leader)
     }
@@ -141,20 +141,20 @@ impl LeaderStickinessChecker {
                 .any(|(node, leader_term)| *node == from && info.term == leader_term + 1);
             // A RequestVote for the leader's own term is exempt: the node may be repeating a vote that it
             // granted before the election was decided.
-            let active_contact = self.active_leader(at, term).filter(|(_, leader, leader_term)| {
+            let recent_leader_contact = self.active_leader(at, term).filter(|(_, leader, leader_term)| {
                 *leader != from && !is_transfer && info.term > *leader_term
             });
             self.voters[at.node.slot()].last_vote_request =
-                active_contact.map(|leader_contact| (from, leader_contact));
+                recent_leader_contact.map(|leader_contact| (from, leader_contact));
         } else if info.term == 0 && info.kind.standard_name() == "TimeoutNow" {
             // In hashicorp/raft, TimeoutNow carries no term, so use the receiver's term.
             self.record_timeout_now(at.node, term);
         }
     }
 
-    /// Forgets the node's leader contact when its election timer fires, which the simulator may force
-    /// early. A node that may back a lease keeps the contact, because it must stay sticky for the full
-    /// timeout.
+    /// Forgets when the node last heard from a leader, because its election timer has fired, possibly
+    /// forced early by the simulator. Does not forget it if the leader's lease may depend on this node,
+    /// which must then refuse votes for the full timeout.
     #[inline]
     pub(crate) fn on_election_timeout(&mut self, node: NodeId) {
         if self.is_enabled {
@@ -194,7 +194,7 @@ impl LeaderStickinessChecker {
     /// Forgets a crashed node's leader contact, unless the node stays sticky across restarts.
     pub(crate) fn on_crash(&mut self, node: NodeId) {
         let voter = &mut self.voters[node.slot()];
-        // A lease may outlast the crash of a node that backs it (thesis §6.4.1).
+        // A leader's lease may still depend on this node after the crash (thesis §6.4.1).
         voter.leader_contact = voter.leader_contact.filter(|_| voter.sticky_after_restart);
         (voter.has_leader_stickiness, voter.last_vote_request) = (false, None);
     }

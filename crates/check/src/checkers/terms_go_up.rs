@@ -10,7 +10,7 @@ use crate::property::Property;
 use crate::state::observations::ObservedStep;
 use crate::types::{At, NodeId, Term};
 
-/// For each node, the lowest term with which it may restart.
+/// Checks that a node's term never decreases, while it runs or across a restart.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct TermMonotonicityChecker {
     min_restart_terms: Vec<MinRestartTerm>,

@@ -16,7 +16,7 @@ use crate::state::quorums::QuorumTracker;
 use crate::types::{At, Index, NodeId};
 
 /// Compares a replica's actual log with the copy that was built from its reported log changes.
-pub(crate) fn check_log_matches_reports(
+pub(crate) fn check_tracked_log_matches(
     at: At,
     replica: &(impl Observe + ?Sized),
     tracked_log: &TrackedLog,
@@ -98,12 +98,12 @@ pub(crate) fn common_prefix_index<R: Observe + ?Sized>(
     last_index: Index,
 ) -> Index {
     let Some(((_, first_replica), other_replicas)) = replicas.split_first() else { return 0 };
-    let is_equal = |index: &Index| {
+    let all_match_at = |index: &Index| {
         let entry = first_replica.entry(*index);
         other_replicas.iter().all(|(_, other)| other.entry(*index) == entry)
     };
     let snapshot_index = replicas.iter().map(|(_, replica)| replica.snapshot().0).max().unwrap_or(0);
-    snapshot_index + (snapshot_index.saturating_add(1)..=last_index).take_while(is_equal).count() as Index
+    snapshot_index + (snapshot_index.saturating_add(1)..=last_index).take_while(all_match_at).count() as Index
 }
 
 /// Checks Log Matching for two logs, entry by entry as the paper states it, up to the end of the

@@ -101,7 +101,7 @@ impl DeferredCheckers {
         self.read_quorum.on_receive(at, from, send_step);
         // Infer leadership from the message itself. A new leader's messages can arrive before the step in
         // which it was elected ends, and the leader may crash before that step is observed.
-        if self.transfers.has_pending()
+        if self.transfers.has_pending_transfers()
             && (matches!(info.kind, Kind::AppendEntries | Kind::InstallSnapshot)
                 || info.kind.standard_name() == "Heartbeat")
         {
@@ -130,7 +130,7 @@ impl Checks {
 
     pub(super) fn defer_check(&mut self, at: At, check: DeferredCheck) {
         self.deferred.pending_checks.push((at, check));
-        self.election_features.mark_pending_checks(at.node);
+        self.election_features.schedule_deferred_checks(at.node);
     }
 
     /// Runs the checks that were deferred until the end of the node's step.

@@ -1,13 +1,12 @@
-//! Checks that an entry is durable on a quorum at the time when a node treats it as committed. A
-//! node does so through a *commit effect*: it applies the entry, replies to the client, or sends
-//! its commit index.
+//! Checks that an entry is durable on a quorum at the time when a node acts on its commit: the node
+//! applies the entry, replies to the client, or sends its commit index.
 //!
-//! A step may perform such an effect and sync the entry only afterwards. At the end of that step
-//! the disks look correct, although a crash in between would have lost the entry.
+//! A step may take such an action and sync the entry only afterwards. At the end of that step the
+//! disks look correct, although a crash in between would have lost the entry.
 //!
 //! The step may also have just adopted a new configuration. So if the nodes that hold the entry are
-//! not a quorum of any known configuration, the verdict waits until the node can be observed. The
-//! disks are not counted a second time.
+//! not a quorum of any known configuration, the check waits until the node's configuration can be
+//! read. It still uses the disk contents from the time of the action.
 
 use crate::checkers::commit_durability::nodes_with_durable_prefix;
 use crate::checks::Checks;
@@ -22,25 +21,25 @@ use crate::types::{At, Command, Index, NodeId};
 /// Checks that an entry is durable on a quorum before a node applies it, replies to its client or
 /// announces it as committed.
 #[derive(Clone, Debug, Default)]
-pub(super) struct CommitEffectChecker {
+pub(super) struct CommitActionChecker {
     /// The highest index that was found durable on a quorum. Later losses are reported by other checkers.
     durable_index: Index,
     /// The apply, reply or commit announcement that raised `durable_index` to its current value.
-    last_verified_effect: Option<CommitEffect>,
+    last_verified_action: Option<CommitAction>,
     /// The applies, replies and commit announcements that can be checked only once their node's
     /// configuration is known.
-    pending_effects: Vec<(CommitEffect, CommitEffectKind)>,
+    unchecked_actions: Vec<(CommitAction, CommitActionKind)>,
     /// The replies that were sent before their entry was durable or applied. Each is reported when the
     /// client receives it.
-    unapplied_replies: Vec<(CommitEffect, Command)>,
+    premature_replies: Vec<(CommitAction, Command)>,
     /// Whether replies are checked only at crashes and at the end of the run.
-    ignores_replies: bool,
+    skips_reply_check: bool,
 }
 
 /// An action that treats an entry as committed, with a bitmask of the nodes on which the entry was
 /// durable at the time.
 #[derive(Clone, Copy, Debug)]
-struct CommitEffect {
+struct CommitAction {
     at: At,
     index: Index,
     durable_nodes: u64,
@@ -49,23 +48,23 @@ struct CommitEffect {
 /// How a node treated an entry as committed: by applying or announcing it, or by replying to a
 /// client.
 #[derive(Clone, Copy, Debug)]
-enum CommitEffectKind {
+enum CommitActionKind {
     ApplyOrAnnounce,
     Reply(Command),
 }
 
-impl CommitEffectChecker {
+impl CommitActionChecker {
     pub(super) fn reset(&mut self) {
-        (self.durable_index, self.last_verified_effect, self.ignores_replies) = (0, None, false);
-        self.pending_effects.clear();
-        self.unapplied_replies.clear();
+        (self.durable_index, self.last_verified_action, self.skips_reply_check) = (0, None, false);
+        self.unchecked_actions.clear();
+        self.premature_replies.clear();
     }
 
     /// Returns a bitmask of the nodes on which the entry at `index` was durable when this step first
     /// treated it as committed. If the step never did, all bits are set.
     pub(super) fn durable_nodes_at_commit(&self, at: At, index: Index) -> u64 {
-        let is_same_effect = |effect: &CommitEffect| (effect.at.step, effect.index) == (at.step, index);
-        self.last_verified_effect.filter(is_same_effect).map_or(u64::MAX, |effect| effect.durable_nodes)
+        let is_same_action = |action: &CommitAction| (action.at.step, action.index) == (at.step, index);
+        self.last_verified_action.filter(is_same_action).map_or(u64::MAX, |action| action.durable_nodes)
     }
 }
 
@@ -73,13 +72,13 @@ impl CommitEffectChecker {
 impl Checks {
     /// Disables the durability check of client replies at send time, until the next reset.
     pub fn ignore_replies(&mut self) {
-        self.commit_effects.ignores_replies = true;
+        self.commit_actions.skips_reply_check = true;
     }
 
     /// Checks durability when a node is the first in the cluster to apply the entry at `index`.
     #[inline]
     pub fn on_first_apply(&mut self, at: At, index: Index) {
-        self.check_commit_effect(at, index);
+        self.check_commit_action(at, index);
     }
 
     /// Checks that the commit index in an outgoing message, if there is one, is durable on a quorum.
@@ -90,7 +89,7 @@ impl Checks {
         // something else, and does not make the receiver commit.
         if message.kind == Kind::AppendEntries || message.kind.standard_name() == "Heartbeat" {
             self.findings.mark_exercised(OptionalCheck::SentCommitIndex);
-            self.check_commit_effect(at, index);
+            self.check_commit_action(at, index);
         }
     }
 
@@ -100,8 +99,8 @@ impl Checks {
     pub fn on_reply(&mut self, at: At, command: Command, index: Index) {
         self.findings.mark_checked(Property::AcknowledgedMeansKept);
         // Entries up to `durable_index` are already known to be durable on a quorum.
-        if index > self.commit_effects.durable_index && !self.commit_effects.ignores_replies {
-            self.check_durable_on_quorum(at, index, CommitEffectKind::Reply(command));
+        if index > self.commit_actions.durable_index && !self.commit_actions.skips_reply_check {
+            self.check_durable_on_quorum(at, index, CommitActionKind::Reply(command));
         }
     }
 
@@ -111,7 +110,7 @@ impl Checks {
     #[inline]
     pub fn on_suspend(&mut self, at: At, replica: &(impl Observe + ?Sized)) {
         if self.quorums.has_dynamic_membership {
-            self.record_unobserved_configs(replica);
+            self.record_mid_step_configs(replica);
             self.check_pending_effects(at.node);
         }
     }
@@ -119,24 +118,24 @@ impl Checks {
 
 impl Checks {
     #[inline]
-    fn check_commit_effect(&mut self, at: At, index: Index) {
+    fn check_commit_action(&mut self, at: At, index: Index) {
         // An index that is already known to be committed was checked when it was first committed.
-        if index > self.commit_effects.durable_index && index > self.commits.last_index() {
-            self.check_durable_on_quorum(at, index, CommitEffectKind::ApplyOrAnnounce);
+        if index > self.commit_actions.durable_index && index > self.commits.last_index() {
+            self.check_durable_on_quorum(at, index, CommitActionKind::ApplyOrAnnounce);
         }
     }
 
     #[inline(never)]
-    fn check_durable_on_quorum(&mut self, at: At, index: Index, kind: CommitEffectKind) {
-        let effect = CommitEffect { at, index, durable_nodes: self.current_durable_nodes(at.node, index) };
-        if self.quorums.is_quorum_in_any_config(effect.durable_nodes) {
-            (self.commit_effects.durable_index, self.commit_effects.last_verified_effect) =
-                (index, Some(effect));
+    fn check_durable_on_quorum(&mut self, at: At, index: Index, kind: CommitActionKind) {
+        let action = CommitAction { at, index, durable_nodes: self.current_durable_nodes(at.node, index) };
+        if self.quorums.is_quorum_in_any_config(action.durable_nodes) {
+            (self.commit_actions.durable_index, self.commit_actions.last_verified_action) =
+                (index, Some(action));
         } else if self.quorums.has_dynamic_membership {
             // The step may have adopted a configuration in which these nodes are a quorum, so decide later.
-            self.commit_effects.pending_effects.push((effect, kind));
+            self.commit_actions.unchecked_actions.push((action, kind));
         } else {
-            self.report_not_durable(effect, kind);
+            self.report_not_durable(action, kind);
         }
     }
 
@@ -166,7 +165,7 @@ impl Checks {
     }
 
     #[inline(never)]
-    fn record_unobserved_configs(&mut self, replica: &(impl Observe + ?Sized)) {
+    fn record_mid_step_configs(&mut self, replica: &(impl Observe + ?Sized)) {
         let state = replica.look();
         let first_index =
             state.changed_from.unwrap_or(Index::MAX).max(replica.snapshot().0.saturating_add(1));
@@ -187,61 +186,61 @@ impl Checks {
     #[inline]
     pub(super) fn check_pending_effects(&mut self, node: NodeId) {
         while let Some(position) =
-            self.commit_effects.pending_effects.iter().position(|(effect, _)| effect.at.node == node)
+            self.commit_actions.unchecked_actions.iter().position(|(action, _)| action.at.node == node)
         {
-            let (effect, kind) = self.commit_effects.pending_effects.remove(position);
+            let (action, kind) = self.commit_actions.unchecked_actions.remove(position);
             // The leader's configuration at the time of the commit is unknown, so accept a quorum of any known
             // or active configuration.
-            if !self.quorums.is_quorum_in_any_config(effect.durable_nodes)
-                && !self.quorums.is_quorum_in_active_config(effect.durable_nodes)
+            if !self.quorums.is_quorum_in_any_config(action.durable_nodes)
+                && !self.quorums.is_quorum_in_active_config(action.durable_nodes)
             {
-                self.report_not_durable(effect, kind);
+                self.report_not_durable(action, kind);
             }
         }
     }
 
     #[cold]
-    fn report_not_durable(&mut self, effect: CommitEffect, kind: CommitEffectKind) {
-        let index = effect.index;
+    fn report_not_durable(&mut self, action: CommitAction, kind: CommitActionKind) {
+        let index = action.index;
         match kind {
-            CommitEffectKind::ApplyOrAnnounce => self.report_premature_effect(
+            CommitActionKind::ApplyOrAnnounce => self.report_premature_action(
                 Property::CommitDurability,
-                effect,
+                action,
                 Statement::Committed { index },
             ),
             // No node has applied the entry yet. Delay the report until the client receives the reply, because
             // the linearizability checker gives a more precise report if the entry is still unapplied then.
-            CommitEffectKind::Reply(command) if index > self.state_machine_safety.last_applied_index() => {
-                self.commit_effects.unapplied_replies.push((effect, command));
+            CommitActionKind::Reply(command) if index > self.state_machine_safety.last_applied_index() => {
+                self.commit_actions.premature_replies.push((action, command));
             }
-            CommitEffectKind::Reply(command) => self.report_premature_reply(effect, command),
+            CommitActionKind::Reply(command) => self.report_premature_reply(action, command),
         }
     }
 
     /// When a client receives a reply that was sent before its entry was durable, reports the
     /// violation.
     #[inline]
-    pub(super) fn check_unapplied_reply(&mut self, command: Command) {
+    pub(super) fn check_premature_reply(&mut self, command: Command) {
         if let Some(position) = self
-            .commit_effects
-            .unapplied_replies
+            .commit_actions
+            .premature_replies
             .iter()
             .position(|(_, replied_command)| *replied_command == command)
         {
-            let (effect, _) = self.commit_effects.unapplied_replies.swap_remove(position);
-            self.report_premature_reply(effect, command);
+            let (action, _) = self.commit_actions.premature_replies.swap_remove(position);
+            self.report_premature_reply(action, command);
         }
     }
 
-    fn report_premature_reply(&mut self, effect: CommitEffect, command: Command) {
-        let reply_statement = Statement::AnsweredAsOf { command, index: effect.index };
-        self.report_premature_effect(Property::AcknowledgedMeansKept, effect, reply_statement);
+    fn report_premature_reply(&mut self, action: CommitAction, command: Command) {
+        let reply_statement = Statement::AnsweredAsOf { command, index: action.index };
+        self.report_premature_action(Property::AcknowledgedMeansKept, action, reply_statement);
     }
 
-    fn report_premature_effect(
+    fn report_premature_action(
         &mut self,
         property: Property,
-        CommitEffect { at, index, durable_nodes }: CommitEffect,
+        CommitAction { at, index, durable_nodes }: CommitAction,
         statement: Statement,
     ) {
         let is_leader = self.nodes.leader_mask & at.node.bit() != 0;

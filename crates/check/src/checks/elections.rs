@@ -18,7 +18,7 @@ use crate::types::{At, Entry, NodeId, Term};
 pub(super) struct ElectionFeatureCheckers {
     /// A bitmask of the nodes that need a pre-vote, transfer or other deferred check when their step
     /// ends.
-    nodes_to_check: u64,
+    nodes_with_deferred_checks: u64,
     pub(super) pre_vote_side_effects: PreVoteSideEffectChecker,
     pre_vote_grants: PreVoteGrantChecker,
     pub(super) stickiness: LeaderStickinessChecker,
@@ -27,7 +27,7 @@ pub(super) struct ElectionFeatureCheckers {
 
 impl ElectionFeatureCheckers {
     pub(super) fn reset(&mut self, node_count: usize) {
-        self.nodes_to_check = 0;
+        self.nodes_with_deferred_checks = 0;
         self.pre_vote_side_effects.reset();
         self.pre_vote_grants.reset(node_count);
         self.stickiness.reset(node_count);
@@ -36,13 +36,13 @@ impl ElectionFeatureCheckers {
 
     /// Returns true if the node needs a pre-vote, transfer or other deferred check when its step ends.
     #[inline]
-    pub(super) fn has_pending_checks(&self, node: NodeId) -> bool {
-        self.nodes_to_check & node.bit() != 0
+    pub(super) fn has_deferred_checks(&self, node: NodeId) -> bool {
+        self.nodes_with_deferred_checks & node.bit() != 0
     }
 
     /// Marks the node as having deferred checks to run when its current step ends.
-    pub(super) fn mark_pending_checks(&mut self, node: NodeId) {
-        self.nodes_to_check |= node.bit();
+    pub(super) fn schedule_deferred_checks(&mut self, node: NodeId) {
+        self.nodes_with_deferred_checks |= node.bit();
     }
 
     /// Records an outgoing non-standard message, such as PreVote or TimeoutNow.
@@ -60,7 +60,7 @@ impl ElectionFeatureCheckers {
             self.stickiness.record_timeout_now(to, info.term);
         }
         if is_pre_vote || is_timeout_now {
-            self.nodes_to_check |= at.node.bit();
+            self.nodes_with_deferred_checks |= at.node.bit();
         }
     }
 
@@ -76,7 +76,7 @@ impl ElectionFeatureCheckers {
     ) {
         let is_pre_vote = self.pre_vote_side_effects.on_receive(at, from, info.kind, state_before, log);
         if is_pre_vote || self.timeout_now.on_receive(at, from, info, state_before.term) {
-            self.nodes_to_check |= at.node.bit();
+            self.nodes_with_deferred_checks |= at.node.bit();
         }
     }
 
@@ -90,7 +90,7 @@ impl ElectionFeatureCheckers {
         log: &TrackedLog,
         findings: &mut Findings,
     ) {
-        self.nodes_to_check &= !at.node.bit();
+        self.nodes_with_deferred_checks &= !at.node.bit();
         let requester = self.pre_vote_side_effects.on_step(at, state, log, findings);
         self.pre_vote_grants.on_step(at, state, requester, replica, &self.stickiness, findings);
         if self.timeout_now.on_step(at, state, replica, findings) {
@@ -99,9 +99,9 @@ impl ElectionFeatureCheckers {
         }
     }
 
-    /// Discards the crashed node's unfinished step.
+    /// Forgets the pre-votes and TimeoutNow messages of the step in which the node crashed.
     pub(super) fn on_crash(&mut self, at: At) {
-        self.nodes_to_check &= !at.node.bit();
+        self.nodes_with_deferred_checks &= !at.node.bit();
         self.pre_vote_side_effects.on_crash(at.node);
         self.pre_vote_grants.on_crash(at);
         self.stickiness.on_crash(at.node);
@@ -124,7 +124,7 @@ impl Checks {
             return;
         }
         let leader_contact =
-            self.election_features.stickiness.confirmed_active_leader(at, step.before.term, step.before.role);
+            self.election_features.stickiness.acknowledged_leader(at, step.before.term, step.before.role);
         deferred.pre_vote_quorum.on_term_change(
             step,
             findings.cause_tracker.handled_message(at),
@@ -140,11 +140,12 @@ impl Checks {
                 log,
                 initial_config: quorums.initial_config,
             };
-            config_history.check_candidate(step, quorums.config_of(at.node), findings);
+            config_history.check_candidate(step, quorums.active_config(at.node), findings);
         }
     }
 
-    /// Checks for an erased vote when a node persists `term` without one, together with `appended_entries`.
+    /// Checks whether a node erases its vote by persisting `term` with an empty votedFor.
+    /// `appended_entries` are the entries in the same disk write.
     #[cold]
     pub(super) fn check_vote_not_erased(&mut self, at: At, term: Term, appended_entries: &[Entry]) {
         // If the disk had no vote for this term, nothing was erased.

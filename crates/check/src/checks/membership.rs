@@ -132,16 +132,16 @@ impl Checks {
                 );
             }
         }
-        let members = quorums.config_of(at.node);
+        let members = quorums.active_config(at.node);
         // A read that is in progress may have been confirmed under the previous configuration.
         if members != old_config {
-            deferred.read_quorum.record_past_config(at, old_config);
+            deferred.read_quorum.record_replaced_config(at, old_config);
         }
         if snapshot_index > 0 {
             findings.mark_checked(Property::MembersFromLog);
         }
         // A snapshot beyond what the node had committed or applied must have come from a leader.
-        let is_from_leader = snapshot_index > step.before.commit_index.max(step.before.last_applied);
+        let is_leader_snapshot = snapshot_index > step.before.commit_index.max(step.before.last_applied);
         // A configuration may take effect one step after it is applied.
         let index = snapshot_index.max(step.before.last_applied.min(step.after.last_applied));
         let history = ConfigHistory { configurations: &deferred.config_entries, log, initial_config };
@@ -151,7 +151,7 @@ impl Checks {
         if snapshot_index > 0 && members != old_config && is_running && !has_truncated && !was_truncating {
             // Restoring an older snapshot lowers lastApplied in the same step that reverts the configuration.
             let last_applied = step.before.last_applied.min(step.after.last_applied);
-            history.check_no_revert(at, last_applied, (old_config, members), findings);
+            history.check_config_not_reverted(at, last_applied, (old_config, members), findings);
         }
         // A node may persist a snapshot first, and adopt its state and configuration only after the fsync.
         // Until then the node keeps its own configuration, which it may have adopted in an earlier step
@@ -160,11 +160,11 @@ impl Checks {
             || members == old_config || is_running && deferred.config_entries.contains(members);
         let is_restoring =
             step.after.last_applied.max(step.after.commit_index) < snapshot_index && keeps_config();
-        if is_restoring || history.allows_config(at, index, members) || replica.membership().is_none() {
+        if is_restoring || history.may_use_config(at, index, members) || replica.membership().is_none() {
             deferred.misconfigured_nodes &= !node_bit;
             // Report a wrong configuration once, not at every step for as long as it stays wrong.
         } else if deferred.misconfigured_nodes & node_bit == 0
-            && (is_from_leader || !self.membership_changes.is_truncating(at.node))
+            && (is_leader_snapshot || !self.membership_changes.is_truncating(at.node))
         {
             deferred.misconfigured_nodes |= node_bit;
             // Without a snapshot, `member_changes.rs` may already have reported the same bug more precisely.

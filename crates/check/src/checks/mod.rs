@@ -38,7 +38,7 @@ use crate::checkers::reads::fresh_reads::ReadFreshnessChecker;
 use crate::checkers::state_machine_safety::{AppliedEntry, StateMachineSafetyChecker};
 use crate::checkers::terms_go_up::TermMonotonicityChecker;
 use crate::checks::deferred::DeferredCheckers;
-use crate::checks::effects::CommitEffectChecker;
+use crate::checks::effects::CommitActionChecker;
 use crate::checks::elections::ElectionFeatureCheckers;
 use crate::coverage::CoverageTracker;
 use crate::finding::Findings;
@@ -72,7 +72,7 @@ pub struct Checks {
     linearizability: LinearizabilityChecker,
     election_quorum: ElectionQuorumChecker,
     commit_durability: CommitDurabilityChecker,
-    commit_effects: CommitEffectChecker,
+    commit_actions: CommitActionChecker,
     one_vote_per_term: OneVotePerTermChecker,
     term_monotonicity: TermMonotonicityChecker,
     persist_before_send: PersistBeforeSendChecker,
@@ -86,7 +86,7 @@ pub struct Checks {
     findings: Findings,
 }
 
-/// The first application of an index in a run, and its result.
+/// The outcome of applying a log entry, on the first node that applied it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FirstApplied {
     /// The command; `None` if the entry has none.
@@ -98,7 +98,7 @@ pub struct FirstApplied {
 }
 
 impl Checks {
-    /// Creates the checks without nodes. Call [`Checks::reset`] before a run.
+    /// Creates the checkers for an empty cluster. Call [`Checks::reset`] before a run.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
@@ -129,7 +129,7 @@ impl Checks {
         self.linearizability.reset();
         self.election_quorum.reset(voter_count);
         self.commit_durability.reset();
-        self.commit_effects.reset();
+        self.commit_actions.reset();
         self.one_vote_per_term.reset(node_count);
         self.term_monotonicity.reset(node_count);
         self.persist_before_send.reset(node_count);
@@ -148,7 +148,7 @@ impl Checks {
         let state = replica.look();
         let is_restart = self.nodes.started_mask & at.node.bit() != 0;
         // The commit index and the role are volatile, so do not compare them across a restart.
-        self.nodes.forget_node(at.node);
+        self.nodes.clear_observation(at.node);
         let log = &mut self.logs[at.node.slot()];
         log.recover_from_disk(replica.snapshot());
         self.track_snapshot(at, replica);
@@ -177,7 +177,7 @@ impl Checks {
         self.monotonicity.record_peer_contact(at.node, to);
         match info.kind {
             Kind::AppendEntries => {
-                self.coverage.on_send_entries(info, log.in_memory.last_index());
+                self.coverage.on_send_append_entries(info, log.in_memory.last_index());
                 // Sending AppendEntries means that the node already acts as leader, so its vote for itself must be
                 // durable now. Syncing the vote later in this step is too late.
                 if self.persist_before_send.has_unsynced_self_vote(at.node, info.term) {
@@ -223,7 +223,7 @@ impl Checks {
     /// Returns true if a candidate is not a voter in its own configuration, and has not persisted a vote for
     /// itself.
     fn is_non_voting_candidate(&self, node: NodeId, term: Term) -> bool {
-        let members = self.quorums.config_of(node);
+        let members = self.quorums.active_config(node);
         // Without voters, the node's configuration is unknown.
         members.voters != 0
             && (members.voters | members.outgoing) & node.bit() == 0
@@ -294,9 +294,9 @@ impl Checks {
         self.fresh_reads.on_invoke(command, operation, &self.nodes);
     }
 
-    /// The replica applied the entry at `index`. `result` is the state machine's result, or 0 without a
-    /// command. `state_hash` is the hash of the state after the entry. A command that was applied before
-    /// must leave the state unchanged and return the same result.
+    /// Checks that the node applied the entry at `index` as other nodes did. `result` is the state
+    /// machine's result, or 0 without a command. `state_hash` is the hash of the state after the entry.
+    /// A command that was applied before must leave the state unchanged and return the same result.
     #[inline(always)]
     pub fn on_apply(
         &mut self,
@@ -306,17 +306,17 @@ impl Checks {
         result: Value,
         state_hash: u64,
     ) {
-        let application = AppliedEntry { command, result, state_hash, at };
-        let is_first_apply = self.state_machine_safety.on_apply(index, application, &mut self.findings);
+        let applied_entry = AppliedEntry { command, result, state_hash, at };
+        let is_first_apply = self.state_machine_safety.on_apply(index, applied_entry, &mut self.findings);
         // Update the reference model only for the first application of an index. Later applications are
         // compared with the first one instead.
         if let Some(command) = command.filter(|_| is_first_apply) {
-            self.on_first_command_apply(index, command, &application);
+            self.on_first_command_apply(index, command, &applied_entry);
         }
     }
 
-    /// Records that the node applied the entries at `indexes` by reusing the results and states from
-    /// their first application.
+    /// Records that the node applied the entries at `indexes` without running its state machine: the
+    /// simulator reused the results and states from when the entries were first applied.
     pub fn on_reapply(&mut self, at: At, indexes: RangeInclusive<Index>) {
         self.state_machine_safety.on_reapply(at, indexes, &mut self.findings);
     }
@@ -327,7 +327,7 @@ impl Checks {
     #[inline]
     pub fn on_response(&mut self, at: At, command: Command, result: Value, read_index: Option<Index>) {
         let record = match self.history.record_response(at, command, result, read_index) {
-            ResponseKind::First(record) => record,
+            ResponseKind::FirstResponse(record) => record,
             ResponseKind::Duplicate => return,
             ResponseKind::Unrequested => {
                 let reply_statement = Statement::AnsweredUnasked { command };
@@ -337,11 +337,11 @@ impl Checks {
         let last_applied = self.state_machine_safety.last_applied_index();
         self.linearizability.on_response(&record, last_applied, &self.history, &mut self.findings);
         self.fresh_reads.on_response(&record, &mut self.findings);
-        self.check_unapplied_reply(command);
+        self.check_premature_reply(command);
         // Skip a response for an index that no node has applied. The linearizability checker has already
         // reported it, and it does not prove that anything is committed.
         if let Some(index) = record.completed_index().filter(|&index| index <= last_applied) {
-            self.history.mark_completed(index);
+            self.history.raise_completed_index(index);
             self.client_acks.on_response(at, command, index);
         }
     }
@@ -360,7 +360,7 @@ impl Checks {
     /// Records that the node crashed, during a step or between steps, and lost its in-memory state.
     pub fn on_crash(&mut self, at: At) {
         self.coverage.on_crash(&self.nodes.last_observed[at.node.slot()].state);
-        self.nodes.forget_node(at.node);
+        self.nodes.clear_observation(at.node);
         self.state_machine_safety.on_crash(at);
         // A self-vote that was never durable elected no leader, so the node may vote again in that term.
         if let Some(first_term) = self.persist_before_send.on_crash(at.node) {
@@ -372,7 +372,8 @@ impl Checks {
         self.check_acks_still_durable(at);
     }
 
-    /// The node's disk was wiped: its log, term and vote are lost. The checks still remember its votes.
+    /// Records that the node's disk was wiped, losing its log, term and vote. The votes that it cast
+    /// earlier still count.
     pub fn on_wipe(&mut self, at: At) {
         self.on_durable(at, Some((0, None)), Some((1, &[])));
         self.monotonicity.on_wipe(at.node, self.term_monotonicity.on_wipe(at.node));
@@ -404,7 +405,7 @@ impl Checks {
         );
         for (i, &(node, replica)) in live_replicas.iter().enumerate() {
             let at = At { node, ..at };
-            audit::check_log_matches_reports(at, replica, &self.logs[node.slot()], findings);
+            audit::check_tracked_log_matches(at, replica, &self.logs[node.slot()], findings);
             let state = replica.look();
             // Skip a new leader that is still blocked in an fsync in the step that elected it, because its
             // matchIndex records are reset only once that step is observed.
@@ -429,11 +430,11 @@ impl Checks {
     /// Handles a command applied at an index that no node had applied before. Either the command takes
     /// effect here, or it is a retry of a command that took effect at a lower index.
     #[inline(never)]
-    fn on_first_command_apply(&mut self, index: Index, command: Command, application: &AppliedEntry) {
+    fn on_first_command_apply(&mut self, index: Index, command: Command, applied_entry: &AppliedEntry) {
         let findings = &mut self.findings;
         let Some(record) = self.history.get(command) else {
             return report_unrequested_command(
-                application.at,
+                applied_entry.at,
                 command,
                 Statement::AppliedUnasked { command },
                 findings,
@@ -442,16 +443,16 @@ impl Checks {
         let Some(Effect { index: first_index, .. }) = record.effect else {
             // This is the command's first application, so it is linearized at this index.
             let result = self.linearizability.apply(index, record.operation);
-            return self.history.record_effect(command, Effect { index, result, at: application.at });
+            return self.history.record_effect(command, Effect { index, result, at: applied_entry.at });
         };
-        let application_at = |index| {
+        let applied_entry_at = |index| {
             self.state_machine_safety.first_application(index).expect("lower indexes were applied before")
         };
         let is_latest_in_session = self.history.is_latest_in_session(command);
         exactly_once::check_duplicate(
-            (first_index, application_at(first_index)),
-            application_at(index - 1),
-            (index, application),
+            (first_index, applied_entry_at(first_index)),
+            applied_entry_at(index - 1),
+            (index, applied_entry),
             is_latest_in_session,
             findings,
         );
@@ -504,7 +505,7 @@ impl Checks {
         let log = &mut self.logs[at.node.slot()];
         // Reading up to a bogus last index could allocate gigabytes.
         if !reported_change.has_plausible_size {
-            MonotonicityChecker::report_implausible_log(
+            MonotonicityChecker::report_huge_log_change(
                 at,
                 log.in_memory.last_index(),
                 state.last_index,
@@ -548,8 +549,10 @@ impl Checks {
     fn check_observation(&mut self, step: &ObservedStep, replica: &(impl Observe + ?Sized)) {
         // Update the configuration first, because the checkers below count quorums in it.
         if self.quorums.has_dynamic_membership {
-            let config_state_before =
-                (self.quorums.config_of(step.at.node), self.membership_changes.is_truncating(step.at.node));
+            let config_state_before = (
+                self.quorums.active_config(step.at.node),
+                self.membership_changes.is_truncating(step.at.node),
+            );
             self.track_membership(step, replica);
             self.check_configurations(step, config_state_before, replica);
         }
@@ -560,7 +563,7 @@ impl Checks {
         self.leader_completeness.on_step(step, &self.nodes, &self.logs, findings);
         self.election_quorum.on_step(step, &self.quorums, findings);
         self.commit_durability.on_step(step, &self.logs, &mut self.quorums, findings);
-        let durable_nodes_at_commit = |index| self.commit_effects.durable_nodes_at_commit(step.at, index);
+        let durable_nodes_at_commit = |index| self.commit_actions.durable_nodes_at_commit(step.at, index);
         committed_by_the_rule::on_step(
             step,
             &self.logs,
@@ -590,11 +593,11 @@ impl Checks {
     fn check_end_of_step(&mut self, at: At, state: &Observation, replica: &(impl Observe + ?Sized)) {
         self.check_pending_effects(at.node);
         let findings = &mut self.findings;
-        if self.persist_before_send.has_pending_acks(at.node) {
+        if self.persist_before_send.has_unchecked_acks(at.node) {
             self.persist_before_send.on_step(at, &self.logs[at.node.slot()], replica, findings);
         }
         self.monotonicity.check_contacted_peers(at, state, replica, findings);
-        if self.election_features.has_pending_checks(at.node) {
+        if self.election_features.has_deferred_checks(at.node) {
             self.election_features.on_step(at, state, replica, &self.logs[at.node.slot()], findings);
             self.run_deferred_checks(at.node, state, replica);
         }

@@ -11,7 +11,7 @@ impl Checks {
     #[must_use]
     #[inline]
     pub fn may_be_handling_pre_vote(&self, node: NodeId) -> bool {
-        self.election_features.has_pending_checks(node)
+        self.election_features.has_deferred_checks(node)
     }
 
     /// Records that the node wrote a different term or vote, or reset its election timer, while handling a

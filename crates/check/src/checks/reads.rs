@@ -1,4 +1,5 @@
-//! Reads that bypass the log (thesis §6.4): which nodes serve them, and which nodes back a lease.
+//! Reads that bypass the log (thesis §6.4): which nodes serve them, and which votes end a leader's
+//! lease.
 
 use crate::checks::Checks;
 use crate::checks::deferred::{DeferredCheck, DeferredCheckers};
@@ -35,8 +36,8 @@ impl Checks {
         }
     }
 
-    /// Stops the node from backing the leases of earlier leaders, because it votes for `candidate` in
-    /// `term`.
+    /// Records that the node no longer counts towards the leases of earlier leaders, because it votes
+    /// for `candidate` in `term`.
     pub(super) fn revoke_lease_grants(&mut self, at: At, candidate: NodeId, term: Term) {
         if self.deferred.read_quorum.is_enabled() {
             for leader in self.nodes.leaders_above_term(0) {

@@ -20,7 +20,7 @@ impl Checks {
         self.history.operation(command)
     }
 
-    /// The first application of `index` by any node; `None` if no node has applied it.
+    /// The command, result and state on the first node that applied `index`; `None` if no node has.
     #[must_use]
     #[inline]
     pub fn first_applied(&self, index: Index) -> Option<FirstApplied> {

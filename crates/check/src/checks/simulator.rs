@@ -15,13 +15,13 @@ impl Checks {
         self.findings.waive(properties);
     }
 
-    /// Applies waivers and known failures until the next reset.
+    /// Ignores the properties and the known failures listed in `exemptions`, until the next reset.
     pub fn apply_exemptions(&mut self, exemptions: &Exemptions) {
         exemptions.waived_properties().for_each(|property| self.waive(&[property]));
         self.findings.cause_tracker.accepts_all_causes = exemptions.accepts_all_causes();
         self.findings
             .cause_tracker
-            .known_causes
+            .known_signatures
             .extend(exemptions.known_failures().iter().map(|known_failure| known_failure.cause.clone()));
     }
 
@@ -49,7 +49,7 @@ impl Checks {
     /// voters.
     #[must_use]
     pub fn membership(&self, node: NodeId) -> Membership {
-        self.quorums.config_of(node)
+        self.quorums.active_config(node)
     }
 
     /// Adds a violation that the simulator detected itself: a panic, or a lack of progress after faults
@@ -58,7 +58,7 @@ impl Checks {
         self.findings.add(finding);
     }
 
-    /// Adds a violation, described by structured statements instead of text.
+    /// Adds a violation that the simulator detected, with the events that prove it.
     pub fn report_evidence(&mut self, property: Property, at: At, evidence: Vec<Evidence>) {
         self.findings.report(property, at, || evidence);
     }

@@ -41,7 +41,7 @@ impl Checks {
         let node_log = &self.logs[at.node.slot()];
         // The node compacted its own log, so the durable prefix is unchanged.
         if node_log.durable_hash_at(index) == source_log.hash_at(index)
-            && node_log.ends_at_after_write(written_suffix, index + entries_after_snapshot.len() as Index)
+            && node_log.write_would_end_at(written_suffix, index + entries_after_snapshot.len() as Index)
         {
             return self.on_durable(at, None, written_suffix);
         }
@@ -83,13 +83,13 @@ impl Checks {
             chunk_number,
             chunk_count,
         });
-        // Track deliveries from now on, to distinguish a snapshot sent in one message from a chunked
+        // Watch incoming messages from now on, to distinguish a snapshot sent in one message from a chunked
         // snapshot.
         self.deferred.tracks_deliveries = true;
     }
 
-    /// Hashes the node's stored snapshot chunks, which are part of its state in exhaustive state
-    /// exploration.
+    /// Hashes the snapshot chunks that the node has stored, so that the exhaustive search distinguishes
+    /// states that differ only in those chunks.
     pub fn hash_chunks(&self, node: NodeId, hasher: &mut impl Hasher) {
         self.deferred.snapshot_assemblies[node.slot()].hash_state(hasher);
     }
@@ -157,7 +157,7 @@ impl Checks {
             .take_while(|&(index, prefix_hash)| self.log_matching.entry(index, prefix_hash).is_none())
             .collect();
         for (index, prefix_hash) in unobserved_entries.into_iter().rev() {
-            let command = self.first_applied(index).and_then(|application| application.command);
+            let command = self.first_applied(index).and_then(|first_apply| first_apply.command);
             self.log_matching.on_entry(at, index, Entry { term, command }, prefix_hash);
         }
     }
@@ -189,8 +189,8 @@ impl Checks {
     /// replica may be in the middle of a step.
     pub(super) fn check_snapshot_last_entry(&mut self, at: At, replica: &(impl Observe + ?Sized)) {
         let (index, term) = replica.snapshot();
-        let is_in_range = (1..=self.log_matching.last_index()).contains(&index);
-        if is_in_range
+        let is_observed_index = (1..=self.log_matching.last_index()).contains(&index);
+        if is_observed_index
             && self.log_matching.prefix_hash_at(index, term).is_none()
             && !self.is_durable_but_unobserved(at.node, index)
         {

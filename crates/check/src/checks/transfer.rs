@@ -15,8 +15,8 @@ impl Checks {
         );
         // The target starts its election without a pre-vote.
         self.deferred.pre_vote_quorum.mark_transfer_target(target);
-        // Track deliveries, because the target's messages as leader may be the only sign that it was
-        // elected.
+        // Watch incoming messages from now on, because the target's messages as leader may be the only sign
+        // that it was elected.
         self.deferred.tracks_deliveries = true;
     }
 

@@ -10,7 +10,7 @@ mod triage;
 
 use crate::cause::Cause;
 use crate::finding::statement::Evidence;
-use crate::finding::triage::CauseTracker;
+use crate::finding::triage::SignatureTracker;
 use crate::internal::exercised::{ExercisedChecks, OptionalCheck};
 use crate::property::{Property, PropertyClass};
 use crate::types::At;
@@ -66,7 +66,7 @@ pub struct Findings {
     pub(crate) exercised_checks: ExercisedChecks,
     /// A bitmask of the properties whose violations are ignored.
     waived_property_mask: u32,
-    pub(crate) cause_tracker: CauseTracker,
+    pub(crate) cause_tracker: SignatureTracker,
 }
 
 impl Findings {
@@ -85,8 +85,8 @@ impl Findings {
     /// The first violation of `property`. Of the safety properties, only the first violated one is kept.
     #[must_use]
     pub fn violation_of(&self, property: Property) -> Option<&Finding> {
-        let invariant_findings = self.invariant_violations.iter().map(|violation| &violation.finding);
-        self.safety_violation.iter().chain(invariant_findings).find(|finding| finding.property == property)
+        let first_violations = self.invariant_violations.iter().map(|violation| &violation.finding);
+        self.safety_violation.iter().chain(first_violations).find(|finding| finding.property == property)
     }
 
     /// Returns true if there is no violation.
@@ -132,7 +132,7 @@ impl Findings {
         self.checked_property_mask |= property.bit();
     }
 
-    /// Records that an optional check has run.
+    /// Records that a check which depends on optional data from the system under test has run.
     #[inline]
     pub(crate) fn mark_exercised(&mut self, check: OptionalCheck) {
         self.exercised_checks.insert(check);

@@ -74,7 +74,7 @@ pub enum Statement {
     WasCommitted { index: Index },
     /// The node removed or overwrote its entries from index `from` on, while it was leader.
     ChangedOwnLog { from: Index },
-    /// The node's commit index.
+    /// The node's commit index is `index`.
     CommitIndex { index: Index },
     /// The node has applied everything up to this index.
     AppliedUpTo { index: Index },
@@ -98,7 +98,7 @@ pub enum Statement {
     /// `index` is durable on `disks` of the `nodes` voters.
     DiskReplaced { from: Index, index: Index, disks: usize, nodes: usize },
 
-    /// The node applied an entry.
+    /// The node applied `command` at `index`. `then` holds the result or state to show in the report.
     Applied { index: Index, command: Option<Command>, then: Effect },
     /// The node wrote a snapshot whose metadata gives `index` as the last included index.
     WritesSnapshot { index: Index },
@@ -112,7 +112,8 @@ pub enum Statement {
     /// The node replied to the client of `command`, which implies that the log is committed up to
     /// `index`.
     AnsweredAsOf { command: Command, index: Index },
-    /// The node replied to a client operation. `undecided`: the linearizability search ran out of steps.
+    /// The node replied to a client operation with `result`. `undecided` is true if the linearizability
+    /// search reached its step limit.
     Answered { command: Command, operation: Operation, result: Value, undecided: bool },
     /// A client invoked an operation.
     Asked { command: Command, operation: Operation },
@@ -124,7 +125,7 @@ pub enum Statement {
     AppliedUnasked { command: Command },
     /// The node replied to a command that no client has sent.
     AnsweredUnasked { command: Command },
-    /// A read was served at this index, which no node had applied.
+    /// The node served a read from the state at `index`, although no node had applied that index.
     ReadAhead { index: Index },
     /// An operation at this index had completed before the client invoked a read.
     DoneBefore { index: Index },
@@ -139,8 +140,8 @@ pub enum Statement {
     KeyIs { key: u32, value: Value, index: Index },
     /// The result of an operation at its index, according to the log.
     LogAnswers { command: Command, operation: Operation, result: Value, index: Index },
-    /// The client responses on `key` have no linearization. The key had `value` where the search
-    /// stopped.
+    /// No order of the operations on `key` explains the responses that clients received. The key had
+    /// `value` where the search for such an order stopped.
     NoOrder { key: u32, value: Value },
 
     /// The node's actual log differs at `index` from the log that its reported changes describe.
@@ -151,7 +152,7 @@ pub enum Statement {
     DiskUpTo { index: Index },
     /// The node recovered a log that differs from the log on its disk.
     RecoveredOther { last: Index },
-    /// The checks have tracked the node's log up to this index.
+    /// The node's log ended at `index` when the checkers last read it.
     FollowedUpTo { index: Index },
     /// The node reports an implausibly high last log index.
     ReportedTooFar { last: Index },

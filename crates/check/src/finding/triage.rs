@@ -15,18 +15,18 @@ use std::mem::{Discriminant, discriminant};
 
 /// Collects the distinct failure signatures of a run, and matches them against the known failures.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct CauseTracker {
-    pub(crate) known_causes: Vec<Cause>,
+pub(crate) struct SignatureTracker {
+    pub(crate) known_signatures: Vec<Cause>,
     pub(crate) accepts_all_causes: bool,
     /// For each node, the step and the kind of the last message that it received.
     last_received_messages: Vec<Option<(u32, Kind)>>,
-    cause_records: Vec<CauseRecord>,
+    seen_signatures: Vec<SignatureRecord>,
 }
 
 /// A failure signature, with the values needed to recognise a repeated violation without formatting
 /// the signature again.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct CauseRecord {
+struct SignatureRecord {
     cause: Cause,
     statement_kinds: Vec<StatementKind>,
     trigger_message: Option<Kind>,
@@ -37,11 +37,11 @@ struct CauseRecord {
 /// optional qualifier such as the message name.
 type StatementKind = (Discriminant<Statement>, &'static str);
 
-impl CauseTracker {
+impl SignatureTracker {
     pub(crate) fn reset(&mut self, node_count: usize) {
-        self.known_causes.clear();
+        self.known_signatures.clear();
         self.accepts_all_causes = false;
-        self.cause_records.clear();
+        self.seen_signatures.clear();
         self.last_received_messages.clear();
         self.last_received_messages.resize(node_count, None);
     }
@@ -52,19 +52,19 @@ impl CauseTracker {
     }
 
     pub(crate) fn causes(&self) -> impl Iterator<Item = &Cause> {
-        self.cause_records.iter().map(|record| &record.cause)
+        self.seen_signatures.iter().map(|record| &record.cause)
     }
 
     /// Records the failure signature of a violation. Returns true if it is a known failure.
     pub(crate) fn record_violation(&mut self, property: Property, at: At, evidence: &[Evidence]) -> bool {
         let (trigger_message, statement_kinds) =
             (self.trigger_message(property, at, evidence), || evidence.iter().map(statement_kind));
-        let is_same_cause = |record: &&CauseRecord| {
+        let is_same_signature = |record: &&SignatureRecord| {
             (record.cause.property(), record.trigger_message) == (property, trigger_message)
                 && statement_kinds().eq(record.statement_kinds.iter().copied())
         };
         // An invariant can be violated at every step, so avoid formatting the same signature again.
-        if let Some(record) = self.cause_records.iter().find(is_same_cause) {
+        if let Some(record) = self.seen_signatures.iter().find(is_same_signature) {
             return record.is_known_failure;
         }
         // Sort and deduplicate the statement names, so that the signature does not depend on their order.
@@ -72,11 +72,11 @@ impl CauseTracker {
         let mut text = Vec::from_iter(statement_names).join(" + ");
         text.extend(trigger_message.map(|kind| format!(" on {}", kind.name())));
         let cause = match property.class() {
-            PropertyClass::Outcome => self.safety_violation_cause(property, &text),
+            PropertyClass::Outcome => self.safety_failure_signature(property, &text),
             _ => Cause::new(property, &text),
         };
-        let is_known_failure = self.accepts_all_causes || self.known_causes.contains(&cause);
-        self.cause_records.push(CauseRecord {
+        let is_known_failure = self.accepts_all_causes || self.known_signatures.contains(&cause);
+        self.seen_signatures.push(SignatureRecord {
             cause,
             statement_kinds: statement_kinds().collect(),
             trigger_message,
@@ -88,25 +88,25 @@ impl CauseTracker {
     /// Builds the failure signature of a safety violation, which also names the first invariant that
     /// the run violated. Different bugs lead to the same safety violation, but usually break different
     /// invariants first.
-    fn safety_violation_cause(&self, property: Property, text: &str) -> Cause {
-        let cause_after_invariant = |record: &CauseRecord| {
+    fn safety_failure_signature(&self, property: Property, text: &str) -> Cause {
+        let signature_with_invariant = |record: &SignatureRecord| {
             Cause::new(property, &format!("{text} after {}", record.cause.property().name()))
         };
-        let cause_without_invariant = Cause::new(property, text);
-        let Some(first_record) = self.cause_records.first() else { return cause_without_invariant };
+        let plain_signature = Cause::new(property, text);
+        let Some(first_violation) = self.seen_signatures.first() else { return plain_signature };
         // Two known bugs can occur in one run in any order, which does not indicate a third bug. So if all
         // earlier violations are known, use the known failure that the run would have matched without the
         // unrelated violations.
-        let all_violations_known = self.cause_records.iter().all(|record| record.is_known_failure);
-        let matching_known_cause = self
-            .cause_records
+        let all_violations_known = self.seen_signatures.iter().all(|record| record.is_known_failure);
+        let matching_known_signature = self
+            .seen_signatures
             .iter()
-            .map(cause_after_invariant)
-            .chain([cause_without_invariant])
-            .find(|cause| self.known_causes.contains(cause));
-        matching_known_cause
+            .map(signature_with_invariant)
+            .chain([plain_signature])
+            .find(|cause| self.known_signatures.contains(cause));
+        matching_known_signature
             .filter(|_| all_violations_known)
-            .unwrap_or_else(|| cause_after_invariant(first_record))
+            .unwrap_or_else(|| signature_with_invariant(first_violation))
     }
 
     /// The kind of the message whose handler caused the violation. `None` for checks that run between
@@ -167,9 +167,11 @@ mod tests {
 
     /// Records violations of two invariants and then of Log Matching. Returns the signature of the last
     /// violation, and whether it is a known failure.
-    fn last_cause(known_causes: &[(Property, &str)]) -> (String, bool) {
-        let known_causes = known_causes.iter().map(|(property, text)| Cause::new(*property, text)).collect();
-        let (mut tracker, at) = (CauseTracker { known_causes, ..CauseTracker::default() }, At::default());
+    fn last_signature(known_signatures: &[(Property, &str)]) -> (String, bool) {
+        let known_signatures =
+            known_signatures.iter().map(|(property, text)| Cause::new(*property, text)).collect();
+        let (mut tracker, at) =
+            (SignatureTracker { known_signatures, ..SignatureTracker::default() }, At::default());
         let evidence = [Evidence { at, says: Statement::InTerm { term: 1 } }];
         let [.., is_known_failure] = [Monotonicity, TermsGoUp, LogMatching]
             .map(|property| tracker.record_violation(property, at, &evidence));
@@ -197,20 +199,24 @@ mod tests {
         let default_signature = "InTerm after monotonicity";
         for known_signature in ["InTerm", "InTerm after terms_go_up", default_signature] {
             assert_eq!(
-                last_cause(&[first_known, second_known, (LogMatching, known_signature)]),
+                last_signature(&[first_known, second_known, (LogMatching, known_signature)]),
                 (known_signature.to_owned(), true)
             );
         }
         let both_listed =
             [first_known, second_known, (LogMatching, "InTerm"), (LogMatching, default_signature)];
-        assert_eq!(last_cause(&both_listed), (default_signature.to_owned(), true));
-        for known_causes in [
+        assert_eq!(last_signature(&both_listed), (default_signature.to_owned(), true));
+        for known_signatures in [
             &[first_known, second_known][..],
             &[first_known, second_known, (LogMatching, "InTerm after fresh_reads")],
             &[first_known, (LogMatching, "InTerm")],
             &[second_known, (LogMatching, "InTerm")],
         ] {
-            assert_eq!(last_cause(known_causes), (default_signature.to_owned(), false), "{known_causes:?}");
+            assert_eq!(
+                last_signature(known_signatures),
+                (default_signature.to_owned(), false),
+                "{known_signatures:?}"
+            );
         }
     }
 }

@@ -7,11 +7,11 @@
 use crate::property::Property;
 
 /// A check that runs only if the system under test exposes the needed data and the run reaches the
-/// case.
+/// situation. Each variant's comment states the rule that is checked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum OptionalCheck {
-    /// Granted votes are durable and unique, and elect by a quorum.
+    /// A granted vote is durable, a node votes once per term, and a leader has a quorum of votes.
     Votes,
     /// Acknowledged entries are durable.
     Acknowledgements,
@@ -19,7 +19,7 @@ pub enum OptionalCheck {
     SentCommitIndex,
     /// matchIndex never decreases, and stays below nextIndex.
     MatchIndex,
-    /// A PreVote request changes nothing.
+    /// Handling a PreVote request does not change the receiver's state.
     PreVoteRequests,
     /// A pre-vote is granted only to an eligible candidate, as in thesis §9.6.
     PreVoteGrants,
@@ -29,11 +29,11 @@ pub enum OptionalCheck {
     LeaderStickiness,
     /// TimeoutNow is sent only to a node that has caught up.
     TimeoutNow,
-    /// A read without the log sees every committed entry.
+    /// A read that bypasses the log sees every entry committed before the read began.
     LocalReads,
     /// A quorum confirms the leader before a ReadIndex read.
     ReadConfirmation,
-    /// A quorum backs the lease of a lease read.
+    /// A leader serves a lease read only while a quorum still honours its lease.
     LeaseExpiry,
     /// Configuration entries follow the membership change rules.
     Configurations,
@@ -81,7 +81,7 @@ impl OptionalCheck {
 pub struct ExercisedChecks(u32);
 
 impl ExercisedChecks {
-    /// Adds a check.
+    /// Records that `check` has run.
     #[inline]
     pub fn insert(&mut self, check: OptionalCheck) {
         self.0 |= 1 << check as u32;

@@ -20,13 +20,14 @@ use super::{Call, KeyVerdict, MAX_PRECEDING_CALLS, SearchDeadEnd};
 use crate::linearize::observed_values::ValueAccess;
 use crate::operation::Value;
 
-/// Linearizes the calls on one key that must take effect, given the value that each call reads and
-/// writes. A linearization that is found is valid even if those values were guessed. A failure
-/// proves a violation only if the values are certain.
+/// Orders the operations on one key without a search, by linking each write to the operations that
+/// read its value. `accesses` gives the value that each operation reads and writes. An order that
+/// is found is valid even if those values were guessed. A failure proves a violation only if the
+/// values are certain.
 pub(super) fn linearize_by_chains(calls: &[Call], accesses: &[ValueAccess]) -> KeyVerdict {
     let mut chains = ChainBuilder::new(calls, accesses);
     chains.build_chains(accesses);
-    verify_order(calls, &chains.candidate_order())
+    verify_order(calls, &chains.order_chained_calls())
 }
 
 /// The time of a call's response; a call without one sorts after all responses.
@@ -129,7 +130,7 @@ impl<'a> ChainBuilder<'a> {
     /// the earliest last invocation. If any other chain qualifies, its last invocation precedes the
     /// earliest response. Then so does the earliest last invocation, whose chain therefore qualifies as
     /// well.
-    fn candidate_order(&self) -> Vec<usize> {
+    fn order_chained_calls(&self) -> Vec<usize> {
         let chains_sorted_by = |sort_key: fn(&CallChain) -> u64| {
             // Chain 0 starts with the initial value, so it always goes first and is not sorted.
             let mut chain_indexes: Vec<usize> = (1..self.chains.len()).collect();
@@ -152,9 +153,9 @@ impl<'a> ChainBuilder<'a> {
             while response_queue.next_if(|&&chain_index| is_placed[chain_index]).is_some() {}
             next_chain = invocation_queue.peek().zip(response_queue.peek()).map(
                 |(&&earliest_invoked, &&earliest_completed)| {
-                    let earliest_invoked_fits = self.chains[earliest_invoked].last_invocation
+                    let can_go_next = self.chains[earliest_invoked].last_invocation
                         <= self.chains[earliest_completed].earliest_response;
-                    if earliest_invoked_fits { earliest_invoked } else { earliest_completed }
+                    if can_go_next { earliest_invoked } else { earliest_completed }
                 },
             );
         }
@@ -196,11 +197,11 @@ fn verify_order(calls: &[Call], order: &[usize]) -> KeyVerdict {
 
 /// The completed calls that were invoked before the first remaining response, in invocation order.
 fn blocked_calls(calls: &[Call], remaining_calls: &[usize], earliest_response: u64) -> Vec<usize> {
-    let is_candidate = |&position: &usize| {
+    let could_be_next = |&position: &usize| {
         let call = &calls[position];
         call.answered.is_some() && call.invoked <= earliest_response
     };
-    let mut blocked: Vec<usize> = remaining_calls.iter().copied().filter(is_candidate).collect();
+    let mut blocked: Vec<usize> = remaining_calls.iter().copied().filter(could_be_next).collect();
     blocked.sort_by_key(|&position| calls[position].invoked);
     blocked
 }

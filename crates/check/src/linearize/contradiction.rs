@@ -22,10 +22,10 @@ use crate::operation::{Operation, undo_append};
 /// If a call completes before it is invoked.
 #[must_use]
 pub fn minimal_contradiction(calls: &[Call], key: u32, step_budget: u64) -> Vec<usize> {
-    let mut key_positions: Vec<usize> =
+    let mut positions_on_key: Vec<usize> =
         (0..calls.len()).filter(|&position| calls[position].operation.key() == key).collect();
-    key_positions.sort_by_key(|&position| calls[position].invoked);
-    let key_calls: Vec<Call> = key_positions.iter().map(|&position| calls[position]).collect();
+    positions_on_key.sort_by_key(|&position| calls[position].invoked);
+    let key_calls: Vec<Call> = positions_on_key.iter().map(|&position| calls[position]).collect();
     if !is_non_linearizable(&key_calls, step_budget) {
         return Vec::new();
     }
@@ -35,7 +35,7 @@ pub fn minimal_contradiction(calls: &[Call], key: u32, step_budget: u64) -> Vec<
     let required_calls = shrink_required_calls((0..prefix.len()).collect(), |kept_positions| {
         Some(is_non_linearizable(&make_optional_except(&prefix, kept_positions), step_budget))
     });
-    required_calls.into_iter().map(|i| key_positions[i]).collect()
+    required_calls.into_iter().map(|i| positions_on_key[i]).collect()
 }
 
 /// The time of the first response that makes the history non-linearizable, and the position of its call.

@@ -39,7 +39,7 @@ pub use crate::compat::linearize::*;
 /// The max number of already linearized calls that [`HistoryVerdict::Illegal`] reports as context.
 const MAX_PRECEDING_CALLS: usize = 4;
 
-/// An operation as its client saw it.
+/// A client operation with its invocation and response, as input to the linearizability check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Call {
     /// The requested operation.
@@ -57,7 +57,7 @@ pub enum HistoryVerdict {
     Legal,
     /// The calls on one key are not linearizable. Calls are given as positions in the history.
     Illegal {
-        /// The key.
+        /// The key whose operations are not linearizable.
         key: u32,
         /// The value of the key after the longest prefix of calls that could be linearized.
         stored: Value,
@@ -117,13 +117,14 @@ fn check_key(calls: &[Call], positions: &[usize], step_budget: u64) -> KeyVerdic
     let Some(mut remaining_steps) = step_budget.checked_sub(positions.len() as u64) else {
         return KeyVerdict::OutOfSteps;
     };
-    let Some(inferred) = observed_values::infer_accesses(calls, positions, &mut remaining_steps) else {
+    let Some(inferred_values) = observed_values::infer_accesses(calls, positions, &mut remaining_steps)
+    else {
         return KeyVerdict::OutOfSteps;
     };
-    let result = chains::linearize_by_chains(calls, &inferred.accesses);
+    let result = chains::linearize_by_chains(calls, &inferred_values.accesses);
     // If the writer of some value was only guessed, a failure proves nothing, so fall back to the full
     // search.
-    if inferred.is_unambiguous || result == KeyVerdict::Linearizable {
+    if inferred_values.is_unambiguous || result == KeyVerdict::Linearizable {
         result
     } else {
         search::search_all_orders(calls, positions, remaining_steps)

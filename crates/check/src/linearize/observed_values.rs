@@ -29,8 +29,8 @@ pub(super) struct ValueAccess {
 /// every value.
 const MAX_EXHAUSTIVE_APPENDS: usize = 4;
 
-/// Once sequences of this many appends are searched, a lookup table of single-append results is
-/// built.
+/// The length of append sequence from which the search precomputes the result of each single
+/// append, because the lookup table then saves more than it costs.
 const MIN_APPENDS_FOR_LOOKUP_TABLE: usize = 3;
 
 /// The calls on a key that must take effect, with the values that they read and write.
@@ -50,7 +50,7 @@ pub(super) fn infer_accesses(
 ) -> Option<InferredAccesses> {
     let access_if_completed = |&position: &usize| {
         let (_, result) = calls[position].answered?;
-        Some(access_of(position, calls[position].operation, result))
+        Some(values_accessed(position, calls[position].operation, result))
     };
     let mut accesses: Vec<ValueAccess> = positions.iter().filter_map(access_if_completed).collect();
     let mut writers = ValueWriters::new(calls, positions, &accesses);
@@ -62,11 +62,11 @@ pub(super) fn infer_accesses(
     let (mut resolved_values, mut is_unambiguous) = (BTreeSet::new(), true);
     // Try short sequences of appends first, so that fewer appends remain for the search of long
     // sequences.
-    for max_appends in 1..=writers.pending_appends.len().max(1) {
+    for max_appends in 1..=writers.unanswered_appends.len().max(1) {
         if max_appends == MIN_APPENDS_FOR_LOOKUP_TABLE {
             writers.build_lookup_table();
         }
-        let mut deferred_values = BTreeSet::new();
+        let mut values_to_retry = BTreeSet::new();
         while let Some((observed_at, value)) = unresolved_values.pop_last() {
             if resolved_values.contains(&value) {
                 continue;
@@ -75,7 +75,7 @@ pub(super) fn infer_accesses(
                 writers.find_writer_candidates(value, observed_at, max_appends, remaining_steps)?;
             // A longer sequence of appends may still explain this value, so retry it in the next pass.
             if candidate_count == 0 && !is_exhaustive {
-                deferred_values.insert((observed_at, value));
+                values_to_retry.insert((observed_at, value));
                 is_unambiguous = false;
                 continue;
             }
@@ -89,12 +89,12 @@ pub(super) fn infer_accesses(
                 accesses.push(writer);
             }
         }
-        unresolved_values = deferred_values;
+        unresolved_values = values_to_retry;
     }
     Some(InferredAccesses { accesses, is_unambiguous })
 }
 
-fn access_of(position: usize, operation: Operation, result: Value) -> ValueAccess {
+fn values_accessed(position: usize, operation: Operation, result: Value) -> ValueAccess {
     let (read_value, written_value) = match operation {
         Operation::Get { .. } => (Some(result), None),
         Operation::Put { value, .. } => (None, Some(value)),
@@ -119,7 +119,7 @@ struct WriterCandidates {
 
 /// An append without a response.
 #[derive(Clone, Copy, Debug)]
-struct PendingAppend {
+struct UnansweredAppend {
     invoked_at: u64,
     position: usize,
     appended_value: Value,
@@ -132,11 +132,12 @@ struct ValueWriters {
     known_writes: Vec<(Value, ValueAccess)>,
     /// The values that completed calls read, sorted.
     observed_values: Vec<Value>,
-    /// The result of applying each pending append to each written or observed value, sorted by result.
-    /// Empty until the search reaches append sequences long enough to justify the cost of the table.
+    /// The result of applying each append without a response to each written or observed value, sorted
+    /// by result. Empty until the search reaches append sequences long enough to justify the cost of
+    /// the table.
     append_results: Vec<(Value, usize)>,
     /// The appends without a response, which can write any value, in invocation order.
-    pending_appends: Vec<PendingAppend>,
+    unanswered_appends: Vec<UnansweredAppend>,
 }
 
 impl ValueWriters {
@@ -152,19 +153,23 @@ impl ValueWriters {
             match operation {
                 Operation::Get { .. } => {}
                 Operation::Append { value: appended_value, .. } => {
-                    writers.pending_appends.push(PendingAppend { invoked_at, position, appended_value });
+                    writers.unanswered_appends.push(UnansweredAppend {
+                        invoked_at,
+                        position,
+                        appended_value,
+                    });
                 }
                 // A compare-and-set without a response wrote its value only if it read the expected value.
                 Operation::CompareAndSet { expected, .. } => {
-                    writers.known_writes.extend(known_write(access_of(position, operation, expected)));
+                    writers.known_writes.extend(known_write(values_accessed(position, operation, expected)));
                 }
                 Operation::Put { .. } => {
-                    writers.known_writes.extend(known_write(access_of(position, operation, 0)))
+                    writers.known_writes.extend(known_write(values_accessed(position, operation, 0)))
                 }
             }
         }
         writers.known_writes.sort_unstable_by_key(|&(value, access)| (value, access.position));
-        writers.pending_appends.sort_unstable_by_key(|append| append.invoked_at);
+        writers.unanswered_appends.sort_unstable_by_key(|append| append.invoked_at);
         writers
     }
 
@@ -181,11 +186,11 @@ impl ValueWriters {
     fn build_lookup_table(&mut self) {
         let written_values = self.known_writes.iter().map(|&(value, _)| value);
         for value in written_values.chain(self.observed_values.iter().copied()).chain([0]) {
-            let append_result = |append: &PendingAppend| {
+            let append_result = |append: &UnansweredAppend| {
                 let operation = Operation::Append { key: 0, value: append.appended_value };
                 (operation.apply(value).stored, append.position)
             };
-            self.append_results.extend(self.pending_appends.iter().map(append_result));
+            self.append_results.extend(self.unanswered_appends.iter().map(append_result));
         }
         self.append_results.sort_unstable();
         self.append_results.dedup();
@@ -193,15 +198,15 @@ impl ValueWriters {
 
     /// Marks a call without a response as used: it wrote one value, so it cannot have written another.
     fn mark_used(&mut self, writer: ValueAccess) {
-        self.pending_appends.retain(|append| append.position != writer.position);
+        self.unanswered_appends.retain(|append| append.position != writer.position);
     }
 
     /// Finds the calls that could have written `value`, which was last observed at time `observed_at`.
     /// Returns `None` if the step budget runs out.
     ///
-    /// With more than a few pending appends, there are too many append sequences to try them all. Only
-    /// the shortest sequences, of up to `max_appends` appends, are then tried, and none if another call
-    /// wrote the value.
+    /// If more than a few appends have no response, there are too many append sequences to try them
+    /// all. Only the shortest sequences, of up to `max_appends` appends, are then tried, and none if
+    /// another call wrote the value.
     fn find_writer_candidates(
         &self,
         value: Value,
@@ -214,23 +219,23 @@ impl ValueWriters {
         let mut candidate_count = known_writes.len() + usize::from(value == 0);
         let mut writer = known_writes.first().map(|&(_, access)| access);
         // An append that was invoked after the observation cannot have contributed to the value.
-        let pending_appends = &self.pending_appends
-            [..self.pending_appends.partition_point(|append| append.invoked_at <= observed_at)];
-        let is_exhaustive = pending_appends.len() <= MAX_EXHAUSTIVE_APPENDS;
-        let max_appends = if is_exhaustive { pending_appends.len() } else { max_appends };
+        let unanswered_appends = &self.unanswered_appends
+            [..self.unanswered_appends.partition_point(|append| append.invoked_at <= observed_at)];
+        let is_exhaustive = unanswered_appends.len() <= MAX_EXHAUSTIVE_APPENDS;
+        let max_appends = if is_exhaustive { unanswered_appends.len() } else { max_appends };
         for append_count in 0..max_appends {
             // Stop at two candidates, which already make the writer ambiguous. A non-exhaustive search only
             // guesses, so it can stop at one.
             if !is_exhaustive && candidate_count > 0 || candidate_count > 1 {
                 break;
             }
-            for &PendingAppend { position, appended_value, .. } in pending_appends {
+            for &UnansweredAppend { position, appended_value, .. } in unanswered_appends {
                 let previous_value = undo_append(value, appended_value);
                 let is_writer_already_counted = writer.is_some_and(|writer| writer.position == position);
-                let append_search = AppendSequenceSearch { writers: self, pending_appends };
+                let append_search = AppendSequenceSearch { writers: self, unanswered_appends };
                 if !is_writer_already_counted
                     && previous_value != value
-                    && append_search.can_reach(
+                    && append_search.can_produce(
                         previous_value,
                         append_count,
                         &mut vec![position],
@@ -253,12 +258,12 @@ impl ValueWriters {
 /// A search over sequences of consecutive appends without a response.
 struct AppendSequenceSearch<'a> {
     writers: &'a ValueWriters,
-    pending_appends: &'a [PendingAppend],
+    unanswered_appends: &'a [UnansweredAppend],
 }
 
 impl AppendSequenceSearch<'_> {
     /// Returns true if a sequence of `append_count` appends, none of them in `used_appends`, can lead to this value.
-    fn can_reach(
+    fn can_produce(
         &self,
         value: Value,
         append_count: usize,
@@ -273,12 +278,12 @@ impl AppendSequenceSearch<'_> {
         if append_count == 1 && !self.writers.append_results.is_empty() {
             return Some(self.is_one_append_away(value, used_appends));
         }
-        for &PendingAppend { position, appended_value, .. } in self.pending_appends {
+        for &UnansweredAppend { position, appended_value, .. } in self.unanswered_appends {
             if used_appends.contains(&position) {
                 continue;
             }
             used_appends.push(position);
-            let is_reachable = self.can_reach(
+            let is_reachable = self.can_produce(
                 undo_append(value, appended_value),
                 append_count - 1,
                 used_appends,
@@ -297,9 +302,10 @@ impl AppendSequenceSearch<'_> {
         let append_results = &self.writers.append_results;
         let start = append_results.partition_point(|&(result, _)| result < value);
         let candidates = append_results[start..].iter().take_while(|&&(result, _)| result == value);
-        let is_available = |position| self.pending_appends.iter().any(|append| append.position == position);
+        let is_usable_append =
+            |position| self.unanswered_appends.iter().any(|append| append.position == position);
         candidates
             .into_iter()
-            .any(|&(_, position)| !used_appends.contains(&position) && is_available(position))
+            .any(|&(_, position)| !used_appends.contains(&position) && is_usable_append(position))
     }
 }

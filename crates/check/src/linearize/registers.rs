@@ -27,14 +27,14 @@ pub fn without_appends(calls: &[Call], step_budget: u64) -> Result<Vec<Option<Ca
         positions_by_key.entry(call.operation.key()).or_default().push(position);
     }
     for (key, positions) in positions_by_key {
-        if positions.iter().any(|&position| is_pending_append(&calls[position])) {
-            rewrite_pending_appends(calls, &positions, step_budget, &mut rewritten_calls).ok_or(key)?;
+        if positions.iter().any(|&position| is_unanswered_append(&calls[position])) {
+            rewrite_unanswered_appends(calls, &positions, step_budget, &mut rewritten_calls).ok_or(key)?;
         }
     }
     Ok(rewritten_calls)
 }
 
-pub(super) fn is_pending_append(call: &Call) -> bool {
+pub(super) fn is_unanswered_append(call: &Call) -> bool {
     call.answered.is_none() && matches!(call.operation, Operation::Append { .. })
 }
 
@@ -52,7 +52,7 @@ pub(super) fn append_to_cas(call: Call) -> Call {
 
 /// Rewrites the appends without a response on one key. Returns `None` if that may change whether the
 /// history is linearizable.
-fn rewrite_pending_appends(
+fn rewrite_unanswered_appends(
     calls: &[Call],
     positions: &[usize],
     mut step_budget: u64,
@@ -60,7 +60,7 @@ fn rewrite_pending_appends(
 ) -> Option<()> {
     let full_step_budget = step_budget;
     let inferred = observed_values::infer_accesses(calls, positions, &mut step_budget)?;
-    for &position in positions.iter().filter(|&&position| is_pending_append(&calls[position])) {
+    for &position in positions.iter().filter(|&&position| is_unanswered_append(&calls[position])) {
         let access = inferred.accesses.iter().find(|access| access.position == position);
         rewritten_calls[position] = access.and_then(|access| {
             let (key, expected, value) =

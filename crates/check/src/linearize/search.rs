@@ -23,9 +23,10 @@ pub(super) fn search_all_orders(calls: &[Call], positions: &[usize], remaining_s
     LinearizationSearch::new(calls, positions).run(remaining_steps)
 }
 
-/// The heads of the two circular lists: completed calls with their responses, and pending calls.
+/// The heads of the two circular lists: one of completed calls and their responses, and one of
+/// calls that never got a response.
 const COMPLETED_LIST_HEAD: usize = 0;
-const PENDING_LIST_HEAD: usize = 1;
+const UNANSWERED_LIST_HEAD: usize = 1;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum HistoryEvent {
@@ -39,12 +40,12 @@ enum HistoryEvent {
         position: usize,
     },
     /// The invocation of a call that never got a response.
-    PendingInvocation {
+    UnansweredInvocation {
         position: usize,
     },
 }
 
-/// A node in the linked list of completed calls or in the linked list of pending calls.
+/// An element of the linked list of completed calls, or of the list of calls without a response.
 #[derive(Clone, Copy, Debug)]
 struct ListNode {
     event: HistoryEvent,
@@ -60,13 +61,13 @@ struct LinearizedCall {
     position: usize,
     /// The value of the key before this call.
     previous_value: Value,
-    /// Whether backtracking can skip the alternatives to this call, because it is read-only and its
-    /// result matches.
-    skips_alternatives: bool,
+    /// Whether this call is read-only and returned the current value. Backtracking then need not try
+    /// other calls in its place.
+    is_matching_read: bool,
     is_completed: bool,
     /// The number of consecutive calls without a response that end with this call; 0 if this call
     /// completed.
-    consecutive_pending_calls: usize,
+    consecutive_unanswered: usize,
 }
 
 /// The state of a backtracking search for a linearization of the calls on one key.
@@ -81,39 +82,39 @@ struct LinearizationSearch<'a> {
     completed_call_count: usize,
     /// The hash of the set of linearized calls; see [`call_hash`].
     call_set_hash: u128,
-    /// The visited states: the set of linearized calls, the value, and the number of trailing pending calls.
+    /// The search states already tried, as (hash of the set of linearized calls, value of the key,
+    /// number of calls without a response at the end of the order).
     visited_states: BTreeSet<(u128, Value, usize)>,
-    /// The max number of consecutive pending calls in the current pass.
-    max_consecutive_pending_calls: usize,
-    /// Whether the limit on consecutive pending calls excluded a call that could have been linearized.
-    hit_pending_call_limit: bool,
+    /// How many calls without a response the current pass may place in a row.
+    max_consecutive_unanswered: usize,
+    /// Whether `max_consecutive_unanswered` excluded a call that could have been linearized.
+    hit_unanswered_limit: bool,
     /// The dead end at which the most completed calls were linearized, with the number of those calls.
     furthest_dead_end: Option<(usize, SearchDeadEnd)>,
 }
 
 impl<'a> LinearizationSearch<'a> {
     fn new(calls: &'a [Call], positions: &[usize]) -> Self {
-        let head_node =
+        let new_list_head =
             |head| ListNode { event: HistoryEvent::ListHead, time: u64::MAX, prev: head, next: head };
         let mut search = Self {
             calls,
-            list_nodes: vec![head_node(COMPLETED_LIST_HEAD), head_node(PENDING_LIST_HEAD)],
+            list_nodes: vec![new_list_head(COMPLETED_LIST_HEAD), new_list_head(UNANSWERED_LIST_HEAD)],
             stored_value: 0,
             linearized_calls: Vec::new(),
             completed_calls_linearized: 0,
             completed_call_count: 0,
             call_set_hash: 0,
             visited_states: BTreeSet::new(),
-            max_consecutive_pending_calls: 0,
-            hit_pending_call_limit: true,
+            max_consecutive_unanswered: 0,
+            hit_unanswered_limit: true,
             furthest_dead_end: None,
         };
         search.build_lists(positions);
         search
     }
 
-    /// Fills the lists of completed and pending calls with all invocations and responses, in time
-    /// order.
+    /// Fills the two linked lists with all invocations and responses, in time order.
     fn build_lists(&mut self, positions: &[usize]) {
         let mut events: Vec<(u64, bool, usize)> = Vec::with_capacity(2 * positions.len());
         for &position in positions {
@@ -139,7 +140,11 @@ impl<'a> LinearizationSearch<'a> {
                     HistoryEvent::CompletedInvocation { position, response_node: list_node },
                 );
             } else {
-                self.append_event(PENDING_LIST_HEAD, time, HistoryEvent::PendingInvocation { position });
+                self.append_event(
+                    UNANSWERED_LIST_HEAD,
+                    time,
+                    HistoryEvent::UnansweredInvocation { position },
+                );
             }
         }
     }
@@ -150,11 +155,11 @@ impl<'a> LinearizationSearch<'a> {
         (self.list_nodes[last_node].next, self.list_nodes[head].prev) = (list_node, list_node);
     }
 
-    /// Searches with an increasing limit on consecutive pending calls, until it finds an order or the limit
-    /// excludes nothing.
+    /// Searches repeatedly, each time allowing more calls without a response in a row, until it finds
+    /// an order or that limit excludes nothing.
     fn run(mut self, mut remaining_steps: u64) -> KeyVerdict {
-        while std::mem::take(&mut self.hit_pending_call_limit) {
-            self.max_consecutive_pending_calls += 1;
+        while std::mem::take(&mut self.hit_unanswered_limit) {
+            self.max_consecutive_unanswered += 1;
             self.visited_states.clear();
             match self.search_pass(&mut remaining_steps) {
                 Some(true) => return KeyVerdict::Linearizable,
@@ -166,7 +171,8 @@ impl<'a> LinearizationSearch<'a> {
         KeyVerdict::NotLinearizable(dead_end)
     }
 
-    /// Returns true if there is an order within the current limit on pending calls; `None` if the steps run out.
+    /// Returns true if there is an order within `max_consecutive_unanswered`; `None` if the steps
+    /// run out.
     fn search_pass(&mut self, remaining_steps: &mut u64) -> Option<bool> {
         let mut list_node = self.list_nodes[COMPLETED_LIST_HEAD].next;
         while self.completed_calls_linearized < self.completed_call_count {
@@ -175,15 +181,15 @@ impl<'a> LinearizationSearch<'a> {
                 HistoryEvent::CompletedInvocation { position, .. } => {
                     Some(self.try_call(list_node, position))
                 }
-                // A call invoked after this response cannot be linearized next, so continue with the pending calls.
-                HistoryEvent::Response { .. } => Some(self.list_nodes[PENDING_LIST_HEAD].next),
-                // A pending call can be next only if it was invoked before the first remaining response.
-                HistoryEvent::PendingInvocation { position }
+                // A call invoked after this response cannot be next, so go on to the calls without a response.
+                HistoryEvent::Response { .. } => Some(self.list_nodes[UNANSWERED_LIST_HEAD].next),
+                // A call without a response can be next only if it was invoked before the first remaining response.
+                HistoryEvent::UnansweredInvocation { position }
                     if self.list_nodes[list_node].time < self.first_response_time() =>
                 {
                     Some(self.try_call(list_node, position))
                 }
-                HistoryEvent::PendingInvocation { .. } | HistoryEvent::ListHead => self.backtrack(),
+                HistoryEvent::UnansweredInvocation { .. } | HistoryEvent::ListHead => self.backtrack(),
             };
             match next {
                 Some(next) => list_node = next,
@@ -198,36 +204,34 @@ impl<'a> LinearizationSearch<'a> {
         let Call { operation, answered: response, .. } = self.calls[position];
         let (outcome, previous_value) = (operation.apply(self.stored_value), self.stored_value);
         let changes_value = outcome.stored != previous_value;
-        let preceding_pending_calls =
-            self.linearized_calls.last().map_or(0, |call| call.consecutive_pending_calls);
-        // A pending call may never have happened, so skip orders in which it changes nothing or a put
-        // immediately overwrites it.
-        let overwrites_pending = preceding_pending_calls > 0 && matches!(operation, Operation::Put { .. });
+        let preceding_unanswered = self.linearized_calls.last().map_or(0, |call| call.consecutive_unanswered);
+        // A call without a response may never have happened, so skip orders in which it changes nothing or
+        // a put immediately overwrites it.
+        let overwrites_unanswered = preceding_unanswered > 0 && matches!(operation, Operation::Put { .. });
         let is_allowed =
-            response.map_or(changes_value, |(_, result)| result == outcome.result) && !overwrites_pending;
+            response.map_or(changes_value, |(_, result)| result == outcome.result) && !overwrites_unanswered;
         let is_completed = response.is_some();
-        let consecutive_pending_calls = if is_completed { 0 } else { preceding_pending_calls + 1 };
-        // If the limit on consecutive pending calls excludes a valid call, a failed pass is inconclusive
-        // and must be repeated with a higher limit.
-        self.hit_pending_call_limit |=
-            is_allowed && consecutive_pending_calls > self.max_consecutive_pending_calls;
+        let consecutive_unanswered = if is_completed { 0 } else { preceding_unanswered + 1 };
+        // If the limit on consecutive calls without a response excludes a valid call, a failed pass is
+        // inconclusive and must be repeated with a higher limit.
+        self.hit_unanswered_limit |= is_allowed && consecutive_unanswered > self.max_consecutive_unanswered;
         let call_set_hash = self.call_set_hash ^ call_hash(position);
         if !is_allowed
-            || consecutive_pending_calls > self.max_consecutive_pending_calls
-            || !self.visited_states.insert((call_set_hash, outcome.stored, consecutive_pending_calls))
+            || consecutive_unanswered > self.max_consecutive_unanswered
+            || !self.visited_states.insert((call_set_hash, outcome.stored, consecutive_unanswered))
         {
             return self.list_nodes[list_node].next;
         }
         let returns_value = matches!(operation, Operation::Get { .. } | Operation::CompareAndSet { .. });
         // A matching read changes nothing, so linearizing it now cannot rule out any order.
-        let skips_alternatives = is_completed && returns_value && !changes_value;
+        let is_matching_read = is_completed && returns_value && !changes_value;
         self.linearized_calls.push(LinearizedCall {
             list_node,
             position,
             previous_value,
-            skips_alternatives,
+            is_matching_read,
             is_completed,
-            consecutive_pending_calls,
+            consecutive_unanswered,
         });
         self.completed_calls_linearized += usize::from(is_completed);
         (self.call_set_hash, self.stored_value) = (call_set_hash, outcome.stored);
@@ -244,7 +248,7 @@ impl<'a> LinearizationSearch<'a> {
             self.completed_calls_linearized -= usize::from(call.is_completed);
             self.call_set_hash ^= call_hash(call.position);
             self.stored_value = call.previous_value;
-            if !call.skips_alternatives {
+            if !call.is_matching_read {
                 return Some(self.list_nodes[call.list_node].next);
             }
         }

@@ -38,8 +38,8 @@ fn generate_register_history(
         );
         let outcome = operation.apply(stored_value);
         // Half of the calls without a response never take effect.
-        let is_pending = response_choice % 6 == 0;
-        stored_value = if is_pending && response_choice % 4 == 0 { stored_value } else { outcome.stored };
+        let is_unanswered = response_choice % 6 == 0;
+        stored_value = if is_unanswered && response_choice % 4 == 0 { stored_value } else { outcome.stored };
         let is_corrupted = time_after_effect.wrapping_mul(31) ^ time_before_effect < corruption_rate;
         let (result, delay) = match (is_corrupted, response_choice % 3) {
             (false, _) => (outcome.result, u64::from(time_after_effect) * 20),
@@ -53,7 +53,7 @@ fn generate_register_history(
         history.push(Call {
             operation,
             invoked: invoked_at,
-            answered: (!is_pending).then_some((responded_at, result)),
+            answered: (!is_unanswered).then_some((responded_at, result)),
         });
         past_values.extend([outcome.result, outcome.stored]);
     }
@@ -88,7 +88,7 @@ fn check_by_search(calls: &[Call]) -> KeyVerdict {
 /// Runs both linearizability algorithms. Returns whether the full search finds a linearization, and
 /// whether the search-free algorithm was conclusive. Panics if a conclusive verdict disagrees with
 /// the full search.
-fn cross_check(calls: &[Call]) -> (bool, bool) {
+fn compare_algorithms(calls: &[Call]) -> (bool, bool) {
     let ((chain_verdict, is_conclusive), search_verdict) = (check_by_chains(calls), check_by_search(calls));
     assert_ne!(search_verdict, KeyVerdict::OutOfSteps, "{calls:?}");
     if is_conclusive {
@@ -113,7 +113,7 @@ fn cross_check(calls: &[Call]) -> (bool, bool) {
     (search_verdict == KeyVerdict::Linearizable, is_conclusive)
 }
 
-fn history_strategy(max_len: usize) -> impl Strategy<Value = Vec<Call>> {
+fn arbitrary_history(max_len: usize) -> impl Strategy<Value = Vec<Call>> {
     let params = prop::collection::vec(any::<CallParams>(), 0..max_len);
     let corruption_rate = prop::sample::select(&[0u8, 30, 90][..]);
     (any::<bool>(), corruption_rate, params).prop_map(|(has_unique_values, corruption_rate, params)| {
@@ -127,52 +127,52 @@ proptest! {
     })]
 
     #[test]
-    fn both_linearizability_algorithms_agree_with_brute_force(calls in history_strategy(7)) {
-        prop_assert_eq!(cross_check(&calls).0, brute_force::has_legal_order(&calls), "{:?}", calls);
+    fn both_linearizability_algorithms_agree_with_brute_force(calls in arbitrary_history(7)) {
+        prop_assert_eq!(compare_algorithms(&calls).0, brute_force::has_linearization(&calls), "{:?}", calls);
     }
 
     #[test]
-    fn making_calls_optional_preserves_linearizability(calls in history_strategy(7), kept_mask: u8) {
-        if brute_force::has_legal_order(&calls) {
-            let kept: Vec<usize> = (0..calls.len()).filter(|call| kept_mask >> call & 1 == 1).collect();
-            prop_assert!(brute_force::has_legal_order(&make_optional_except(&calls, &kept)), "{:?} {:?}", kept, calls);
+    fn history_stays_linearizable_when_responses_are_dropped(calls in arbitrary_history(7), kept_mask: u8) {
+        if brute_force::has_linearization(&calls) {
+            let required_positions: Vec<usize> = (0..calls.len()).filter(|call| kept_mask >> call & 1 == 1).collect();
+            prop_assert!(brute_force::has_linearization(&make_optional_except(&calls, &required_positions)), "{:?} {:?}", required_positions, calls);
         }
     }
 
     #[test]
-    fn shrunk_history_is_minimal_and_still_not_linearizable(calls in history_strategy(7)) {
+    fn shrunk_history_is_minimal_and_still_not_linearizable(calls in arbitrary_history(7)) {
         let conflicting_calls = minimal_contradiction(&calls, 1, STEP_BUDGET);
-        prop_assert_eq!(conflicting_calls.is_empty(), brute_force::has_legal_order(&calls), "{:?} {:?}", conflicting_calls, calls);
+        prop_assert_eq!(conflicting_calls.is_empty(), brute_force::has_linearization(&calls), "{:?} {:?}", conflicting_calls, calls);
         let responses = calls.iter().filter_map(|call| Some(call.answered?.0));
-        let non_linearizable_response_times = responses.filter(|&response| !brute_force::has_legal_order(&history_until(&calls, response)));
+        let non_linearizable_response_times = responses.filter(|&response| !brute_force::has_linearization(&history_until(&calls, response)));
         if let Some(first_response) = non_linearizable_response_times.min() {
             let history_prefix = history_until(&calls, first_response);
             let invoked_calls = (0..calls.len()).filter(|&call| calls[call].invoked < first_response);
-            let kept = invoked_calls.enumerate().filter(|(_, call)| conflicting_calls.contains(call));
-            let kept: Vec<usize> = kept.map(|(i, _)| i).collect();
-            prop_assert_eq!(kept.len(), conflicting_calls.len());
-            prop_assert!(!brute_force::has_legal_order(&make_optional_except(&history_prefix, &kept)), "{:?} {:?}", conflicting_calls, calls);
-            for call in &kept {
-                let subset: Vec<usize> = kept.iter().copied().filter(|other| other != call).collect();
-                prop_assert!(brute_force::has_legal_order(&make_optional_except(&history_prefix, &subset)), "{} {:?} {:?}", call, conflicting_calls, calls);
+            let required_positions = invoked_calls.enumerate().filter(|(_, call)| conflicting_calls.contains(call));
+            let required_positions: Vec<usize> = required_positions.map(|(i, _)| i).collect();
+            prop_assert_eq!(required_positions.len(), conflicting_calls.len());
+            prop_assert!(!brute_force::has_linearization(&make_optional_except(&history_prefix, &required_positions)), "{:?} {:?}", conflicting_calls, calls);
+            for call in &required_positions {
+                let subset: Vec<usize> = required_positions.iter().copied().filter(|other| other != call).collect();
+                prop_assert!(brute_force::has_linearization(&make_optional_except(&history_prefix, &subset)), "{} {:?} {:?}", call, conflicting_calls, calls);
             }
         }
     }
 
     #[test]
-    fn rewriting_appends_as_compare_and_set_preserves_linearizability(calls in history_strategy(7)) {
+    fn rewriting_appends_as_compare_and_set_preserves_linearizability(calls in arbitrary_history(7)) {
         // The rewrite fails if the responses match several sequences of appends.
         let Ok(rewritten) = without_appends(&calls, STEP_BUDGET) else { return Ok(()) };
         let rewritten: Vec<Call> = rewritten.into_iter().flatten().collect();
         let appends = rewritten.iter().filter(|call| matches!(call.operation, Operation::Append { .. }));
         prop_assert_eq!(appends.count(), 0);
-        let is_linearizable = brute_force::has_legal_order(&calls);
-        prop_assert_eq!(brute_force::has_legal_order(&rewritten), is_linearizable, "{:?} {:?}", rewritten, calls);
+        let is_linearizable = brute_force::has_linearization(&calls);
+        prop_assert_eq!(brute_force::has_linearization(&rewritten), is_linearizable, "{:?} {:?}", rewritten, calls);
     }
 
     #[test]
-    fn fast_linearizability_check_matches_full_search_on_longer_histories(calls in history_strategy(13)) {
-        let _ = cross_check(&calls);
+    fn fast_linearizability_check_matches_full_search_on_longer_histories(calls in arbitrary_history(13)) {
+        let _ = compare_algorithms(&calls);
     }
 }
 
@@ -191,7 +191,7 @@ fn generator_produces_both_linearizable_and_non_linearizable_histories() {
         let params: Vec<CallParams> =
             (0..10).map(|_| (next_byte(), next_byte(), next_byte(), next_byte(), next_byte())).collect();
         let history = generate_register_history(round % 2 == 0, 30, &params);
-        let (is_linearizable, is_conclusive) = cross_check(&history);
+        let (is_linearizable, is_conclusive) = compare_algorithms(&history);
         verdict_counts[usize::from(is_linearizable)][usize::from(is_conclusive)] += 1;
         let is_put_with_nonzero_result =
             |call: &Call| matches!((call.operation, call.answered), (Operation::Put { .. }, Some((_, 1..))));

@@ -97,9 +97,9 @@ impl Membership {
     }
 
     fn decode(word: u64) -> Self {
-        let node_set_at =
+        let decode_node_set =
             |position: usize| word >> (position * Self::MAX_NODES) & ((1 << Self::MAX_NODES) - 1);
-        Self { voters: node_set_at(0), outgoing: node_set_at(1), learners: node_set_at(2) }
+        Self { voters: decode_node_set(0), outgoing: decode_node_set(1), learners: decode_node_set(2) }
     }
 }
 
@@ -147,7 +147,7 @@ mod tests {
     use proptest::prelude::*;
     use proptest::test_runner::RngSeed;
 
-    fn membership_strategy() -> impl Strategy<Value = Membership> {
+    fn arbitrary_membership() -> impl Strategy<Value = Membership> {
         let node_set = || 0..1_u64 << Membership::MAX_NODES;
         (node_set(), node_set(), node_set()).prop_map(|(voters, outgoing, learners)| Membership {
             voters: voters | 1,
@@ -160,7 +160,7 @@ mod tests {
         #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
         #[test]
-        fn configuration_round_trips_through_command_and_bytes(members in membership_strategy()) {
+        fn configuration_round_trips_through_command_and_bytes(members in arbitrary_membership()) {
             let command = members.to_command().expect("it has voters");
             prop_assert_eq!(Membership::from_command(command), Some(members));
             prop_assert_eq!(members.to_bytes().and_then(|bytes| Membership::from_bytes(&bytes)), Some(members));
@@ -168,7 +168,7 @@ mod tests {
 
         /// Any two quorums of a configuration share a node, and swapping the two voter sets changes nothing.
         #[test]
-        fn any_two_quorums_overlap(members in membership_strategy(), a: u64, b: u64) {
+        fn any_two_quorums_overlap(members in arbitrary_membership(), a: u64, b: u64) {
             let swapped = Membership { voters: members.outgoing, outgoing: members.voters, ..members };
             if members.is_joint() {
                 prop_assert_eq!(members.has_quorum(a), swapped.has_quorum(a));
@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn config_codec_rejects_client_commands_and_invalid_configurations() {
+    fn client_commands_do_not_decode_and_invalid_configurations_do_not_encode() {
         assert_eq!(Membership::from_command(Command::new(7, 3)), None);
         assert_eq!(Membership::default().to_command(), None);
         assert_eq!(Membership { voters: 1 << 21, ..Membership::default() }.to_command(), None);

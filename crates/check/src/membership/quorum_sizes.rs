@@ -107,10 +107,10 @@ impl QuorumSizes {
     #[doc(hidden)]
     #[must_use]
     pub fn blocks_elections(&self, members: Membership, node_mask: u64) -> bool {
-        let blocks_voter_set =
+        let overlaps_every_quorum =
             |voters: u64| (voters & !node_mask).count_ones() < self.election(voters.count_ones());
         // Outside joint consensus there are no old voters, and the empty voter set always passes this test.
-        blocks_voter_set(members.voters) && blocks_voter_set(members.outgoing)
+        overlaps_every_quorum(members.voters) && overlaps_every_quorum(members.outgoing)
     }
 
     /// The voter set in which these nodes lack an election quorum; the new voters if there is none.
@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn larger_election_quorum_is_blocked_by_fewer_nodes() {
+    fn fewer_nodes_can_prevent_an_election_when_its_quorum_is_larger() {
         let five_voters = Membership::with_first_voters(5);
         assert!(!QuorumSizes::default().blocks_elections(five_voters, 0b11));
         assert!(QuorumSizes::default().with(5, 4, 2).unwrap().blocks_elections(five_voters, 0b11));

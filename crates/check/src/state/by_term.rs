@@ -28,13 +28,13 @@ impl<T> TermMap<T> {
 
     /// The value stored for `term`.
     pub(crate) fn get(&self, term: Term) -> Option<&T> {
-        let position = self.search_term(term).ok()?;
+        let position = self.find_position(term).ok()?;
         Some(&self.0[position].1)
     }
 
     /// The value stored for `term`. If there is none, inserts the result of `default` first.
     pub(crate) fn get_or_insert_with(&mut self, term: Term, default: impl FnOnce() -> T) -> &mut T {
-        let position = self.search_term(term).unwrap_or_else(|position| {
+        let position = self.find_position(term).unwrap_or_else(|position| {
             self.0.insert(position, (term, default()));
             position
         });
@@ -42,20 +42,20 @@ impl<T> TermMap<T> {
     }
 
     /// The highest stored term below `term`, with its value.
-    pub(crate) fn last_below(&self, term: Term) -> Option<&(Term, T)> {
-        let position = self.search_term(term).unwrap_or_else(|position| position);
+    pub(crate) fn highest_below(&self, term: Term) -> Option<&(Term, T)> {
+        let position = self.find_position(term).unwrap_or_else(|position| position);
         position.checked_sub(1).map(|position| &self.0[position])
     }
 
     /// The values of `term` and of all higher terms, in order.
     pub(crate) fn values_from_term_mut(&mut self, term: Term) -> impl Iterator<Item = &mut T> {
-        let position = self.search_term(term).unwrap_or_else(|position| position);
+        let position = self.find_position(term).unwrap_or_else(|position| position);
         self.0[position..].iter_mut().map(|(_, value)| value)
     }
 
     /// Returns `Ok` with the position of `term`, or `Err` with the position at which to insert it.
     #[inline]
-    fn search_term(&self, term: Term) -> Result<usize, usize> {
+    fn find_position(&self, term: Term) -> Result<usize, usize> {
         match self.0.last() {
             None => Err(0),
             Some(&(last_term, _)) if last_term == term => Ok(self.0.len() - 1),
@@ -77,9 +77,9 @@ mod tests {
         }
         assert_eq!(map.get(5), Some(&10));
         assert_eq!(map.get(4), None);
-        assert_eq!(map.last_below(5), Some(&(2, 4)));
-        assert_eq!(map.last_below(6), Some(&(5, 10)));
-        assert_eq!(map.last_below(2), None);
+        assert_eq!(map.highest_below(5), Some(&(2, 4)));
+        assert_eq!(map.highest_below(6), Some(&(5, 10)));
+        assert_eq!(map.highest_below(2), None);
         assert_eq!(map.values_from_term_mut(6).map(|value| *value).collect::<Vec<_>>(), [18, 1 << 63]);
     }
 }

@@ -11,7 +11,7 @@ use crate::types::Index;
 pub(crate) enum CommitStatus {
     /// All entries that the node committed were already in the cluster's committed log.
     AlreadyCommitted,
-    /// The committed log became longer by this many entries.
+    /// The node's commit added this many entries to the cluster's committed log.
     NewlyCommitted(u64),
     /// The node's log differs from the committed log.
     Conflicting,
@@ -67,7 +67,7 @@ impl CommittedLog {
         if index <= last_index {
             return CommitStatus::AlreadyCommitted;
         }
-        self.0.copy_up_to(log, index);
+        self.0.extend_from_log(log, index);
         CommitStatus::NewlyCommitted(index - last_index)
     }
 }

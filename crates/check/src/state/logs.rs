@@ -1,9 +1,9 @@
-//! One node's log as prefix hashes: the in-memory log as of the last observation, and the durable
-//! log.
+//! The checker's copy of one node's log, stored as prefix hashes: the in-memory log as of the end
+//! of the node's last step, and the durable log.
 //!
-//! The checkers need both to answer two questions: is an acknowledged entry durable, and did a node
-//! recover the log that it had? The prefix that both logs share is stored once, so after a restart
-//! only the entries beyond it are read again, never the whole log.
+//! The checkers need both to answer two questions: is an acknowledged entry durable, and did a
+//! node recover the log that it had? The prefix that both logs share is stored once, so after a
+//! restart only the entries beyond it are read again, never the whole log.
 
 use crate::observe::{Observation, Observe};
 use crate::state::prefix_hashes::{PrefixHash, PrefixHashes, extend_prefix_hash};
@@ -94,8 +94,9 @@ impl TrackedLog {
         from_index <= previous_last_index
     }
 
-    /// Returns true if the disk's log ends at `last_index` after `suffix` is written. False if `suffix` would leave a gap.
-    pub(crate) fn ends_at_after_write(&self, suffix: Option<(Index, &[Entry])>, last_index: Index) -> bool {
+    /// Returns true if the durable log would end at `last_index` after writing `suffix` (a first
+    /// index and its entries). Returns false if the write would leave a gap.
+    pub(crate) fn write_would_end_at(&self, suffix: Option<(Index, &[Entry])>, last_index: Index) -> bool {
         match suffix {
             None => self.last_durable_index() == last_index,
             Some((from_index, entries)) => {
@@ -125,19 +126,19 @@ impl TrackedLog {
         std::mem::replace(&mut self.snapshot, snapshot) != snapshot
     }
 
-    /// Replaces the in-memory log after `from_index` with these prefix hashes. The entries up to `from_index` are
+    /// Replaces the in-memory log after `keep_up_to` with these prefix hashes. The entries up to `keep_up_to` are
     /// kept.
-    pub(crate) fn replace_memory_suffix(&mut self, from_index: Index, prefix_hashes: &[PrefixHash]) {
-        self.detach_disk_suffix(from_index);
-        self.in_memory.truncate(from_index);
+    pub(crate) fn replace_memory_suffix(&mut self, keep_up_to: Index, prefix_hashes: &[PrefixHash]) {
+        self.unshare_entries_after(keep_up_to);
+        self.in_memory.truncate(keep_up_to);
         self.in_memory.extend(prefix_hashes.iter().copied());
         self.extend_shared_prefix();
     }
 
-    /// Sets the durable log to the in-memory log up to `from_index`, followed by these prefix hashes, which
+    /// Sets the durable log to the in-memory log up to `keep_up_to`, followed by these prefix hashes, which
     /// must differ from those in memory.
-    pub(crate) fn replace_disk_suffix(&mut self, from_index: Index, prefix_hashes: &[PrefixHash]) {
-        self.common_index = from_index;
+    pub(crate) fn replace_disk_suffix(&mut self, keep_up_to: Index, prefix_hashes: &[PrefixHash]) {
+        self.common_index = keep_up_to;
         self.disk_only_hashes.clear();
         self.disk_only_hashes.extend(prefix_hashes);
     }
@@ -155,10 +156,10 @@ impl TrackedLog {
         mut on_entry: impl FnMut(Index, Entry, PrefixHash),
     ) -> Option<LogChange> {
         let snapshot_index = replica.snapshot().0;
-        self.pad_to(snapshot_index.min(last_index));
+        self.pad_memory_log(snapshot_index.min(last_index));
         let previous_last_index = self.in_memory.last_index();
         let mut index = from_index.max(snapshot_index.saturating_add(1));
-        // A replica may report too low an index, so skip the entries that did not really change.
+        // The node may report a first changed index that is too low, so skip the unchanged entries.
         while index <= last_index.min(previous_last_index) {
             let prefix_hash = self.in_memory.hash_with_next_entry(index - 1, replica.entry(index));
             if Some(prefix_hash) != self.in_memory.hash_at(index) {
@@ -171,7 +172,7 @@ impl TrackedLog {
         }
         let log_change = LogChange { from_index: index, previous_last_index };
         // The disk keeps the old entries until it is overwritten too, so save their prefix hashes first.
-        self.detach_disk_suffix(index - 1);
+        self.unshare_entries_after(index - 1);
         self.in_memory.truncate(index - 1);
         while index <= last_index {
             let entry = replica.entry(index);
@@ -186,8 +187,8 @@ impl TrackedLog {
     /// the index from which the log must be read.
     pub(crate) fn validate_reported_change(&self, state: &Observation) -> ReportedLogChange {
         let last_index = self.in_memory.last_index();
-        // If the log's length changed, the index just past the shorter length changed, whatever the node
-        // reports.
+        // A log that grew or shrank has changed at the first index that only the longer version has,
+        // whatever the node reports.
         let index_past_shorter_log = last_index.min(state.last_index) + 1;
         let reported_first_changed_index = state.changed_from.unwrap_or(Index::MAX).max(1);
         ReportedLogChange {
@@ -203,15 +204,15 @@ impl TrackedLog {
 
     /// Pads the log up to `last_index` with placeholder entries that no other log has. This is needed if a
     /// replica has a snapshot that matches no observed log.
-    fn pad_to(&mut self, last_index: Index) {
+    fn pad_memory_log(&mut self, last_index: Index) {
         while self.in_memory.last_index() < last_index {
             self.in_memory.push(Entry { term: 0, command: None });
         }
     }
 
-    /// Moves the shared prefix hashes after `last_index` to the disk-only part. Call this before changing the
-    /// in-memory log after that index.
-    fn detach_disk_suffix(&mut self, last_index: Index) {
+    /// Copies the hashes of the durable entries after `last_index` from the in-memory log to
+    /// `disk_only_hashes`. Call this before changing those entries in memory, or their hashes are lost.
+    fn unshare_entries_after(&mut self, last_index: Index) {
         while self.common_index > last_index {
             self.disk_only_hashes.push_front(
                 self.in_memory.hash_at(self.common_index).expect("memory reaches up to where both agree"),
@@ -238,7 +239,7 @@ impl TrackedLog {
 pub(crate) struct ReportedLogChange {
     /// The lowest index that must be read.
     pub(crate) from_index: Index,
-    /// False if the length of the log proves a change below the reported index.
+    /// False if the log's new length proves that it changed below the index that the node reported.
     pub(crate) is_consistent_with_length: bool,
     /// False if implausibly many entries changed, so that reading them could exhaust memory.
     pub(crate) has_plausible_size: bool,
@@ -250,7 +251,7 @@ mod tests {
     use proptest::prelude::*;
     use proptest::test_runner::RngSeed;
 
-    /// A log that is stored in full, and the number of its entries that a snapshot covers.
+    /// A plain copy of a log, compacted entries included, with which the tests compare `TrackedLog`.
     #[derive(Clone, Debug, Default)]
     struct ReferenceLog {
         entries: Vec<Entry>,
@@ -289,9 +290,9 @@ mod tests {
             kept_count
         }
 
-        /// Replaces the whole log by a snapshot of another log, followed by the entries of `tail_terms`.
-        fn install_snapshot(&mut self, terms: &[u64], tail_terms: &[u64]) {
-            self.entries = entries_with_terms(terms).chain(entries_with_terms(tail_terms)).collect();
+        /// Replaces the whole log by a snapshot of another log, followed by the entries of `suffix_terms`.
+        fn install_snapshot(&mut self, terms: &[u64], suffix_terms: &[u64]) {
+            self.entries = entries_with_terms(terms).chain(entries_with_terms(suffix_terms)).collect();
             self.compacted_count = terms.len();
         }
     }
@@ -328,8 +329,8 @@ mod tests {
             1 => (0..9_usize, terms()).prop_map(|(from_index, terms)| LogEvent::WriteDisk(from_index, terms)),
             3 => (0..9_usize).prop_map(LogEvent::SyncToDisk),
             1 => (0..9_usize).prop_map(LogEvent::CompactMemory),
-            1 => (terms(), terms()).prop_map(|(terms, tail_terms)| LogEvent::PersistSnapshot(terms, tail_terms)),
-            1 => (terms(), terms()).prop_map(|(terms, tail_terms)| LogEvent::InstallSnapshot(terms, tail_terms)),
+            1 => (terms(), terms()).prop_map(|(terms, suffix_terms)| LogEvent::PersistSnapshot(terms, suffix_terms)),
+            1 => (terms(), terms()).prop_map(|(terms, suffix_terms)| LogEvent::InstallSnapshot(terms, suffix_terms)),
             1 => Just(LogEvent::Restart),
         ]
     }
@@ -367,8 +368,8 @@ mod tests {
                 LogEvent::CompactMemory(last_index) => {
                     memory.compacted_count = last_index.min(memory.entries.len()).max(memory.compacted_count)
                 }
-                LogEvent::PersistSnapshot(terms, tail_terms) => self.write_snapshot(&terms, &tail_terms),
-                LogEvent::InstallSnapshot(terms, tail_terms) => {
+                LogEvent::PersistSnapshot(terms, suffix_terms) => self.write_snapshot(&terms, &suffix_terms),
+                LogEvent::InstallSnapshot(terms, suffix_terms) => {
                     let snapshot_hashes = prefix_hashes_of(&entries_with_terms(&terms).collect::<Vec<_>>());
                     let from_index =
                         log.in_memory.common_index(&snapshot_hashes, snapshot_hashes.last_index());
@@ -376,7 +377,7 @@ mod tests {
                         from_index,
                         snapshot_hashes.hashes_between(from_index, snapshot_hashes.last_index()),
                     );
-                    memory.install_snapshot(&terms, &tail_terms);
+                    memory.install_snapshot(&terms, &suffix_terms);
                     return memory.compacted_count + 1;
                 }
                 LogEvent::Restart => {
@@ -389,14 +390,14 @@ mod tests {
         }
 
         /// Persists a snapshot in the same way as `Checks::on_durable_snapshot`.
-        fn write_snapshot(&mut self, terms: &[u64], tail_terms: &[u64]) {
+        fn write_snapshot(&mut self, terms: &[u64], suffix_terms: &[u64]) {
             let snapshot_hashes = prefix_hashes_of(&entries_with_terms(terms).collect::<Vec<_>>());
             let from_index = self.log.in_memory.common_index(&snapshot_hashes, snapshot_hashes.last_index());
             self.log.replace_disk_suffix(
                 from_index,
                 snapshot_hashes.hashes_between(from_index, snapshot_hashes.last_index()),
             );
-            self.disk.install_snapshot(terms, tail_terms);
+            self.disk.install_snapshot(terms, suffix_terms);
             self.log.write_durable(snapshot_hashes.last_index() + 1, &self.disk.entries[terms.len()..]);
         }
     }

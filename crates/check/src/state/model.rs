@@ -41,16 +41,16 @@ impl KeyValueModel {
         outcome.result
     }
 
-    /// The value of a key after the entry at `index`.
+    /// The last version of `key` written at or before log index `index`; value 0 if there is none.
     #[inline]
     pub(crate) fn version_at(&self, key: u32, index: Index) -> ValueVersion {
         let versions = self.versions_by_key.get(&key).map_or(&[][..], Vec::as_slice);
-        let version_count = match versions.last() {
+        let visible_count = match versions.last() {
             // Most reads are of the latest version, and need no binary search.
             Some(latest_version) if latest_version.index <= index => versions.len(),
             Some(_) | None => versions.partition_point(|version| version.index <= index),
         };
-        version_count
+        visible_count
             .checked_sub(1)
             .map_or(ValueVersion { index: 0, value: 0 }, |position| versions[position])
     }

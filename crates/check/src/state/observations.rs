@@ -7,7 +7,7 @@ use crate::state::commits::CommitAdvance;
 use crate::state::logs::LogChange;
 use crate::types::{At, NodeId, Term};
 
-/// The state kept for a node between two observations.
+/// The state that the checker last read from a node, kept for comparison after its next step.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct LastObservation {
     /// The last observation since the node started, or the default before its first one.
@@ -40,7 +40,7 @@ impl ObservedNodes {
     }
 
     /// Forgets a node's last observation, because the node crashed or starts again.
-    pub(crate) fn forget_node(&mut self, node: NodeId) {
+    pub(crate) fn clear_observation(&mut self, node: NodeId) {
         self.last_observed[node.slot()] = LastObservation::default();
         self.leader_mask &= !node.bit();
         self.running_mask &= !node.bit();
@@ -76,7 +76,7 @@ impl ObservedNodes {
 /// The state of a node before and after a step.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ObservedStep {
-    /// The step that was observed.
+    /// The node, step number and virtual time of this step.
     pub(crate) at: At,
     /// The node's state before the step; the default state in its first step after a start.
     pub(crate) before: Observation,

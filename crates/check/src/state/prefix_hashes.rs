@@ -95,13 +95,13 @@ impl PrefixHashes {
         &self.0[from_index as usize + 1..=last_index as usize]
     }
 
-    /// Extends the log with entries that are given by their prefix hashes.
+    /// Appends one prefix hash for each new entry, in log order.
     pub(crate) fn extend(&mut self, hashes: impl IntoIterator<Item = PrefixHash>) {
         self.0.extend(hashes);
     }
 
     /// Copies the entries of `other` after the end of this log, up to `last_index`. `other` must reach `last_index`.
-    pub(crate) fn copy_up_to(&mut self, other: &Self, last_index: Index) {
+    pub(crate) fn extend_from_log(&mut self, other: &Self, last_index: Index) {
         for &prefix_hash in &other.0[self.0.len()..=last_index as usize] {
             self.0.push(prefix_hash);
         }
@@ -158,7 +158,7 @@ mod tests {
     fn copied_and_truncated_log_keeps_the_same_prefix_hashes() {
         let source = prefix_hashes_of(&[(1, 0), (1, 1), (2, 2)]);
         let mut log = prefix_hashes_of(&[(1, 0)]);
-        log.copy_up_to(&source, 3);
+        log.extend_from_log(&source, 3);
         assert_eq!(log.hash_at(3), source.hash_at(3));
         log.truncate(1);
         assert_eq!((log.last_index(), log.hash_at(1), log.hash_at(2)), (1, source.hash_at(1), None));
@@ -193,10 +193,10 @@ mod tests {
             prop_assert_eq!(other_hashes.hashes_between(common_index, last_index as Index), &expected_hashes[..]);
             hashes.truncate(common_index);
             hashes.extend(expected_hashes);
-            let all_hashes = |log: &PrefixHashes| (0..=last_index as Index + 1).map(|index| log.hash_at(index)).collect::<Vec<_>>();
+            let hashes_by_index = |log: &PrefixHashes| (0..=last_index as Index + 1).map(|index| log.hash_at(index)).collect::<Vec<_>>();
             let mut truncated_hashes = other_hashes.clone();
             truncated_hashes.truncate(last_index as Index);
-            prop_assert_eq!(all_hashes(&hashes), all_hashes(&truncated_hashes));
+            prop_assert_eq!(hashes_by_index(&hashes), hashes_by_index(&truncated_hashes));
         }
     }
 }

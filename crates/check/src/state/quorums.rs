@@ -13,9 +13,10 @@ pub(crate) struct QuorumTracker {
     /// Whether membership changes are enabled.
     pub(crate) has_dynamic_membership: bool,
     pub(crate) sizes: QuorumSizes,
-    /// The configuration whose quorum validated the most recent commit.
+    /// The configuration in which the most recently committed entry was durable on a quorum.
     last_commit_config: Membership,
-    /// The last configuration in the committed log. It becomes active again if later ones are lost.
+    /// The last configuration in the committed log. Nodes fall back to it if later, uncommitted
+    /// configuration entries are truncated.
     committed_config: Membership,
     /// The second-to-last configuration in the committed log.
     previous_committed_config: Membership,
@@ -103,7 +104,7 @@ impl QuorumTracker {
     }
 
     /// The node's active configuration.
-    pub(crate) fn config_of(&self, node: NodeId) -> Membership {
+    pub(crate) fn active_config(&self, node: NodeId) -> Membership {
         self.active_configs[node.slot()][0]
     }
 
@@ -175,7 +176,8 @@ impl QuorumTracker {
                     || self.sizes.is_commit_quorum(self.last_commit_config, durable_nodes | !self.committed_config.all_nodes()))
     }
 
-    /// Returns true if these nodes are a commit quorum in any configuration that is still tracked.
+    /// Returns true if the nodes in `node_mask` are a commit quorum in any configuration that this
+    /// tracker still remembers.
     #[inline]
     pub(crate) fn is_quorum_in_any_config(&self, node_mask: u64) -> bool {
         self.is_still_durable(node_mask)
@@ -201,7 +203,7 @@ impl QuorumTracker {
         node_mask: u64,
     ) -> (usize, usize) {
         self.count_voters_in(
-            if is_leader { self.config_of(node) } else { self.last_commit_config },
+            if is_leader { self.active_config(node) } else { self.last_commit_config },
             node_mask,
         )
     }

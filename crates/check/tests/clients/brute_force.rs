@@ -5,23 +5,23 @@ use super::Call;
 use std::collections::BTreeMap;
 
 /// Whether the calls have a linearizable order. All keys are checked together, not one by one.
-pub(crate) fn has_legal_order(calls: &[Call]) -> bool {
-    can_extend_to_legal_order(calls, &mut Vec::new())
+pub(crate) fn has_linearization(calls: &[Call]) -> bool {
+    extends_to_linearization(calls, &mut Vec::new())
 }
 
 /// Whether `order`, a sequence of indexes into `calls`, is a prefix of a valid linearization.
-fn can_extend_to_legal_order(calls: &[Call], order: &mut Vec<usize>) -> bool {
+fn extends_to_linearization(calls: &[Call], order: &mut Vec<usize>) -> bool {
     if !is_legal_order(calls, order) {
         return false;
     }
-    let is_unplaced = |call_index: &usize| !order.contains(call_index);
-    let unplaced_calls: Vec<_> = (0..calls.len()).filter(is_unplaced).collect();
-    if unplaced_calls.iter().all(|&call_index| calls[call_index].answered.is_none()) {
+    let is_remaining = |call_index: &usize| !order.contains(call_index);
+    let remaining_calls: Vec<_> = (0..calls.len()).filter(is_remaining).collect();
+    if remaining_calls.iter().all(|&call_index| calls[call_index].answered.is_none()) {
         return true;
     }
-    unplaced_calls.into_iter().any(|call_index| {
+    remaining_calls.into_iter().any(|call_index| {
         order.push(call_index);
-        let is_linearizable = can_extend_to_legal_order(calls, order);
+        let is_linearizable = extends_to_linearization(calls, order);
         order.pop();
         is_linearizable
     })

@@ -60,7 +60,8 @@ struct ClientSession {
 struct PendingOperation {
     command: Command,
     operation: Operation,
-    /// The highest log index that any client had observed when this operation was invoked.
+    /// The highest log index that any client had observed when this operation was invoked. A read
+    /// of an older state would be stale.
     min_visible_index: Index,
     applied_index_and_result: Option<(Index, Value)>,
 }

@@ -1,5 +1,6 @@
-//! Compares three linearizability checkers on client histories: the online checker, which uses the
-//! log order as the linearization; the search in `check_history`; and brute force.
+//! Compares three linearizability checkers on client histories: `Checks`, called the online checker
+//! because it checks each reply against the log order during the run; the search in
+//! `check_history`; and brute force.
 //!
 //! The random histories are linearizable by construction, unless a bug is injected. The search must
 //! accept every history that the online checker accepts.
@@ -7,7 +8,7 @@
 mod brute_force;
 mod cluster;
 
-use brute_force::has_legal_order;
+use brute_force::has_linearization;
 use cluster::{InjectedBug, ModelCluster, RandomAction, RandomCallInput};
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
@@ -72,7 +73,7 @@ proptest! {
     fn linearizability_search_agrees_with_brute_force(inputs in prop::collection::vec(any::<RandomCallInput>(), 0..7)) {
         let calls = cluster::build_calls(&inputs);
         let verdict = check_history(&calls, LINEARIZABILITY_SEARCH_BUDGET);
-        prop_assert_eq!(verdict == HistoryVerdict::Legal, has_legal_order(&calls), "{:?} {:?}", verdict, calls);
+        prop_assert_eq!(verdict == HistoryVerdict::Legal, has_linearization(&calls), "{:?} {:?}", verdict, calls);
         if let HistoryVerdict::Illegal { key, before, stuck: unplaceable_calls, .. } = verdict {
             prop_assert!(!unplaceable_calls.is_empty() && before.len() <= 4);
             let is_call_on_key = |&call: &usize| calls[call].operation.key() == key;

@@ -14,12 +14,12 @@ fn get_operation() -> Operation {
 }
 
 /// The unique value that client 1 writes in its command with sequence number `serial`.
-fn unique_value(serial: u64) -> Value {
+fn value_written_by(serial: u64) -> Value {
     Command::new(0, serial).word()
 }
 
 fn put_operation(serial: u64) -> Operation {
-    Operation::Put { key: 2, value: unique_value(serial) }
+    Operation::Put { key: 2, value: value_written_by(serial) }
 }
 
 /// A cluster in which client 1 has written key 2 at log index 1 and received the reply.
@@ -61,7 +61,7 @@ fn linearizability_accepts_old_value_for_read_concurrent_with_write() {
     harness.reply(1, write, 0);
     harness.reply_to_local_read(3, read, 0, 0);
     let read = harness.invoke(2, get_operation());
-    harness.reply_to_local_read(2, read, unique_value(1), 1);
+    harness.reply_to_local_read(2, read, value_written_by(1), 1);
     harness.assert_no_violation();
     assert!(harness.checks.was_checked(Property::Linearizability));
     assert_eq!(harness.checks.check_history(LINEARIZABILITY_SEARCH_BUDGET), HistoryVerdict::Legal);
@@ -73,7 +73,7 @@ fn linearizability_rejects_read_older_than_earlier_read() {
     let write = harness.invoke(1, put_operation(1));
     harness.apply_with_result(1, 1, write, 0, 11);
     let read = harness.invoke(2, get_operation());
-    harness.reply_to_local_read(1, read, unique_value(1), 1);
+    harness.reply_to_local_read(1, read, value_written_by(1), 1);
     harness.assert_no_violation();
     let read = harness.invoke(3, get_operation());
     harness.reply_to_local_read(2, read, 0, 0);
@@ -88,11 +88,11 @@ fn linearizability_rejects_read_older_than_earlier_read() {
 #[test]
 fn read_at_stale_log_index_is_reported_even_if_value_is_current() {
     let mut harness = cluster_after_one_write();
-    let other_write = harness.invoke(1, Operation::Put { key: 3, value: unique_value(2) });
+    let other_write = harness.invoke(1, Operation::Put { key: 3, value: value_written_by(2) });
     harness.apply_with_result(1, 2, other_write, 0, 12);
     harness.reply(1, other_write, 0);
     let read = harness.invoke(2, get_operation());
-    harness.reply_to_local_read(3, read, unique_value(1), 1);
+    harness.reply_to_local_read(3, read, value_written_by(1), 1);
     let finding = harness.assert_only_violation(Property::LogOrder);
     assert_eq!(
         violation_lines(finding),
@@ -107,7 +107,7 @@ fn read_at_stale_log_index_is_reported_even_if_value_is_current() {
 
 /// Makes n1 apply and commit a second write, to key 3, without replying to the client.
 fn commit_second_write(harness: &mut Harness) {
-    let other_write = harness.invoke(1, Operation::Put { key: 3, value: unique_value(2) });
+    let other_write = harness.invoke(1, Operation::Put { key: 3, value: value_written_by(2) });
     for n in [1, 2] {
         harness.set_durable_log(n, 1, &[(1, 1), (1, 2)]);
     }
@@ -120,7 +120,7 @@ fn read_that_misses_committed_but_unacknowledged_write_is_stale() {
     let mut harness = cluster_after_one_write();
     commit_second_write(&mut harness);
     let read = harness.invoke(2, get_operation());
-    harness.reply_to_local_read(3, read, unique_value(1), 1);
+    harness.reply_to_local_read(3, read, value_written_by(1), 1);
     assert_eq!(
         violation_lines(harness.assert_only_violation(Property::FreshReads)),
         [
@@ -135,9 +135,9 @@ fn read_may_miss_write_committed_after_the_read_began() {
     let mut harness = cluster_after_one_write();
     let read = harness.invoke(2, get_operation());
     commit_second_write(&mut harness);
-    harness.reply_to_local_read(3, read, unique_value(1), 1);
+    harness.reply_to_local_read(3, read, value_written_by(1), 1);
     let read = harness.invoke(2, get_operation());
-    harness.reply_to_local_read(1, read, unique_value(1), 2);
+    harness.reply_to_local_read(1, read, value_written_by(1), 2);
     harness.assert_no_violation();
     assert!(harness.checks.was_checked(Property::FreshReads));
 }
@@ -146,8 +146,8 @@ fn read_may_miss_write_committed_after_the_read_began() {
 fn stale_read_check_does_not_apply_to_reads_through_the_log() {
     let mut harness = cluster_after_one_write();
     let read = harness.invoke(2, get_operation());
-    harness.apply_with_result(1, 2, read, unique_value(1), 11);
-    harness.reply(1, read, unique_value(1));
+    harness.apply_with_result(1, 2, read, value_written_by(1), 11);
+    harness.reply(1, read, value_written_by(1));
     harness.assert_no_violation();
     assert!(!harness.checks.was_checked(Property::FreshReads));
 }
@@ -186,15 +186,15 @@ fn linearizability_rejects_reordered_writes_of_one_client() {
     harness.reply(1, second_write, 0);
     assert_eq!(harness.checks.findings().safety_violation(), None);
     let read = harness.invoke(1, get_operation());
-    harness.apply_with_result(1, 3, read, unique_value(1), 11);
-    harness.reply(1, read, unique_value(1));
+    harness.apply_with_result(1, 3, read, value_written_by(1), 11);
+    harness.reply(1, read, value_written_by(1));
     harness.assert_violated(Property::Linearizability);
 }
 
 #[test]
 fn linearizability_rejects_result_that_contradicts_the_log() {
     let mut harness = cluster_after_one_write();
-    let cas = harness.invoke(2, Operation::CompareAndSet { key: 2, expected: 0, value: unique_value(9) });
+    let cas = harness.invoke(2, Operation::CompareAndSet { key: 2, expected: 0, value: value_written_by(9) });
     harness.apply_with_result(1, 2, cas, 0, 12);
     harness.reply(1, cas, 0);
     assert_eq!(
@@ -210,7 +210,7 @@ fn linearizability_rejects_result_that_contradicts_the_log() {
 fn linearizability_rejects_read_of_unwritten_value() {
     let mut harness = cluster_after_one_write();
     let read = harness.invoke(2, get_operation());
-    harness.reply_to_local_read(2, read, unique_value(7), 1);
+    harness.reply_to_local_read(2, read, value_written_by(7), 1);
     assert_eq!(
         violation_lines(harness.assert_only_violation(Property::Linearizability)),
         [
@@ -241,7 +241,7 @@ fn linearizability_rejects_command_that_no_client_sent() {
 fn linearizability_rejects_read_at_unapplied_index() {
     let mut harness = cluster_after_one_write();
     let read = harness.invoke(2, get_operation());
-    harness.reply_to_local_read(2, read, unique_value(7), u64::MAX);
+    harness.reply_to_local_read(2, read, value_written_by(7), u64::MAX);
     assert_eq!(
         violation_lines(harness.assert_only_violation(Property::Linearizability))[0],
         format!("the read was served at index {}, which no node had applied", u64::MAX)
@@ -271,7 +271,7 @@ fn linearizability_allows_pending_operations_to_apply_late_or_never() {
     let mut harness = cluster_after_one_write();
     let (late_write, unapplied_write) =
         (harness.invoke(2, put_operation(5)), harness.invoke(3, put_operation(6)));
-    for (client, index, result, hash) in [(1, 2, unique_value(1), 11), (4, 4, unique_value(5), 15)] {
+    for (client, index, result, hash) in [(1, 2, value_written_by(1), 11), (4, 4, value_written_by(5), 15)] {
         let read = harness.invoke(client, get_operation());
         harness.apply_with_result(1, index, read, result, hash);
         harness.reply(1, read, result);
@@ -312,7 +312,7 @@ fn retry_that_changes_state_again_violates_exactly_once_semantics() {
 #[test]
 fn retry_with_different_result_violates_exactly_once_semantics() {
     let mut harness = cluster_after_one_write();
-    harness.apply_with_result(1, 2, Command::new(0, 1), unique_value(1), 11);
+    harness.apply_with_result(1, 2, Command::new(0, 1), value_written_by(1), 11);
     assert_eq!(
         violation_lines(harness.assert_only_violation(Property::ExactlyOnce)),
         ["n1 applied c1#1 at index 1 with result 0", "n1 applied c1#1 at index 2 with result c1#1"]
@@ -405,7 +405,7 @@ fn full_log_check_reports_acknowledged_write_overwritten_on_disk() {
     let mut harness = cluster_with_acknowledged_write(&[1, 2], true);
     harness.persist_log(2, 2, &[entry(2, 4)]);
     assert_eq!(harness.checks.findings().safety_violation(), None);
-    harness.audit_full_logs();
+    harness.recheck_full_logs();
     harness.assert_violated(Property::AcknowledgedMeansKept);
 }
 
@@ -416,7 +416,7 @@ fn acknowledged_write_on_quorum_of_crashed_nodes_is_accepted() {
         harness.crash(n);
     }
     harness.wipe_disk(3);
-    harness.audit_full_logs();
+    harness.recheck_full_logs();
     harness.assert_no_violation();
     assert!(harness.checks.was_checked(Property::AcknowledgedMeansKept));
 }
@@ -426,7 +426,7 @@ fn write_durability_check_does_not_run_before_first_client_reply() {
     let mut harness = Harness::new(3);
     harness.set_log(1, 1, &[(1, 1)]);
     harness.crash(1);
-    harness.audit_full_logs();
+    harness.recheck_full_logs();
     assert!(!harness.checks.was_checked(Property::AcknowledgedMeansKept));
 }
 
@@ -438,6 +438,6 @@ fn wiped_node_may_restart_with_empty_state() {
     harness.crash(2);
     harness.wipe_disk(2);
     harness.restart(2, 0, vec![]);
-    harness.audit_full_logs();
+    harness.recheck_full_logs();
     harness.assert_no_violation();
 }

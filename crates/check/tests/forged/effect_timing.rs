@@ -1,10 +1,10 @@
-//! Tests that each effect of a node (such as a client reply or an applied entry) is checked against
-//! the disk contents and the cluster configuration at the time of that effect.
+//! Tests that each visible action of a node (such as replying to a client or applying an entry) is
+//! checked against the disks and the configuration at that moment, not at the end of the step.
 
 use crate::harness::{Harness, append_entries, entries, request_vote, violation_lines, vote_reply};
 use crate::members::{
-    append_config, append_entry, cluster_led_by_n1, joint_config, replicate_log, voter_config,
-    with_initial_config, with_learners,
+    append_config, append_entry, cluster_led_by_n1, cluster_with_config, joint_config, replicate_log,
+    voter_config, with_learners,
 };
 use whitewater_check::checks::Checks;
 use whitewater_check::membership::QuorumSizes;
@@ -24,7 +24,7 @@ fn commit_step_with_effect(emit_effect: impl Fn(&mut Checks, At, Command), fsync
     let command = harness.invoke(1, PUT_OPERATION);
     harness.set_log(1, 1, &[(1, 1)]);
     harness.set_durable_log(2, 1, &[(1, 1)]);
-    let at = harness.next_step(1);
+    let at = harness.next_event_at(1);
     for is_fsync in [fsyncs_first, !fsyncs_first] {
         match is_fsync {
             true => harness.checks.on_durable(at, None, Some((1, &entries(&[(1, 1)])))),
@@ -76,8 +76,8 @@ fn applying_or_announcing_commit_requires_entry_durable_on_quorum() {
 
 #[test]
 fn commit_quorum_may_use_configuration_appended_but_not_yet_persisted() {
-    let run_commit = |promotes_learner: bool| {
-        let mut harness = with_initial_config(with_learners(voter_config(&[1, 2]), &[3, 4]));
+    let commit_on_learner = |promotes_learner: bool| {
+        let mut harness = cluster_with_config(with_learners(voter_config(&[1, 2]), &[3, 4]));
         harness.elect(1, 1, &[2]);
         append_entry(&mut harness, 1, None);
         replicate_log(&mut harness, 1, &[3, 4]);
@@ -87,15 +87,15 @@ fn commit_quorum_may_use_configuration_appended_but_not_yet_persisted() {
             leader.log.push(Entry { term: 1, command: members.to_command() });
             (leader.members, leader.first_changed_index) = (Some(members), Some(2));
         }
-        let at = harness.next_step(1);
+        let at = harness.next_event_at(1);
         harness.checks.on_first_apply(at, 1);
         harness.checks.on_suspend(at, &harness.nodes[0]);
         // Learner n4 advances its commit index while the leader is still blocked on its disk.
         harness.commit(4, 1);
         harness
     };
-    run_commit(true).assert_no_violation();
-    run_commit(false).assert_only_violation(Property::CommitDurability);
+    commit_on_learner(true).assert_no_violation();
+    commit_on_learner(false).assert_only_violation(Property::CommitDurability);
 }
 
 #[test]
@@ -104,7 +104,7 @@ fn commit_quorum_may_use_configuration_that_was_compacted_immediately() {
     append_config(&mut harness, 1, joint_config(&[1, 2, 3], &[1]));
     replicate_log(&mut harness, 1, &[2, 3]);
     harness.commit(1, 2);
-    let (at, only_n1_config) = (harness.next_step(1), voter_config(&[1]));
+    let (at, only_n1_config) = (harness.next_event_at(1), voter_config(&[1]));
     harness.checks.on_durable(
         at,
         None,
@@ -113,7 +113,7 @@ fn commit_quorum_may_use_configuration_that_was_compacted_immediately() {
     harness.checks.on_first_apply(at, 3);
     let leader = harness.node(1);
     leader.log.push(Entry { term: 1, command: only_n1_config.to_command() });
-    (leader.snapshot_last, leader.first_changed_index, leader.members) =
+    (leader.last_included, leader.first_changed_index, leader.members) =
         ((3, 1), Some(4), Some(only_n1_config));
     harness.checks.on_suspend(at, &harness.nodes[0]);
     harness.assert_no_violation();
@@ -121,13 +121,13 @@ fn commit_quorum_may_use_configuration_that_was_compacted_immediately() {
 
 #[test]
 fn a_membership_change_is_acknowledged_only_after_its_fsync() {
-    let run_acknowledgement = |fsyncs_first: bool| {
+    let acknowledge_change = |fsyncs_first: bool| {
         let mut harness = cluster_led_by_n1();
         let members = voter_config(&[1, 2]);
         append_config(&mut harness, 1, members);
         let log = harness.node(1).log.clone();
         harness.persist_log(2, 2, &log[1..]);
-        let at = harness.next_step(1);
+        let at = harness.next_event_at(1);
         for is_fsync in [fsyncs_first, !fsyncs_first] {
             match is_fsync {
                 true => harness.checks.on_durable(at, None, Some((2, &log[1..]))),
@@ -138,15 +138,15 @@ fn a_membership_change_is_acknowledged_only_after_its_fsync() {
         harness.checks.on_step(at, &harness.nodes[0]);
         harness
     };
-    run_acknowledgement(true).assert_no_violation();
-    run_acknowledgement(false).assert_only_violation(Property::AcknowledgedMeansKept);
+    acknowledge_change(true).assert_no_violation();
+    acknowledge_change(false).assert_only_violation(Property::AcknowledgedMeansKept);
 }
 
 #[test]
 fn vote_sent_during_leader_fsync_does_not_count_for_election() {
     let mut harness = Harness::new(5);
     harness.gather_votes(1, 1, &[2]);
-    let at = harness.next_step(1);
+    let at = harness.next_event_at(1);
     harness.persist_term(3, 1, Some(1));
     harness.send(3, 1, vote_reply(1, true));
     harness.node(1).role = Role::Leader;
@@ -185,7 +185,7 @@ fn flexible_quorum_sizes_override_majority_quorums() {
         harness.elect(1, 1, voting_nodes);
         (1..=replica_count).for_each(|n| harness.set_durable_log(n, 1, &[(1, 0)]));
         harness.commit(1, 1);
-        harness.audit_full_logs();
+        harness.recheck_full_logs();
         harness
     };
     elect_and_commit(&[2, 3, 4], 2).assert_no_violation();
@@ -210,7 +210,7 @@ fn pre_vote_is_checked_when_granted_not_after_fsync() {
         harness.send(3, 2, message_named("RequestPreVote", None));
         harness.finish_step(3);
         harness.receive(2, 1, append_entries(1, 0, 0));
-        let at = harness.next_step(2);
+        let at = harness.next_event_at(2);
         harness.checks.on_receive(at, NodeId(2), &message_named("RequestPreVote", None));
         harness.checks.on_send(at, NodeId(2), &message_named("RequestPreVoteResponse", Some(true)));
         harness.checks.on_step(At { time: at.time + 1_000_000, ..at }, &harness.nodes[1]);

@@ -13,10 +13,10 @@ use whitewater_check::property::Property;
 use whitewater_check::statement::Changed;
 use whitewater_check::types::{At, NodeId};
 
-/// Runs one complete simulation step on node `n`, during which `emit_effects` reports events.
-fn run_step(harness: &mut Harness, n: u8, emit_effects: impl FnOnce(&mut Checks, At)) {
-    let at = harness.next_step(n);
-    emit_effects(&mut harness.checks, at);
+/// Runs one step on node `n`. The callback `report_events` tells the checker what the node does in it.
+fn run_step(harness: &mut Harness, n: u8, report_events: impl FnOnce(&mut Checks, At)) {
+    let at = harness.next_event_at(n);
+    report_events(&mut harness.checks, at);
     harness.checks.on_step(at, &harness.nodes[at.node.slot()]);
 }
 
@@ -50,7 +50,7 @@ fn with_committed_configs(configs: &[Membership]) -> Harness {
 #[test]
 fn repeated_membership_change_must_commit_before_it_is_acknowledged() {
     let target_config = voter_config(&[1, 2, 3, 4]);
-    let run_acknowledgement = |commit_index| {
+    let acknowledge_change = |commit_index| {
         let mut harness = with_committed_configs(&[target_config, voter_config(&[1, 2, 3])]);
         run_step(&mut harness, 1, |checks, at| checks.on_membership_request(at, target_config));
         append_config(&mut harness, 1, target_config);
@@ -60,11 +60,11 @@ fn repeated_membership_change_must_commit_before_it_is_acknowledged() {
         harness
     };
     assert_violation_contains(
-        &run_acknowledgement(3),
+        &acknowledge_change(3),
         Property::AcknowledgedMeansKept,
         "committed configuration is entry 3",
     );
-    let mut harness = run_acknowledgement(4);
+    let mut harness = acknowledge_change(4);
     harness.crash(2);
     harness.assert_no_violation();
     harness.wipe_disk(2);
@@ -260,7 +260,7 @@ fn read_must_be_confirmed_by_voters_after_it_began() {
         let mut harness = with_committed_configs(&[with_learners(voter_config(&[1, 2, 3]), &[4])]);
         harness.checks.enable_read_checks(NodeId(0), false);
         let command = harness.invoke(1, Operation::Get { key: 0 });
-        let sent_step = harness.next_step(confirming_node).step - reply_age_in_steps;
+        let sent_step = harness.next_event_at(confirming_node).step - reply_age_in_steps;
         run_step(&mut harness, 1, |checks, at| {
             checks.on_deliver(
                 at,
@@ -309,7 +309,7 @@ fn leader_lease_ends_on_election_timeout_or_leadership_transfer() {
 
 /// Delivers a message of type `message_name` from node `from` to node `to`, with no delay.
 fn deliver_message(harness: &mut Harness, from: u8, to: u8, message_name: &str) {
-    let sent_step = harness.next_step(from).step;
+    let sent_step = harness.next_event_at(from).step;
     run_step(harness, to, |checks, at| {
         checks.on_deliver(at, NodeId(from - 1), sent_step, &message_with_name(message_name, None))
     });
@@ -368,10 +368,10 @@ fn follower_that_renewed_leader_lease_must_not_grant_vote() {
 
 #[test]
 fn clearing_voted_for_is_rejected_while_candidate_can_still_win() {
-    let erase_vote = |n, set_up: fn(&mut Harness)| {
+    let clear_voted_for = |n, prepare_cluster: fn(&mut Harness)| {
         let mut harness = Harness::new(5);
         harness.gather_votes(1, 1, &[2]);
-        set_up(&mut harness);
+        prepare_cluster(&mut harness);
         run_step(&mut harness, n, |checks, at| {
             checks.on_receive(at, NodeId(2), &message_with_name("PreVote", None));
             checks.on_pre_vote_side_effect(at.node, Changed::HardState { term: 1, vote: None });
@@ -379,10 +379,10 @@ fn clearing_voted_for_is_rejected_while_candidate_can_still_win() {
         });
         harness
     };
-    assert_violation_contains(&erase_vote(2, |_| {}), Property::OneVoteATerm, "term 1 and no vote");
-    erase_vote(1, |harness| harness.set_role(1, Role::Follower, 1)).assert_no_violation();
-    erase_vote(2, |harness| harness.elect(3, 1, &[4, 5])).assert_no_violation();
-    erase_vote(2, |harness| harness.set_durable_log(2, 1, &[(1, 0)])).assert_no_violation();
+    assert_violation_contains(&clear_voted_for(2, |_| {}), Property::OneVoteATerm, "term 1 and no vote");
+    clear_voted_for(1, |harness| harness.set_role(1, Role::Follower, 1)).assert_no_violation();
+    clear_voted_for(2, |harness| harness.elect(3, 1, &[4, 5])).assert_no_violation();
+    clear_voted_for(2, |harness| harness.set_durable_log(2, 1, &[(1, 0)])).assert_no_violation();
 }
 
 #[test]
@@ -411,7 +411,7 @@ fn restoring_a_snapshot_requires_all_its_chunks() {
         let whole_snapshot =
             MessageInfo { kind: Kind::InstallSnapshot, prev_log_index: 2, ..MessageInfo::default() };
         for &chunk in chunks {
-            let at = harness.next_step(2);
+            let at = harness.next_event_at(2);
             match chunk {
                 CRASH_EVENT => harness.crash(2),
                 WHOLE_SNAPSHOT => harness.checks.on_deliver(at, NodeId(0), 0, &whole_snapshot),

@@ -1,4 +1,4 @@
-//! A harness that feeds handwritten traces to `Checks`, using fake nodes whose state the test sets.
+//! A harness that feeds handwritten events to `Checks`, using fake nodes whose state the test sets.
 
 use whitewater_check::checks::{Checks, StateMachineState};
 use whitewater_check::finding::Finding;
@@ -18,7 +18,7 @@ pub(crate) struct FakeNode {
     /// The whole log, including compacted entries. Reading a compacted entry panics.
     pub(crate) log: Vec<Entry>,
     /// The index and term of the last entry that the snapshot covers.
-    pub(crate) snapshot_last: (Index, Term),
+    pub(crate) last_included: (Index, Term),
     /// If set, the node reports this value as its last log index instead of the real one.
     pub(crate) last_index_override: Option<Index>,
     /// The lowest log index that changed since the checker last observed the node.
@@ -43,12 +43,12 @@ impl Observe for FakeNode {
     }
 
     fn entry(&self, index: Index) -> Entry {
-        assert!(index > self.snapshot_last.0, "nobody has [{index}] any more");
+        assert!(index > self.last_included.0, "nobody has [{index}] any more");
         self.log[index as usize - 1]
     }
 
     fn snapshot(&self) -> (Index, Term) {
-        self.snapshot_last
+        self.last_included
     }
 
     fn seen(&mut self) {
@@ -114,25 +114,26 @@ impl Harness {
     }
 
     /// Advances the step counter, and returns the time and step number for an event on node `n`.
-    pub(crate) fn next_step(&mut self, n: u8) -> At {
+    pub(crate) fn next_event_at(&mut self, n: u8) -> At {
         self.current_step += 1;
         At { time: u64::from(self.current_step) * 1000, step: self.current_step, node: NodeId(n - 1) }
     }
 
     pub(crate) fn start(&mut self, n: u8) {
-        let at = self.next_step(n);
+        let at = self.next_event_at(n);
         self.checks.on_start(at, &self.nodes[usize::from(n) - 1]);
         self.node(n).seen();
     }
 
+    /// Ends a step of node `n`, so that the checker reads and checks the node's current state.
     pub(crate) fn finish_step(&mut self, n: u8) {
-        let at = self.next_step(n);
+        let at = self.next_event_at(n);
         self.checks.on_step(at, &self.nodes[usize::from(n) - 1]);
         self.node(n).seen();
     }
 
     pub(crate) fn crash(&mut self, n: u8) {
-        let at = self.next_step(n);
+        let at = self.next_event_at(n);
         self.checks.on_crash(at);
     }
 
@@ -143,12 +144,12 @@ impl Harness {
     }
 
     pub(crate) fn persist_term(&mut self, n: u8, term: Term, vote: Option<u8>) {
-        let at = self.next_step(n);
+        let at = self.next_event_at(n);
         self.checks.on_durable(at, Some((term, vote.map(|vote| NodeId(vote - 1)))), None);
     }
 
     pub(crate) fn persist_log(&mut self, n: u8, first_index: Index, entries: &[Entry]) {
-        let at = self.next_step(n);
+        let at = self.next_event_at(n);
         self.checks.on_durable(at, None, Some((first_index, entries)));
     }
 
@@ -160,7 +161,7 @@ impl Harness {
         last_included: (Index, Term),
         log_suffix: &[(Term, u64)],
     ) {
-        let at = self.next_step(n);
+        let at = self.next_event_at(n);
         let log_suffix = entries(log_suffix);
         self.checks.on_durable_snapshot(
             at,
@@ -173,7 +174,7 @@ impl Harness {
     /// Node `n` restores a snapshot that covers the log up to `index`. The restored state machine has
     /// the given applied index and state hash.
     pub(crate) fn restore_snapshot(&mut self, n: u8, index: Index, applied_index: Index, state_hash: u64) {
-        let at = self.next_step(n);
+        let at = self.next_event_at(n);
         self.checks.on_snapshot_restore(
             at,
             index,
@@ -182,12 +183,12 @@ impl Harness {
     }
 
     pub(crate) fn send(&mut self, n: u8, to: u8, message: MessageInfo) {
-        let at = self.next_step(n);
+        let at = self.next_event_at(n);
         self.checks.on_send(at, NodeId(to - 1), &message);
     }
 
     pub(crate) fn receive(&mut self, n: u8, from: u8, message: MessageInfo) {
-        let at = self.next_step(n);
+        let at = self.next_event_at(n);
         self.checks.on_receive(at, NodeId(from - 1), &message);
     }
 
@@ -197,7 +198,7 @@ impl Harness {
         while self.invocation_counts.first().is_none_or(|&invocation_count| invocation_count < serial) {
             self.invoke(1, Operation::Put { key: 1, value: serial });
         }
-        let at = self.next_step(n);
+        let at = self.next_event_at(n);
         self.checks.on_apply(at, index, entry(0, serial).command, 0, state_hash);
     }
 
@@ -207,7 +208,7 @@ impl Harness {
         self.invocation_counts.resize(self.invocation_counts.len().max(client + 1), 0);
         self.invocation_counts[client] += 1;
         let command = Command::new(client_number - 1, self.invocation_counts[client]);
-        let at = self.next_step(1);
+        let at = self.next_event_at(1);
         self.checks.on_invoke(at, command, operation);
         command
     }
@@ -221,24 +222,24 @@ impl Harness {
         result: Value,
         state_hash: u64,
     ) {
-        let at = self.next_step(n);
+        let at = self.next_event_at(n);
         self.checks.on_apply(at, index, Some(command), result, state_hash);
     }
 
     /// Node `n` answers a client.
     pub(crate) fn reply(&mut self, n: u8, command: Command, result: Value) {
-        let at = self.next_step(n);
+        let at = self.next_event_at(n);
         self.checks.on_response(at, command, result, None);
     }
 
     /// Node `n` serves a read from its state machine as of log index `read_index`, bypassing the log.
     pub(crate) fn reply_to_local_read(&mut self, n: u8, command: Command, result: Value, read_index: Index) {
-        let at = self.next_step(n);
+        let at = self.next_event_at(n);
         self.checks.on_response(at, command, result, Some(read_index));
     }
 
     pub(crate) fn wipe_disk(&mut self, n: u8) {
-        let at = self.next_step(n);
+        let at = self.next_event_at(n);
         self.checks.on_wipe(at);
     }
 
@@ -260,7 +261,7 @@ impl Harness {
     /// Node `n` compacts its log up to `index`. The checker then observes the node.
     pub(crate) fn compact(&mut self, n: u8, index: Index) {
         let node = self.node(n);
-        (node.snapshot_last, node.first_changed_index) =
+        (node.last_included, node.first_changed_index) =
             ((index, node.log[index as usize - 1].term), Some(index + 1));
         self.finish_step(n);
     }
@@ -303,8 +304,8 @@ impl Harness {
     }
 
     /// Makes the checker reread the whole log of every node, to find changes that were not reported.
-    pub(crate) fn audit_full_logs(&mut self) {
-        let at = self.next_step(1);
+    pub(crate) fn recheck_full_logs(&mut self) {
+        let at = self.next_event_at(1);
         let replicas: Vec<_> =
             self.nodes.iter().enumerate().map(|(i, node)| (NodeId(i as u8), node)).collect();
         self.checks.audit(at, &replicas);

@@ -25,7 +25,7 @@ fn implausible_last_index_is_reported_without_reading_the_log() {
                 violation_lines(finding)[1],
                 format!("n1 reports an implausibly high last log index, {last_index}")
             );
-            harness.audit_full_logs();
+            harness.recheck_full_logs();
         }
     }
 }
@@ -51,7 +51,7 @@ fn commit_index_past_log_end_is_reported_and_ignored() {
     harness.assert_only_violation(Property::Monotonicity);
     harness.commit(2, 1);
     harness.elect(2, 5, &[3]);
-    harness.audit_full_logs();
+    harness.recheck_full_logs();
     harness.assert_only_violation(Property::Monotonicity);
 }
 
@@ -95,7 +95,7 @@ fn terms_near_u64_max_do_not_crash_the_checker() {
         harness.send(3, 1, vote_reply(term, true));
         harness.set_role(3, Role::Leader, term);
     }
-    harness.audit_full_logs();
+    harness.recheck_full_logs();
     harness.assert_violated(Property::TermsGoUp);
 }
 
@@ -201,68 +201,72 @@ fn checker_does_not_panic_on_random_events() {
 }
 
 fn feed_random_events(mut harness: Harness) {
-    let mut random = RandomNode(1);
+    let mut random_node = RandomNode(1);
     for _ in 0..20_000 {
-        let n = (random.next_u64() % 5) as u8 + 1;
-        let at = harness.next_step(n);
-        let peer = NodeId(random.next_u64() as u8);
+        let n = (random_node.next_u64() % 5) as u8 + 1;
+        let at = harness.next_event_at(n);
+        let peer = NodeId(random_node.next_u64() as u8);
         let message = MessageInfo {
-            kind: MESSAGE_KINDS[(random.next_u64() % 5) as usize],
-            term: random.next_u64(),
-            granted: Some(random.next_u64().is_multiple_of(2)),
-            acknowledged: Some(random.next_u64()),
-            commit_index: Some(random.next_u64()),
-            prev_log_index: random.next_u64(),
-            entries: random.next_u64() as u32,
+            kind: MESSAGE_KINDS[(random_node.next_u64() % 5) as usize],
+            term: random_node.next_u64(),
+            granted: Some(random_node.next_u64().is_multiple_of(2)),
+            acknowledged: Some(random_node.next_u64()),
+            commit_index: Some(random_node.next_u64()),
+            prev_log_index: random_node.next_u64(),
+            entries: random_node.next_u64() as u32,
         };
-        let log_suffix = [random.entry(1), random.entry(2)];
-        match random.next_u64() % 18 {
-            0 => harness.checks.on_start(at, &random),
+        let log_suffix = [random_node.entry(1), random_node.entry(2)];
+        match random_node.next_u64() % 18 {
+            0 => harness.checks.on_start(at, &random_node),
             1 => harness.checks.on_crash(at),
             2 => harness.checks.on_durable(
                 at,
-                Some((random.next_u64(), Some(peer))),
-                Some((random.next_u64(), &log_suffix)),
+                Some((random_node.next_u64(), Some(peer))),
+                Some((random_node.next_u64(), &log_suffix)),
             ),
             3 => harness.checks.on_apply(
                 at,
-                random.next_u64(),
+                random_node.next_u64(),
                 log_suffix[0].command,
-                random.next_u64(),
-                random.next_u64(),
+                random_node.next_u64(),
+                random_node.next_u64(),
             ),
             5 => harness.checks.on_response(
                 at,
                 log_suffix[1].command.expect("it has one"),
-                random.next_u64(),
-                Some(random.next_u64()),
+                random_node.next_u64(),
+                Some(random_node.next_u64()),
             ),
             6 => harness.checks.on_wipe(at),
             7 => {
-                harness
-                    .invoke(1, Operation::Append { key: random.next_u64() as u32, value: random.next_u64() });
+                harness.invoke(
+                    1,
+                    Operation::Append { key: random_node.next_u64() as u32, value: random_node.next_u64() },
+                );
             }
-            4 => harness.checks.audit(at, &[(NodeId(0), &random), (NodeId(1), &random)]),
+            4 => harness.checks.audit(at, &[(NodeId(0), &random_node), (NodeId(1), &random_node)]),
             8..11 => harness.checks.on_send(at, peer, &message),
             11 => harness.checks.on_receive(at, peer, &message),
             12 => {
-                let log_write =
-                    random.next_u64().is_multiple_of(2).then(|| (random.next_u64(), &log_suffix[..]));
+                let log_write = random_node
+                    .next_u64()
+                    .is_multiple_of(2)
+                    .then(|| (random_node.next_u64(), &log_suffix[..]));
                 harness.checks.on_durable_snapshot(
                     at,
-                    (random.next_u64(), random.next_u64()),
+                    (random_node.next_u64(), random_node.next_u64()),
                     log_write,
                     &log_suffix,
                 );
             }
             13 => harness.checks.on_snapshot_restore(
                 at,
-                random.next_u64(),
-                StateMachineState { applied: random.next_u64(), hash: random.next_u64() },
+                random_node.next_u64(),
+                StateMachineState { applied: random_node.next_u64(), hash: random_node.next_u64() },
             ),
-            _ => harness.checks.on_step(at, &random),
+            _ => harness.checks.on_step(at, &random_node),
         }
-        random.next_u64();
+        random_node.next_u64();
     }
     assert!(harness.checks.findings().safety_violation().is_some());
     for violation in harness.checks.findings().invariant_violations() {
@@ -292,7 +296,7 @@ fn checker_reset_clears_all_state_of_previous_run() {
     }
     next_run.commit(2, 1);
     next_run.apply(2, 1, 7, 7);
-    next_run.audit_full_logs();
+    next_run.recheck_full_logs();
     next_run.assert_no_violation();
 }
 
@@ -319,6 +323,6 @@ fn checker_supports_cluster_of_63_voters() {
     harness.set_role(1, Role::Leader, 1);
     *harness.node(63) = FakeNode { term: 1, ..FakeNode::default() };
     harness.finish_step(63);
-    harness.audit_full_logs();
+    harness.recheck_full_logs();
     harness.assert_no_violation();
 }

@@ -8,7 +8,7 @@ use whitewater_check::observe::{Kind, MessageInfo, Role};
 use whitewater_check::property::Property;
 
 #[test]
-fn election_quorum_check_rejects_vote_counted_twice() {
+fn election_that_counts_a_vote_twice_is_rejected() {
     let mut harness = Harness::new(5);
     harness.gather_votes(1, 2, &[2]);
     harness.send(2, 1, vote_reply(2, true));
@@ -24,7 +24,7 @@ fn election_quorum_check_rejects_vote_counted_twice() {
 }
 
 #[test]
-fn election_quorum_check_rejects_votes_from_earlier_term() {
+fn election_with_votes_from_earlier_term_is_rejected() {
     let mut harness = Harness::new(3);
     harness.gather_votes(1, 1, &[2]);
     harness.persist_term(1, 2, Some(1));
@@ -34,14 +34,14 @@ fn election_quorum_check_rejects_votes_from_earlier_term() {
 }
 
 #[test]
-fn election_quorum_check_rejects_half_of_even_cluster() {
+fn election_by_exactly_half_of_the_voters_is_rejected() {
     let mut harness = Harness::new(4);
     harness.elect(1, 1, &[2]);
     harness.assert_only_violation(Property::ElectedByAQuorum);
 }
 
 #[test]
-fn election_quorum_check_does_not_count_refused_votes() {
+fn refused_votes_do_not_count_towards_election_quorum() {
     let mut harness = Harness::new(3);
     harness.gather_votes(1, 1, &[]);
     harness.persist_term(2, 1, None);
@@ -95,7 +95,7 @@ fn conflicting_entries_do_not_count_towards_commit_quorum() {
 }
 
 #[test]
-fn commit_durability_rejects_follower_committing_unreplicated_entry() {
+fn follower_committing_an_unreplicated_entry_is_rejected() {
     let mut harness = Harness::new(3);
     for n in [1, 2] {
         harness.set_durable_log(n, 1, &[(1, 0)]);
@@ -108,7 +108,7 @@ fn commit_durability_rejects_follower_committing_unreplicated_entry() {
 }
 
 #[test]
-fn commit_durability_rejects_truncating_a_committed_entry() {
+fn truncating_a_committed_entry_is_rejected() {
     let mut harness = Harness::new(3);
     harness.elect(1, 1, &[2]);
     for n in [1, 2] {
@@ -333,7 +333,7 @@ fn sending_replies_after_fsync_is_accepted() {
 }
 
 #[test]
-fn append_ack_is_not_checked_if_node_crashes_before_being_observed() {
+fn append_ack_is_not_checked_if_node_crashes_in_same_step() {
     let mut harness = Harness::new(3);
     harness.persist_term(2, 1, None);
     harness.send(2, 1, append_ack(1, 1));
@@ -408,10 +408,10 @@ fn match_index_must_not_decrease_or_reach_next_index() {
         harness.send(1, 2, append_entries(1, 0, 0));
         harness.finish_step(1);
         assert_eq!(violation_lines(harness.assert_only_violation(Property::Monotonicity)), expected_lines);
-        let mut audited_harness = leader_with_progress(match_and_next_index);
-        audited_harness.audit_full_logs();
+        let mut rechecked_harness = leader_with_progress(match_and_next_index);
+        rechecked_harness.recheck_full_logs();
         assert_eq!(
-            violation_lines(audited_harness.assert_only_violation(Property::Monotonicity)),
+            violation_lines(rechecked_harness.assert_only_violation(Property::Monotonicity)),
             expected_lines
         );
     }
@@ -453,7 +453,7 @@ fn node_starting_as_leader_may_treat_old_term_snapshot_as_committed() {
         term: 2,
         commit_index: 2,
         last_applied: 2,
-        snapshot_last: (2, 1),
+        last_included: (2, 1),
         log,
         ..FakeNode::default()
     };

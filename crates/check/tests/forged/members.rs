@@ -26,7 +26,7 @@ pub(crate) fn with_learners(members: Membership, learners: &[u8]) -> Membership 
 }
 
 /// Starts six nodes with this initial configuration.
-pub(crate) fn with_initial_config(initial_config: Membership) -> Harness {
+pub(crate) fn cluster_with_config(initial_config: Membership) -> Harness {
     let mut harness = Harness::with_unstarted_nodes(6);
     harness.checks.set_initial_members(initial_config);
     for n in 1..=6 {
@@ -69,7 +69,7 @@ pub(crate) fn replicate_log(harness: &mut Harness, leader: u8, nodes: &[u8]) {
 
 /// A cluster with voters n1, n2 and n3, in which n1 is leader of term 1 and has committed a no-op.
 pub(crate) fn cluster_led_by_n1() -> Harness {
-    let mut harness = with_initial_config(voter_config(&[1, 2, 3]));
+    let mut harness = cluster_with_config(voter_config(&[1, 2, 3]));
     harness.elect(1, 1, &[2]);
     append_entry(&mut harness, 1, None);
     replicate_log(&mut harness, 1, &[2, 3]);
@@ -103,7 +103,7 @@ fn adding_second_voter_before_first_commits_is_rejected() {
 
 #[test]
 fn leaving_joint_configuration_before_it_commits_is_rejected() {
-    let leave_joint = |commits_joint_config: bool| {
+    let leave_joint_config = |commits_joint_config: bool| {
         let mut harness = cluster_led_by_n1();
         append_config(&mut harness, 1, joint_config(&[1, 2, 3], &[1, 4, 5]));
         replicate_log(&mut harness, 1, &[2, 4]);
@@ -111,8 +111,8 @@ fn leaving_joint_configuration_before_it_commits_is_rejected() {
         append_config(&mut harness, 1, voter_config(&[1, 4, 5]));
         harness
     };
-    leave_joint(false).assert_only_violation(Property::OneChangeAtATime);
-    leave_joint(true).assert_no_violation();
+    leave_joint_config(false).assert_only_violation(Property::OneChangeAtATime);
+    leave_joint_config(true).assert_no_violation();
 }
 
 /// In the noraft library, a leader may begin a membership change while the previous change's final
@@ -194,7 +194,7 @@ fn joint_and_learner_changes_need_no_commit_in_own_term() {
 
 /// In etcd, a configuration takes effect when its entry is applied, not when it is appended.
 #[test]
-fn membership_change_effective_on_apply_needs_no_commit_in_own_term() {
+fn leader_that_adopts_configuration_on_apply_needs_no_commit_in_own_term() {
     let mut harness = cluster_led_by_n1();
     let members = voter_config(&[1, 2, 3, 4]);
     harness.elect(2, 2, &[3]);
@@ -301,7 +301,7 @@ fn election_by_node_that_committed_its_removal_is_rejected() {
 #[test]
 fn election_by_learner_or_non_member_is_rejected() {
     for (n, is_voter) in [(1, true), (4, false), (5, false)] {
-        let mut harness = with_initial_config(with_learners(voter_config(&[1, 2, 3]), &[4]));
+        let mut harness = cluster_with_config(with_learners(voter_config(&[1, 2, 3]), &[4]));
         harness.gather_votes(n, 1, &[]);
         assert!(harness.checks.was_checked(Property::OnlyVotersLead));
         if is_voter {

@@ -1,4 +1,5 @@
-//! A node that handles a pre-vote request may reply, but must not change its state.
+//! Tests the check that a node which handles a pre-vote request may reply, but must not change
+//! its state.
 
 use crate::harness::{FakeNode, Harness, entries, violation_lines};
 use whitewater_check::observe::{Kind, MessageInfo, MessageName, Observe, Role};
@@ -24,7 +25,7 @@ fn cluster_with_follower() -> Harness {
 
 /// Node n2 handles a message from n1. While it does, the callback `mutate_node` modifies n2's state.
 fn handle_message(harness: &mut Harness, name: &str, mutate_node: impl FnOnce(&mut FakeNode)) {
-    let at = harness.next_step(2);
+    let at = harness.next_event_at(2);
     harness.checks.on_receive(at, NodeId(0), &message_with_name(name));
     mutate_node(harness.node(2));
     harness.checks.on_step(at, &harness.nodes[1]);
@@ -62,7 +63,7 @@ fn writing_hard_state_or_resetting_timer_on_pre_vote_is_rejected() {
         (Changed::ElectionTimer, "n2 reset its election timer while handling it"),
     ] {
         let mut harness = cluster_with_follower();
-        let at = harness.next_step(2);
+        let at = harness.next_event_at(2);
         harness.checks.on_receive(at, NodeId(0), &message_with_name("PreVote"));
         assert!(
             harness.checks.may_be_handling_pre_vote(NodeId(1))

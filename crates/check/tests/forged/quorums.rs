@@ -2,8 +2,8 @@
 
 use crate::harness::{FakeNode, Harness, append_ack, violation_lines};
 use crate::members::{
-    append_config, append_entry, cluster_led_by_n1, joint_config, replicate_log, voter_config,
-    with_initial_config, with_learners,
+    append_config, append_entry, cluster_led_by_n1, cluster_with_config, joint_config, replicate_log,
+    voter_config, with_learners,
 };
 use whitewater_check::observe::Role;
 use whitewater_check::operation::Operation;
@@ -33,7 +33,7 @@ fn election_with_one_majority_of_joint_configuration_is_rejected() {
         ),
         (&[2, 4], None),
     ] {
-        let mut harness = with_initial_config(joint_config(old_voters, new_voters));
+        let mut harness = cluster_with_config(joint_config(old_voters, new_voters));
         harness.elect(3, 1, voting_nodes);
         match expected_lines {
             Some(expected) => {
@@ -51,7 +51,7 @@ fn election_with_one_majority_of_joint_configuration_is_rejected() {
 fn commit_with_one_majority_of_joint_configuration_is_rejected() {
     let [old_voters, new_voters] = OLD_AND_NEW_VOTERS;
     for (replicas, is_quorum) in [(&[1, 2][..], false), (&[4, 5], false), (&[2, 4], true)] {
-        let mut harness = with_initial_config(joint_config(old_voters, new_voters));
+        let mut harness = cluster_with_config(joint_config(old_voters, new_voters));
         harness.elect(3, 1, &[1, 2, 4, 5]);
         append_entry(&mut harness, 3, None);
         replicate_log(&mut harness, 3, replicas);
@@ -71,11 +71,11 @@ fn commit_with_one_majority_of_joint_configuration_is_rejected() {
 #[test]
 fn learners_count_for_neither_election_nor_commit_quorum() {
     let members = with_learners(voter_config(&[1, 2, 3]), &[4, 5]);
-    let mut harness = with_initial_config(members);
+    let mut harness = cluster_with_config(members);
     harness.elect(1, 1, &[4, 5]);
     harness.assert_only_violation(Property::ElectedByAQuorum);
     for (followers, is_quorum) in [(&[4, 5][..], false), (&[2], true)] {
-        let mut harness = with_initial_config(members);
+        let mut harness = cluster_with_config(members);
         harness.elect(1, 1, &[2]);
         append_entry(&mut harness, 1, None);
         replicate_log(&mut harness, 1, followers);
@@ -90,8 +90,8 @@ fn learners_count_for_neither_election_nor_commit_quorum() {
 
 /// In a four-voter cluster, entry 2 is stored only on leader n1 and follower n2. Runs `before_commit`,
 /// and then makes n2 report entry 2 as committed.
-fn follower_commits_after(before_commit: impl FnOnce(&mut Harness)) -> Harness {
-    let mut harness = with_initial_config(voter_config(&[1, 2, 3, 4]));
+fn commit_on_follower(before_commit: impl FnOnce(&mut Harness)) -> Harness {
+    let mut harness = cluster_with_config(voter_config(&[1, 2, 3, 4]));
     harness.elect(1, 1, &[2, 3]);
     append_entry(&mut harness, 1, None);
     replicate_log(&mut harness, 1, &[2, 3]);
@@ -107,16 +107,15 @@ fn follower_commits_after(before_commit: impl FnOnce(&mut Harness)) -> Harness {
 /// the leader has switched to three voters, even before the leader's own commit is observed.
 #[test]
 fn follower_commit_may_rely_on_newer_configuration_of_leader() {
-    follower_commits_after(|_| ()).assert_only_violation(Property::CommitDurability);
-    follower_commits_after(|harness| append_config(harness, 1, voter_config(&[1, 2, 3])))
-        .assert_no_violation();
+    commit_on_follower(|_| ()).assert_only_violation(Property::CommitDurability);
+    commit_on_follower(|harness| append_config(harness, 1, voter_config(&[1, 2, 3]))).assert_no_violation();
 }
 
 /// The leader may commit under a new configuration and then crash before persisting that
 /// configuration. The commit is still valid.
 #[test]
 fn follower_commit_may_rely_on_configuration_lost_in_leader_crash() {
-    let mut harness = follower_commits_after(|harness| {
+    let mut harness = commit_on_follower(|harness| {
         let log = harness.node(1).log.clone();
         append_config(harness, 1, voter_config(&[1, 2, 3]));
         harness.crash(1);
@@ -125,7 +124,7 @@ fn follower_commit_may_rely_on_configuration_lost_in_leader_crash() {
         harness.set_role(1, Role::Follower, 2);
         harness.set_role(1, Role::Follower, 3);
     });
-    harness.audit_full_logs();
+    harness.recheck_full_logs();
     harness.assert_no_violation();
 }
 
@@ -133,7 +132,7 @@ fn follower_commit_may_rely_on_configuration_lost_in_leader_crash() {
 /// commit index with the new quorum.
 #[test]
 fn follower_commit_may_rely_on_configuration_just_applied_by_leader() {
-    let mut harness = follower_commits_after(|harness| {
+    let mut harness = commit_on_follower(|harness| {
         append_entry(harness, 1, voter_config(&[1, 2, 3]).to_command());
         replicate_log(harness, 1, &[2, 3]);
         append_entry(harness, 1, None);
@@ -148,7 +147,7 @@ fn follower_commit_may_rely_on_configuration_just_applied_by_leader() {
 #[test]
 fn disk_wipe_of_node_that_never_joined_does_not_affect_commit_quorum() {
     for (wiped_node, is_durable) in [(5, true), (2, false)] {
-        let mut harness = with_initial_config(voter_config(&[1, 2, 3]));
+        let mut harness = cluster_with_config(voter_config(&[1, 2, 3]));
         harness.elect(1, 1, &[2]);
         append_entry(&mut harness, 1, None);
         replicate_log(&mut harness, 1, &[2, 5]);
@@ -191,7 +190,7 @@ fn acknowledged_write_must_be_durable_in_latest_configuration() {
         if wiped_nodes.contains(&4) {
             harness.assert_violated(Property::AcknowledgedMeansKept);
         } else {
-            harness.audit_full_logs();
+            harness.recheck_full_logs();
             harness.assert_no_violation();
         }
     }
@@ -208,12 +207,12 @@ fn set_n3_match_index(harness: &mut Harness, match_index: Option<Index>) {
 /// only. Either way, the match index may restart from 0 when the node becomes a voter again.
 #[test]
 fn match_index_may_reset_when_node_rejoins_as_voter() {
-    let without_n3 = voter_config(&[1, 2]);
-    let n3_as_learner = with_learners(without_n3, &[3]);
+    let config_without_n3 = voter_config(&[1, 2]);
+    let n3_as_learner = with_learners(config_without_n3, &[3]);
     let n3_still_voter = voter_config(&[1, 2, 3, 4]);
     for (members, match_index, n3_rejoins) in [
-        (without_n3, None, true),
-        (without_n3, Some(1), true),
+        (config_without_n3, None, true),
+        (config_without_n3, Some(1), true),
         (n3_as_learner, None, true),
         (n3_still_voter, Some(1), false),
     ] {
@@ -271,7 +270,8 @@ fn restarted_leader_may_hold_several_configurations_past_commit_index() {
     harness.assert_no_violation();
 }
 
-/// A removed node never votes again, so deleting its log cannot affect a future election.
+/// The checker allows the deletion because a removed node never votes again, so its log cannot
+/// affect a future election.
 #[test]
 fn removed_node_may_delete_its_committed_entries() {
     let two_voter_config = voter_config(&[1, 2]);
@@ -293,7 +293,7 @@ fn removed_node_may_delete_its_committed_entries() {
 /// that configuration immediately.
 #[test]
 fn commit_may_rely_on_configuration_inherited_by_new_leader() {
-    let mut harness = with_initial_config(voter_config(&[1, 2, 3, 4]));
+    let mut harness = cluster_with_config(voter_config(&[1, 2, 3, 4]));
     harness.elect(1, 1, &[2, 3]);
     append_entry(&mut harness, 1, None);
     replicate_log(&mut harness, 1, &[2, 3, 4]);
@@ -322,7 +322,7 @@ fn commit_may_rely_on_configuration_inherited_by_new_leader() {
 /// earlier configuration.
 #[test]
 fn commit_by_quorum_of_obsolete_configuration_is_rejected() {
-    let mut harness = with_initial_config(voter_config(&[1]));
+    let mut harness = cluster_with_config(voter_config(&[1]));
     harness.elect(1, 1, &[]);
     append_entry(&mut harness, 1, None);
     let log = harness.node(1).log.clone();

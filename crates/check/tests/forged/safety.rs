@@ -178,7 +178,7 @@ fn leader_completeness_rejects_leader_with_conflicting_entry() {
 }
 
 #[test]
-fn leader_completeness_checks_lower_term_commit_made_after_election() {
+fn leader_must_hold_entry_that_older_term_commits_after_its_election() {
     let mut harness = replicated_cluster();
     harness.elect(3, 2, &[2]);
     harness.assert_no_violation();
@@ -299,7 +299,7 @@ fn state_machine_safety_rejects_different_states_after_same_command() {
 fn state_machine_safety_rejects_skipped_index() {
     let mut harness = Harness::new(3);
     harness.apply(1, 1, 1, 11);
-    let step_after_apply = harness.next_step(1);
+    let step_after_apply = harness.next_event_at(1);
     harness.apply(1, 3, 3, 13);
     let finding = harness.assert_only_violation(Property::StateMachineSafety);
     assert_eq!(
@@ -313,14 +313,14 @@ fn state_machine_safety_rejects_skipped_index() {
 }
 
 #[test]
-fn state_machine_safety_rejects_skipped_index_in_reapplied_range() {
+fn skipping_an_index_while_reapplying_entries_is_rejected() {
     let mut harness = Harness::new(3);
     (1..=4).for_each(|index| harness.apply(1, index, index, 10 + index));
-    let at = harness.next_step(2);
+    let at = harness.next_event_at(2);
     harness.checks.on_reapply(at, 1..=2);
     harness.apply(2, 3, 3, 13);
     harness.assert_no_violation();
-    let at = harness.next_step(3);
+    let at = harness.next_event_at(3);
     harness.checks.on_reapply(at, 2..=4);
     assert_eq!(
         violation_lines(harness.assert_only_violation(Property::StateMachineSafety)),

@@ -70,7 +70,7 @@ fn snapshot_state_is_checked_when_written() {
         [(3, 103, None), (2, 102, Some(index_mismatch_text)), (3, 99, Some(hash_mismatch_text))]
     {
         let mut harness = committed_cluster();
-        let at = harness.next_step(2);
+        let at = harness.next_event_at(2);
         harness.checks.on_snapshot_write(at, 3, StateMachineState { applied: applied_index, hash });
         let actual_lines = harness
             .checks

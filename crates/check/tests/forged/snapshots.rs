@@ -9,7 +9,7 @@ use whitewater_check::types::{Entry, Index, NodeId, Term};
 
 const LEADER_LOG: [(Term, u64); 4] = [(1, 1), (1, 2), (1, 3), (1, 4)];
 
-/// A snapshot's last index and term, and a log.
+/// A snapshot's last included index and term, and log entries as (term, command serial) pairs.
 type SnapshotAndLog = ((Index, Term), &'static [(Term, u64)]);
 
 /// A three-node cluster in which n1 and n2 have the same four durable entries. Leader n1 has
@@ -43,7 +43,7 @@ fn checker_still_tracks_log_entries_after_compaction() {
     harness.set_durable_log(1, 5, &[(1, 5)]);
     harness.node(1).first_changed_index = Some(1);
     harness.finish_step(1);
-    harness.audit_full_logs();
+    harness.recheck_full_logs();
     assert_eq!(harness.checks.markers().count(Marker::Truncated), 0);
     assert_eq!(
         tracked_logs(&harness, 1),
@@ -74,7 +74,7 @@ fn installed_snapshot_may_replace_shorter_or_conflicting_log() {
         harness.install_snapshot(3, &LEADER_LOG);
         harness.set_durable_log(3, 5, &[(1, 5)]);
         harness.set_log(1, 5, &[(1, 5)]);
-        harness.audit_full_logs();
+        harness.recheck_full_logs();
         assert_eq!(harness.checks.markers().count(Marker::Truncated), truncation_count);
         assert_eq!(
             tracked_logs(&harness, 3),
@@ -117,7 +117,7 @@ fn in_memory_snapshot_that_matches_no_nodes_log_is_rejected() {
     for last_included in [(4, 2), (5, 1), (1, 0), (2, 9)] {
         let mut harness = committed_cluster();
         harness.node(3).log = vec![entry(0, 0); last_included.0 as usize];
-        (harness.node(3).snapshot_last, harness.node(3).first_changed_index) = (last_included, Some(1));
+        (harness.node(3).last_included, harness.node(3).first_changed_index) = (last_included, Some(1));
         harness.finish_step(3);
         let finding = harness.assert_only_violation(Property::Audit);
         let expected =
@@ -126,7 +126,7 @@ fn in_memory_snapshot_that_matches_no_nodes_log_is_rejected() {
         assert_eq!(tracked_logs(&harness, 3)[1], [], "what is in it nobody knows");
         harness.set_log(3, last_included.0 + 1, &[(2, 8), (2, 9)]);
         harness.commit(3, last_included.0 + 1);
-        harness.audit_full_logs();
+        harness.recheck_full_logs();
     }
 }
 
@@ -145,7 +145,7 @@ fn durable_snapshot_that_matches_no_nodes_log_is_rejected() {
 }
 
 #[test]
-fn snapshot_of_entry_overwritten_on_all_nodes_fails_audit() {
+fn snapshot_of_entry_overwritten_on_all_nodes_is_rejected() {
     let mut harness = committed_cluster();
     harness.set_log(1, 4, &[(2, 9)]);
     harness.persist_snapshot(3, (4, 1), &[]);
@@ -161,10 +161,10 @@ fn older_snapshot_is_accepted_only_if_it_matches_a_known_log() {
     for (last_included, is_valid) in [((2, 1), true), ((0, 0), true), ((2, 7), false)] {
         let mut harness = committed_cluster();
         harness.compact(1, 3);
-        (harness.node(1).snapshot_last, harness.node(1).first_changed_index) =
+        (harness.node(1).last_included, harness.node(1).first_changed_index) =
             (last_included, Some(last_included.0 + 1));
         harness.finish_step(1);
-        harness.audit_full_logs();
+        harness.recheck_full_logs();
         match is_valid {
             true => harness.assert_no_violation(),
             false => drop(harness.assert_only_violation(Property::Audit)),
@@ -177,7 +177,7 @@ fn leader_changing_term_of_its_snapshot_violates_append_only() {
     let mut harness = committed_cluster();
     harness.set_log(2, 3, &[(2, 8)]);
     harness.compact(1, 3);
-    (harness.node(1).snapshot_last, harness.node(1).first_changed_index) = ((3, 2), Some(4));
+    (harness.node(1).last_included, harness.node(1).first_changed_index) = ((3, 2), Some(4));
     harness.finish_step(1);
     harness.assert_violated(Property::LeaderAppendOnly);
 }
@@ -221,7 +221,7 @@ fn persisting_snapshot_must_keep_later_acknowledged_writes() {
 #[test]
 fn snapshot_that_drops_later_committed_entries_is_rejected() {
     let mut harness = committed_cluster();
-    let at = harness.next_step(2);
+    let at = harness.next_event_at(2);
     harness.checks.on_durable_snapshot(at, (2, 1), None, &entries(&LEADER_LOG[2..]));
     harness.assert_no_violation();
     harness.checks.on_durable_snapshot(at, (2, 1), None, &[]);
@@ -312,10 +312,10 @@ fn old_term_commit_is_detected_even_if_entry_is_compacted_immediately() {
 fn audit_detects_unreported_snapshot_that_matches_no_nodes_log() {
     for (term, is_valid) in [(1, true), (7, false)] {
         let mut harness = committed_cluster();
-        harness.node(1).snapshot_last = (3, term);
+        harness.node(1).last_included = (3, term);
         harness.finish_step(1);
         harness.assert_no_violation();
-        harness.audit_full_logs();
+        harness.recheck_full_logs();
         assert_eq!(harness.checks.findings().violation_of(Property::Audit).is_none(), is_valid);
     }
 }
@@ -329,7 +329,7 @@ fn snapshot_entries_count_as_committed_despite_lower_commit_index() {
         harness.node(2).log = entries(&LEADER_LOG);
         harness.restore_snapshot(2, 3, 3, 103);
         let node = harness.node(2);
-        (node.snapshot_last, node.last_applied, node.commit_index) = (snapshot, 3, 0);
+        (node.last_included, node.last_applied, node.commit_index) = (snapshot, 3, 0);
         harness.start(2);
         assert_eq!(harness.checks.findings().violation_of(Property::Monotonicity).is_none(), is_valid);
     }
@@ -348,7 +348,7 @@ fn single_node_may_replace_entry_lost_in_crash_and_compact_immediately() {
     harness.apply(1, 1, 2, 101);
     harness.persist_snapshot(1, (1, 2), &[]);
     let node = harness.node(1);
-    (node.log, node.first_changed_index, node.snapshot_last) = (log, Some(2), (1, 2));
+    (node.log, node.first_changed_index, node.last_included) = (log, Some(2), (1, 2));
     (node.commit_index, node.last_applied) = (1, 1);
     harness.finish_step(1);
     harness.assert_no_violation();
@@ -364,7 +364,7 @@ fn single_node_may_append_commit_and_compact_in_one_step() {
         (1..=2).for_each(|index| harness.apply(1, index, index, 100 + index));
         harness.persist_snapshot(1, (2, 1), &[]);
         let node = harness.node(1);
-        (node.log, node.first_changed_index, node.snapshot_last) = (log, Some(3), (2, 1));
+        (node.log, node.first_changed_index, node.last_included) = (log, Some(3), (2, 1));
         (node.commit_index, node.last_applied) = (2, 2);
         harness.finish_step(1);
         assert_eq!(harness.checks.findings().violation_of(Property::Audit).is_none(), is_valid);
@@ -402,14 +402,14 @@ fn restart_with_durable_snapshot_and_suffix_is_accepted() {
     harness.persist_snapshot(3, (3, 1), &[(1, 4), (1, 5)]);
     harness.crash(3);
     harness.node(3).log = entries(&[(1, 1), (1, 2), (1, 3), (1, 4), (1, 5)]);
-    harness.node(3).snapshot_last = (3, 1);
+    harness.node(3).last_included = (3, 1);
     harness.start(3);
     harness.assert_no_violation();
     assert_eq!(tracked_logs(&harness, 3)[0], tracked_logs(&harness, 3)[1]);
 }
 
 #[test]
-fn restart_with_snapshot_that_differs_from_disk_fails_audit() {
+fn restart_with_snapshot_that_differs_from_disk_is_rejected() {
     let cases: [SnapshotAndLog; 5] = [
         ((0, 0), &[]),
         ((2, 1), &LEADER_LOG[..2]),
@@ -422,7 +422,7 @@ fn restart_with_snapshot_that_differs_from_disk_fails_audit() {
         harness.set_log(2, 3, &[(2, 3)]);
         harness.persist_snapshot(3, (3, 1), &[]);
         harness.crash(3);
-        (harness.node(3).snapshot_last, harness.node(3).log) = (snapshot, entries(log));
+        (harness.node(3).last_included, harness.node(3).log) = (snapshot, entries(log));
         harness.start(3);
         harness.assert_violated(Property::Audit);
     }
@@ -438,16 +438,16 @@ fn implausible_snapshot_index_is_reported_and_ignored() {
             harness.persist_snapshot(2, (index, 1), &LEADER_LOG);
             harness.assert_only_violation(Property::Audit);
             let node = harness.node(2);
-            (node.snapshot_last, node.last_index_override, node.first_changed_index) =
+            (node.last_included, node.last_index_override, node.first_changed_index) =
                 ((index, 1), Some(reported_last_index), first_changed_index);
             node.commit_index = 1;
             harness.finish_step(2);
-            harness.audit_full_logs();
+            harness.recheck_full_logs();
             harness.crash(2);
             harness.start(2);
             harness.restore_snapshot(2, index, index, 1);
             harness.apply(2, 1, 1, 101);
-            harness.audit_full_logs();
+            harness.recheck_full_logs();
             assert_eq!(tracked_logs(&harness, 2)[0], entries(&LEADER_LOG), "and its disk is what it was");
         }
     }
@@ -461,21 +461,21 @@ fn log_change_reported_below_snapshot_index_is_accepted() {
         harness.set_log(1, 4, &[(1, 4), (1, 5)]);
         harness.node(1).first_changed_index = Some(first_changed_index);
         harness.finish_step(1);
-        harness.audit_full_logs();
+        harness.recheck_full_logs();
         harness.assert_no_violation();
     }
 }
 
 #[test]
-fn last_index_below_snapshot_index_fails_audit() {
+fn last_index_below_snapshot_index_is_rejected() {
     for (reported_last_index, first_changed_index) in
         [(0, None), (2, None), (2, Some(1)), (2, Some(3)), (0, Some(0))]
     {
         let mut harness = committed_cluster();
         harness.node(2).last_index_override = Some(reported_last_index);
-        (harness.node(2).snapshot_last, harness.node(2).first_changed_index) = ((3, 1), first_changed_index);
+        (harness.node(2).last_included, harness.node(2).first_changed_index) = ((3, 1), first_changed_index);
         harness.finish_step(2);
-        harness.audit_full_logs();
+        harness.recheck_full_logs();
         harness.assert_only_violation(Property::Audit);
     }
 }

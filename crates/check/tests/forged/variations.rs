@@ -3,7 +3,7 @@
 
 use crate::harness::{Harness, append_ack, append_entries, entries, request_vote, vote_reply};
 use crate::members::{
-    append_config, append_entry, cluster_led_by_n1, replicate_log, voter_config, with_initial_config,
+    append_config, append_entry, cluster_led_by_n1, cluster_with_config, replicate_log, voter_config,
     with_learners,
 };
 use whitewater_check::observe::{Kind, MessageInfo, MessageName, Role};
@@ -71,15 +71,15 @@ fn restarted_candidate_may_vote_again_only_if_own_vote_was_not_durable() {
 
 #[test]
 fn vote_request_needs_a_durable_term_or_a_durable_log() {
-    let request_vote_with = |durable_term| {
+    let send_vote_request = |durable_term| {
         let mut harness = Harness::new(3);
         harness.persist_term(1, durable_term, None);
         harness.set_log(1, 1, &[(1, 0)]);
         harness.send(1, 2, request_vote(2));
         harness
     };
-    request_vote_with(2).assert_no_violation();
-    request_vote_with(1).assert_only_violation(Property::PersistBeforeSend);
+    send_vote_request(2).assert_no_violation();
+    send_vote_request(1).assert_only_violation(Property::PersistBeforeSend);
 }
 
 #[test]
@@ -185,7 +185,7 @@ fn candidate_may_step_down_on_pre_vote_only_if_commit_index_advances() {
         harness.set_durable_log(1, 1, &[(1, 0)]);
         harness.set_durable_log(2, 1, &[(1, 0)]);
         harness.set_role(1, Role::Candidate, 2);
-        let at = harness.next_step(1);
+        let at = harness.next_event_at(1);
         harness.checks.on_receive(at, NodeId(1), &message_with_name("PreVote", 2));
         (harness.node(1).role, harness.node(1).commit_index) = (Role::Follower, commit_index);
         harness.checks.on_step(at, &harness.nodes[0]);
@@ -200,7 +200,7 @@ fn only_leader_may_append_entries_while_handling_pre_vote() {
     let append_on_node = |n: u8| {
         let mut harness = Harness::new(3);
         harness.elect(1, 1, &[2]);
-        let at = harness.next_step(n);
+        let at = harness.next_event_at(n);
         harness.checks.on_receive(at, NodeId(2), &message_with_name("PreVote", 1));
         (harness.node(n).log, harness.node(n).first_changed_index) = (entries(&[(1, 0)]), Some(1));
         harness.checks.on_step(at, &harness.nodes[at.node.slot()]);
@@ -234,7 +234,7 @@ fn batched_pre_vote_grants_are_each_checked_against_log_at_that_time() {
     grant_two_pre_votes(true).assert_only_violation(Property::PreVoteByTheRule);
     let mut harness = grant_two_pre_votes(false);
     harness.set_durable_log(1, 1, &[(1, 0)]);
-    let at = harness.next_step(1);
+    let at = harness.next_event_at(1);
     harness.checks.on_receive(at, NodeId(2), &message_with_name("PreVote", 2));
     harness.checks.on_send(at, NodeId(2), &pre_vote_reply(2, false));
     harness.checks.on_step(at, &harness.nodes[0]);
@@ -243,21 +243,22 @@ fn batched_pre_vote_grants_are_each_checked_against_log_at_that_time() {
 
 #[test]
 fn pre_candidate_may_adopt_a_peers_term_but_not_increment_its_own() {
-    let enter_term_after = |message| {
+    let raise_term_after_message = |message| {
         let mut harness = Harness::new(3);
         for message in [pre_vote_reply(0, false), message] {
             harness.receive(1, 2, message);
             harness.finish_step(1);
         }
-        let at = harness.next_step(1);
+        let at = harness.next_event_at(1);
         harness.checks.on_send(at, NodeId(1), &message_with_name("PreVote", 2));
         (harness.node(1).role, harness.node(1).term) = (Role::Candidate, 1);
         harness.checks.on_step(at, &harness.nodes[0]);
         harness
     };
-    enter_term_after(request_vote(1)).assert_no_violation();
-    enter_term_after(request_vote(0)).assert_only_violation(Property::PreVoteByTheRule);
-    enter_term_after(message_with_name("PreVote", 1)).assert_only_violation(Property::PreVoteByTheRule);
+    raise_term_after_message(request_vote(1)).assert_no_violation();
+    raise_term_after_message(request_vote(0)).assert_only_violation(Property::PreVoteByTheRule);
+    raise_term_after_message(message_with_name("PreVote", 1))
+        .assert_only_violation(Property::PreVoteByTheRule);
 }
 
 #[test]
@@ -298,7 +299,7 @@ fn pre_candidate_may_ignore_leader_heartbeat_unless_it_acknowledged_it() {
         harness.finish_step(1);
     };
     let start_election: fn(&mut Harness) = |harness| {
-        let at = harness.next_step(1);
+        let at = harness.next_event_at(1);
         harness.checks.on_receive(at, NodeId(2), &pre_vote_reply(2, true));
         (harness.node(1).role, harness.node(1).term) = (Role::Candidate, 2);
         harness.checks.on_step(at, &harness.nodes[0]);
@@ -336,7 +337,7 @@ fn non_voter_candidate_need_not_vote_for_itself() {
 #[test]
 fn sole_voter_may_commit_addition_of_second_voter_but_no_later_entry() {
     let commit_up_to = |index, is_durable: bool| {
-        let mut harness = with_initial_config(voter_config(&[1]));
+        let mut harness = cluster_with_config(voter_config(&[1]));
         harness.elect(1, 1, &[]);
         append_entry(&mut harness, 1, None);
         replicate_log(&mut harness, 1, &[]);
@@ -347,7 +348,7 @@ fn sole_voter_may_commit_addition_of_second_voter_but_no_later_entry() {
             replicate_log(&mut harness, 1, &[]);
         }
         harness.commit(1, index);
-        harness.audit_full_logs();
+        harness.recheck_full_logs();
         harness
     };
     commit_up_to(2, true).assert_no_violation();

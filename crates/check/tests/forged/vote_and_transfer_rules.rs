@@ -92,7 +92,7 @@ fn delayed_pre_vote_reply_is_checked_against_state_at_request() {
     harness.checks.set_min_election_timeout(NodeId(1), u64::MAX);
     send_named_message(&mut harness, (1, 2), "PreVote", None);
     let kind = Kind::Named(MessageName::new("PreVote").expect("the name is short"));
-    let at = harness.next_step(2);
+    let at = harness.next_event_at(2);
     harness.checks.on_receive(at, NodeId(0), &MessageInfo { kind, term: 3, ..MessageInfo::default() });
     harness.checks.on_step(at, &harness.nodes[1]);
     harness.receive(2, 3, append_entries(3, 2, 0));

@@ -98,7 +98,7 @@ pub(crate) struct ModelCluster {
     /// Whether the nodes compact their logs into snapshots.
     takes_snapshots: bool,
     /// Whether the injected bug is enabled during the current random operation.
-    may_trigger_bug: bool,
+    is_bug_enabled: bool,
     last_serial: u64,
 }
 
@@ -138,39 +138,39 @@ impl ModelCluster {
             nodes: vec![node; node_count],
             bug,
             takes_snapshots,
-            may_trigger_bug: false,
+            is_bug_enabled: false,
             last_serial: 0,
         }
     }
 
     pub(crate) fn run_operation(
         &mut self,
-        [action, node_choice, peer_choice, option_choice]: RandomOperation,
+        [action, random_node, random_peer, random_option]: RandomOperation,
     ) {
         let (n, peer) =
-            (usize::from(node_choice) % self.nodes.len(), usize::from(peer_choice) % self.nodes.len());
-        self.may_trigger_bug = option_choice % 2 == 0;
+            (usize::from(random_node) % self.nodes.len(), usize::from(random_peer) % self.nodes.len());
+        self.is_bug_enabled = random_option % 2 == 0;
         if !self.nodes[n].is_up {
             if action % 4 == 0 {
                 self.restart(n);
             }
             return;
         }
-        let live_leader = self.pick_leader(usize::from(node_choice));
+        let live_leader = self.pick_leader(usize::from(random_node));
         let leader = live_leader.unwrap_or(n);
         match action % 32 {
-            0..3 if live_leader.is_some() && option_choice % 4 < 2 => self.replicate(leader, peer, 0),
-            0..3 => self.start_election(n, peer_choice, option_choice % 3 == 0),
+            0..3 if live_leader.is_some() && random_option % 4 < 2 => self.replicate(leader, peer, 0),
+            0..3 => self.start_election(n, random_peer, random_option % 3 == 0),
             3..5 => self.count_votes(n),
             5..9 => self.propose_command(leader),
             9..12 => self.persist_log(leader),
-            12..21 => self.replicate(leader, peer, usize::from(option_choice)),
+            12..21 => self.replicate(leader, peer, usize::from(random_option)),
             21..25 => self.advance_commit_index(leader),
             25..28 => {
-                let n = if option_choice % 4 < 2 { n } else { leader };
+                let n = if random_option % 4 < 2 { n } else { leader };
                 self.apply_committed(n);
-                if self.takes_snapshots && peer_choice % 4 < 3 {
-                    self.compact(n, peer_choice % 4 < 2);
+                if self.takes_snapshots && random_peer % 4 < 3 {
+                    self.compact(n, random_peer % 4 < 2);
                 }
             }
             28 => self.crash(n),
@@ -187,7 +187,7 @@ impl ModelCluster {
     }
 
     fn bug_triggers(&self, bug: InjectedBug) -> bool {
-        self.may_trigger_bug && self.bug == Some(bug)
+        self.is_bug_enabled && self.bug == Some(bug)
     }
 
     fn record_step(&mut self, n: usize) {
@@ -325,7 +325,8 @@ impl ModelCluster {
         }
     }
 
-    /// Replicates a prefix of the leader's log to a follower, and delivers the follower's reply.
+    /// Sends the leader's log to a follower, and delivers the follower's reply. The random number
+    /// `length_choice` decides how many entries at the end of the log are left out.
     fn replicate(&mut self, leader: usize, follower: usize, length_choice: usize) {
         if self.nodes[leader].state.role != Role::Leader || leader == follower || !self.nodes[follower].is_up
         {
@@ -343,10 +344,10 @@ impl ModelCluster {
         } else {
             length_choice / 4
         };
-        let sent_len = leader_log.len() - omitted_count % (leader_log.len() + 1);
+        let last_sent_index = leader_log.len() - omitted_count % (leader_log.len() + 1);
         let sent_snapshot =
-            self.snapshot_to_send(follower, &leader_log, sent_len, self.nodes[leader].snapshot);
-        let sent_len = sent_snapshot.map_or(sent_len, |snapshot| snapshot.last_index);
+            self.snapshot_to_send(follower, &leader_log, last_sent_index, self.nodes[leader].snapshot);
+        let last_sent_index = sent_snapshot.map_or(last_sent_index, |snapshot| snapshot.last_index);
         self.send(
             leader,
             follower,
@@ -355,13 +356,13 @@ impl ModelCluster {
         self.record_step(leader);
         self.become_follower(follower, term);
         match sent_snapshot {
-            Some(snapshot) => self.install_snapshot(follower, &leader_log[..sent_len], snapshot),
-            None => self.append_entries(follower, &leader_log[..sent_len]),
+            Some(snapshot) => self.install_snapshot(follower, &leader_log[..last_sent_index], snapshot),
+            None => self.append_entries(follower, &leader_log[..last_sent_index]),
         }
         let commit_limit = if self.bug_triggers(InjectedBug::CommitsPastLastNewEntry) {
             self.nodes[follower].state.log.len()
         } else {
-            sent_len
+            last_sent_index
         };
         let state = &self.nodes[leader].state;
         let new_commit_index = state.commit_index.min(commit_limit);
@@ -370,7 +371,7 @@ impl ModelCluster {
         if !self.bug_triggers(InjectedBug::AcknowledgesBeforeFsync) {
             self.persist_log(follower);
         }
-        let acked_index = Some(sent_len as u64);
+        let acked_index = Some(last_sent_index as u64);
         let message = MessageInfo {
             kind: Kind::AppendEntriesReply,
             term,
@@ -382,9 +383,9 @@ impl ModelCluster {
         self.history.push(Event::Received { node: leader, from: follower, message });
         let (match_index, next_index) = self.nodes[leader].state.peer_progress[follower];
         let match_index = if self.bug_triggers(InjectedBug::MatchIndexDecreases) {
-            sent_len
+            last_sent_index
         } else {
-            match_index.max(sent_len)
+            match_index.max(last_sent_index)
         };
         let next_index = if self.bug_triggers(InjectedBug::NextIndexEqualsMatchIndex) {
             match_index

@@ -138,7 +138,7 @@ pub(crate) fn replay_with_config(
     initial_config.into_iter().for_each(|initial_config| checks.set_initial_members(initial_config));
     invoke_all_commands(&mut checks, history);
     for (i, event) in history.iter().enumerate() {
-        report_event(&mut checks, i + 1, event);
+        feed_to_checker(&mut checks, i + 1, event);
     }
     let findings = checks.findings();
     let mut invariant_violations: Vec<_> = findings
@@ -177,7 +177,7 @@ fn invoke_all_commands(checks: &mut Checks, history: &[Event]) {
     }
 }
 
-fn report_event(checks: &mut Checks, step: usize, event: &Event) {
+fn feed_to_checker(checks: &mut Checks, step: usize, event: &Event) {
     let to_node_id = |node: usize| NodeId(node as u8);
     let event_at = |n: usize| At { time: step as u64 * 1000, step: step as u32, node: to_node_id(n) };
     match event {

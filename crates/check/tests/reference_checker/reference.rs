@@ -72,10 +72,11 @@ const INVARIANT_CHECKS: [(Property, ViolationCheck); 8] = [
     (Property::TermsGoUp, violates_term_monotonicity),
     (Property::PersistBeforeSend, violates_persist_before_send),
     (Property::Monotonicity, violates_monotonicity),
-    (Property::Audit, violates_audit),
+    (Property::Audit, violates_log_tracking),
 ];
 
-/// A history up to and including the event being checked.
+/// The events of a history up to and including the one being checked, which the comments below
+/// call the last event.
 struct HistoryPrefix<'a> {
     node_count: usize,
     events: &'a [Event],
@@ -222,7 +223,7 @@ fn has_snapshot(event: &Event) -> bool {
     observed_node_state(event).is_some_and(|(_, state)| state.snapshot_index > 0)
 }
 
-/// Whether the last event has a snapshot whose last entry was never observed in any log.
+/// Whether the last event shows a snapshot whose last included entry never appeared in any log.
 fn has_fabricated_snapshot(history: &HistoryPrefix<'_>) -> bool {
     let log = match history.events.last() {
         Some(Event::SnapshotPersisted { log, .. }) => log,
@@ -239,7 +240,7 @@ fn has_fabricated_snapshot(history: &HistoryPrefix<'_>) -> bool {
 
 /// The (voter, candidate, term) of the vote that an event casts, if any. A RequestVote counts as
 /// the sender's vote for itself.
-fn vote_in_event(event: &Event) -> Option<(usize, usize, Term)> {
+fn vote_cast_by(event: &Event) -> Option<(usize, usize, Term)> {
     let Event::Sent { from, to, message } = event else { return None };
     let candidate = match message.kind {
         Kind::RequestVote => *from,
@@ -281,23 +282,25 @@ fn violates_log_matching(history: &HistoryPrefix<'_>) -> bool {
 fn violates_leader_completeness(history: &HistoryPrefix<'_>) -> bool {
     let Some((node, state)) = history.last_observation() else { return false };
     let commits = history.commits();
-    let lacks_commit = |state: &NodeState, commit: &CommittedPrefix<'_>| {
+    let lacks_committed_entry = |state: &NodeState, commit: &CommittedPrefix<'_>| {
         state.role == Role::Leader && commit.term < state.term && !state.log.starts_with(commit.prefix)
     };
     let new_leader_lacks_commit = history.newly_elected_leader().is_some()
-        && commits.iter().any(|(_, commit)| lacks_commit(state, commit));
+        && commits.iter().any(|(_, commit)| lacks_committed_entry(state, commit));
     let new_commits = commits.iter().filter(|(position, _)| position + 1 == history.events.len());
     let mut other_states =
         (0..history.node_count).filter(|&n| n != node).filter_map(|n| history.last_state(n));
     new_leader_lacks_commit
-        || new_commits.into_iter().any(|(_, commit)| other_states.any(|leader| lacks_commit(leader, commit)))
+        || new_commits
+            .into_iter()
+            .any(|(_, commit)| other_states.any(|leader| lacks_committed_entry(leader, commit)))
 }
 
 fn violates_state_machine_safety(history: &HistoryPrefix<'_>) -> bool {
     let Some((last_event, earlier_events)) = history.events.split_last() else { return false };
     if let Event::SnapshotRestored { index, applied_index: applied, state_hash: hash, .. } = last_event {
-        let has_other_state = |event: &Event| matches!(event, Event::EntryApplied { index: i, state_hash: other_hash, .. } if i == applied && other_hash != hash);
-        return index != applied || earlier_events.iter().any(has_other_state);
+        let has_different_hash = |event: &Event| matches!(event, Event::EntryApplied { index: i, state_hash: other_hash, .. } if i == applied && other_hash != hash);
+        return index != applied || earlier_events.iter().any(has_different_hash);
     }
     let Event::EntryApplied { node, index, command, state_hash: hash } = last_event else { return false };
     let mut last_applied = 0;
@@ -324,7 +327,7 @@ fn violates_state_machine_safety(history: &HistoryPrefix<'_>) -> bool {
 fn violates_election_quorum(history: &HistoryPrefix<'_>) -> bool {
     let Some((node, state)) = history.newly_elected_leader() else { return false };
     let is_vote_reply = |event: &Event| matches!(event, Event::Sent { message, .. } if message.kind == Kind::RequestVoteReply && message.granted.is_some());
-    let votes = history.events.iter().filter_map(vote_in_event);
+    let votes = history.events.iter().filter_map(vote_cast_by);
     let mut voters: BTreeSet<_> = votes
         .filter(|&(_, candidate, term)| (candidate, term) == (node, state.term))
         .map(|(voter, _, _)| voter)
@@ -381,7 +384,7 @@ fn violates_commit_rule(history: &HistoryPrefix<'_>) -> bool {
 /// becomes durable. Returns no events if the event at `position` is not a RequestVote.
 fn events_until_self_vote_durable<'a>(history: &HistoryPrefix<'a>, position: usize) -> &'a [Event] {
     let Some((node, _, term)) =
-        vote_in_event(&history.events[position]).filter(|(voter, candidate, _)| voter == candidate)
+        vote_cast_by(&history.events[position]).filter(|(voter, candidate, _)| voter == candidate)
     else {
         return &[];
     };
@@ -412,7 +415,7 @@ fn needs_durable_hard_state(history: &HistoryPrefix<'_>) -> bool {
 fn counts_unsynced_vote(history: &HistoryPrefix<'_>) -> bool {
     let Some((node, state)) = history.newly_elected_leader() else { return false };
     let vote_position = |voter| {
-        history.events.iter().rposition(|event| vote_in_event(event) == Some((voter, node, state.term)))
+        history.events.iter().rposition(|event| vote_cast_by(event) == Some((voter, node, state.term)))
     };
     let Some(position) = vote_position(node) else { return false };
     let events_before_fsync = events_until_self_vote_durable(history, position);
@@ -424,7 +427,7 @@ fn counts_unsynced_vote(history: &HistoryPrefix<'_>) -> bool {
 
 /// Whether the last event clears a node's durable `votedFor` while that vote can still count
 /// towards electing a leader. Only the node's first vote of the term is considered.
-fn erases_vote(history: &HistoryPrefix<'_>) -> bool {
+fn clears_needed_vote(history: &HistoryPrefix<'_>) -> bool {
     let [earlier_events @ .., Event::HardStatePersisted { node, term, voted_for: None }] = history.events
     else {
         return false;
@@ -436,7 +439,7 @@ fn erases_vote(history: &HistoryPrefix<'_>) -> bool {
     };
     let first_vote = earlier_events
         .iter()
-        .filter_map(vote_in_event)
+        .filter_map(vote_cast_by)
         .find(|(voter, _, vote_term)| (voter, vote_term) == (node, term));
     let leader =
         history.observations().find(|(_, _, state)| state.role == Role::Leader && state.term == *term);
@@ -448,8 +451,8 @@ fn erases_vote(history: &HistoryPrefix<'_>) -> bool {
 }
 
 fn violates_one_vote_per_term(history: &HistoryPrefix<'_>) -> bool {
-    let Some((voter, candidate, term)) = history.events.last().and_then(vote_in_event) else {
-        return erases_vote(history);
+    let Some((voter, candidate, term)) = history.events.last().and_then(vote_cast_by) else {
+        return clears_needed_vote(history);
     };
     let mut observations = history.observations();
     let leader = observations.find(|(_, _, state)| state.role == Role::Leader && state.term == term);
@@ -457,7 +460,7 @@ fn violates_one_vote_per_term(history: &HistoryPrefix<'_>) -> bool {
         return false;
     }
     history.events.iter().enumerate().any(|(position, event)| {
-        vote_in_event(event).is_some_and(|(other_voter, other_candidate, other_term)| {
+        vote_cast_by(event).is_some_and(|(other_voter, other_candidate, other_term)| {
             (other_voter, other_term) == (voter, term) && other_candidate != candidate
         }) && !has_crash(events_until_self_vote_durable(history, position), voter)
     })
@@ -465,7 +468,7 @@ fn violates_one_vote_per_term(history: &HistoryPrefix<'_>) -> bool {
 
 fn violates_term_monotonicity(history: &HistoryPrefix<'_>) -> bool {
     let Some((node, state)) = history.last_observation() else { return false };
-    let required_term_at = |position: usize| match &history.events[position] {
+    let min_term_from_event = |position: usize| match &history.events[position] {
         Event::Sent { from, message, .. }
             if *from == node
                 && message.term > state.term
@@ -478,7 +481,7 @@ fn violates_term_monotonicity(history: &HistoryPrefix<'_>) -> bool {
     };
     match history.previous_state(node) {
         Some(previous_state) => state.term < previous_state.term,
-        None => (0..history.events.len()).any(|position| required_term_at(position) > state.term),
+        None => (0..history.events.len()).any(|position| min_term_from_event(position) > state.term),
     }
 }
 
@@ -486,7 +489,7 @@ fn violates_persist_before_send(history: &HistoryPrefix<'_>) -> bool {
     if let Some(event @ Event::Sent { from, message, .. }) = history.events.last() {
         let (term, voted_for, _) = history.durable_state(*from);
         let is_vote_unpersisted = |(_, candidate, _)| term <= message.term && voted_for != Some(candidate);
-        return (message.term > term || vote_in_event(event).is_some_and(is_vote_unpersisted))
+        return (message.term > term || vote_cast_by(event).is_some_and(is_vote_unpersisted))
             && needs_durable_hard_state(history);
     }
     if counts_unsynced_vote(history) {
@@ -566,7 +569,7 @@ fn contacted_peers(history: &HistoryPrefix<'_>, node: usize) -> BTreeSet<usize> 
 
 /// Whether the last event has a fabricated snapshot, or starts a node whose log differs from its
 /// disk in a way that the node did not report.
-fn violates_audit(history: &HistoryPrefix<'_>) -> bool {
+fn violates_log_tracking(history: &HistoryPrefix<'_>) -> bool {
     if has_fabricated_snapshot(history) {
         return true;
     }

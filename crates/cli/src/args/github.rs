@@ -6,7 +6,7 @@ use std::path::PathBuf;
 /// The values of the GitHub Actions environment variables. Outside GitHub Actions, none is set.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct GithubEnv {
-    /// Whether the command runs in GitHub Actions, which parses annotations in the output.
+    /// Whether to print workflow commands such as `::error`, which GitHub Actions shows as annotations.
     pub(crate) emit_annotations: bool,
     /// The root folder of the repository.
     pub(crate) workspace_dir: Option<PathBuf>,

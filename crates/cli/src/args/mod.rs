@@ -142,7 +142,7 @@ pub(crate) enum CliCommand {
 }
 
 impl CliCommand {
-    /// Returns true if the command has partial results that are worth saving on an interrupt.
+    /// Returns true if the command should save its partial results when the user presses Ctrl-C.
     pub(crate) fn has_partial_results(&self) -> bool {
         matches!(
             self,

@@ -1,5 +1,5 @@
-//! Parses `--shard`, the share of a campaign that this machine runs. `auto` reads it from the
-//! environment variables of the CI system or job scheduler.
+//! Parses `--shard M/N`, which splits a campaign's seeds over N parallel jobs and runs part M.
+//! `auto` reads M and N from the environment variables of the CI system or job scheduler.
 
 use whitewater_campaign::shard::Shard;
 use whitewater_report::format::format_number;
@@ -9,7 +9,7 @@ struct JobScheduler {
     name: &'static str,
     /// The name of the environment variable that holds this job's index, and the index (0 or 1) that
     /// the scheduler gives its first job.
-    index_var_and_base: (&'static str, u64),
+    index_var_and_first: (&'static str, u64),
     /// The environment variable that holds the number of parallel jobs, if the scheduler sets one.
     count_var: Option<&'static str>,
 }
@@ -18,23 +18,23 @@ struct JobScheduler {
 const JOB_SCHEDULERS: [JobScheduler; 5] = [
     JobScheduler {
         name: "Slurm",
-        index_var_and_base: ("SLURM_ARRAY_TASK_ID", 1),
+        index_var_and_first: ("SLURM_ARRAY_TASK_ID", 1),
         count_var: Some("SLURM_ARRAY_TASK_COUNT"),
     },
-    JobScheduler { name: "Kubernetes", index_var_and_base: ("JOB_COMPLETION_INDEX", 0), count_var: None },
+    JobScheduler { name: "Kubernetes", index_var_and_first: ("JOB_COMPLETION_INDEX", 0), count_var: None },
     JobScheduler {
         name: "CircleCI",
-        index_var_and_base: ("CIRCLE_NODE_INDEX", 0),
+        index_var_and_first: ("CIRCLE_NODE_INDEX", 0),
         count_var: Some("CIRCLE_NODE_TOTAL"),
     },
     JobScheduler {
         name: "Buildkite",
-        index_var_and_base: ("BUILDKITE_PARALLEL_JOB", 0),
+        index_var_and_first: ("BUILDKITE_PARALLEL_JOB", 0),
         count_var: Some("BUILDKITE_PARALLEL_JOB_COUNT"),
     },
     JobScheduler {
         name: "GitLab",
-        index_var_and_base: ("CI_NODE_INDEX", 1),
+        index_var_and_first: ("CI_NODE_INDEX", 1),
         count_var: Some("CI_NODE_TOTAL"),
     },
 ];
@@ -51,9 +51,9 @@ pub(crate) fn parse_shard(text: &str) -> Result<Shard, String> {
 fn parse_shard_with_env(text: &str, read_env_var: impl Fn(&str) -> Option<String>) -> Result<Shard, String> {
     let shard_count = match text.strip_prefix("auto") {
         Some("") => None,
-        Some(count_suffix) => {
+        Some(job_count_text) => {
             let shard_count =
-                count_suffix.strip_prefix('/').and_then(|shard_count| shard_count.parse::<u64>().ok());
+                job_count_text.strip_prefix('/').and_then(|shard_count| shard_count.parse::<u64>().ok());
             Some(shard_count.ok_or("expected M/N, auto, or auto/N with the number of shards")?)
         }
         None => {
@@ -64,8 +64,8 @@ fn parse_shard_with_env(text: &str, read_env_var: impl Fn(&str) -> Option<String
     };
     let detected_scheduler = JOB_SCHEDULERS
         .iter()
-        .find_map(|scheduler| Some((scheduler, read_env_var(scheduler.index_var_and_base.0)?)));
-    let Some((JobScheduler { name, index_var_and_base: (index_var, first_index), count_var }, index)) =
+        .find_map(|scheduler| Some((scheduler, read_env_var(scheduler.index_var_and_first.0)?)));
+    let Some((JobScheduler { name, index_var_and_first: (index_var, first_index), count_var }, index)) =
         detected_scheduler
     else {
         let supported_names: Vec<&str> = JOB_SCHEDULERS.iter().map(|scheduler| scheduler.name).collect();

@@ -54,7 +54,8 @@ pub(crate) struct TestArgs {
 }
 
 impl TestArgs {
-    /// Returns the first seed and whether it is random. `random_by_default` is the profile's default.
+    /// Returns the first seed to run, and whether it was chosen at random. `random_by_default` decides
+    /// whether to choose one at random when `--first-seed` is not given.
     pub(crate) fn first_seed(&self, random_by_default: bool) -> (u64, bool) {
         match self.first_seed {
             Some(FirstSeed::Fixed(seed)) => (seed, false),

@@ -36,7 +36,7 @@ impl SeedSelection {
     }
 }
 
-/// Parses seeds: a count, a range, a list or `new`.
+/// Parses `--seeds`: a count, a range, a list, or `new` for a range with a random first seed.
 pub(crate) fn parse_seeds(text: &str) -> Result<SeedSelection, String> {
     if text != "new" {
         return text
@@ -65,13 +65,13 @@ pub(crate) fn parse_scenario_name(text: &str) -> Result<String, &'static str> {
 /// may exceed 24 hours.
 pub(crate) fn parse_wall_time(text: &str) -> Result<Duration, &'static str> {
     let parse_duration = |text: &str| duration::parse(text).ok().map(Duration::from_nanos);
-    let parse_total = || {
+    let parse_with_hours = || {
         let Some((hours, rest)) = text.split_once('h') else { return parse_duration(text) };
         let is_number = !hours.contains(char::is_alphabetic);
         let hours = parse_duration(&format!("{hours}s")).filter(|_| is_number)? * 3_600;
         if rest.trim().is_empty() { Some(hours) } else { Some(hours + parse_duration(rest)?) }
     };
-    parse_total()
+    parse_with_hours()
         .filter(|total| !total.is_zero())
         .ok_or("expected a positive duration such as 90s, 5m, 1h30m or 48h")
 }
@@ -85,7 +85,7 @@ pub(crate) fn parse_bool(text: &str) -> Result<bool, &'static str> {
     }
 }
 
-/// Parses an amount of memory.
+/// Parses an amount of memory such as `512MB`, and returns it in bytes.
 pub(crate) fn parse_memory_size(text: &str) -> Result<usize, &'static str> {
     let units = [("KB", 10), ("MB", 20), ("GB", 30), ("TB", 40)];
     let uppercase_text = text.to_uppercase();

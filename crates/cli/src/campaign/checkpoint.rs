@@ -38,12 +38,12 @@ pub(crate) fn load(
         }
         Ok(text) => restore_report(&text, program, capsule_path),
     };
-    let print_restart_note = |reason| {
+    let print_cannot_resume = |reason| {
         eprint(format_args!("note: starting from the first seed, not from {}: {reason}", file.display()))
     };
     checkpoint
         .and_then(|checkpoint| verify_checkpoint(checkpoint, current_report, retried_capsules))
-        .map_err(print_restart_note)
+        .map_err(print_cannot_resume)
         .ok()
 }
 

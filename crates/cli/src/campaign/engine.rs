@@ -11,7 +11,7 @@ use crate::error::CliError;
 use crate::exit::Exit;
 use crate::files::read_generated_file;
 use crate::input::batches::PreparedScenario;
-use crate::output::campaign::{CampaignOutput, NdjsonStream, run_env};
+use crate::output::campaign::{CampaignOutput, NdjsonStream, report_environment};
 use crate::output::progress::CampaignProgress;
 use crate::output::report_folder::relative_schema_path;
 use crate::output::{Output, eprint, print_error};
@@ -32,7 +32,8 @@ use whitewater_sim::run::Settings;
 use whitewater_sim::trace::TraceRetention;
 use whitewater_systems::SystemEntry;
 
-/// The event limit of one run in a campaign, many times what the longest scenario needs.
+/// The max number of events that one run of a campaign may simulate. It stops runaway runs, and
+/// is many times what the longest scenario needs.
 const MAX_EVENTS_PER_RUN: u64 = 50_000_000;
 
 /// Callbacks that a command runs before and after its campaign.
@@ -81,8 +82,9 @@ impl Campaign<'_> {
             CampaignState::new(scenario_rows, &jobs, options, args.limit.is_some(), global_args, stop_flag);
         state.suite.clone_from(&self.suite);
         // If this process is killed, the previous report must not be mistaken for this campaign's.
-        files
-            .write(|store| store.folder.write_report(&state.initial_report(), &run_env(threads, start_time)));
+        files.write(|store| {
+            store.folder.write_report(&state.initial_report(), &report_environment(threads, start_time))
+        });
         let should_skip_runs = hooks.before_campaign(options) && args.fail_fast;
         let store = files.store.as_mut().filter(|_| !should_skip_runs && !scenario_rows.is_empty());
         let resume_state =
@@ -93,19 +95,19 @@ impl Campaign<'_> {
                 pluralize(sum_totals(&resume_state.summaries).runs, "run")
             ));
         }
-        let live_output = NdjsonStream::begin(
+        let ndjson_stream = NdjsonStream::begin(
             scenario_rows.iter().map(|row| &row.scenario_info).collect(),
             format,
             &mut output,
         );
         let (listener, failure_receiver) = files.create_listener(scenario_rows);
-        let start_campaign = if args.fail_fast { Fuzzer::fail_fast } else { Fuzzer::resume };
+        let start_fuzzer = if args.fail_fast { Fuzzer::fail_fast } else { Fuzzer::resume };
         let pending_jobs = if should_skip_runs { Vec::new() } else { jobs.clone() };
-        let campaign = start_campaign(pending_jobs, options, listener, resume_state.unwrap_or_default());
+        let campaign = start_fuzzer(pending_jobs, options, listener, resume_state.unwrap_or_default());
         state.causes = campaign.causes();
         let deadline = args.limit.map(|limit| Instant::now() + limit);
         let progress = CampaignProgress::new(campaign.progress(), args.limit, global_args);
-        let mut observer = CampaignObserver { failure_receiver, live_output, state };
+        let mut observer = CampaignObserver { failure_receiver, ndjson_stream, state };
         let (mut results, mut hung_workers) =
             supervise(campaign, stop_flag, deadline, progress, &mut observer);
         if args.fail_fast {
@@ -124,7 +126,7 @@ impl Campaign<'_> {
             hung_workers.iter().map(|worker| files.save_hung_run(&jobs[worker.job], worker)).collect();
         // An error in the hook must not stop the campaign's results from being printed.
         let error = hooks.after_campaign(&mut report).err().map(print_error);
-        let env = run_env(threads, start_time);
+        let env = report_environment(threads, start_time);
         files.write(|store| store.folder.write_report(&report, &env));
         let exit = files.error_exit_code.or(error).unwrap_or_else(|| report.status().into());
         CampaignOutput { report: &report, global_args, format, exit_code: exit, env }.print(output)?;
@@ -138,16 +140,16 @@ impl Campaign<'_> {
         let Self { program, systems, stop_flag, .. } = *self;
         let groups = &mut results.groups;
         let representative_group_indexes = Suite::example_indexes(groups);
-        let worst_group_index = representative_group_indexes.first().copied();
-        let (shrink_indexes, explain_indexes) = match self.suite {
-            Some(_) => (Vec::from_iter(worst_group_index), representative_group_indexes),
+        let most_severe_index = representative_group_indexes.first().copied();
+        let (groups_to_shrink, groups_to_explain) = match self.suite {
+            Some(_) => (Vec::from_iter(most_severe_index), representative_group_indexes),
             None => ((0..groups.len()).collect(), (0..groups.len()).collect()),
         };
         let mut error = results.trouble.take();
         // Shrink the most severe failure first, in case the user interrupts the shrinking.
-        let shrink_order = worst_group_index
+        let shrink_order = most_severe_index
             .into_iter()
-            .chain(shrink_indexes.into_iter().filter(|index| Some(*index) != worst_group_index));
+            .chain(groups_to_shrink.into_iter().filter(|index| Some(*index) != most_severe_index));
         for (position, index) in shrink_order.enumerate().filter(|_| !self.args.no_shrink) {
             let shrink_error =
                 shrink_failure_group(&mut groups[index], position == 0, program, systems, threads, stop_flag)
@@ -156,7 +158,7 @@ impl Campaign<'_> {
         }
         files.ok_or_record_error(error.map_or(Ok(()), |error| Err(std::io::Error::other(error))));
         files.write(|store| groups.iter_mut().try_for_each(|group| store.keep_smaller_capsule(group)));
-        explain_indexes.into_iter().for_each(|index| self.explain_failure_group(&mut groups[index]));
+        groups_to_explain.into_iter().for_each(|index| self.explain_failure_group(&mut groups[index]));
     }
 
     fn explain_failure_group(&self, group: &mut FailureGroup) {
@@ -238,14 +240,14 @@ pub(crate) fn build_jobs(scenario_rows: &[PreparedScenario<'_>], report_dir: &Pa
 /// Streams failures and writes checkpoints while the campaign runs.
 struct CampaignObserver<'a> {
     failure_receiver: Receiver<FailureGroup>,
-    live_output: NdjsonStream<'a>,
+    ndjson_stream: NdjsonStream<'a>,
     state: CampaignState<'a>,
 }
 
 impl WatchdogHooks for CampaignObserver<'_> {
     fn on_tick(&mut self, progress: &mut CampaignProgress) {
         for failure in self.failure_receiver.try_iter() {
-            self.live_output.report_failure(&failure);
+            self.ndjson_stream.report_failure(&failure);
             progress.record_failure(&failure);
         }
     }

@@ -1,4 +1,5 @@
-//! The files that a running campaign writes. After an error the campaign still runs and prints its results.
+//! Writes a running campaign's files to the report folder. If a write fails, the campaign still
+//! runs and prints its results.
 
 use crate::args::FuzzArgs;
 use crate::args::choices::JournalMode;
@@ -21,7 +22,7 @@ use whitewater_report::subject::Subject;
 /// A campaign's report folder, together with the first error that occurred while writing to the
 /// folder.
 pub(crate) struct CampaignFiles {
-    /// `None` if the folder cannot be written.
+    /// Writes saved failing runs to the report folder. `None` if the folder cannot be written.
     pub(crate) store: Option<CapsuleStore>,
     /// The exit code for the first error.
     pub(crate) error_exit_code: Option<Exit>,
@@ -121,7 +122,7 @@ impl FuzzListener for CampaignListener {
     }
 
     fn failed(&self, failure: &FailureGroup) {
-        // After the results are printed, the channel may be closed.
+        // Ignore a send error: the main thread may have printed the results and closed the channel.
         _ = self.failure_sender.send(failure.clone());
     }
 }

@@ -25,10 +25,11 @@ const REFERENCE_RUN_COUNT: u64 = 32;
 /// repeats these runs.
 const MAX_REFERENCE_RUN_EVENTS: u64 = 4_000;
 
-/// Extensions of source files that usually import other files near them.
+/// The file extensions of scripts. A script may import other source files near it, so those files
+/// are checksummed too.
 const SCRIPT_EXTENSIONS: [&str; 9] = ["py", "js", "mjs", "ts", "rb", "sh", "lua", "pl", "go"];
 
-/// Folders that hold installed or built files.
+/// The folders of installed or built files, which the search for a script's source files skips.
 const GENERATED_DIRS: [&str; 4] = ["target", "node_modules", "venv", "__pycache__"];
 
 /// The maximum number of sibling files to checksum per script, and of folders to search.
@@ -84,7 +85,11 @@ pub(crate) fn file_checksum(file: &Path) -> Option<u32> {
 
 /// Runs the first few seeds of every job, ignoring sharding, and combines the digests of those
 /// runs. Returns `None` if a run hung or was interrupted.
-pub(crate) fn behaviour_digest(jobs: &[Job], options: FuzzOptions, stop_flag: &AtomicBool) -> Option<u64> {
+pub(crate) fn reference_runs_digest(
+    jobs: &[Job],
+    options: FuzzOptions,
+    stop_flag: &AtomicBool,
+) -> Option<u64> {
     let limit_to_first_seeds = |job: &Job| {
         let count = REFERENCE_RUN_COUNT.div_ceil(jobs.len() as u64);
         let seeds = Shard::WHOLE.seed(job.seeds, count - 1).and_then(|last| job.seeds.up_to(last));

@@ -166,7 +166,7 @@ impl<'a> ShrinkableCapsule<'a> {
     pub(crate) fn shrink(
         &self,
         options: &ShrinkOptions,
-        allows_second_attempt: bool,
+        may_shrink_twice: bool,
         time_limit: Duration,
         stop_flag: &AtomicBool,
     ) -> std::io::Result<Option<ShrinkResult>> {
@@ -184,9 +184,9 @@ impl<'a> ShrinkableCapsule<'a> {
                 shrink_with(&failing_case, &self.exemptions, options, stop_flag, &mut on_improvement)?;
             // The second attempt starts again from the unshrunk run, so its intermediate results must not be
             // saved.
-            let retry_options = second_attempt_options(options, first_result.to)
-                .filter(|_| allows_second_attempt && !stop_flag.load(Ordering::Relaxed));
-            let second_result = retry_options.and_then(|options| {
+            let second_options = second_attempt_options(options, first_result.to)
+                .filter(|_| may_shrink_twice && !stop_flag.load(Ordering::Relaxed));
+            let second_result = second_options.and_then(|options| {
                 shrink_with(&failing_case, &self.exemptions, &options, stop_flag, &mut |_| ())
             });
             Some(
@@ -200,8 +200,8 @@ impl<'a> ShrinkableCapsule<'a> {
         let shrunk_from =
             ShrunkFrom { faults: shrunk_from.faults.max(shrink_result.from.faults as u64), ..shrunk_from };
         let (schema_path, exemptions) = (self.schema_path.as_deref(), &self.exemptions);
-        // No text is produced if the shrunk run does not fail when repeated. That can happen when an
-        // external program's extra output spills into the next run.
+        // There is no file text if the shrunk run no longer fails when it is recorded. That can happen when
+        // an external program prints extra lines, which the next run then reads as its own.
         let text = (self.shrunk_from.is_none() || is_smaller(&shrink_result)).then(|| {
             shrunk_capsule_with(
                 &shrink_result,

@@ -31,7 +31,7 @@ pub(crate) struct CampaignState<'a> {
     file_checksums: Identity,
     /// The combined digest of a few short runs, which fingerprints the behaviour of the system under
     /// test. Computed lazily, because only checkpoints and shard reports need it.
-    behaviour_digest: OnceCell<Option<u64>>,
+    reference_runs_digest: OnceCell<Option<u64>>,
     /// The retry results of the failures that were saved before the campaign first started.
     retried_capsules: Vec<RetriedCapsule>,
     /// When resuming: the retry results of the failures saved after the campaign first started, mostly
@@ -71,14 +71,14 @@ impl<'a> CampaignState<'a> {
             timed: has_time_limit,
         };
         let file_checksums = identity::from_files(&record_template.subjects, global_args);
-        let (behaviour_digest, retried_capsules, capsules_saved_since_start) = Default::default();
+        let (reference_runs_digest, retried_capsules, capsules_saved_since_start) = Default::default();
         Self {
             jobs,
             options,
             stop_flag,
             record_template,
             file_checksums,
-            behaviour_digest,
+            reference_runs_digest,
             retried_capsules,
             capsules_saved_since_start,
             checkpoint_folder: None,
@@ -99,7 +99,7 @@ impl<'a> CampaignState<'a> {
     ) -> Result<Option<ResumeState>, CliError> {
         self.checkpoint_folder = Some(store.folder.clone());
         if self.options.shard != Shard::WHOLE {
-            self.compute_behaviour_digest();
+            self.compute_reference_digest();
         }
         // `whitewater test` runs regression tests instead, so it retries saved failures only to verify a
         // checkpoint.
@@ -111,20 +111,20 @@ impl<'a> CampaignState<'a> {
         for (capsules, compare_after_shrinking) in
             [(&self.retried_capsules, false), (&self.capsules_saved_since_start, true)]
         {
-            let protection_for = |capsule: &RetriedCapsule| {
+            let overwrite_protection = |capsule: &RetriedCapsule| {
                 Some((
                     capsule.result.capsule.clone(),
                     ProtectedCapsule { compare_after_shrinking, ..capsule.overwrite_protection.clone()? },
                 ))
             };
-            store.protected_capsules.extend(capsules.iter().filter_map(protection_for));
+            store.protected_capsules.extend(capsules.iter().filter_map(overwrite_protection));
         }
         Ok(resume_state)
     }
 
     fn resume(&mut self, folder: &ReportFolder, program: &str) -> Option<ResumeState> {
-        self.compute_behaviour_digest();
-        // An interrupt during verification must not discard the checkpoint.
+        self.compute_reference_digest();
+        // If the user interrupted the retries that verify the checkpoint, keep the checkpoint.
         if self.stop_flag.load(Ordering::Relaxed) {
             return None;
         }
@@ -164,7 +164,7 @@ impl<'a> CampaignState<'a> {
         else {
             return;
         };
-        self.compute_behaviour_digest();
+        self.compute_reference_digest();
         let mut report = self.build_report(summaries, groups);
         report.interrupted = !is_finished;
         self.has_checkpoint = true;
@@ -183,7 +183,7 @@ impl<'a> CampaignState<'a> {
     /// Builds the final report from these results.
     pub(crate) fn finish(mut self, results: &Results) -> TestReport {
         if self.jobs.is_empty() {
-            self.compute_behaviour_digest();
+            self.compute_reference_digest();
         }
         let new_capsule_names: Vec<String> =
             results.groups.iter().filter_map(|group| group.capsule.as_ref().map(file_name)).collect();
@@ -210,8 +210,8 @@ impl<'a> CampaignState<'a> {
                     .map(|is_runnable| if is_runnable { *started_seeds.next()? } else { None }),
             );
         }
-        // Only shard reports keep the system's fingerprint, so that an unsharded report is the same for
-        // every build.
+        // Keep the fingerprint of the system under test only in a shard's report, where `merge` needs it.
+        // An unsharded report is then identical for every build.
         report.identity = report.identity.filter(|_| self.options.shard != Shard::WHOLE);
         report.interrupted = interrupted;
         report
@@ -237,7 +237,9 @@ impl<'a> CampaignState<'a> {
         };
         report.evidence = self.retried_capsules.iter().filter_map(name_and_description).collect();
         report.identity = Some(
-            self.file_checksums.clone().with_behaviour_digest(self.behaviour_digest.get().copied().flatten()),
+            self.file_checksums
+                .clone()
+                .with_behaviour_digest(self.reference_runs_digest.get().copied().flatten()),
         );
         report
     }
@@ -247,8 +249,8 @@ impl<'a> CampaignState<'a> {
         self.record_template.summaries.iter().map(|summary| summary.refused.is_none())
     }
 
-    fn compute_behaviour_digest(&self) {
-        self.behaviour_digest
-            .get_or_init(|| identity::behaviour_digest(self.jobs, self.options, self.stop_flag));
+    fn compute_reference_digest(&self) {
+        self.reference_runs_digest
+            .get_or_init(|| identity::reference_runs_digest(self.jobs, self.options, self.stop_flag));
     }
 }

@@ -11,12 +11,12 @@ use whitewater_systems::program;
 /// How often the watchdog polls the running campaign.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The interval between checkpoints.
+/// How often a running campaign saves its partial results for `--resume`.
 const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(20);
 
 /// Callbacks that the watchdog invokes while a campaign runs.
 pub(crate) trait WatchdogHooks {
-    /// Called on every tick, and once at the end.
+    /// Called each time the watchdog polls the campaign, and once more when the campaign ends.
     fn on_tick(&mut self, _progress: &mut CampaignProgress) {}
 
     /// Called at each checkpoint interval, while the workers are paused. The results cover a
@@ -24,7 +24,7 @@ pub(crate) trait WatchdogHooks {
     fn on_checkpoint(&mut self, _partial_results: &Results) {}
 }
 
-/// No-op hooks.
+/// Callers that need no callbacks pass `()`.
 impl WatchdogHooks for () {}
 
 /// Waits for a campaign to end. Returns the results and the status of each hung worker.
@@ -110,10 +110,10 @@ mod tests {
         let timeouts = Timeouts { start_timeout: Some(step_timeout * 100), step_timeout: Some(step_timeout) };
         let (mut detector, statuses) =
             (HangDetector::default(), [Some(WorkerStatus { job: 0, seed: 7, pulse: (1, 1) })]);
-        timeouts.make_current();
+        timeouts.set_for_thread();
         let hung_counts = [start, start + step_timeout - POLL_INTERVAL, start + step_timeout]
             .map(|now| detector.hung_workers(&statuses, now).len());
-        Timeouts::default().make_current();
+        Timeouts::default().set_for_thread();
         assert_eq!(hung_counts, [0, 0, 1]);
         assert!(
             timeouts.watchdog_timeout(true) > step_timeout * (100 + 64),
@@ -125,18 +125,18 @@ mod tests {
     fn only_workers_without_progress_are_reported_as_hung() {
         let status = |event_count| Some(WorkerStatus { job: 0, seed: 7, pulse: (3, event_count) });
         let start = Instant::now();
-        let after_seconds = |seconds| start + Duration::from_secs(seconds);
+        let time_after_seconds = |seconds| start + Duration::from_secs(seconds);
         let mut detector = HangDetector::default();
-        assert_eq!(detector.hung_workers(&[status(1), status(1), None], after_seconds(0)), []);
-        assert_eq!(detector.hung_workers(&[status(2), status(1), None], after_seconds(9)), []);
+        assert_eq!(detector.hung_workers(&[status(1), status(1), None], time_after_seconds(0)), []);
+        assert_eq!(detector.hung_workers(&[status(2), status(1), None], time_after_seconds(9)), []);
         assert_eq!(
-            detector.hung_workers(&[status(2), status(1), None], after_seconds(10)),
+            detector.hung_workers(&[status(2), status(1), None], time_after_seconds(10)),
             [status(1).unwrap()]
         );
         assert_eq!(
-            detector.hung_workers(&[status(2), status(2), None], after_seconds(19)),
+            detector.hung_workers(&[status(2), status(2), None], time_after_seconds(19)),
             [status(2).unwrap()]
         );
-        assert_eq!(detector.hung_workers(&[status(3), status(2), None], after_seconds(20)), []);
+        assert_eq!(detector.hung_workers(&[status(3), status(2), None], time_after_seconds(20)), []);
     }
 }

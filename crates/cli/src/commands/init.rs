@@ -41,7 +41,7 @@ pub(crate) fn init(args: &InitArgs) -> Result<Exit, CliError> {
          The first build takes a few minutes.\n\n  \
          cd {name}\n  cargo test\n"
     ));
-    output.finish_with(Exit::Held)
+    output.finish_with_exit(Exit::Held)
 }
 
 /// Returns the `git`, `path` or `version` key for the `whitewater` dependency in `Cargo.toml`.
@@ -52,7 +52,7 @@ fn dependency_source(args: &InitArgs) -> Result<String, CliError> {
     }
     if let Some(folder) = &args.path {
         let checkout_dir =
-            [folder.join("crates/whitewater"), folder.clone()].into_iter().find_map(checkout_path);
+            [folder.join("crates/whitewater"), folder.clone()].into_iter().find_map(whitewater_crate_path);
         let not_found_error = || {
             let hint = "pass a checkout of the Whitewater repository, or its crates/whitewater folder";
             CliError::usage(format!("{} does not contain the crate whitewater; {hint}", folder.display()))
@@ -66,12 +66,12 @@ fn dependency_source(args: &InitArgs) -> Result<String, CliError> {
     // In a source checkout, the `whitewater` crate is next to this crate. In a registry download it
     // is not found, because folder names there end in a version.
     let sibling_crate_dir = Path::new(env!("CARGO_MANIFEST_DIR")).with_file_name("whitewater");
-    Ok(checkout_path(sibling_crate_dir)
+    Ok(whitewater_crate_path(sibling_crate_dir)
         .map_or_else(|| toml_field("version", env!("CARGO_PKG_VERSION")), |path| toml_field("path", &path)))
 }
 
 /// The absolute path of a folder, if it holds the crate `whitewater`.
-fn checkout_path(folder: PathBuf) -> Option<String> {
+fn whitewater_crate_path(folder: PathBuf) -> Option<String> {
     let manifest = fs::read_to_string(folder.join("Cargo.toml")).ok()?;
     let path = std::path::absolute(folder).ok()?.into_os_string().into_string().ok()?;
     manifest.lines().any(|line| line == "name = \"whitewater\"").then_some(path)

@@ -6,7 +6,7 @@ use crate::campaign::retry::regressions::save_regressions;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::files::{find_files_named, read_generated_file};
-use crate::output::campaign::{CampaignOutput, run_env};
+use crate::output::campaign::{CampaignOutput, report_environment};
 use crate::output::capsule_store::{CapsuleSortKey, file_name};
 use crate::output::invalidate::invalidate_previous_results;
 use crate::output::report_folder::{ReportFolder, relative_schema_path};
@@ -47,7 +47,7 @@ pub(crate) fn merge(args: &MergeArgs, global_args: &GlobalArgs, program: &str) -
         ));
     }
     let output = Output::open(args.results.output.as_deref(), global_args.color)?;
-    let env = run_env(1, start_time);
+    let env = report_environment(1, start_time);
     let write_result = ReportFolder::open(report_dir).and_then(|folder| {
         copy_capsules(&mut report.record, &folder);
         for regression in report.regressions.iter_mut().flat_map(|regressions| &mut regressions.results) {
@@ -172,10 +172,10 @@ fn copy_capsule(source_path: &str, schema: Option<String>, folder: &ReportFolder
         .map(|text| replace_schema_path(text, schema))
         .and_then(|text| match read_generated_file(&folder.failures_dir().join(&name)) {
             Ok(existing_text)
-                if CapsuleSortKey::of_capsule_text(&existing_text)
-                    < CapsuleSortKey::of_capsule_text(&text) =>
+                if CapsuleSortKey::from_capsule_text(&existing_text)
+                    < CapsuleSortKey::from_capsule_text(&text) =>
             {
-                folder.save_separate_copy(&name, &text)
+                folder.save_as_reproduced(&name, &text)
             }
             Ok(_) | Err(_) => folder.save_capsule(&name, &text),
         });
@@ -185,7 +185,7 @@ fn copy_capsule(source_path: &str, schema: Option<String>, folder: &ReportFolder
 /// Copies the saved run of a failing regression test into `folder`, and returns the new path.
 fn copy_regression_run(source_path: &str, folder: &ReportFolder) -> Option<String> {
     let copy_result = read_generated_file(source_path.as_ref())
-        .and_then(|text| folder.save_separate_copy(&file_name(source_path), &text));
+        .and_then(|text| folder.save_as_reproduced(&file_name(source_path), &text));
     copy_result.map_err(|error| eprint(format_args!("warning: cannot copy {source_path}: {error}"))).ok()
 }
 

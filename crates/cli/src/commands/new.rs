@@ -188,7 +188,7 @@ fn rebase_schema_path(mut text: String, from_dir: &Path, to_dir: &Path) -> Strin
     {
         Ok(path) => text.replace_range(schema_field.value, &json_string(&path)),
         Err(_) => {
-            let field = field_span(&text, &schema_field);
+            let field = field_removal_range(&text, &schema_field);
             text.replace_range(field, "");
         }
     }
@@ -205,7 +205,7 @@ fn relative_path(file: &Path, folder: &Path) -> String {
 
 /// Returns the byte range to delete in order to remove a JSON field: from its key through the
 /// comma after its value. If nothing else is on the line, the range covers the whole line.
-fn field_span(text: &str, field: &TopLevelField) -> Range<usize> {
+fn field_removal_range(text: &str, field: &TopLevelField) -> Range<usize> {
     let is_blank = |c: char| c.is_ascii_whitespace() && c != '\n';
     let start = text[..field.key.start].trim_end_matches(is_blank).len();
     let mut end = field.value.end;

@@ -57,7 +57,7 @@ pub(crate) fn report(
         output = Output::open(None, ColorMode::Never)?;
         output.write_text(&format!("wrote {}\n", printable(&run_args.output.display().to_string())));
     }
-    output.finish_with(exit)
+    output.finish_with_exit(exit)
 }
 
 /// The default output file: in the current folder, named after the input, and numbered if that name is taken.

@@ -82,5 +82,5 @@ fn fish_positional_completions(clap_command: &Command, program: &str) -> String 
 fn write_output(file: Option<&Path>, global_args: &GlobalArgs, text: &str) -> Result<Exit, CliError> {
     let mut output = Output::open(file, global_args.color)?;
     output.write_text(text);
-    output.finish_with(Exit::Held)
+    output.finish_with_exit(Exit::Held)
 }

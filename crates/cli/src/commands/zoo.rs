@@ -148,7 +148,7 @@ struct PlantedBugSearch {
     should_shrink: bool,
     /// Whether a campaign ends at its first violation.
     stop_at_first_violation: bool,
-    /// The number of explanations to check for each bug.
+    /// For how many failing runs of each bug to check that the explanation blames the right step.
     explanation_count: u64,
 }
 
@@ -194,11 +194,11 @@ impl PlantedBugSearch {
         let mut results: Vec<CheckedBugResult> = Vec::new();
         let mut record_result = |result: BugResult, campaign: &str| {
             let explanation_check_totals = self.check_explanations(result.bug, campaign, stop_flag);
-            let misses_without_trigger = self.count_misses_without_trigger(&result, campaign, stop_flag);
+            let untriggered_count = self.count_untriggered_campaigns(&result, campaign, stop_flag);
             results.push(CheckedBugResult {
                 hunted: result,
                 stories: explanation_check_totals,
-                untried: misses_without_trigger,
+                untried: untriggered_count,
             });
             let failed_count = results.iter().filter(|result| !result.hunted.is_passed()).count() as u64;
             progress.update(results.len() as u128, search_count, failed_count);
@@ -216,7 +216,7 @@ impl PlantedBugSearch {
         let overrides = Overrides { system: None, bug: Some(bug.name.to_owned()) };
         let batch = self.batch(bug.campaign(), &overrides);
         let (detections, search_ms) =
-            timed(|| self.run_detection(&batch, bug.campaign(), bug.properties, stop_flag));
+            timed(|| self.run_bug_campaign(&batch, bug.campaign(), bug.properties, stop_flag));
         let (smallest_run, shrink_ms) = timed(|| self.shrink_example_failure(&batch, &detections, stop_flag));
         BugResult {
             bug: Some(bug.name),
@@ -237,7 +237,7 @@ impl PlantedBugSearch {
         let overrides = Overrides::default();
         let batch = self.batch(campaign, &overrides);
         let (detections, search_ms) =
-            timed(|| self.run_detection(&batch, campaign, &Property::ALL, stop_flag));
+            timed(|| self.run_bug_campaign(&batch, campaign, &Property::ALL, stop_flag));
         BugResult {
             bug: None,
             about: "The correct Raft, which must pass.",
@@ -272,7 +272,7 @@ impl PlantedBugSearch {
     }
 
     /// Counts the campaigns that missed a bug because it never changed the node's behaviour.
-    fn count_misses_without_trigger(
+    fn count_untriggered_campaigns(
         &self,
         result: &BugResult,
         campaign: &str,
@@ -299,7 +299,7 @@ impl PlantedBugSearch {
         Batch { scenario, seeds: SeedRange::single(1), overrides, runner: self.runner_factory }
     }
 
-    fn run_detection(
+    fn run_bug_campaign(
         &self,
         batch: &Batch<'_>,
         campaign: &str,

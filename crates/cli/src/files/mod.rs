@@ -30,7 +30,7 @@ const MAX_REPORT_BYTES: u64 = 1 << 28;
 /// The suffix of JSON Schema files.
 pub(crate) const SCHEMA_SUFFIX: &str = ".schema.json";
 
-/// Folders with generated files. Hidden folders are skipped as well.
+/// The folders of generated files, which the search for scenarios skips, as it does hidden folders.
 const GENERATED_DIRS: [&str; 2] = ["target", "node_modules"];
 
 /// The location of a scenario that the user named directly or that was found in a folder.
@@ -46,7 +46,7 @@ pub(crate) struct ScenarioSource {
 }
 
 impl ScenarioSource {
-    /// A file that was requested directly.
+    /// The source for a file that the user named directly, rather than through its folder.
     pub(crate) fn file(path: &Path) -> Self {
         Self { path: path.to_owned(), relative_name: None, built_in_text: None }
     }
@@ -296,10 +296,10 @@ pub(crate) fn is_input_file(file: &Path, paths: &[PathBuf]) -> bool {
     let Ok(canonical_path) = file.canonicalize() else { return false };
     let is_same_file =
         |source: &ScenarioSource| source.path.canonicalize().is_ok_and(|path| path == canonical_path);
-    let is_loaded = |source: &ScenarioSource| {
+    let is_input = |source: &ScenarioSource| {
         source.relative_name.is_none() || source.read().is_ok_and(|text| is_scenario(&text))
     };
-    find_scenarios(paths).sources.iter().any(|source| is_same_file(source) && is_loaded(source))
+    find_scenarios(paths).sources.iter().any(|source| is_same_file(source) && is_input(source))
 }
 
 fn unreadable_error(path: &Path, error: &io::Error) -> FileError {

@@ -1,4 +1,4 @@
-//! The scenarios for `run` and `fuzz`, each with its seeds and its system.
+//! Pairs each scenario of `run` and `fuzz` with the seeds to run and the system under test.
 
 use crate::args::{self, GlobalArgs, SharedRunArgs};
 use crate::error::CliError;

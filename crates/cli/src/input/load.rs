@@ -198,7 +198,7 @@ pub(crate) fn load(request: LoadRequest<'_>, quiet: bool) -> Result<Vec<LoadedSc
         request.paths.iter().for_each(|path| print_shadowed_folder_note(path));
     }
     if results.is_empty() {
-        return Err(CliError::verbatim(Exit::NothingRan, [no_scenarios_message(request)]));
+        return Err(CliError::unprefixed(Exit::NothingRan, [no_scenarios_message(request)]));
     }
     if results.iter().any(|(_, loaded_scenario)| loaded_scenario.is_err()) {
         return Err(CliError::diagnostics(

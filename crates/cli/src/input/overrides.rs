@@ -18,9 +18,9 @@ pub(crate) struct ScenarioOverrides {
     args: OverrideArgs,
     /// The parsed `--set` options.
     settings: Vec<Setting>,
-    /// A setting that selects this executable's first system. `None` if the executable includes the
-    /// built-in Raft.
-    system_setting: Option<Setting>,
+    /// The override that makes a scenario use this executable's first system. `None` if the executable
+    /// includes the built-in Raft, which is then the default.
+    default_system_setting: Option<Setting>,
     /// The system under test.
     selected_system: SystemEntry,
 }
@@ -40,12 +40,12 @@ impl ScenarioOverrides {
         if !invalid_settings.is_empty() {
             return Err(CliError::diagnostics(invalid_settings.into_iter().filter_map(Result::err)));
         }
-        let system_setting =
+        let default_system_setting =
             custom_default_system(systems).map(|name| format!("system={{\"{name}\": {{}}}}"));
-        let system_setting = system_setting.and_then(|setting| Setting::parse(&setting).ok());
+        let default_system_setting = default_system_setting.and_then(|setting| Setting::parse(&setting).ok());
         Ok(Self {
             settings: valid_settings.into_iter().flatten().collect(),
-            system_setting,
+            default_system_setting,
             selected_system,
             args: args.clone(),
         })
@@ -73,7 +73,7 @@ impl ScenarioOverrides {
         text: &str,
         is_built_in: bool,
     ) -> Result<(Scenario, Option<String>), Vec<Diagnostic>> {
-        let adaptation = self.project_adaptation(file, text, is_built_in)?;
+        let adaptation = self.project_changes(file, text, is_built_in)?;
         let settings = match &adaptation {
             None => self.settings_without_project(text, is_built_in && !suite::has_scenario(file)),
             Some(adaptation) => {
@@ -95,10 +95,10 @@ impl ScenarioOverrides {
         Ok((exemptions.apply_to_scenario(scenario).with_project_program(program), skip_reason))
     }
 
-    /// Returns the changes that the project file makes to a scenario. Returns `None` for a saved
-    /// failing run, and for a scenario that is tied to another system, either by planting a bug in
-    /// that system or by being a user's file that selects that system.
-    fn project_adaptation(
+    /// Returns the changes that the project file makes to a scenario. Returns `None` for a saved failing
+    /// run, and for a scenario that needs a different system: one that plants a bug in that system, or
+    /// a user's file that names that system.
+    fn project_changes(
         &self,
         file: &str,
         text: &str,
@@ -138,7 +138,7 @@ impl ScenarioOverrides {
             let system = fields.iter().find(|field| field.name == "system");
             system.is_none_or(|system| is_built_in && !text[system.value.clone()].contains("\"bug\""))
         };
-        let system = self.system_setting.iter().filter(|_| uses_default_system());
+        let system = self.default_system_setting.iter().filter(|_| uses_default_system());
         system.chain(&self.settings).cloned().collect()
     }
 }

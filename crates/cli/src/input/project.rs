@@ -1,4 +1,5 @@
-//! Applies a project's system, options and assumptions to a scenario, as settings that precede `--set`.
+//! Adapts a scenario to the project file: its system, its options and its `[assume]` table (faults
+//! that the system need not tolerate). The user's `--set` options are applied afterwards.
 
 use crate::project::options::strip_node_prefix;
 use crate::project::{FILE_NAME, Project};
@@ -34,10 +35,10 @@ impl ProjectAdaptation<'_> {
             options = adapted_options(text, self.system);
             settings.push(format!("system={}", json!({ name: options })));
         }
-        let (config_with_min_options, required_options) =
-            (self.config_with_min_options(), self.required_features());
+        let (lowest_option_config, required_options) =
+            (self.lowest_option_config(), self.required_features());
         for (option, allowed_values) in &self.project.allowed_options {
-            let per_node_keys = config_with_min_options
+            let per_node_keys = lowest_option_config
                 .options
                 .keys()
                 .filter(|key| *key != option && strip_node_prefix(key) == option);
@@ -52,24 +53,23 @@ impl ProjectAdaptation<'_> {
                 }
             }
         }
-        // The project's `settle_within` deadline never replaces the deadline in a user's own scenario,
-        // and only ever raises the deadline of a built-in scenario.
-        let scenario_settle_limit = || self.original_scenario.plan(0).settle_within;
-        let should_apply_limit = |limit: &u64| {
-            scenario_settle_limit()
-                .is_none_or(|scenario_settle_limit| self.is_built_in && scenario_settle_limit < *limit)
+        // `settle_within` is the time that the cluster has to recover after faults end. The project's value
+        // never replaces the one in a user's own scenario, and can only raise that of a built-in scenario.
+        let scenario_deadline = || self.original_scenario.plan(0).settle_within;
+        let overrides_deadline = |limit: &u64| {
+            scenario_deadline().is_none_or(|scenario_deadline| self.is_built_in && scenario_deadline < *limit)
         };
         settings.extend(
             self.project
                 .recovery_deadline
-                .filter(should_apply_limit)
+                .filter(overrides_deadline)
                 .map(|limit| format!("settle_within={limit}ns")),
         );
         if self.project.assumes_ordered_links {
             settings.push("network.in_order=true".to_owned());
         }
-        // The ordered-writes assumption changes only built-in scenarios. If a user's own scenario
-        // reorders disk writes, its author intends that.
+        // A project may assume that disk writes persist in order. That changes only built-in scenarios: if
+        // a user's own scenario reorders disk writes, its author intends that.
         let reorders_writes = || self.original_scenario.plan(0).disk.crash_leaves == CrashMode::Any;
         if self.project.assumes_ordered_writes && self.is_built_in && reorders_writes() {
             settings.push("disk.crash_leaves=some".to_owned());
@@ -81,7 +81,7 @@ impl ProjectAdaptation<'_> {
     /// with all settings applied. `None` if the system can run it.
     pub(super) fn skip_reason(&self, adapted_scenario: &Scenario) -> Option<String> {
         let (original_config, adapted_configs) =
-            (self.config_with_min_options(), adapted_scenario.system_configs());
+            (self.lowest_option_config(), adapted_scenario.system_configs());
         let has_switched_system = original_config.name != self.system.name;
         if has_switched_system && adapted_scenario.plan(0).selects_nth_message() {
             let name = original_config.name;
@@ -129,18 +129,19 @@ impl ProjectAdaptation<'_> {
         Some(format!("this scenario needs `{}`, but {reason}", strip_node_prefix(key)))
     }
 
-    /// The original scenario's system configuration, with the lowest value of each option.
-    fn config_with_min_options(&self) -> SystemConfig {
+    /// Returns the original scenario's system configuration. Where an option varies between seeds, it
+    /// has its lowest value.
+    fn lowest_option_config(&self) -> SystemConfig {
         self.original_scenario.system_configs().swap_remove(0)
     }
 
     /// Returns the feature options that the unadapted scenario enables for every seed. The scenario's
     /// expectations rely on these features.
     fn required_features(&self) -> Vec<String> {
-        let config_with_min_options = self.config_with_min_options();
-        let needs_snapshots = config_with_min_options.options.contains_key(SNAPSHOT_OPTION)
+        let lowest_option_config = self.lowest_option_config();
+        let needs_snapshots = lowest_option_config.options.contains_key(SNAPSHOT_OPTION)
             && self.original_scenario.plan(0).expects_snapshots();
-        let features = config_with_min_options.for_system(self.system.name).options.into_keys();
+        let features = lowest_option_config.for_system(self.system.name).options.into_keys();
         features.chain(needs_snapshots.then(|| SNAPSHOT_OPTION.to_owned())).collect()
     }
 }

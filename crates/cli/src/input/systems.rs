@@ -22,7 +22,7 @@ pub(crate) use crate::input::selection::{select_system, unknown_system_message};
 /// them.
 const CORE_SYSTEMS: [&str; 2] = ["whitewater", "noraft"];
 
-/// The runner of the system with this name.
+/// Looks up a system by name, and returns the factory that creates its simulation runners.
 pub(crate) fn find_system(name: &str, systems: &[SystemEntry]) -> Option<RunnerFactory> {
     systems.iter().find(|system| system.name == name).map(|system| system.runner)
 }

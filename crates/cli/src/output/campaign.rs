@@ -74,7 +74,7 @@ pub(crate) fn finish_report(
     report: &TestReport,
 ) -> Result<(), CliError> {
     let stdout_is_structured = format != RunFormat::Human && output.is_stdout();
-    let write_result = output.finish_result();
+    let write_result = output.finish_or_delete();
     // If writing and publishing both fail, both errors are printed, and the write error decides the
     // exit code.
     write_result.and(github.publish(stdout_is_structured, report).map_err(print_and_silence))
@@ -114,7 +114,7 @@ impl<'a> NdjsonStream<'a> {
 }
 
 /// Collects the machine-dependent values of a report: version, threads and elapsed time.
-pub(crate) fn run_env(threads: usize, start_time: Instant) -> Env {
+pub(crate) fn report_environment(threads: usize, start_time: Instant) -> Env {
     let elapsed_ms = u64::try_from(start_time.elapsed().as_millis()).unwrap_or(u64::MAX);
     Env { version: env!("CARGO_PKG_VERSION"), threads, elapsed_ms }
 }

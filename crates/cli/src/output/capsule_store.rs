@@ -19,9 +19,9 @@ pub(crate) struct CapsuleSortKey {
 }
 
 impl CapsuleSortKey {
-    /// Computes the size of a saved failing run from its file contents. Text that is not such a run
-    /// counts as larger than any run.
-    pub(crate) fn of_capsule_text(text: &str) -> Self {
+    /// Computes the sort key of a saved failing run from its file contents. Text that is not such a
+    /// run sorts last.
+    pub(crate) fn from_capsule_text(text: &str) -> Self {
         let scenario = Scenario::parse("capsule", text).ok();
         match scenario.as_ref().map(|scenario| (scenario.recorded_failure(), scenario.seeds())) {
             Some((Some(failure), Seeds::Fixed(seed))) => {
@@ -53,24 +53,24 @@ pub(crate) struct CapsuleStore {
 }
 
 impl CapsuleStore {
-    /// Saves a failing run under `name`, unless a smaller protected run has that name. Returns the
-    /// path of the file to shrink and to show in the report.
+    /// Saves a failing run under `name`, without overwriting a smaller run in `protected_capsules`.
+    /// Returns the path of the file to shrink and to show in the report.
     pub(crate) fn store(&self, name: &str, text: &str) -> io::Result<String> {
         match self
             .protected_capsules
             .get(name)
-            .filter(|protected_capsule| protected_capsule.size < CapsuleSortKey::of_capsule_text(text))
+            .filter(|protected_capsule| protected_capsule.size < CapsuleSortKey::from_capsule_text(text))
         {
             None => self.folder.save_capsule(name, text),
             Some(protected_capsule) if protected_capsule.compare_after_shrinking => {
-                self.folder.save_separate_copy(name, text)
+                self.folder.save_as_reproduced(name, text)
             }
             Some(protected_capsule) => Ok(protected_capsule.path.clone()),
         }
     }
 
-    /// Compares a failure group's shrunk run with the protected run of the same name, and keeps the
-    /// smaller.
+    /// Compares a failure group's shrunk run with the earlier run of the same name in
+    /// `protected_capsules`, and keeps the smaller.
     pub(crate) fn keep_smaller_capsule(&self, group: &mut FailureGroup) -> io::Result<()> {
         let Some(path) = group.capsule.clone() else { return Ok(()) };
         let name = file_name(&path);
@@ -79,7 +79,7 @@ impl CapsuleStore {
             return Ok(());
         };
         let text = read_generated_file(path.as_ref())?;
-        if group.shrunk.is_some() && CapsuleSortKey::of_capsule_text(&text) <= protected_capsule.size {
+        if group.shrunk.is_some() && CapsuleSortKey::from_capsule_text(&text) <= protected_capsule.size {
             group.capsule = Some(self.folder.save_capsule(&name, &text)?);
         } else if path != protected_capsule.path {
             (group.capsule, group.shrunk) = (Some(protected_capsule.path.clone()), None);

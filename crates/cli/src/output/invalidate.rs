@@ -2,7 +2,7 @@
 
 use crate::atomic_file::write;
 use crate::files::read_generated_file;
-use crate::output::campaign::run_env;
+use crate::output::campaign::report_environment;
 use crate::output::eprint;
 use crate::output::report_folder::{RESULT_FILES, ReportFolder};
 use std::fs::{self, File};
@@ -25,7 +25,7 @@ pub(crate) fn invalidate_previous_results(report_dir: &Path, output: Option<&Pat
     let is_marked_interrupted =
         load_as_interrupted(&report_dir.join("latest/summary.json")).is_some_and(|report| {
             ReportFolder::open(report_dir)
-                .and_then(|folder| folder.write_report(&report, &run_env(0, Instant::now())))
+                .and_then(|folder| folder.write_report(&report, &report_environment(0, Instant::now())))
                 .is_ok()
         });
     if !is_marked_interrupted {

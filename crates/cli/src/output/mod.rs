@@ -53,7 +53,7 @@ impl Output {
         let use_color = match color {
             ColorMode::Always => true,
             ColorMode::Never => false,
-            ColorMode::Auto => file.is_none() && is_colored(&io::stdout()),
+            ColorMode::Auto => file.is_none() && should_use_color(&io::stdout()),
         };
         let terminal_width = if file.is_none() { wrap::terminal_width() } else { None };
         Ok(Self {
@@ -108,7 +108,7 @@ impl Output {
 
     /// Like [`Output::finish`], but for test results. If the output file cannot be written, deletes
     /// the file, so that an earlier result is not mistaken for the current one.
-    pub(crate) fn finish_result(self) -> Result<(), CliError> {
+    pub(crate) fn finish_or_delete(self) -> Result<(), CliError> {
         let file = if let OutputDestination::BufferedFile { file, .. } = &self.destination {
             Some(file.clone())
         } else {
@@ -121,7 +121,7 @@ impl Output {
     }
 
     /// Ends the output. Returns `exit` if there was no error.
-    pub(crate) fn finish_with(self, exit: Exit) -> Result<Exit, CliError> {
+    pub(crate) fn finish_with_exit(self, exit: Exit) -> Result<Exit, CliError> {
         self.finish().map(|()| exit)
     }
 }
@@ -147,10 +147,12 @@ pub(crate) fn print_and_silence(error: CliError) -> CliError {
 
 /// Returns true if a stream gets colours by default. `CLICOLOR_FORCE=0` must not force colours, although anstream
 /// treats it as if it did.
-pub(crate) fn is_colored(stream: &impl RawStream) -> bool {
-    let env_is = |name, value| env::var_os(name).is_some_and(|actual_value| actual_value == value);
-    let supports_color = || stream.is_terminal() && !env_is("CLICOLOR", "0") && !env_is("TERM", "dumb");
-    AutoStream::choice(stream) != ColorChoice::Never && (!env_is("CLICOLOR_FORCE", "0") || supports_color())
+pub(crate) fn should_use_color(stream: &impl RawStream) -> bool {
+    let env_var_equals = |name, value| env::var_os(name).is_some_and(|actual_value| actual_value == value);
+    let supports_color =
+        || stream.is_terminal() && !env_var_equals("CLICOLOR", "0") && !env_var_equals("TERM", "dumb");
+    AutoStream::choice(stream) != ColorChoice::Never
+        && (!env_var_equals("CLICOLOR_FORCE", "0") || supports_color())
 }
 
 /// Checks that the output file is not one of the scenarios that the command reads.

@@ -169,7 +169,7 @@ pub(crate) struct CampaignProgress {
     start_time: Instant,
     /// The time limit, if there is one.
     time_limit: Option<Duration>,
-    /// The progress restored from a checkpoint, which is excluded from the speed.
+    /// The progress restored from a checkpoint. These runs do not count towards the displayed speed.
     resumed_progress: fuzz::Progress,
     /// The kinds of failure found so far. Each maps to its announcement, or to `None` once that is
     /// printed.
@@ -267,11 +267,11 @@ fn status_text(
     if progress.found.is_empty() && progress.unmet == 0 {
         text += ", 0 failed";
     }
-    let speedup = simulated_ns / 1_000_000 / elapsed_ms;
+    let simulation_speedup = simulated_ns / 1_000_000 / elapsed_ms;
     text + &format!(
         ", {} seeds/s, {}x real time",
         format_number(new_runs * 1_000 / elapsed_ms),
-        format_number(speedup)
+        format_number(simulation_speedup)
     )
 }
 

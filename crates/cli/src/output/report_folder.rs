@@ -68,7 +68,7 @@ impl ReportFolder {
     /// # Errors
     ///
     /// Returns an error if the file cannot be written.
-    pub(crate) fn save_separate_copy(&self, name: &str, text: &str) -> io::Result<String> {
+    pub(crate) fn save_as_reproduced(&self, name: &str, text: &str) -> io::Result<String> {
         let folder = self.root.join("reproduced");
         fs::create_dir_all(&folder)?;
         write_and_return_path(&folder.join(name), text)

@@ -10,8 +10,8 @@ use whitewater_report::styled::{Style, StyledText, Wrap};
 /// On a terminal with fewer columns than this, lines are not broken.
 const MIN_TERMINAL_WIDTH: usize = 40;
 
-/// Continuation lines are aligned under the wrapped text only if at least this many columns remain
-/// there.
+/// Continuation lines are aligned with the start of the wrapped text only if that leaves them at
+/// least this many columns.
 const MIN_WRAP_WIDTH: usize = 24;
 
 /// Optional text that would be truncated to fewer columns than this is dropped entirely.
@@ -93,8 +93,8 @@ impl UnwrappedLine {
     fn wrap(&self, width: usize, output: &mut StyledText) {
         let to_styled_chars = |(style, wrap_mode, text): &(Style, Wrap, String)| {
             let (style, is_unbreakable) = (*style, *wrap_mode == Wrap::Whole);
-            let protect_space = |c| if c == ' ' && is_unbreakable { NO_BREAK_SPACE } else { c };
-            text.chars().map(|c| (style, protect_space(c))).collect::<Vec<_>>()
+            let mark_unbreakable = |c| if c == ' ' && is_unbreakable { NO_BREAK_SPACE } else { c };
+            text.chars().map(|c| (style, mark_unbreakable(c))).collect::<Vec<_>>()
         };
         let line: Vec<(Style, char)> = self.spans.iter().flat_map(to_styled_chars).collect();
         let (indent, forced_break_index) =

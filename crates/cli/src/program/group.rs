@@ -21,14 +21,14 @@ pub(crate) fn kill_all_programs() {
 
 /// A process and its descendants.
 pub(super) struct ProcessGroup {
-    leader_process: Mutex<Child>,
+    main_process: Mutex<Child>,
     /// Ensures that the process group is killed only once, because the OS may reuse its ID afterwards.
     kill_once: Once,
 }
 
 impl ProcessGroup {
-    pub(super) fn new(leader_process: Child) -> Arc<Self> {
-        let group = Arc::new(Self { leader_process: Mutex::new(leader_process), kill_once: Once::new() });
+    pub(super) fn new(main_process: Child) -> Arc<Self> {
+        let group = Arc::new(Self { main_process: Mutex::new(main_process), kill_once: Once::new() });
         let mut running_groups = lock(&RUNNING_GROUPS);
         running_groups.retain(|other| other.strong_count() > 0);
         running_groups.push(Arc::downgrade(&group));
@@ -36,13 +36,12 @@ impl ProcessGroup {
     }
 
     pub(super) fn id(&self) -> u32 {
-        lock(&self.leader_process).id()
+        lock(&self.main_process).id()
     }
 
-    /// Returns the exit status of the process group's leader, or `None` if that process is still
-    /// running.
+    /// Returns the exit status of the program's main process, or `None` if it is still running.
     pub(super) fn exit_status(&self) -> Option<ExitStatus> {
-        lock(&self.leader_process).try_wait().ok().flatten()
+        lock(&self.main_process).try_wait().ok().flatten()
     }
 
     /// Waits up to `grace_period` for the main process to exit, then kills every process left in its group.
@@ -64,8 +63,8 @@ impl ProcessGroup {
                     .stderr(Stdio::null())
                     .status();
             }
-            let mut leader_process = lock(&self.leader_process);
-            let _ = leader_process.kill().and_then(|()| leader_process.wait());
+            let mut main_process = lock(&self.main_process);
+            let _ = main_process.kill().and_then(|()| main_process.wait());
         });
     }
 }

@@ -45,14 +45,14 @@ pub(crate) fn start_external_program(
     let argv = argv.ok_or_else(|| {
         format!("invalid `--program {program_command}`: the command is empty or has an unclosed quote")
     })?;
-    let is_debugged =
+    let will_be_debugged =
         matches!(&invocation.args.command, CliCommand::Replay(replay_args) if replay_args.pause_at.is_some());
-    let prints_startup_output = !is_debugged && is_single_run(&invocation.args.command);
+    let prints_startup_output = !will_be_debugged && is_single_run(&invocation.args.command);
     let launch_options = LaunchOptions {
         argv,
         working_dir: invocation.args.common.program_folder.clone(),
         prints_startup_output,
-        is_debugged,
+        runs_in_debugger: will_be_debugged,
         timeouts: invocation.args.common.timeouts,
     };
     let is_first_process = AtomicBool::new(true);
@@ -78,9 +78,9 @@ pub(crate) fn start_external_program(
     Ok(Some([systems, &[external_system]].concat()))
 }
 
-/// Calls `work` with a stop flag that mirrors `stop_flag`. For an external program, the flag is also
-/// set after `time_limit`. A step budget alone does not bound the time, because a program that dies in
-/// every run has to be restarted each time.
+/// Calls `work` with a flag that is set when `stop_flag` is, or, for an external program, after
+/// `time_limit`. A step budget alone does not bound the time, because a program that dies in every
+/// run has to be restarted each time.
 pub(crate) fn with_time_limit<T>(
     time_limit: Duration,
     system_name: &str,

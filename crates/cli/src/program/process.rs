@@ -24,11 +24,12 @@ const EXIT_GRACE_PERIOD: Duration = Duration::from_millis(100);
 /// The max size of a response from the external program, in MiB.
 const MAX_RESPONSE_MIB: usize = 16;
 
-/// The environment variable that tells a client library to disable its own timeouts.
+/// The environment variable that tells the Whitewater library inside the external program to
+/// disable its own timeouts, because a debugger will pause the program.
 const DEBUG_ENV_VAR: &str = "WHITEWATER_DEBUG";
 
-/// The environment variable that passes the step timeout to the program's client library, so that
-/// the library can report a hang before the program is killed.
+/// The environment variable that passes the step timeout to the Whitewater library inside the
+/// external program, so that the library can report a hang before the program is killed.
 const STEP_TIMEOUT_ENV_VAR: &str = "WHITEWATER_STEP_TIMEOUT_MS";
 
 /// How to start a program.
@@ -40,7 +41,7 @@ pub(super) struct LaunchOptions {
     /// Whether to print what the program writes to standard error before its first step.
     pub(super) prints_startup_output: bool,
     /// Whether the program will be paused in a debugger, and so needs the terminal and no timeouts.
-    pub(super) is_debugged: bool,
+    pub(super) runs_in_debugger: bool,
     pub(super) timeouts: Timeouts,
 }
 
@@ -57,7 +58,7 @@ impl LaunchOptions {
         if let Some(working_dir) = working_dir {
             command.current_dir(working_dir);
         }
-        if self.is_debugged {
+        if self.runs_in_debugger {
             // A debugged program stays in this process's group, because only the foreground process group may
             // read from the terminal.
             command.env(DEBUG_ENV_VAR, "1");
@@ -100,16 +101,16 @@ enum NoResponseReason {
 }
 
 impl ExternalProcess {
-    /// Starts the external program. `is_first_process` marks the first process, which is used only for the
-    /// handshake.
+    /// Starts the external program. `is_handshake_only` is true for the first process, which only
+    /// answers the handshake and runs no simulation.
     ///
     /// # Errors
     ///
     /// Returns a message if the program cannot be started.
-    pub(super) fn start(launch_options: &LaunchOptions, is_first_process: bool) -> Result<Self, String> {
+    pub(super) fn start(launch_options: &LaunchOptions, is_handshake_only: bool) -> Result<Self, String> {
         let start_error = |error| format!("cannot start `{}`: {error}", launch_options.argv[0]);
         let mut command = launch_options.build_command().map_err(start_error)?;
-        let captures_stderr = is_first_process || !launch_options.is_debugged;
+        let captures_stderr = is_handshake_only || !launch_options.runs_in_debugger;
         let (stderr, pipe) = captures_stderr.then(Stderr::open).transpose().map_err(start_error)?.unzip();
         let mut child =
             command.stderr(pipe.map_or_else(Stdio::inherit, Stdio::from)).spawn().map_err(start_error)?;
@@ -124,18 +125,18 @@ impl ExternalProcess {
             output: BufReader::with_capacity(1 << 16, Output::new(output).map_err(start_error)?),
             response: Vec::new(),
             stderr,
-            prints_startup_output: is_first_process && launch_options.prints_startup_output,
-            timeouts: (!launch_options.is_debugged).then_some(launch_options.timeouts),
+            prints_startup_output: is_handshake_only && launch_options.prints_startup_output,
+            timeouts: (!launch_options.runs_in_debugger).then_some(launch_options.timeouts),
             has_responded: false,
             has_timed_out: false,
         })
     }
 
-    /// Sends `request_bytes` to the program, and reads `pending_lines` lines into `self.response`.
+    /// Sends `request_bytes` to the program, and reads `expected_lines` lines into `self.response`.
     fn send_and_receive(
         &mut self,
         mut request_bytes: &[u8],
-        mut pending_lines: usize,
+        mut expected_lines: usize,
     ) -> Result<(), NoResponseReason> {
         let start_time = Instant::now();
         let timeout = self.timeouts.map(if self.has_responded {
@@ -146,11 +147,11 @@ impl ExternalProcess {
         let mut has_crashed = false;
         self.response.clear();
         loop {
-            match self.transfer_some_bytes(&mut request_bytes, &mut pending_lines) {
+            match self.exchange_bytes(&mut request_bytes, &mut expected_lines) {
                 Ok(()) if self.response.len() > MAX_RESPONSE_MIB << 20 => {
                     return Err(NoResponseReason::ResponseTooLong);
                 }
-                Ok(()) if pending_lines == 0 => return Ok(()),
+                Ok(()) if expected_lines == 0 => return Ok(()),
                 Ok(()) => {}
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
                 // If the program has exited with an error, read once more to collect its last output. Exit status
@@ -159,7 +160,7 @@ impl ExternalProcess {
                     has_crashed = self.process_group.exit_status().is_some_and(|status| !status.success());
                 }
                 // Accept a final response without a trailing newline if the program exits right after writing it.
-                Err(_) if pending_lines == 1 && self.response.ends_with(b"}") => return Ok(()),
+                Err(_) if expected_lines == 1 && self.response.ends_with(b"}") => return Ok(()),
                 Err(_) => return Err(NoResponseReason::Exited),
             }
             if let Some(timeout) = timeout.filter(|timeout| start_time.elapsed() >= *timeout) {
@@ -172,24 +173,21 @@ impl ExternalProcess {
     }
 
     /// Writes as much of `request_bytes` as the pipe accepts, then appends the available output to
-    /// `self.response`. Decrements `pending_lines` for each complete response line.
-    fn transfer_some_bytes(
-        &mut self,
-        request_bytes: &mut &[u8],
-        pending_lines: &mut usize,
-    ) -> io::Result<()> {
+    /// `self.response`. Decrements `expected_lines` for each complete response line.
+    fn exchange_bytes(&mut self, request_bytes: &mut &[u8], expected_lines: &mut usize) -> io::Result<()> {
         while !request_bytes.is_empty() {
             match self.input.as_mut().ok_or(ErrorKind::BrokenPipe)?.send(request_bytes) {
                 Ok(length) => *request_bytes = &request_bytes[length..],
-                // The program may be unable to read more until its earlier responses are read.
-                Err(error) if error.kind() == ErrorKind::WouldBlock && *pending_lines > 1 => break,
+                // The program's input pipe is full. Read its earlier responses first, because it may be blocked
+                // on writing them.
+                Err(error) if error.kind() == ErrorKind::WouldBlock && *expected_lines > 1 => break,
                 Err(error) => return Err(error),
             }
         }
         let mut buffered_bytes = self.output.fill_buf()?;
         let buffered_len = buffered_bytes.len();
-        while *pending_lines > 0 && buffered_bytes.read_until(b'\n', &mut self.response)? > 0 {
-            *pending_lines -= usize::from(self.response.ends_with(b"\n"));
+        while *expected_lines > 0 && buffered_bytes.read_until(b'\n', &mut self.response)? > 0 {
+            *expected_lines -= usize::from(self.response.ends_with(b"\n"));
         }
         let length = buffered_len - buffered_bytes.len();
         self.output.consume(length);
@@ -222,15 +220,15 @@ impl ExternalProcess {
     }
 
     fn timeout_message(&self, timeout: Duration) -> String {
-        let phase = if self.has_responded { "step" } else { "start" };
+        let timeout_kind = if self.has_responded { "step" } else { "start" };
         let advice = if self.response.is_empty() {
             "check for an endless loop or unflushed output"
         } else {
             "end the response with a newline"
         };
         format!(
-            "{phase} hangs: the program did not respond within {} s and was killed\n        \
-             {advice}, or raise --{phase}-timeout",
+            "{timeout_kind} hangs: the program did not respond within {} s and was killed\n        \
+             {advice}, or raise --{timeout_kind}-timeout",
             timeout.as_millis() as f64 / 1e3
         )
     }

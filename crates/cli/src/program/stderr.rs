@@ -46,8 +46,8 @@ pub(super) struct Stderr {
 
 #[derive(Default)]
 struct CapturedStderr {
-    step_bytes: Vec<u8>,
-    /// Whether the first step has begun.
+    step_stderr: Vec<u8>,
+    /// Whether the handshake with the program is over and its first simulation step has begun.
     is_past_handshake: bool,
 }
 
@@ -57,10 +57,10 @@ impl CapturedStderr {
         let Ok(length @ 1..) = read_result else {
             return read_result.is_err_and(|error| error.kind() == ErrorKind::Interrupted);
         };
-        if self.step_bytes.len() > 2 * MAX_STDERR_BYTES_PER_STEP {
-            self.step_bytes.drain(..MAX_STDERR_BYTES_PER_STEP);
+        if self.step_stderr.len() > 2 * MAX_STDERR_BYTES_PER_STEP {
+            self.step_stderr.drain(..MAX_STDERR_BYTES_PER_STEP);
         }
-        self.step_bytes.extend_from_slice(&chunk[..length]);
+        self.step_stderr.extend_from_slice(&chunk[..length]);
         HAS_WRITTEN_TO_STDERR.fetch_or(self.is_past_handshake, Ordering::Relaxed);
         true
     }
@@ -83,8 +83,8 @@ impl Stderr {
     /// which is checked here so that one `poll` call covers both pipes.
     pub(super) fn begin_step(&self, stdout: &Output) -> bool {
         let has_unread_stdout = self.drain_and_check_stdout(stdout);
-        let CapturedStderr { step_bytes, is_past_handshake } = &mut *self.lock();
-        step_bytes.clear();
+        let CapturedStderr { step_stderr, is_past_handshake } = &mut *self.lock();
+        step_stderr.clear();
         *is_past_handshake = true;
         has_unread_stdout
     }
@@ -92,13 +92,13 @@ impl Stderr {
     /// Returns what the program has written to standard error during the current step.
     pub(super) fn step_output(&self) -> String {
         self.drain();
-        tail(&self.lock().step_bytes, MAX_STDERR_BYTES_PER_STEP)
+        tail_as_text(&self.lock().step_stderr, MAX_STDERR_BYTES_PER_STEP)
     }
 
     /// The end of the current step's output, for a failure message.
     pub(super) fn last_lines(&self) -> String {
         self.drain();
-        tail(&self.lock().step_bytes, MAX_QUOTED_BYTES)
+        tail_as_text(&self.lock().step_stderr, MAX_QUOTED_BYTES)
     }
 
     fn lock(&self) -> MutexGuard<'_, CapturedStderr> {
@@ -160,7 +160,7 @@ impl Stderr {
 }
 
 /// The last `max_bytes` bytes as text, without colours and other terminal escape sequences.
-fn tail(output: &[u8], max_bytes: usize) -> String {
+fn tail_as_text(output: &[u8], max_bytes: usize) -> String {
     let text = String::from_utf8_lossy(&output[output.len().saturating_sub(max_bytes)..]);
     let lines = text.lines().map(|line| format!("{}\n", strip_str(line)));
     (output.len() > max_bytes).then(|| "…".to_owned()).into_iter().chain(lines).collect()

@@ -33,8 +33,8 @@ pub(crate) struct Project {
     pub(crate) system: Option<String>,
     pub(crate) build_command: Option<String>,
     pub(crate) timeouts: Timeouts,
-    /// The deadline for each stage of the liveness check that runs after faults end, in simulated
-    /// nanoseconds.
+    /// How long the cluster may take for each stage of recovery once faults end, before the liveness
+    /// check fails. In simulated nanoseconds.
     pub(crate) recovery_deadline: Option<u64>,
     pub(crate) scenario_paths: Vec<PathBuf>,
     pub(crate) regressions_dir: PathBuf,
@@ -44,7 +44,8 @@ pub(crate) struct Project {
     pub(crate) exemptions: Exemptions,
     pub(crate) profiles: BTreeMap<String, TestProfile>,
     text: String,
-    /// The position of each value in `text`, by dotted key.
+    /// The byte range of each value in `text`, by dotted key such as `options.pre_vote`. Error messages
+    /// use it to point at a value.
     value_spans: BTreeMap<String, Range<usize>>,
 }
 

@@ -23,7 +23,8 @@ impl AllowedValues {
         }
     }
 
-    /// The values to validate against the system: all of a list, and both ends of a range.
+    /// The values that the system is asked to accept when the project file is checked: every value of
+    /// a list, or both ends of a range.
     pub(crate) fn values_to_validate(&self) -> Vec<u64> {
         match self {
             Self::OneOf(values) => values.clone(),

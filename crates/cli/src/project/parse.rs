@@ -65,9 +65,9 @@ impl<'a> TomlReader<'a> {
             ["start_timeout", "step_timeout", "settle_within"].map(|key| self.read_timeout(table.get(key)?));
         let waivers =
             self.read_list(table.get("waiver"), "`[[waiver]]`, with double brackets", Self::read_waiver);
-        let expected_form = "`[[known_failure]]`, with double brackets";
+        let expected_syntax = "`[[known_failure]]`, with double brackets";
         let known_failures =
-            self.read_list(table.get("known_failure"), expected_form, Self::read_known_failure);
+            self.read_list(table.get("known_failure"), expected_syntax, Self::read_known_failure);
         let mut spans = BTreeMap::new();
         collect_spans(&document, "", &mut spans);
         let [ordered_links, ordered_writes] =
@@ -117,13 +117,13 @@ impl<'a> TomlReader<'a> {
         if item.is_none() && folder.join(SCENARIO_DIR).is_dir() {
             return vec![folder.join(SCENARIO_DIR)];
         }
-        let expected_form = "a list of paths, such as [\"scenarios\"]";
-        self.read_list(item, expected_form, |reader, path| Some(folder.join(reader.read_string(path)?)))
+        let expected_syntax = "a list of paths, such as [\"scenarios\"]";
+        self.read_list(item, expected_syntax, |reader, path| Some(folder.join(reader.read_string(path)?)))
     }
 
     fn read_options(&mut self, item: &TomlItem<'a>) -> Option<BTreeMap<String, AllowedValues>> {
         let mut options = BTreeMap::new();
-        for (key, value) in self.read_any_table(item)? {
+        for (key, value) in self.read_unchecked_table(item)? {
             let name = key.get_ref().to_string();
             let is_valid_name = name.chars().all(|c| c.is_ascii_alphanumeric() || "_-".contains(c))
                 && name.starts_with(|c: char| c.is_ascii_alphabetic());
@@ -230,7 +230,7 @@ impl<'a> TomlReader<'a> {
     }
 
     fn read_profiles(&mut self, item: &TomlItem<'a>) -> Option<BTreeMap<String, TestProfile>> {
-        let profiles = self.read_any_table(item)?.iter();
+        let profiles = self.read_unchecked_table(item)?.iter();
         Some(
             profiles
                 .filter_map(|(name, item)| Some((name.get_ref().to_string(), self.read_profile(item)?)))

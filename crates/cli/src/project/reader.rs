@@ -50,7 +50,7 @@ impl<'a> TomlReader<'a> {
     }
 
     /// Reads a table without checking its keys.
-    pub(super) fn read_any_table<'t>(&mut self, item: &'t TomlItem<'a>) -> Option<&'t DeTable<'a>> {
+    pub(super) fn read_unchecked_table<'t>(&mut self, item: &'t TomlItem<'a>) -> Option<&'t DeTable<'a>> {
         item.get_ref().as_table().or_else(|| self.record_type_error(item, "a table"))
     }
 
@@ -60,7 +60,7 @@ impl<'a> TomlReader<'a> {
         item: &'t TomlItem<'a>,
         known_names: &[&str],
     ) -> Option<&'t DeTable<'a>> {
-        let table = self.read_any_table(item)?;
+        let table = self.read_unchecked_table(item)?;
         for key in table.keys().filter(|key| !known_names.contains(&key.get_ref().as_ref())) {
             let name = key.get_ref();
             let message = format!("unknown key `{name}`, expected one of: {}", known_names.join(", "));
@@ -71,7 +71,7 @@ impl<'a> TomlReader<'a> {
         Some(table)
     }
 
-    /// The advice for a top-level key that was found in a table.
+    /// If `key` belongs at the top level but was found inside a table, returns a hint to move it.
     pub(super) fn misplaced_key_help(&self, key: &str) -> Option<String> {
         self.top_level_keys.contains(&key).then(|| format!("move `{key}` above the first table header"))
     }

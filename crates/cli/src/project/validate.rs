@@ -29,12 +29,12 @@ impl Project {
     pub(crate) fn rejected_option_errors(&self, system: &SystemEntry) -> Vec<FileError> {
         let plan = Scenario::parse("options", MINIMAL_SCENARIO).expect("the scenario is valid").plan(0);
         let mut runner = (system.runner)();
-        let mut rejection_with_options = |option: &String, value, mut options: BTreeMap<String, u64>| {
+        let mut rejection_reason = |option: &String, value, mut options: BTreeMap<String, u64>| {
             options.insert(option.clone(), value);
             let system = SystemConfig { name: system.name.to_owned(), options, bug: None };
             runner.refusal(&Plan { system, ..plan.clone() })
         };
-        let options_at_max = || {
+        let max_option_values = || {
             self.allowed_options
                 .iter()
                 .map(|(name, allowed_values)| (name.clone(), allowed_values.nearest_allowed(u64::MAX)))
@@ -42,10 +42,10 @@ impl Project {
         };
         let mut errors = Vec::new();
         for (option, allowed_values) in &self.allowed_options {
-            // Options may depend on each other. A value counts as rejected only if the system rejects it both
-            // alone and with all other options at their max.
+            // One option may require another. So report a value only if the system rejects it both alone and
+            // with every other option set to the highest value that the project allows.
             let rejection_for_value = |value| {
-                rejection_with_options(option, value, options_at_max()).and(rejection_with_options(
+                rejection_reason(option, value, max_option_values()).and(rejection_reason(
                     option,
                     value,
                     BTreeMap::new(),

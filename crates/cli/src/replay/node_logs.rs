@@ -11,7 +11,7 @@ use whitewater_sim::trace::NodeLog;
 use whitewater_sim::verdict::Verdict;
 use whitewater_systems::program;
 
-/// Repeats the run of `verdict` to record its log lines.
+/// Repeats the run that produced `verdict`, and returns the debug output that its nodes logged.
 pub(crate) fn collect_node_logs(batch: &Batch<'_>, verdict: &Verdict, stop_early: bool) -> NodeLog {
     let plan = batch.plan(verdict.seed);
     // Repeating the run of a hung program takes seconds, so skip it if the program has logged nothing.

@@ -35,7 +35,7 @@ pub(super) fn run_build_command(
     command.args([shell_flag, &script]).current_dir(project.folder.join("."));
     let message = match spawn_and_wait(command.stdin(Stdio::null()).stdout(io::stderr()), stop_flag) {
         _ if stop_flag.load(Ordering::Relaxed) => {
-            return Err(CliError::verbatim(
+            return Err(CliError::unprefixed(
                 Exit::Interrupted,
                 ["interrupted during the build; nothing was tested"],
             ));
@@ -59,21 +59,22 @@ fn fail_fast_cmd_line(script: &str) -> String {
 /// The lines still run in one shell, so that `cd` and variables carry over. Line numbers are
 /// preserved.
 fn fail_fast_sh_script(script: &str) -> String {
-    let (mut checked_script, mut pending_lines) = (String::new(), String::new());
+    let (mut rewritten_script, mut unfinished_command) = (String::new(), String::new());
     for line in script.lines() {
-        if !pending_lines.is_empty() && is_complete_shell_command(&pending_lines) {
-            pending_lines.clear();
-            checked_script += "(exit $?); ";
+        if !unfinished_command.is_empty() && is_complete_shell_command(&unfinished_command) {
+            unfinished_command.clear();
+            rewritten_script += "(exit $?); ";
         }
-        pending_lines.extend([line, "\n"]);
-        checked_script.extend([line, "\n"]);
+        unfinished_command.extend([line, "\n"]);
+        rewritten_script.extend([line, "\n"]);
     }
-    checked_script
+    rewritten_script
 }
 
 /// Returns false if these lines end inside a command, such as a loop, a string or a here-document.
 fn is_complete_shell_command(lines: &str) -> bool {
-    // `-n` only parses. An unfinished command swallows the closing brace, which is a syntax error.
+    // `sh -n` parses without executing. Wrap the lines in braces: an unfinished command consumes the
+    // closing brace, which causes a syntax error.
     let parse_output = Command::new("sh").args(["-nc", &format!("{{ :\n{lines}}}")]).output();
     parse_output.is_ok_and(|output| output.status.success())
 }

@@ -96,7 +96,7 @@ pub(crate) fn start_systems(
     invocation: &mut Invocation,
     systems: &[SystemEntry],
 ) -> Result<Vec<SystemEntry>, CliError> {
-    invocation.args.common.timeouts.make_current();
+    invocation.args.common.timeouts.set_for_thread();
     let systems_with_program = program::start_external_program(invocation, systems);
     let CliArgs { command, common: global_args } = &mut invocation.args;
     let systems_with_program = systems_with_program.map_err(|message| {
@@ -220,7 +220,7 @@ fn apply_project(CliArgs { command, common: global_args }: &mut CliArgs, mut pro
     {
         list_args.paths.clone_from(&project.scenario_paths);
     }
-    global_args.timeouts = global_args.timeouts.with_defaults_from(project.timeouts);
+    global_args.timeouts = global_args.timeouts.fill_unset_from(project.timeouts);
     global_args.project = Some(project);
 }
 

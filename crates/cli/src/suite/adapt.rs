@@ -42,8 +42,8 @@ pub(super) fn adapt_scenario(
         unsupported_actions.retain(|action| !probe.supports_action(action));
         if !options.contains_key(MEMBERS_OPTION) {
             unsupported_actions.extend(["add", "remove", "replace", "members"]);
-            // Without membership changes, the spare nodes would all be voters and small clusters would go
-            // untested. Use only the initial members.
+            // Some nodes start outside the cluster and join later. A system without membership changes would
+            // make them all voters, leaving small clusters untested, so keep only the initial members.
             if let Some(initial_members) = scenario_json["system"][SYSTEM].get(MEMBERS_OPTION).cloned() {
                 scenario_json["nodes"] = initial_members;
             }
@@ -86,8 +86,8 @@ fn remove_actions(scenario_json: &mut Value, actions: &[&str]) {
     }
 }
 
-/// For each element of the top-level JSON array `field`, filters the array found at the JSON
-/// pointer.
+/// For each element of the scenario's array `field`, finds the array at `json_pointer` and removes
+/// the items for which `should_keep` returns false.
 fn filter_nested_lists(
     scenario_json: &mut Value,
     field: &str,
@@ -108,14 +108,14 @@ fn supported_options(options: &Value, probe: &mut FeatureProbe) -> Map<String, V
     requested_options.sort_by_key(|(name, _)| (*name != MEMBERS_OPTION, *name));
     let (mut accepted_options, mut lowest_values, mut highest_values) =
         (Map::new(), OptionValues::new(), OptionValues::new());
-    for (name, value_spec) in requested_options {
+    for (name, option_choices) in requested_options {
         let to_number = |value: &Value| value.as_u64().or(value.as_bool().map(u64::from));
-        let spec_key = if value_spec["between"].is_array() { "between" } else { "one_of" };
-        let mut values: Vec<u64> = match (to_number(value_spec), value_spec[spec_key].as_array()) {
+        let choice_kind = if option_choices["between"].is_array() { "between" } else { "one_of" };
+        let mut values: Vec<u64> = match (to_number(option_choices), option_choices[choice_kind].as_array()) {
             (Some(value), _) => vec![value],
             (None, Some(values)) => values.iter().filter_map(to_number).collect(),
             (None, None) => {
-                let node_options = supported_options(value_spec, probe);
+                let node_options = supported_options(option_choices, probe);
                 accepted_options
                     .extend((!node_options.is_empty()).then(|| (name.clone(), node_options.into())));
                 continue;
@@ -131,7 +131,7 @@ fn supported_options(options: &Value, probe: &mut FeatureProbe) -> Map<String, V
         lowest_values.insert(name.clone(), min);
         highest_values.insert(name.clone(), max);
         accepted_options
-            .insert(name.clone(), if min == max { json!(min) } else { json!({ spec_key: values }) });
+            .insert(name.clone(), if min == max { json!(min) } else { json!({ choice_kind: values }) });
     }
     // Disable lease reads if the system rejects `lease_drift`. A lease is safe only if the system is
     // told how far this scenario's clocks drift.

@@ -44,7 +44,7 @@ const NEEDS_ANY_OPTIONAL_FEATURE: FeatureRequirement =
 
 /// Defines a scenario that scripts one situation. It gets the smallest budget share, because more
 /// seeds add little coverage.
-const fn scripted(source_name: &'static str, steps_per_run: u64) -> SuiteScenario {
+const fn scripted_scenario(source_name: &'static str, steps_per_run: u64) -> SuiteScenario {
     randomized(source_name, steps_per_run, 1)
 }
 
@@ -63,50 +63,52 @@ const fn randomized(source_name: &'static str, steps_per_run: u64, budget_share:
 
 /// All scenarios of the suite, in the order in which they start.
 pub(crate) const SUITE_SCENARIOS: &[SuiteScenario] = &[
-    scripted("reads", 1_000),
-    scripted("election/first-leader", 1_200),
-    scripted("election/split-vote", 950).forcing_timeout(),
-    scripted("election/stale-log", 240).forcing_timeout(),
-    scripted("paper/figure-7", 350).forcing_timeout(),
-    scripted("client/impatient", 1_800),
-    scripted("client/retry-once", 2_000),
-    scripted("clock/fast-clock", 3_300),
-    scripted("disk/stalled-leader", 2_600),
-    scripted("disk/torn-writes", 4_400).with_backlog().optional(),
-    scripted("partition/split-brain", 6_800),
-    scripted("power/storm", 5_500).with_backlog().optional(),
-    scripted("process/leader-pause", 5_200),
-    scripted("leadership/deaf-leader", 4_800).requiring(FeatureRequirement::AllOptions(&["check_quorum"])),
-    scripted("leadership/rolling-upgrade", 5_300).requiring(FeatureRequirement::Action("transfer")),
-    scripted("membership/dead-server-replaced", 3_200).requiring(NEEDS_MEMBERSHIP_CHANGES),
-    scripted("membership/from-one-to-five", 5_000).requiring(NEEDS_MEMBERSHIP_CHANGES),
-    scripted("membership/removed-server-returns", 2_900)
+    scripted_scenario("reads", 1_000),
+    scripted_scenario("election/first-leader", 1_200),
+    scripted_scenario("election/split-vote", 950).forcing_timeout(),
+    scripted_scenario("election/stale-log", 240).forcing_timeout(),
+    scripted_scenario("paper/figure-7", 350).forcing_timeout(),
+    scripted_scenario("client/impatient", 1_800),
+    scripted_scenario("client/retry-once", 2_000),
+    scripted_scenario("clock/fast-clock", 3_300),
+    scripted_scenario("disk/stalled-leader", 2_600),
+    scripted_scenario("disk/torn-writes", 4_400).with_request_backlog().mark_optional(),
+    scripted_scenario("partition/split-brain", 6_800),
+    scripted_scenario("power/storm", 5_500).with_request_backlog().mark_optional(),
+    scripted_scenario("process/leader-pause", 5_200),
+    scripted_scenario("leadership/deaf-leader", 4_800)
+        .requiring(FeatureRequirement::AllOptions(&["check_quorum"])),
+    scripted_scenario("leadership/rolling-upgrade", 5_300).requiring(FeatureRequirement::Action("transfer")),
+    scripted_scenario("membership/dead-server-replaced", 3_200).requiring(NEEDS_MEMBERSHIP_CHANGES),
+    scripted_scenario("membership/from-one-to-five", 5_000).requiring(NEEDS_MEMBERSHIP_CHANGES),
+    scripted_scenario("membership/removed-server-returns", 2_900)
         .forcing_timeout()
         .requiring(NEEDS_MEMBERSHIP_CHANGES),
-    scripted("replication/snapshot-on-demand", 2_200).requiring(FeatureRequirement::Action("snapshot")),
-    scripted("client/hot-key", 5_400).optional(),
-    scripted("clock/drift", 6_800).optional(),
-    scripted("disk/damaged-log", 2_500).optional(),
-    scripted("disk/full-disks", 5_700).optional(),
-    scripted("disk/stalls", 5_900).optional(),
-    scripted("disk/write-errors", 6_700).optional(),
-    scripted("election/leader-crash", 9_200).optional(),
-    scripted("leadership/returning-node", 4_900).optional(),
-    scripted("network/clogged-leader", 5_300).optional(),
-    scripted("network/duplicates-and-reordering", 9_100).optional(),
-    scripted("network/flapping-link", 5_800).optional(),
-    scripted("network/long-tail", 8_200).optional(),
-    scripted("network/loss-20", 7_100).optional(),
-    scripted("network/swizzle", 8_800).optional(),
-    scripted("partition/bridge", 7_800).optional(),
-    scripted("partition/flapping", 8_600).optional(),
-    scripted("partition/halves", 7_600).optional(),
-    scripted("partition/majorities-ring", 7_100).optional(),
-    scripted("partition/one-way", 7_900).optional(),
-    scripted("power/total-loss", 10_000).optional(),
-    scripted("process/full-inbox", 8_100).optional(),
-    scripted("process/rolling-restarts", 6_600).optional(),
-    scripted("replication/slow-follower", 16_000).optional(),
+    scripted_scenario("replication/snapshot-on-demand", 2_200)
+        .requiring(FeatureRequirement::Action("snapshot")),
+    scripted_scenario("client/hot-key", 5_400).mark_optional(),
+    scripted_scenario("clock/drift", 6_800).mark_optional(),
+    scripted_scenario("disk/damaged-log", 2_500).mark_optional(),
+    scripted_scenario("disk/full-disks", 5_700).mark_optional(),
+    scripted_scenario("disk/stalls", 5_900).mark_optional(),
+    scripted_scenario("disk/write-errors", 6_700).mark_optional(),
+    scripted_scenario("election/leader-crash", 9_200).mark_optional(),
+    scripted_scenario("leadership/returning-node", 4_900).mark_optional(),
+    scripted_scenario("network/clogged-leader", 5_300).mark_optional(),
+    scripted_scenario("network/duplicates-and-reordering", 9_100).mark_optional(),
+    scripted_scenario("network/flapping-link", 5_800).mark_optional(),
+    scripted_scenario("network/long-tail", 8_200).mark_optional(),
+    scripted_scenario("network/loss-20", 7_100).mark_optional(),
+    scripted_scenario("network/swizzle", 8_800).mark_optional(),
+    scripted_scenario("partition/bridge", 7_800).mark_optional(),
+    scripted_scenario("partition/flapping", 8_600).mark_optional(),
+    scripted_scenario("partition/halves", 7_600).mark_optional(),
+    scripted_scenario("partition/majorities-ring", 7_100).mark_optional(),
+    scripted_scenario("partition/one-way", 7_900).mark_optional(),
+    scripted_scenario("power/total-loss", 10_000).mark_optional(),
+    scripted_scenario("process/full-inbox", 8_100).mark_optional(),
+    scripted_scenario("process/rolling-restarts", 6_600).mark_optional(),
+    scripted_scenario("replication/slow-follower", 16_000).mark_optional(),
     randomized("campaign/small", 720, 50),
     randomized("campaign/default", 2_000, 45),
     randomized("campaign/snapshots", 940, 30).requiring(FeatureRequirement::AllOptions(&["snapshot_every"])),
@@ -116,24 +118,26 @@ pub(crate) const SUITE_SCENARIOS: &[SuiteScenario] = &[
     randomized("campaign/aged", 1_100, 12),
     randomized("campaign/membership", 3_900, 40).requiring(NEEDS_MEMBERSHIP_CHANGES),
     randomized("campaign/liveness", 11_000, 25),
-    randomized("campaign/mixed", 9_400, 115).with_backlog(),
-    randomized("campaign/late", 12_000, 180).with_backlog(),
+    randomized("campaign/mixed", 9_400, 115).with_request_backlog(),
+    randomized("campaign/late", 12_000, 180).with_request_backlog(),
     randomized("campaign/leases", 8_500, 25)
-        .with_backlog()
+        .with_request_backlog()
         .requiring(FeatureRequirement::AllOptions(&["lease_reads", "lease_drift"])),
-    randomized("campaign/production", 18_000, 180).with_backlog().requiring(NEEDS_ANY_OPTIONAL_FEATURE),
-    // The cost is set above the real step count, because this scenario's many actions and checks slow
-    // each step.
-    randomized("campaign/combined", 6_500, 160).with_backlog(),
+    randomized("campaign/production", 18_000, 180)
+        .with_request_backlog()
+        .requiring(NEEDS_ANY_OPTIONAL_FEATURE),
+    // The steps per run are overstated here, because this scenario's many actions and checks make each
+    // step slower.
+    randomized("campaign/combined", 6_500, 160).with_request_backlog(),
     randomized("campaign/lost-node", 600, 20).requiring(NEEDS_MEMBERSHIP_CHANGES),
     // Raft guarantees progress despite one-way links only with both PreVote and CheckQuorum.
     randomized("campaign/lost-links", 350, 10)
         .requiring(FeatureRequirement::AllOptions(&["pre_vote", "check_quorum"])),
-    randomized("campaign/long", 54_000, 8).optional(),
+    randomized("campaign/long", 54_000, 8).mark_optional(),
 ];
 
 impl SuiteScenario {
-    const fn optional(self) -> Self {
+    const fn mark_optional(self) -> Self {
         Self { is_optional: true, ..self }
     }
 
@@ -145,7 +149,7 @@ impl SuiteScenario {
         Self { forces_timeout: true, ..self }
     }
 
-    const fn with_backlog(self) -> Self {
+    const fn with_request_backlog(self) -> Self {
         Self { has_request_backlog: true, ..self }
     }
 
@@ -169,7 +173,8 @@ impl SuiteScenario {
         format!("suite/{}", self.name())
     }
 
-    /// Returns true if the scenario's performance bounds apply. They were measured for the built-in Raft.
+    /// Returns true if `system` must meet the scenario's performance limits, such as election time.
+    /// The limits were measured for the built-in Raft.
     pub(crate) fn has_performance_bounds(&self, system: &str) -> bool {
         self.source_name == "campaign/liveness" && system == SYSTEM
     }

@@ -1,4 +1,5 @@
-//! Discovers what a system supports by checking which plans it rejects.
+//! Finds out which options and actions a system supports, by offering it small run plans that use
+//! them and seeing which it rejects.
 
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -10,7 +11,7 @@ use whitewater_systems::SystemEntry;
 /// Option values by name.
 pub(super) type OptionValues = BTreeMap<String, u64>;
 
-/// Queries the features that one system supports.
+/// Asks one system whether it supports an option or an action.
 pub(crate) struct FeatureProbe {
     pub(super) system_name: &'static str,
     runner: Box<dyn Runner>,
@@ -22,7 +23,7 @@ pub(crate) struct FeatureProbe {
 
 impl FeatureProbe {
     pub(crate) fn new(system: &SystemEntry) -> Self {
-        let (runner, plan) = ((system.runner)(), probe_plan(system.name, &[]));
+        let (runner, plan) = ((system.runner)(), minimal_plan(system.name, &[]));
         let mut probe = Self { system_name: system.name, runner, plan, accepts_unknown_options: false };
         probe.accepts_unknown_options = probe.supports_option("no_such_option");
         probe
@@ -49,17 +50,18 @@ impl FeatureProbe {
     /// Returns true if the system rejects a scenario solely because the scenario forces an election
     /// timeout.
     pub(crate) fn rejects_forced_timeouts(&mut self) -> bool {
-        !self.supports_action("timeout") && self.runner.refusal(&probe_plan(self.system_name, &[])).is_none()
+        !self.supports_action("timeout")
+            && self.runner.refusal(&minimal_plan(self.system_name, &[])).is_none()
     }
 
     /// Returns true if the system supports the action `transfer`, `snapshot` or `timeout`.
     pub(crate) fn supports_action(&mut self, name: &str) -> bool {
         let action = json!({ "at": "1ms", "do": { name: { "node": "n1" } } });
-        self.runner.refusal(&probe_plan(self.system_name, &[action])).is_none()
+        self.runner.refusal(&minimal_plan(self.system_name, &[action])).is_none()
     }
 }
 
-fn probe_plan(system: &str, timeline: &[Value]) -> Plan {
+fn minimal_plan(system: &str, timeline: &[Value]) -> Plan {
     let scenario_json = json!({
         "version": 1, "name": "probe", "about": "A probe.", "nodes": 7, "run_for": "1s", "timeline": timeline,
     });

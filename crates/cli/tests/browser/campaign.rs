@@ -43,9 +43,9 @@ fn campaign_page_shows_failures_replay_commands_and_statistics() {
     };
     assert_eq!(row_count("scenarios"), json!(1));
     assert_eq!(row_count("markers"), json!(Marker::COUNT));
-    let coverage_point_description =
+    let coverage_description =
         browser.eval_text("return document.querySelector('#markers tbody tr td:last-child').textContent");
-    assert!(coverage_point_description.len() > 10, "a marker has no meaning: {coverage_point_description:?}");
+    assert!(coverage_description.len() > 10, "a marker has no meaning: {coverage_description:?}");
     assert!(row_count("zoo").as_u64() > Some(50), "{} bugs", row_count("zoo"));
     assert!(row_count("matrix").as_u64() > Some(0));
     let chart_titles = browser.eval_text(

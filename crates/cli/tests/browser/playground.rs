@@ -83,95 +83,106 @@ impl Playground {
 #[test]
 #[ignore = "needs `make playground`"]
 fn playground_fuzz_button_finds_a_bug_that_the_cli_reproduces() {
-    let site = Playground::open(&server::playground_dir());
-    save_screenshot(&site.browser, "playground.png");
-    site.click("#fuzz");
-    save_screenshot(&site.browser, "playground-failure.png");
-    assert!(site.read_field("status").contains("shrunk from"), "{}", site.read_field("status"));
-    let faulty_step_text = site.eval_in_viewer("inner.querySelector('#story .broken').textContent");
-    assert!(faulty_step_text.as_str().unwrap().contains("before persisting it"), "{faulty_step_text}");
-    site.assert_download_reproduces(1);
+    let playground = Playground::open(&server::playground_dir());
+    save_screenshot(&playground.browser, "playground.png");
+    playground.click("#fuzz");
+    save_screenshot(&playground.browser, "playground-failure.png");
+    assert!(playground.read_field("status").contains("shrunk from"), "{}", playground.read_field("status"));
+    let blamed_step_text = playground.eval_in_viewer("inner.querySelector('#story .broken').textContent");
+    assert!(blamed_step_text.as_str().unwrap().contains("before persisting it"), "{blamed_step_text}");
+    playground.assert_download_reproduces(1);
 
-    let (saved_failure, digest) = (site.download(), site.read_field("digest"));
-    site.set_field("bug", "");
-    site.set_field("scenario", "campaign/combined");
-    site.set_field("seed", "18446744073709551615");
-    site.assert_download_reproduces(0);
-    site.drag_and_drop_file(&saved_failure);
-    assert_eq!([site.read_field("digest"), site.read_field("trouble")], [digest, String::new()]);
+    let (saved_failure, digest) = (playground.download(), playground.read_field("digest"));
+    playground.set_field("bug", "");
+    playground.set_field("scenario", "campaign/combined");
+    playground.set_field("seed", "18446744073709551615");
+    playground.assert_download_reproduces(0);
+    playground.drag_and_drop_file(&saved_failure);
+    assert_eq!([playground.read_field("digest"), playground.read_field("trouble")], [digest, String::new()]);
     let external_requests_script = "return performance.getEntriesByType('resource').filter(({ name }) => !name.includes(location.host)).length";
-    assert_eq!(site.browser.eval(external_requests_script), 0);
+    assert_eq!(playground.browser.eval(external_requests_script), 0);
 }
 
 #[test]
 #[ignore = "needs `make playground`"]
 fn manually_injected_faults_can_be_undone_downloaded_and_shared() {
-    let site = Playground::open(&server::playground_dir());
-    let mut digests = vec![site.read_field("digest")];
+    let playground = Playground::open(&server::playground_dir());
+    let mut digests = vec![playground.read_field("digest")];
     for (action, node) in [("cut", "n1"), ("write", "n4"), ("crash", "n4"), ("isolate", "n2")] {
-        site.set_field("node", node);
-        site.click(&format!("[data-action={action}]"));
-        assert!(!digests.contains(&site.read_field("digest")), "{action}: {}", site.read_field("trouble"));
-        digests.push(site.read_field("digest"));
+        playground.set_field("node", node);
+        playground.click(&format!("[data-action={action}]"));
+        assert!(
+            !digests.contains(&playground.read_field("digest")),
+            "{action}: {}",
+            playground.read_field("trouble")
+        );
+        digests.push(playground.read_field("digest"));
     }
-    site.click("#undo");
-    assert_eq!(site.read_field("digest"), digests[3]);
+    playground.click("#undo");
+    assert_eq!(playground.read_field("digest"), digests[3]);
     let role_script = "inner.querySelector('#nodes [data-node=n4] [data-field=role]').textContent";
-    assert_eq!(site.eval_in_viewer(role_script), "down");
+    assert_eq!(playground.eval_in_viewer(role_script), "down");
     // The viewer shows the crash request and the crash itself as two positions, so step back twice.
-    (0..2).for_each(|_| _ = site.eval_in_viewer("inner.getElementById('back').click()"));
-    assert_eq!(site.eval_in_viewer(role_script), "leader");
-    site.assert_download_reproduces(0);
+    (0..2).for_each(|_| _ = playground.eval_in_viewer("inner.getElementById('back').click()"));
+    assert_eq!(playground.eval_in_viewer(role_script), "leader");
+    playground.assert_download_reproduces(0);
 
-    site.eval_in_viewer("page.choose(200)");
-    site.click("#share");
-    let share_link = site.browser.eval_text("return location.href");
-    site.browser.visit_url(&share_link);
-    assert_eq!(site.read_field("digest"), digests[3]);
-    assert_eq!(site.eval_in_viewer("page.run.c.moment_step[page.moment]"), 200);
-    site.browser.visit_url(&share_link[..share_link.len() - 9]);
-    assert!(site.read_field("trouble").contains("link is damaged"), "{}", site.read_field("trouble"));
-    assert_eq!(site.read_field("digest"), digests[0]);
+    playground.eval_in_viewer("page.choose(200)");
+    playground.click("#share");
+    let share_link = playground.browser.eval_text("return location.href");
+    playground.browser.visit_url(&share_link);
+    assert_eq!(playground.read_field("digest"), digests[3]);
+    assert_eq!(playground.eval_in_viewer("page.run.c.moment_step[page.moment]"), 200);
+    playground.browser.visit_url(&share_link[..share_link.len() - 9]);
+    assert!(
+        playground.read_field("trouble").contains("link is damaged"),
+        "{}",
+        playground.read_field("trouble")
+    );
+    assert_eq!(playground.read_field("digest"), digests[0]);
 }
 
 #[test]
 #[ignore = "needs `make playground`"]
 fn invalid_input_shows_an_error_and_keeps_the_scenario_text() {
-    let site = Playground::open(&server::playground_dir());
+    let playground = Playground::open(&server::playground_dir());
     let markup = "</script><img src=x onerror=top.taken=1>";
     let scenario =
         format!(r#"{{ "version": 1, "name": "mine", "about": "{markup}", "nodes": 3, "run_for": "1s" }}"#);
-    site.click("#edit");
+    playground.click("#edit");
     for (text, expected) in [
         (scenario.replace("1s", "9000s"), "too long for the playground"),
         (scenario.replace("nodes", markup), "unknown field `</script><img"),
         (scenario.clone(), ""),
     ] {
-        site.set_field("text", &text);
-        site.click("#apply");
-        let error_message = site.read_field("trouble");
+        playground.set_field("text", &text);
+        playground.click("#apply");
+        let error_message = playground.read_field("trouble");
         assert!(
             error_message.contains(expected) && error_message.is_empty() == expected.is_empty(),
             "{error_message}"
         );
-        assert_eq!(site.read_field("text"), text);
+        assert_eq!(playground.read_field("text"), text);
     }
     assert_eq!(
-        site.eval_in_viewer(
+        playground.eval_in_viewer(
             "[inner.getElementById('about').textContent, inner.images.length + document.images.length]"
         ),
         json!([markup, 0])
     );
-    site.drag_and_drop_file("not a scenario");
+    playground.drag_and_drop_file("not a scenario");
     assert!(
-        site.read_field("trouble").starts_with("error: ") && site.read_field("text") == scenario,
+        playground.read_field("trouble").starts_with("error: ") && playground.read_field("text") == scenario,
         "{}",
-        site.read_field("trouble")
+        playground.read_field("trouble")
     );
-    site.drag_and_drop_file(&scenario.replace("mine", "theirs"));
-    assert!(site.read_field("text").contains("theirs"));
-    site.browser.visit_url(&format!("{}#v1.3.AAAA", site.url));
-    assert!(site.read_field("trouble").contains("link is damaged") && site.read_field("text") == scenario);
+    playground.drag_and_drop_file(&scenario.replace("mine", "theirs"));
+    assert!(playground.read_field("text").contains("theirs"));
+    playground.browser.visit_url(&format!("{}#v1.3.AAAA", playground.url));
+    assert!(
+        playground.read_field("trouble").contains("link is damaged")
+            && playground.read_field("text") == scenario
+    );
 }
 
 /// No known input makes the simulator panic, so the test patches a copy of the playground to cause
@@ -192,49 +203,49 @@ fn wasm_trap_shows_an_error_and_the_next_run_works() {
         worker_source.replace("module.whitewater_call();", trapping_call),
     )
     .unwrap();
-    let site = Playground::open(site_copy.path());
-    let (scenario, digest) = (site.read_field("text"), site.read_field("digest"));
-    site.set_field("seed", "13");
+    let playground = Playground::open(site_copy.path());
+    let (scenario, digest) = (playground.read_field("text"), playground.read_field("digest"));
+    playground.set_field("seed", "13");
     assert!(
-        site.read_field("trouble").starts_with("The simulator crashed: "),
+        playground.read_field("trouble").starts_with("The simulator crashed: "),
         "{}",
-        site.read_field("trouble")
+        playground.read_field("trouble")
     );
-    assert_eq!([site.read_field("text"), site.read_field("digest")], [scenario, digest.clone()]);
-    site.set_field("seed", "14");
+    assert_eq!([playground.read_field("text"), playground.read_field("digest")], [scenario, digest.clone()]);
+    playground.set_field("seed", "14");
     assert!(
-        site.read_field("trouble").is_empty() && site.read_field("digest") != digest,
+        playground.read_field("trouble").is_empty() && playground.read_field("digest") != digest,
         "{}",
-        site.read_field("trouble")
+        playground.read_field("trouble")
     );
 }
 
 #[test]
 #[ignore = "needs `make playground`"]
 fn playground_controls_stay_in_sync_with_the_selected_bug() {
-    let site = Playground::open(&server::playground_dir());
+    let playground = Playground::open(&server::playground_dir());
     let selected_bug =
-        || site.browser.eval_text("return document.getElementById('bug').selectedOptions[0].text");
-    site.set_field("scenario", "teaching/reads-locally");
+        || playground.browser.eval_text("return document.getElementById('bug').selectedOptions[0].text");
+    playground.set_field("scenario", "teaching/reads-locally");
     assert_eq!(selected_bug(), "reads-locally (from the scenario)");
-    site.set_field("scenario", "paper/figure-8");
-    site.set_field("bug", "commits-older-term");
-    assert_eq!([site.read_field("scenario"), selected_bug()], ["paper/figure-8", "commits-older-term"]);
-    let initial_position = site.eval_in_viewer("page.moment").as_u64();
-    site.click("#edit");
-    site.browser.press_key("\u{e012}");
+    playground.set_field("scenario", "paper/figure-8");
+    playground.set_field("bug", "commits-older-term");
+    assert_eq!([playground.read_field("scenario"), selected_bug()], ["paper/figure-8", "commits-older-term"]);
+    let initial_position = playground.eval_in_viewer("page.moment").as_u64();
+    playground.click("#edit");
+    playground.browser.press_key("\u{e012}");
     assert!(
-        site.eval_in_viewer("page.moment").as_u64() < initial_position,
+        playground.eval_in_viewer("page.moment").as_u64() < initial_position,
         "the arrow keys do not reach the run"
     );
 
-    site.set_field("scenario", "campaign/small");
-    site.set_field("bug", "next-index-stuck");
+    playground.set_field("scenario", "campaign/small");
+    playground.set_field("bug", "next-index-stuck");
     // Moving the focus out of the seed field starts a run just before the fuzz button is clicked.
-    site.browser.click("#seed");
-    site.browser.press_key("7");
-    site.click("#fuzz");
-    assert!(site.read_field("status").contains("shrunk from"), "{}", site.read_field("status"));
-    let heading = site.eval_in_viewer("inner.querySelector('#finding strong').textContent");
+    playground.browser.click("#seed");
+    playground.browser.press_key("7");
+    playground.click("#fuzz");
+    assert!(playground.read_field("status").contains("shrunk from"), "{}", playground.read_field("status"));
+    let heading = playground.eval_in_viewer("inner.querySelector('#finding strong').textContent");
     assert!(heading.as_str().unwrap().starts_with("✗ cluster did not make progress"), "{heading}");
 }

@@ -44,9 +44,12 @@ fn figure_8_diagram_draws_each_label_next_to_its_event() {
     ];
     let mut previous_step = 0;
     for (needle, node) in labels {
-        let (_, label_node, dy, dx) = find_label(&browser, needle);
+        let (_, label_node, y_distance, x_distance) = find_label(&browser, needle);
         assert_eq!(label_node, node, "{needle}");
-        assert!(dy < 24.0 && dx < 20.0, "{needle}: {dy} from its lane, {dx} from its step");
+        assert!(
+            y_distance < 24.0 && x_distance < 20.0,
+            "{needle}: {y_distance} from its lane, {x_distance} from its step"
+        );
     }
     for needle in ["in term 4 by counting", "becomes leader of term 5", "n3 overwrites entry 2"] {
         let (step, ..) = find_label(&browser, needle);
@@ -239,7 +242,7 @@ fn log_entries_covered_by_a_snapshot_are_drawn_striped() {
     save_screenshot(&browser, "snapshot.png");
 }
 
-/// Scenarios that together produce most kinds of trace record.
+/// Scenarios that together produce most kinds of event that a run's trace can list.
 const VARIED_SCENARIOS: [&str; 4] = [
     "scenarios/disk/torn-writes.json",
     "scenarios/network/swizzle.json",
@@ -248,7 +251,7 @@ const VARIED_SCENARIOS: [&str; 4] = [
 ];
 
 #[test]
-fn page_trace_matches_cli_trace() {
+fn html_page_lists_same_events_as_cli() {
     let browser = Browser::open(1000, 800, false);
     for (i, scenario) in VARIED_SCENARIOS.iter().enumerate() {
         browser.visit(&write_html_report(&format!("words-{i}.html"), &[scenario]));

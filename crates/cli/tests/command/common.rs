@@ -52,12 +52,12 @@ pub(crate) fn cli_command(args: &[&str]) -> Command {
 /// Like [`cli_command`], but on Unix the process is killed after `seconds` of CPU time. Time spent
 /// waiting for a core does not count.
 pub(crate) fn cpu_limited_command(seconds: u32, args: &[&str]) -> Command {
-    ulimited_command(&format!("-t {seconds}"), args)
+    command_with_ulimit(&format!("-t {seconds}"), args)
 }
 
 /// Like [`cli_command`], but on Unix the process runs under `ulimit` with the arguments `ulimit_args`.
 /// A write that exceeds a file size limit (`-f`) returns an error, as on a full disk.
-pub(crate) fn ulimited_command(ulimit_args: &str, args: &[&str]) -> Command {
+pub(crate) fn command_with_ulimit(ulimit_args: &str, args: &[&str]) -> Command {
     if !cfg!(unix) {
         return cli_command(args);
     }

@@ -169,14 +169,14 @@ fn debugger_marks_log_entries_that_are_covered_by_a_snapshot() {
     let mut failures = report_dir.join("failures").read_dir().expect("there are failures");
     let capsule_file = failures.next().expect("there is one").expect("it can be read").path();
     let (_, printed, _) = run_replay(&capsule_file, &["--exec", "g end; p; p n2; log n2; disk n2"]);
-    for (prompt, expected) in [
+    for (echoed_command, expected) in [
         ("> p n2\n", ", snapshot at index "),
         ("> log n2\n", "committed, in a snapshot\n"),
         ("> disk n2\n", "committed, in a snapshot\n"),
     ] {
-        let (_, response) = printed.split_once(prompt).expect("it was asked");
+        let (_, response) = printed.split_once(echoed_command).expect("it was asked");
         let response = response.split("\n> ").next().expect("there is an answer");
-        assert!(response.contains(expected), "{prompt}{printed}");
+        assert!(response.contains(expected), "{echoed_command}{printed}");
     }
 }
 

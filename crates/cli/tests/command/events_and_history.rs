@@ -15,7 +15,8 @@ fn read_ndjson(file: &Path) -> Vec<Value> {
     text.lines().map(|line| serde_json::from_str(line).expect("every line is a document")).collect()
 }
 
-/// Runs a scenario with `export_flag` (`--events` or `--history`), and returns the exported lines.
+/// Runs a scenario with `export_flag` (`--events` or `--history`), and returns each line of the
+/// exported file as JSON.
 fn run_and_export(test_name: &str, export_flag: &str, scenario: &str, extra_args: &[&str]) -> Vec<Value> {
     let (folder, scenario_dir) =
         (temp_dir(test_name), temp_dir_with(&format!("{test_name}-in"), &[("a.json", scenario)]));
@@ -193,11 +194,11 @@ fn single_client_history_matches_the_model_in_response_order() {
         assert!(pair[0]["answered_order"].as_u64() < pair[1]["invoked_order"].as_u64(), "{pair:?} overlap");
     }
     assert_eq!(first_mismatch(&answered_ops), None);
-    let forged_op =
+    let corrupted_op =
         lines.iter_mut().filter(|line| line["operation"] == "append").nth(2).expect("there are some");
-    forged_op["result"] = "7".into();
-    let forged_op = forged_op.clone();
-    assert_eq!(first_mismatch(&operations_sorted_by(&lines, "answered_order")), Some(&forged_op));
+    corrupted_op["result"] = "7".into();
+    let corrupted_op = corrupted_op.clone();
+    assert_eq!(first_mismatch(&operations_sorted_by(&lines, "answered_order")), Some(&corrupted_op));
 }
 
 #[test]

@@ -93,7 +93,7 @@ pub(crate) fn passing_verdict(plan: &Plan) -> Verdict {
     }
 }
 
-/// A system list that contains only the stub.
+/// The systems under test that these tests offer to the CLI: only the stub, `StubRunner`.
 pub(crate) const STUB_SYSTEMS: &[SystemEntry] = &[SystemEntry {
     name: "obedient",
     about: "Does as it is told.",
@@ -150,12 +150,12 @@ fn failures_of_several_scenarios_are_listed_with_the_most_severe_last() {
         FAULT_FREE_JSON
             .replace("\"nodes\"", &format!(r#""system": {{ "x": {{ "bug": "{bug}" }} }}, "nodes""#))
     };
-    let [violation_json, unmet_json, panic_json, invariant_json] =
+    let [violating_scenario, unmet_scenario, panicking_scenario, invariant_json] =
         ["violates", "disappoints", "panics", "breaks-a-rule"].map(scenario_with_bug);
     let files = [
-        ("a.json", &*violation_json),
-        ("b.json", &unmet_json),
-        ("c.json", &panic_json),
+        ("a.json", &*violating_scenario),
+        ("b.json", &unmet_scenario),
+        ("c.json", &panicking_scenario),
         ("d.json", &invariant_json),
         ("e.json", FAULT_FREE_JSON),
     ];

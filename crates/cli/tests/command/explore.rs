@@ -64,12 +64,12 @@ fn stopped_search_resumes_from_its_checkpoint() {
         stderr(&stopped_output)
     );
     assert!(stdout(&stopped_output).contains("Incomplete: stopped after "), "{}", stdout(&stopped_output));
-    let mismatch_output = run_explore(&folder, &["--save", path_str(&checkpoint_file)]);
-    assert_eq!(mismatch_output.status.code(), Some(2));
+    let other_bounds_output = run_explore(&folder, &["--save", path_str(&checkpoint_file)]);
+    assert_eq!(other_bounds_output.status.code(), Some(2));
     assert!(
-        stderr(&mismatch_output).contains("a different cluster, bounds or system"),
+        stderr(&other_bounds_output).contains("a different cluster, bounds or system"),
         "{}",
-        stderr(&mismatch_output)
+        stderr(&other_bounds_output)
     );
     let resumed_output = run_explore(&folder, &search_args);
     assert_eq!(
@@ -110,8 +110,8 @@ while read -r line; do case $line in
     *) echo '{}' ;;
 esac; done"#;
 
-/// An election timer handler with which the node declares itself leader. The handler also captures
-/// a snapshot under a fixed name, which is valid only once per run.
+/// An election timer handler with which the node declares itself leader. It also takes a snapshot
+/// named "first". A snapshot name may be used only once per run.
 const BECOME_LEADER_SCRIPT: &str = r#"echo '{"effects":[{"capture":"first"}],'\
 '"state":{"role":"leader","term":1,"commit_index":0,"last_applied":0}}'"#;
 

@@ -27,8 +27,8 @@ type RunArgs = (&'static str, &'static [&'static str]);
 
 const FIGURE_8_RUN: RunArgs = ("paper/figure-8.json", &["--bug", "commits-older-term"]);
 
-/// Varied runs: a short failing one, one with duplicated and reordered messages, and one with slow
-/// disks.
+/// The runs that the export tests use: a short failing run, a run with duplicated and reordered
+/// messages, and a run with slow disks.
 const SAMPLE_RUNS: [RunArgs; 3] = [
     FIGURE_8_RUN,
     ("network/duplicates-and-reordering.json", &[]),
@@ -54,12 +54,13 @@ fn chrome_trace_has_one_flow_arrow_per_delivered_message() {
         let document: Value = serde_json::from_str(&export_run("chrome-trace", run_args)).unwrap();
         let events = document["traceEvents"].as_array().unwrap();
         for event in events {
-            assert!(event["ph"].as_str().is_some_and(|phase| "MXCsfi".contains(phase)), "{event}");
+            assert!(event["ph"].as_str().is_some_and(|event_type| "MXCsfi".contains(event_type)), "{event}");
             assert!(event["name"].is_string() && event["ts"].is_number(), "{event}");
         }
-        let events_with_phase = |phase: &'static str| events.iter().filter(move |event| event["ph"] == phase);
+        let events_of_type =
+            |event_type: &'static str| events.iter().filter(move |event| event["ph"] == event_type);
         let mut spans_by_thread = SpansByThread::new();
-        for span_event in events_with_phase("X") {
+        for span_event in events_of_type("X") {
             let start_ns = timestamp_nanos(&span_event["ts"]);
             spans_by_thread
                 .entry(thread_key(span_event))
@@ -76,13 +77,13 @@ fn chrome_trace_has_one_flow_arrow_per_delivered_message() {
                 == 1
         };
         let mut flow_starts = BTreeMap::new();
-        for flow_start in events_with_phase("s") {
+        for flow_start in events_of_type("s") {
             assert!(is_in_one_span(flow_start), "no slice, or two: {flow_start}");
             let duplicate = flow_starts.insert(flow_start["id"].as_u64().unwrap(), flow_start);
             assert!(duplicate.is_none(), "two flows have the id of {flow_start}");
         }
         let mut flow_ends = BTreeSet::new();
-        for flow_end in events_with_phase("f") {
+        for flow_end in events_of_type("f") {
             assert!(is_in_one_span(flow_end) && flow_end["bp"] == "e", "no slice, or two: {flow_end}");
             assert!(
                 flow_ends.insert(flow_end["id"].as_u64().unwrap()),
@@ -179,14 +180,15 @@ fn mermaid_diagram_shows_nodes_messages_and_explanation_in_order() {
     let text = export_run("mermaid", FIGURE_8_RUN);
     let prefix = "%%{init: {\"sequence\": {\"wrap\": true}}}%%\nsequenceDiagram\n    participant n1\n";
     assert!(text.starts_with(prefix), "long notes are one line each: {text}");
-    let position_of = |needle: &str| text.find(needle).unwrap_or_else(|| panic!("no {needle:?} in {text}"));
+    let text_offset_of =
+        |needle: &str| text.find(needle).unwrap_or_else(|| panic!("no {needle:?} in {text}"));
     let expected_events = [
         "n1-xn5: RequestVote term 4",
         "n1 commits entry 2 (term 2) in term 4",
         "n5 becomes leader",
         "n3 overwrites entry 2",
     ];
-    assert!(expected_events.map(position_of).is_sorted(), "{text}");
+    assert!(expected_events.map(text_offset_of).is_sorted(), "{text}");
 }
 
 #[test]
@@ -194,11 +196,11 @@ fn diagrams_of_a_passing_run_show_its_faults_elections_and_commits() {
     let run_args: RunArgs = ("paper/figure-8.json", &[]);
     for (format, message) in [("mermaid", "n1->>n2: RequestVote term 4"), ("svg", "<g class=\"arrow")] {
         let text = export_run(format, run_args);
-        let position_of =
+        let text_offset_of =
             |needle: &str| text.find(needle).unwrap_or_else(|| panic!("no {needle:?} in {text}"));
         let expected_events =
             ["crash n5", "n1 becomes leader of term 4", "advances commitIndex", "Overview of "];
-        assert!(expected_events.map(position_of).is_sorted() && text.contains(message), "{text}");
+        assert!(expected_events.map(text_offset_of).is_sorted() && text.contains(message), "{text}");
         assert!(!text.contains("Shown: the first"), "{text}");
     }
 }

@@ -171,11 +171,11 @@ fn jepsen_histories_are_interpreted_as_in_knossos() {
         check_history(&cas_history.replace("TYPE", completion_type), &[]).status.code()
     });
     assert_eq!(exit_codes, [Some(1); 3]);
-    let write_zero =
+    let write_zero_history =
         "{:process 9, :type :invoke, :f :write, :value 0} {:process 9, :type :ok, :f :write, :value 0}";
     let exit_codes = ["ok", "fail", "info"].map(|completion_type| {
         check_history(
-            &cas_history.replace("TYPE", completion_type).replacen('[', &format!("[{write_zero}"), 1),
+            &cas_history.replace("TYPE", completion_type).replacen('[', &format!("[{write_zero_history}"), 1),
             &[],
         )
         .status
@@ -190,24 +190,24 @@ fn jepsen_histories_are_interpreted_as_in_knossos() {
 
 #[test]
 fn history_parse_errors_give_location_cause_and_help() {
-    let unclosed_operation = r#"{"line": "operation", "operation": "get", "key": 1, "invoked_order": 5"#;
+    let truncated_json_line = r#"{"line": "operation", "operation": "get", "key": 1, "invoked_order": 5"#;
     let invocation = "{:process 0, :type :invoke, :f :read}";
     let cases = [
         ("{\"a\": 1}".to_owned(), "1:1", "the file does not begin with a header"),
         (HISTORY_HEADER.replace('1', "2"), "1:1", "unsupported format version 2"),
-        (format!("{HISTORY_HEADER}\n{unclosed_operation}"), "2:1", "the closing `}` is missing"),
+        (format!("{HISTORY_HEADER}\n{truncated_json_line}"), "2:1", "the closing `}` is missing"),
         (
-            format!("{HISTORY_HEADER}\n{unclosed_operation}, \"result\": 4}}"),
+            format!("{HISTORY_HEADER}\n{truncated_json_line}, \"result\": 4}}"),
             "2:1",
             "the field `answered_order` is missing",
         ),
         (
-            format!("{HISTORY_HEADER}\n{unclosed_operation}, \"answered_order\": 6}}"),
+            format!("{HISTORY_HEADER}\n{truncated_json_line}, \"answered_order\": 6}}"),
             "2:1",
             "the field `result` is missing",
         ),
         (
-            format!("{HISTORY_HEADER}\n{unclosed_operation}, \"answered_order\": 4, \"result\": 4}}"),
+            format!("{HISTORY_HEADER}\n{truncated_json_line}, \"answered_order\": 4, \"result\": 4}}"),
             "2:1",
             "`answered_order` is 4, and `invoked_order` is 5",
         ),
@@ -235,7 +235,7 @@ fn history_parse_errors_give_location_cause_and_help() {
 }
 
 #[test]
-fn empty_or_undecided_history_does_not_pass_the_linearizability_check() {
+fn empty_history_or_inconclusive_linearizability_check_does_not_pass() {
     let output = check_history(HISTORY_HEADER, &[]);
     assert_eq!(output.status.code(), Some(4));
     assert!(stdout(&output).starts_with("  SKIP standard input"), "{}", stdout(&output));

@@ -1,14 +1,14 @@
-//! Runs that exhaust memory fail with a message instead of aborting the process.
+//! Tests that a run that exhausts memory fails with a message instead of aborting the process.
 
 #![cfg(target_os = "linux")]
 
-use crate::common::{stderr, stdout, temp_dir_with, ulimited_command};
+use crate::common::{command_with_ulimit, stderr, stdout, temp_dir_with};
 
-/// Runs a CLI command line with the address space limited to `megabytes`, in a folder that holds a
+/// Runs a CLI command line with the address space limited to `limit_megabytes`, in a folder that holds a
 /// six-hour scenario with the given `clients_json`. Returns the exit code, and stderr followed by
 /// stdout.
 fn run_with_memory_limit(
-    megabytes: u32,
+    limit_megabytes: u32,
     test_name: &str,
     clients_json: &str,
     command_line: &str,
@@ -17,8 +17,10 @@ fn run_with_memory_limit(
         r#"{{ "version": 1, "name": "load", "about": "A.", "nodes": 3, "run_for": "6h", "clients": [{clients_json}] }}"#
     );
     let folder = temp_dir_with(test_name, &[("load.json", &scenario)]);
-    let mut command =
-        ulimited_command(&format!("-v {}", megabytes * 1_024), &Vec::from_iter(command_line.split(' ')));
+    let mut command = command_with_ulimit(
+        &format!("-v {}", limit_megabytes * 1_024),
+        &Vec::from_iter(command_line.split(' ')),
+    );
     // Use a single malloc arena. Otherwise glibc reserves address space for each thread, which counts
     // towards the limit.
     let output = command.env("MALLOC_ARENA_MAX", "1").current_dir(folder).output().expect("it starts");

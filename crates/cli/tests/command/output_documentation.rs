@@ -22,8 +22,8 @@ fn documented_names(page: &str) -> BTreeSet<String> {
     words.map(str::to_owned).collect()
 }
 
-/// Collects all JSON field names in `value`. Skips the contents of `drawn` and `markers`, whose
-/// keys are data: paths of randomized scenario settings and names of coverage markers.
+/// Adds every JSON field name in `value` to `names`. Skips the objects "drawn" (randomized scenario
+/// settings) and "markers" (coverage counters), whose keys are data, not field names.
 fn collect_fields(value: &Value, names: &mut BTreeSet<String>) {
     match value {
         Value::Object(object) => object.iter().for_each(|(name, value)| {
@@ -102,7 +102,7 @@ fn sample_outputs() -> Vec<String> {
 
 #[test]
 fn every_json_output_field_is_documented() {
-    let documented_format_names = documented_names("formats.md");
+    let names_in_formats_page = documented_names("formats.md");
     let names = field_names(&sample_outputs());
     assert!(names.len() > 120, "only {} fields were seen", names.len());
     for required_field in [
@@ -120,21 +120,27 @@ fn every_json_output_field_is_documented() {
     ] {
         assert!(names.contains(required_field), "no sample has `{required_field}`");
     }
-    let undocumented: Vec<&String> = names.difference(&documented_format_names).collect();
-    assert!(undocumented.is_empty(), "docs/reference/formats.md does not describe {undocumented:?}");
+    let undocumented_names: Vec<&String> = names.difference(&names_in_formats_page).collect();
+    assert!(
+        undocumented_names.is_empty(),
+        "docs/reference/formats.md does not describe {undocumented_names:?}"
+    );
 }
 
 #[test]
 fn every_coverage_marker_fault_family_and_metric_is_documented() {
-    let documented_coverage_points = documented_names("properties.md");
+    let names_in_properties_page = documented_names("properties.md");
     for marker in Marker::ALL.map(Marker::name) {
         assert!(
-            documented_coverage_points.contains(marker),
+            names_in_properties_page.contains(marker),
             "docs/reference/properties.md does not describe {marker}"
         );
     }
-    let documented_format_names = documented_names("formats.md");
+    let names_in_formats_page = documented_names("formats.md");
     let names = Family::ALL.into_iter().map(Family::name).chain(Measure::ALL.map(Measure::name));
-    let undocumented: Vec<&str> = names.filter(|name| !documented_format_names.contains(*name)).collect();
-    assert!(undocumented.is_empty(), "docs/reference/formats.md does not describe {undocumented:?}");
+    let undocumented_names: Vec<&str> = names.filter(|name| !names_in_formats_page.contains(*name)).collect();
+    assert!(
+        undocumented_names.is_empty(),
+        "docs/reference/formats.md does not describe {undocumented_names:?}"
+    );
 }

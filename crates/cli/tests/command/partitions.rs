@@ -1,4 +1,5 @@
-//! The trace and the event export report a partition's groups and which links are actually cut.
+//! Tests that the trace and the `--events` export report the nodes on each side of a network
+//! partition, and which links it cuts.
 
 use crate::common::{path_str, stderr, stdout, temp_dir_with, whitewater};
 use serde_json::{Value, json};

@@ -13,7 +13,8 @@ fn program_command(fault: &str) -> String {
     format!("sh '{}/tests/command/program.sh' {fault}", env!("CARGO_MANIFEST_DIR"))
 }
 
-/// Runs the CLI with `args` in a fresh folder, testing `program.sh` with the given fault.
+/// Runs the CLI with `args` in a fresh folder. The system under test is the fake node program
+/// `program.sh`, which misbehaves as `fault` selects.
 fn run_with_program(test_name: &str, args: &[&str], fault: &str) -> Output {
     let folder = temp_dir_with(test_name, &[("calm.json", FAULT_FREE_JSON)]);
     cli_command(args)
@@ -83,11 +84,13 @@ fn reported_size_of_a_shrunk_run_matches_the_saved_run() {
     let parse_json = |text: &str| serde_json::from_str::<serde_json::Value>(text).expect("it is JSON");
     let report = parse_json(&stdout(&run_with_program("program-wears", &args, "wears")));
     let test_dir = temp_dir("program-wears-moved").with_file_name("program-wears");
-    let capsule_entry = test_dir.join("reports/failures").read_dir().expect("there are failures").next();
-    let capsule_text =
-        std::fs::read_to_string(capsule_entry.expect("there is one").expect("it is listed").path());
-    let failing_step =
-        parse_json(&capsule_text.expect("it is readable"))["found"]["step"].as_u64().expect("it has a step");
+    let saved_failure_entry =
+        test_dir.join("reports/failures").read_dir().expect("there are failures").next();
+    let saved_failure_text =
+        std::fs::read_to_string(saved_failure_entry.expect("there is one").expect("it is listed").path());
+    let failing_step = parse_json(&saved_failure_text.expect("it is readable"))["found"]["step"]
+        .as_u64()
+        .expect("it has a step");
     assert_eq!(report["kinds"][0]["shrunk"]["to"]["steps"], failing_step);
 }
 
@@ -237,19 +240,19 @@ fn stderr_flood_does_not_block_and_its_last_lines_are_kept() {
 
 #[test]
 fn replay_pauses_before_the_requested_step_so_a_debugger_can_attach() {
-    let pause_at = |step| {
+    let replay_pausing_at = |step| {
         split_output(&run_with_program(
             "program-pause",
             &["replay", "calm.json", "--pause-at", step],
             "catches logs",
         ))
     };
-    let (exit_code, _, errors) = pause_at("4");
+    let (exit_code, _, errors) = replay_pausing_at("4");
     let (before_pause, after_pause) = errors.split_once("gdb -p ").expect("it pauses");
     assert_eq!(
         (exit_code, before_pause.matches("event ").count(), after_pause.matches("event ").count()),
         (Some(1), 3, 2)
     );
-    let (exit_code, _, errors) = pause_at("6");
+    let (exit_code, _, errors) = replay_pausing_at("6");
     assert!(exit_code == Some(2) && errors.contains("the run ends at step 5"), "{errors}");
 }

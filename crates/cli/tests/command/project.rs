@@ -116,8 +116,9 @@ fn project_file_errors_have_locations_in_any_encoding() {
         &text,
         &["mean `program`?", "mean `persist_before_send`?", "missing key `reason`", "move `build`"],
     );
-    let windows_text = format!("\u{feff}{}", project_toml.replace('\n', "\r\n"));
-    for bytes in [windows_text.encode_utf16().flat_map(u16::to_le_bytes).collect(), windows_text.into_bytes()]
+    let bom_crlf_text = format!("\u{feff}{}", project_toml.replace('\n', "\r\n"));
+    for bytes in
+        [bom_crlf_text.encode_utf16().flat_map(u16::to_le_bytes).collect(), bom_crlf_text.into_bytes()]
     {
         fs::write(folder.join("whitewater.toml"), bytes).unwrap();
         assert_eq!(assert_exit(&folder, "check", 2), text);
@@ -275,7 +276,7 @@ fn external_program_is_built_and_started_only_when_it_is_tested() {
 }
 
 #[test]
-fn failed_build_or_invalid_file_invalidates_the_passing_report() {
+fn failed_build_or_invalid_project_file_marks_the_last_report_interrupted() {
     for (project_toml, message) in
         [("build = 'echo broken && false'", "the build failed"), ("bild = 1", "unknown key")]
     {
@@ -349,7 +350,7 @@ fn previous_passing_report_is_removed_even_when_the_disk_is_full() {
         for format in ["json", "junit"] {
             let command_line = format!("{command_line} --format {format} -o result");
             assert_exit(&folder, &command_line, 0);
-            let output = crate::common::ulimited_command("-f 0", &Vec::from_iter(command_line.split(' ')))
+            let output = crate::common::command_with_ulimit("-f 0", &Vec::from_iter(command_line.split(' ')))
                 .current_dir(&folder)
                 .output()
                 .unwrap();

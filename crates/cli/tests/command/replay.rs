@@ -18,7 +18,7 @@ use whitewater_sim::run::Settings;
 use whitewater_sim::verdict::{StepDigest, Verdict};
 use whitewater_systems::SYSTEMS;
 
-/// A capsule (saved failing run) for tests to modify, with the verdict of the run that it records.
+/// A saved failing run for tests to modify, together with the result of the original run.
 pub(crate) struct SavedFailureFixture {
     scenario: Scenario,
     verdict: Verdict,
@@ -67,7 +67,8 @@ impl SavedFailureFixture {
         write_failure_file(test_name, &self.to_json(edit_failure))
     }
 
-    /// Returns the run's per-step state digests in encoded form, with the digest at `index` corrupted.
+    /// Returns the run's per-step state hashes, encoded as in a saved failure file, with the hash at
+    /// `index` corrupted. A replay compares these hashes to find the step at which it diverges.
     fn corrupt_step_digests(&self, index: usize) -> String {
         let mut step_digests: Vec<StepDigest> = self.verdict.ladder.clone();
         step_digests[index].digest ^= 1;
@@ -120,11 +121,13 @@ fn replay_honours_the_trace_level() {
     let line_count = |trace_level: &str| {
         run_replay(&format!("form-{trace_level}"), &capsule_json, &["--trace", trace_level]).1.lines().count()
     };
-    let (untraced_lines, short_lines, full_lines) =
+    let (no_trace_line_count, short_line_count, full_line_count) =
         (line_count("none"), line_count("short"), line_count("full"));
     assert!(
-        untraced_lines < 30 && untraced_lines < short_lines && short_lines < full_lines,
-        "{untraced_lines} {short_lines} {full_lines}"
+        no_trace_line_count < 30
+            && no_trace_line_count < short_line_count
+            && short_line_count < full_line_count,
+        "{no_trace_line_count} {short_line_count} {full_line_count}"
     );
 }
 
@@ -244,19 +247,19 @@ fn divergence_in_a_long_run_is_narrowed_to_a_step_interval() {
         printed
     };
     let capsule_json = fixture.to_json(|_| ());
-    let (digests_len, digests_offset) =
+    let (encoded_digests_len, digests_offset) =
         (fixture.recorded_failure.ladder.as_ref().unwrap().len(), capsule_json.find("\"ladder\"").unwrap());
-    assert!(digests_len < 180_000 && digests_offset < 4_096, "a capsule is small");
+    assert!(encoded_digests_len < 180_000 && digests_offset < 4_096, "a capsule is small");
     assert!(
         replay_output("long-same", &capsule_json)
             .ends_with("The events are identical, but the checks give a different result.\n")
     );
     let index = 50_001;
     let encoded_digests = fixture.corrupt_step_digests(index);
-    let bounding_steps = [index - 1, index].map(|index| fixture.verdict.ladder[index].step);
+    let divergence_bounds = [index - 1, index].map(|index| fixture.verdict.ladder[index].step);
     let report =
         replay_output("long-other", &fixture.to_json(|failure| failure.ladder = Some(encoded_digests)));
-    let formatted_steps = bounding_steps.map(|step| format!("{},{:03}", step / 1_000, step % 1_000));
+    let formatted_steps = divergence_bounds.map(|step| format!("{},{:03}", step / 1_000, step % 1_000));
     let expected = format!(
         "The runs diverge between steps {} and {}. In this run:\n",
         formatted_steps[0], formatted_steps[1]
@@ -411,8 +414,8 @@ fn saved_failure_run_as_a_scenario_passes_only_if_its_violation_recurs() {
     let output = run_as_scenario("run-capsule", &fixture.to_json(|failure| failure.step += 1), &[]);
     assert_eq!(output.status.code(), Some(0), "at whatever step: {}", stdout(&output));
     assert!(stdout(&output).contains("violates leader_completeness, as expected"), "{}", stdout(&output));
-    let fixed_json = fixture.to_json(|_| ()).replace(", \"bug\": \"commits-older-term\"", "");
-    let output = run_as_scenario("run-mended", &fixed_json, &[]);
+    let bug_free_json = fixture.to_json(|_| ()).replace(", \"bug\": \"commits-older-term\"", "");
+    let output = run_as_scenario("run-mended", &bug_free_json, &[]);
     assert_eq!(output.status.code(), Some(3), "{}", stdout(&output));
     let printed = stdout(&output);
     assert!(

@@ -58,10 +58,10 @@ fn checked_in_sample_reports_of_figure_8_are_up_to_date() {
     ] {
         let figure_8_args = ["scenarios/paper/figure-8.json", "--bug", "commits-older-term"];
         let actual = generate_sample(&[subcommand, &figure_8_args].concat(), &folder.join(file_name));
-        let ((template, data), (new_template, new_data)) =
+        let ((template, data), (generated_template, generated_data)) =
             (split_template_and_data(&read_sample(file_name)), split_template_and_data(&actual));
-        assert_matches_sample(file_name, &template, &new_template);
-        assert_matches_sample(&format!("{file_name} (its data)"), &data, &new_data);
+        assert_matches_sample(file_name, &template, &generated_template);
+        assert_matches_sample(&format!("{file_name} (its data)"), &data, &generated_data);
     }
 }
 

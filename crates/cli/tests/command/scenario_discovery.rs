@@ -1,5 +1,5 @@
-//! Finding and reading scenarios: by name, in empty folders, among unrelated files, and in various
-//! encodings.
+//! Tests how the CLI finds and reads scenario files: by name, in empty folders, among unrelated
+//! files, and in various text encodings.
 
 use crate::common::{
     FAULT_FREE_JSON, cli_command, path_str, stderr, stdout, temp_dir, temp_dir_with, whitewater,
@@ -58,9 +58,10 @@ fn folder_scan_ignores_files_that_are_not_scenarios() {
     assert_exit(&folder, &["schema", "-o", "scenario.schema.json"], 0);
     for results_file in ["results.json", "results.json"] {
         let (_, messages) = assert_exit(&folder, &["run", ".", "--format", "json", "-o", results_file], 0);
-        let ignored_note = messages.lines().find(|line| line.starts_with("note: ignored paths")).unwrap();
+        let ignored_paths_note =
+            messages.lines().find(|line| line.starts_with("note: ignored paths")).unwrap();
         for name in ["package.json", "tsconfig.json", "node_modules", "reports", "target", "schema.json"] {
-            assert!(ignored_note.contains(name), "{ignored_note}");
+            assert!(ignored_paths_note.contains(name), "{ignored_paths_note}");
         }
         let results_json = fs::read_to_string(folder.join(results_file)).unwrap();
         assert!(

@@ -9,7 +9,8 @@ use std::path::PathBuf;
 use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::run::Settings;
 
-/// Arguments that allow the shrinker enough simulation steps to shorten the Figure 8 run a little.
+/// CLI arguments that limit shrinking to 100,000 simulated steps, which is enough to shorten the
+/// failing run of Figure 8 a little.
 const SHRINK_BUDGET_ARGS: [&str; 4] = ["--budget", "100000", "-j", "2"];
 
 /// Saves a failing run of Figure 8 to a temporary folder named `test_name`, and returns the file's
@@ -140,7 +141,7 @@ fn shrink_exits_with_74_if_it_cannot_write_the_shrunk_run() {
 }
 
 #[test]
-fn shrunk_run_file_mentions_remaining_random_network_faults() {
+fn shrunk_file_says_that_the_network_still_reorders_messages_at_random() {
     let folder = temp_dir_with("shrink-random-network", &[]);
     let command_line =
         "shrink campaign/default --bug heartbeats-truncate --seed 6 --budget 25000 -j1 -o small.json";

@@ -1,4 +1,5 @@
-//! Progress output, pipes and signals: what goes to each stream, and how write errors are handled.
+//! Tests of progress output, pipes and signals: what the CLI writes to stdout and stderr, and how it
+//! handles write errors.
 
 use crate::common::{
     FAULT_FREE_JSON, SCENARIOS_DIR, cli_command, cpu_limited_command, path_str, stderr, stdout, temp_dir,
@@ -100,13 +101,15 @@ fn sigterm_writes_partial_results_and_leaves_no_temp_file() {
     assert_eq!(fs::read_dir(&folder).unwrap().count(), 2);
 }
 
-/// Returns true if the process has used far more CPU time than it needs to start.
+/// Returns true if the child process has started simulating, judging by its CPU time: it has used
+/// far more than it needs to start up.
 #[cfg(unix)]
 fn is_simulating(child: &Child) -> bool {
     let pid = child.id().to_string();
-    if let Ok(stat) = fs::read_to_string(format!("/proc/{pid}/stat")) {
-        // Field 14 is the user time in hundredths of a second.
-        return stat.split(' ').nth(13).and_then(|ticks| ticks.parse().ok()) >= Some(50_u64);
+    if let Ok(proc_stat) = fs::read_to_string(format!("/proc/{pid}/stat")) {
+        // Field 14 of the stat file is the CPU time spent in user mode, in hundredths of a second.
+        return proc_stat.split(' ').nth(13).and_then(|user_cpu_ticks| user_cpu_ticks.parse().ok())
+            >= Some(50_u64);
     }
     let cpu_time = stdout(&Process::new("ps").args(["-o", "time=", "-p", &pid]).output().expect("ps starts"));
     cpu_time.rsplit(':').next().and_then(|seconds| seconds.trim().parse().ok()) >= Some(0.5)

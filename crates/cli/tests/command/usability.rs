@@ -1,4 +1,5 @@
-//! Conveniences of the command line: seed lists, `--fail-fast`, defaults, suggestions and help.
+//! Tests of the CLI's convenience features: seed lists, `--fail-fast`, defaults, suggestions for
+//! misspelt names, and help.
 
 use crate::common::{FAULT_FREE_JSON, cli_command, stderr, stdout, temp_dir, temp_dir_with};
 use serde_json::Value;
@@ -87,13 +88,13 @@ fn fail_fast_stops_at_the_same_run_for_any_thread_count() {
         );
         assert_eq!(result_with_threads(8), single_thread_json);
     }
-    let full_run = run_json(&fresh_folder(), fuzz_command, 3);
+    let uninterrupted_result = run_json(&fresh_folder(), fuzz_command, 3);
     let folder = fresh_folder();
     let (printed, _) = assert_exit(&folder, &format!("{fuzz_command} --resume --fail-fast"), 3);
     assert!(printed.contains("--fail-fast"), "{printed}");
     let (resumed_output, messages) = assert_exit(&folder, &format!("{fuzz_command} --resume --fail-fast"), 3);
     assert!(messages.contains("resuming after") && resumed_output == printed, "{resumed_output}{messages}");
-    assert_eq!(run_json(&folder, &format!("{fuzz_command} --resume"), 3), full_run);
+    assert_eq!(run_json(&folder, &format!("{fuzz_command} --resume"), 3), uninterrupted_result);
     let (_, messages) =
         assert_exit(&folder, &format!("{} --resume --fail-fast", fuzz_command.replace("1,3", "1,4")), 3);
     assert!(messages.contains("the seeds differ"), "{messages}");
@@ -246,8 +247,8 @@ fn every_example_in_the_help_runs() {
         let (folder, text) = (temp_dir("help-examples"), help_text(&subcommand, "--help", "80"));
         for example in text.lines().filter_map(|line| line.strip_prefix("  whitewater ")) {
             let should_fail = example.contains("--bug") || example.starts_with("replay");
-            // An example may select only a system that a default install includes. The test binary may have
-            // more systems, so running the example would not detect this.
+            // A help example may pass to `--system` only a system that a default install includes. Check the
+            // text: the test binary may include more systems, so the example could still run here.
             assert!(!example.replace("--system noraft", "").contains("--system"), "{example}");
             assert_exit(&folder, &shorten_example(example), should_fail.into());
             example_count += 1;

@@ -119,9 +119,9 @@ fn scenario_can_be_created_as_a_renamed_copy_of_another() {
     let renamed_json = original_json.replacen("\"name\": \"split-brain\"", "\"name\": \"mine\"", 1);
     assert_ne!(renamed_json, original_json);
     let text = fs::read_to_string(&file).unwrap();
-    let without_schema =
+    let strip_schema_line =
         |text: &str| text.lines().filter(|line| !line.contains("$schema")).collect::<String>();
-    assert_eq!(without_schema(&text), without_schema(&renamed_json));
+    assert_eq!(strip_schema_line(&text), strip_schema_line(&renamed_json));
     let schema_ref = text.split("\"$schema\": \"").nth(1).and_then(|rest| rest.split('"').next()).unwrap();
     let schema_path = folder.join(schema_ref).canonicalize().unwrap();
     assert_eq!(schema_path, fs::canonicalize(format!("{SCENARIOS_DIR}/scenario.schema.json")).unwrap());
@@ -242,8 +242,8 @@ fn invalid_scenario_override_is_reported_with_its_column() {
         let errors = stderr(&output);
         assert!(errors.contains(location) && errors.contains(expected), "{override_arg}:\n{errors}");
     }
-    let two_errors = stderr(&whitewater(&["run", path_str(&folder), "--set", "a", "--set", "b"]));
-    assert_eq!(two_errors.matches("error: ").count(), 2, "{two_errors}");
+    let two_errors_output = stderr(&whitewater(&["run", path_str(&folder), "--set", "a", "--set", "b"]));
+    assert_eq!(two_errors_output.matches("error: ").count(), 2, "{two_errors_output}");
 }
 
 #[test]
@@ -262,7 +262,7 @@ fn ndjson_output_has_the_same_content_as_json() {
     for (line, scenario) in lines.iter().zip(document["scenarios"].as_array().unwrap()) {
         let mut line = line.as_object().unwrap().clone();
         assert_eq!(line.remove("line"), Some("scenario".into()));
-        ["format", "version"].iter().for_each(|envelope_field| _ = line.remove(*envelope_field));
+        ["format", "version"].iter().for_each(|header_field| _ = line.remove(*header_field));
         assert_eq!(&Value::from(line), scenario);
     }
     let summary = &lines[2];
@@ -270,8 +270,8 @@ fn ndjson_output_has_the_same_content_as_json() {
     for field in ["summary", "total", "exit"] {
         assert_eq!(summary[field], document[field], "{field}");
     }
-    let without_env = |text: &str| text.split("\"env\"").next().map(str::to_owned);
-    assert_eq!(without_env(&run_with("ndjson", "1")), without_env(&run_with("ndjson", "3")));
+    let strip_env_field = |text: &str| text.split("\"env\"").next().map(str::to_owned);
+    assert_eq!(strip_env_field(&run_with("ndjson", "1")), strip_env_field(&run_with("ndjson", "3")));
 }
 
 #[test]

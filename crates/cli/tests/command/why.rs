@@ -82,9 +82,9 @@ fn explanation_applies_scenario_overrides_given_on_the_command_line() {
     let scenario_path = format!("{SCENARIOS_DIR}/campaign/small.json");
     let args =
         ["why", &scenario_path, "--bug", "half-is-a-majority-of-votes", "--seed", "3", "--set", "nodes=4"];
-    let (output, output_without_set) = (whitewater(&args), whitewater(&args[..6]));
+    let (output, output_without_override) = (whitewater(&args), whitewater(&args[..6]));
     assert_eq!(output.status.code(), Some(1), "{}", stdout(&output));
-    assert_ne!(stdout(&output), stdout(&output_without_set), "{}", stderr(&output));
+    assert_ne!(stdout(&output), stdout(&output_without_override), "{}", stderr(&output));
     let last_line = stdout(&output).lines().last().unwrap().to_owned();
     assert!(last_line.contains(" --set nodes=4") && last_line.contains(" --seed 3"), "{last_line}");
 }

@@ -17,7 +17,7 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// Starts nodes n1 to n3 of the four-node address list. Node n4 can be started later.
+    /// Finds free ports for four nodes and starts n1 to n3. A test can start n4 later.
     pub(crate) fn start(storage_kind: &'static str) -> Self {
         // Choose ports below the ephemeral range, so that the OS does not give a restarting node's port to
         // an outgoing connection.
@@ -53,7 +53,7 @@ impl Cluster {
         command
     }
 
-    /// Sends SIGKILL, and waits until the process is gone.
+    /// Sends SIGKILL to the node's process, and waits until the process has exited.
     pub(crate) fn kill(&mut self, node_index: usize) {
         if let Some(mut process) = self.processes[node_index].take() {
             let exit_status = process.try_wait().expect("the process is ours");

@@ -173,7 +173,7 @@ fn storage_that_drops_the_log_is_detected() {
 fn new_nodes_can_replace_all_founding_nodes() {
     let (mut cluster, history) = (Cluster::start("disk"), History::default());
     let mut client = cluster.client();
-    let run_until_ok = |cluster: &Cluster, arguments: &[&str]| {
+    let retry_until_ok = |cluster: &Cluster, arguments: &[&str]| {
         let try_command =
             || cluster.example_command(arguments).output().ok().filter(|output| output.status.success());
         String::from_utf8_lossy(&retry_until_some(arguments[0], try_command).stdout).into_owned()
@@ -184,19 +184,19 @@ fn new_nodes_can_replace_all_founding_nodes() {
         retry_until_some("a write", || history.put(&mut client, &key.to_string(), &value).then_some(()));
     }
     cluster.restart(3);
-    run_until_ok(&cluster, &["add", "4"]);
+    retry_until_ok(&cluster, &["add", "4"]);
     for node in 0..3 {
-        run_until_ok(&cluster, &["remove", &(node + 1).to_string()]);
+        retry_until_ok(&cluster, &["remove", &(node + 1).to_string()]);
         cluster.kill(node);
     }
     cluster.restart_all();
-    assert!(run_until_ok(&cluster, &["status"]).contains("voters {n4}, learners {}"));
-    assert_eq!(run_until_ok(&cluster, &["get", "0"]).trim(), value);
+    assert!(retry_until_ok(&cluster, &["status"]).contains("voters {n4}, learners {}"));
+    assert_eq!(retry_until_ok(&cluster, &["get", "0"]).trim(), value);
 
     let mut stream = wire::connect(client.addresses[3]).expect("n4 is running");
     stream.write_all(&u32::MAX.to_be_bytes()).expect("the connection is open");
     assert_eq!(stream.read(&mut [0]).ok(), Some(0), "an oversized frame must close the connection");
-    run_until_ok(&cluster, &["put", "key", "value"]);
+    retry_until_ok(&cluster, &["put", "key", "value"]);
 }
 
 fn main() -> ExitCode {

@@ -3,8 +3,8 @@
 
 use crate::sources::{matching_lines, rust_files};
 
-/// Source snippets that reveal how a scenario plan encodes timeline annotations and in-order
-/// network links. Only the scenario crate may contain these snippets.
+/// Source fragments that appear only in code that depends on how a run's plan encodes extra data
+/// (timeline metadata and in-order network links). Only the scenario crate may contain them.
 const PLAN_ENCODING_SNIPPETS: [&str; 8] = [
     ".bare()",
     "::bare",
@@ -16,8 +16,8 @@ const PLAN_ENCODING_SNIPPETS: [&str; 8] = [
     "ORDERED_LINK",
 ];
 
-/// The only module that may build or parse expectation keys, the strings that identify the kind of
-/// an expectation in a verdict.
+/// The only module that may build or parse expectation keys. Such a key is the string in a run's
+/// result that says which kind of scenario expectation was checked.
 const EXPECTATION_KEY_MODULE: &str = "sim/src/verdict/kind.rs";
 
 /// The expectation keys (strings that identify a kind of expectation) that are exported as public
@@ -42,7 +42,7 @@ const EXPECTATION_KEY_PREFIXES: [&str; 9] = [
     "before_recovery",
 ];
 
-/// The names of the methods that search for a string within a string or a map.
+/// The string and map methods that the source check treats as a comparison with an expectation key.
 const STRING_SEARCH_METHODS: [&str; 8] = [
     "starts_with",
     "strip_prefix",
@@ -62,8 +62,8 @@ fn expectation_key_constant(line: &str) -> Option<&str> {
 }
 
 /// Returns true if a line of source code depends on the text of an expectation key: the line
-/// inspects a field named "what", mentions one of `key_constants`, or compares a string with a key.
-fn inspects_expectation_key(line: &str, key_constants: &[&str]) -> bool {
+/// inspects a field named "what", mentions one of `key_constant_names`, or compares a string with a key.
+fn inspects_expectation_key(line: &str, key_constant_names: &[&str]) -> bool {
     if ["//", "pub use ", "pub const "].iter().any(|prefix| line.starts_with(prefix)) {
         return false;
     }
@@ -72,7 +72,7 @@ fn inspects_expectation_key(line: &str, key_constants: &[&str]) -> bool {
         STRING_SEARCH_METHODS.iter().any(|method| line.contains(&format!(".{method}(\"{key}")))
             || ["==", "!="].iter().any(|operator| line.contains(&format!("{operator} \"{key}")))
     };
-    words.any(|word| key_constants.contains(&word))
+    words.any(|word| key_constant_names.contains(&word))
         || STRING_SEARCH_METHODS.iter().any(|method| line.contains(&format!(".what.{method}(")))
         || [".what.as_str() {", ".what == \"", ".what != \""].iter().any(|snippet| line.contains(snippet))
         || PUBLIC_EXPECTATION_KEYS.iter().chain(&EXPECTATION_KEY_PREFIXES).any(compares_with_key)
@@ -80,12 +80,13 @@ fn inspects_expectation_key(line: &str, key_constants: &[&str]) -> bool {
 
 #[test]
 fn only_the_scenario_crate_depends_on_how_a_run_plan_is_encoded() {
-    let reveals_encoding = |line: &str| PLAN_ENCODING_SNIPPETS.iter().any(|snippet| line.contains(snippet));
+    let depends_on_encoding =
+        |line: &str| PLAN_ENCODING_SNIPPETS.iter().any(|snippet| line.contains(snippet));
     let (mut scenario_crate_lines, mut other_crate_lines) = (Vec::new(), Vec::new());
     for (path, text) in rust_files() {
         let matches =
             if path.starts_with("scenario/") { &mut scenario_crate_lines } else { &mut other_crate_lines };
-        matches.extend(matching_lines(&path, &text, reveals_encoding));
+        matches.extend(matching_lines(&path, &text, depends_on_encoding));
     }
     assert!(!scenario_crate_lines.is_empty(), "the encodings have other names now");
     assert!(
@@ -102,9 +103,9 @@ fn only_one_module_parses_the_strings_that_identify_expectations() {
         files.iter().any(|(path, _)| path == EXPECTATION_KEY_MODULE),
         "{EXPECTATION_KEY_MODULE} has moved"
     );
-    let key_constants =
+    let key_constant_names =
         Vec::from_iter(files.iter().flat_map(|(_, text)| text.lines().filter_map(expectation_key_constant)));
-    assert_eq!(key_constants.len(), PUBLIC_EXPECTATION_KEYS.len(), "{key_constants:?}");
+    assert_eq!(key_constant_names.len(), PUBLIC_EXPECTATION_KEYS.len(), "{key_constant_names:?}");
     let mut offending_lines = Vec::new();
     for (path, text) in &files {
         // Skip tests, which may assert the exact text of a key, and the crates that the simulator depends
@@ -118,8 +119,9 @@ fn only_one_module_parses_the_strings_that_identify_expectations() {
             && !path.ends_with("/compat.rs")
         {
             let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
-            offending_lines
-                .extend(matching_lines(path, code, |line| inspects_expectation_key(line, &key_constants)));
+            offending_lines.extend(matching_lines(path, code, |line| {
+                inspects_expectation_key(line, &key_constant_names)
+            }));
         }
     }
     assert!(offending_lines.is_empty(), "match on `ExpectationKind`:\n{}", offending_lines.join("\n"));

@@ -34,7 +34,7 @@ fn sorted_dir_entries(folder: &Path) -> Vec<PathBuf> {
     paths
 }
 
-/// The path of a module within its crate.
+/// The path of a module within its crate, as one string per `::` segment.
 type ModulePath = Vec<String>;
 
 /// Collects the source of every module under `path` into `modules`. Omits comments, unit tests, and
@@ -63,19 +63,19 @@ fn collect_sources(path: &Path, module: &[String], modules: &mut BTreeMap<Module
 
 /// The absolute form of every `crate::` and `super::` path in a module's source.
 fn referenced_paths(module: &[String], text: &str) -> Vec<ModulePath> {
-    let leading_path = |text: &str| {
+    let path_at_start = |text: &str| {
         text.trim().split(|c: char| !c.is_alphanumeric() && !"_:".contains(c)).next().unwrap().to_owned()
     };
     let mut paths = Vec::new();
     let path_starts = text.match_indices("crate::").chain(text.match_indices("super::"));
     for (start, _) in path_starts.filter(|(start, _)| !text[..*start].ends_with(':')) {
-        let path_prefix = leading_path(&text[start..]);
-        let brace_group = text[start + path_prefix.len()..]
+        let path_prefix = path_at_start(&text[start..]);
+        let braced_imports = text[start + path_prefix.len()..]
             .strip_prefix('{')
             .map_or("", |rest| rest.split(';').next().unwrap());
-        for group_item in brace_group.split(',') {
+        for braced_import in braced_imports.split(',') {
             let mut absolute_path = module.to_vec();
-            for segment in (path_prefix.clone() + &leading_path(group_item)).split("::") {
+            for segment in (path_prefix.clone() + &path_at_start(braced_import)).split("::") {
                 match segment {
                     "crate" => absolute_path.clear(),
                     "super" => _ = absolute_path.pop(),
@@ -93,11 +93,11 @@ fn sibling_imports(sources: &BTreeMap<ModulePath, String>) -> ImportGraph {
     let mut graph = ImportGraph::new();
     for (module, text) in sources {
         for path in referenced_paths(module, text) {
-            if let Some(diverging_depth) = module.iter().zip(&path).position(|(a, b)| a != b) {
+            if let Some(common_prefix_len) = module.iter().zip(&path).position(|(a, b)| a != b) {
                 graph
-                    .entry(module[..=diverging_depth].join("::"))
+                    .entry(module[..=common_prefix_len].join("::"))
                     .or_default()
-                    .insert(path[..=diverging_depth].join("::"));
+                    .insert(path[..=common_prefix_len].join("::"));
             }
         }
     }
@@ -106,7 +106,7 @@ fn sibling_imports(sources: &BTreeMap<ModulePath, String>) -> ImportGraph {
 
 /// Repeatedly removes from the graph the modules that import no remaining module. Returns what is
 /// left: the modules on a cycle, and the modules that depend on a cycle.
-fn find_cycles(mut graph: ImportGraph) -> ImportGraph {
+fn modules_reaching_cycles(mut graph: ImportGraph) -> ImportGraph {
     loop {
         let remaining_modules: BTreeSet<String> = graph.keys().cloned().collect();
         graph.values_mut().for_each(|imports| imports.retain(|name| remaining_modules.contains(name)));
@@ -127,7 +127,12 @@ fn sibling_modules_have_no_import_cycles() {
         let mut modules = BTreeMap::new();
         collect_sources(&folder.join("src"), &[], &mut modules);
         module_count += modules.len();
-        assert_eq!(find_cycles(sibling_imports(&modules)), ImportGraph::new(), "{}", folder.display());
+        assert_eq!(
+            modules_reaching_cycles(sibling_imports(&modules)),
+            ImportGraph::new(),
+            "{}",
+            folder.display()
+        );
     }
     assert!(module_count > 300, "only {module_count} modules were read");
 }
@@ -192,20 +197,20 @@ fn cycle_detection_returns_the_cycle_and_its_dependents() {
         pairs.iter().map(|(name, imports)| ((*name).to_owned(), to_name_set(imports))).collect()
     };
     assert_eq!(
-        find_cycles(graph_from(&[("a", &["b"]), ("b", &["c", "std"]), ("c", &[])])),
+        modules_reaching_cycles(graph_from(&[("a", &["b"]), ("b", &["c", "std"]), ("c", &[])])),
         ImportGraph::new()
     );
     let cyclic_graph = graph_from(&[("a", &["b"]), ("b", &["c"]), ("c", &["b"])]);
-    assert_eq!(find_cycles(cyclic_graph.clone()), cyclic_graph);
+    assert_eq!(modules_reaching_cycles(cyclic_graph.clone()), cyclic_graph);
 }
 
 #[test]
 fn import_cycle_between_nested_modules_is_detected() {
-    let has_cycle = |back_import: &str| {
-        let files = [("a/b/x", "use super::super::c::C;"), ("a/c", back_import)];
+    let has_cycle = |cycle_closing_import: &str| {
+        let files = [("a/b/x", "use super::super::c::C;"), ("a/c", cycle_closing_import)];
         let sources =
             files.map(|(path, text)| (path.split('/').map(str::to_owned).collect(), text.to_owned()));
-        !find_cycles(sibling_imports(&sources.into())).is_empty()
+        !modules_reaching_cycles(sibling_imports(&sources.into())).is_empty()
     };
     assert!(["use crate::a::b::y::Y;", "use crate::a::{d, b};", "super::b::f()"].into_iter().all(has_cycle));
     assert!(!["use crate::a::A;", "use crate::b::B;"].into_iter().any(has_cycle));

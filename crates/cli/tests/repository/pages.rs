@@ -1,4 +1,5 @@
-//! The documentation is accurate: its links resolve, and its sample commands print what it shows.
+//! Tests that the documentation is accurate: its links resolve, and its sample commands print the
+//! output that it shows.
 
 mod links;
 mod samples;

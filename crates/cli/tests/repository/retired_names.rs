@@ -17,17 +17,19 @@ fn parse_name_list(list: &str) -> impl Iterator<Item = Vec<&str>> {
 
 /// The length of the string or character literal at the start of `text`, if there is one.
 fn literal_len(text: &str) -> Option<usize> {
-    if let Some(raw_literal) =
+    if let Some(raw_string_rest) =
         text.strip_prefix('r').filter(|rest| rest.trim_start_matches('#').starts_with('"'))
     {
-        let hash_count = raw_literal.find('"')?;
-        let terminator = format!("\"{}", &raw_literal[..hash_count]);
-        return Some(2 + hash_count + raw_literal[hash_count + 1..].find(&terminator)? + terminator.len());
+        let hash_count = raw_string_rest.find('"')?;
+        let terminator = format!("\"{}", &raw_string_rest[..hash_count]);
+        return Some(
+            2 + hash_count + raw_string_rest[hash_count + 1..].find(&terminator)? + terminator.len(),
+        );
     }
-    if let Some(quote_literal) =
-        ["'\"'", r#"'\"'"#].iter().find(|quote_literal| text.starts_with(*quote_literal))
+    if let Some(quote_char_literal) =
+        ["'\"'", r#"'\"'"#].iter().find(|quote_char_literal| text.starts_with(*quote_char_literal))
     {
-        return Some(quote_literal.len());
+        return Some(quote_char_literal.len());
     }
     let mut is_escaped = false;
     let closing_quote = text.strip_prefix('"')?.find(|c| {

@@ -193,22 +193,24 @@ fn kubernetes_pod_fails_only_if_the_run_produces_no_test_result() {
         .unwrap();
     let jobs = YamlLoader::load_from_str(&text).unwrap().split_off(1);
     for job_spec in jobs.iter().map(|job| &job["spec"]) {
-        let first_rule = &job_spec["podFailurePolicy"]["rules"][0];
+        let first_failure_rule = &job_spec["podFailurePolicy"]["rules"][0];
         let failure_policy = [
-            &first_rule["action"],
-            &first_rule["onPodConditions"][0]["type"],
+            &first_failure_rule["action"],
+            &first_failure_rule["onPodConditions"][0]["type"],
             &job_spec["template"]["spec"]["restartPolicy"],
         ];
         assert_eq!(failure_policy.map(Yaml::as_str), ["Ignore", "DisruptionTarget", "Never"].map(Some));
     }
     let script = jobs[0]["spec"]["template"]["spec"]["containers"][0]["args"][0].as_str().unwrap();
     let eviction_script = "trap 'exit 130' TERM; sleep 0.1; kill $$; for _ in 1 2 3 4 5; do sleep 0.1; done";
-    for (stub_body, expected_code) in
+    for (fake_cli_script, expected_code) in
         [("exit 0", 0), ("exit 1", 0), ("exit 3", 0), ("exit 2", 2), ("exit 74", 74), (eviction_script, 143)]
     {
-        let status =
-            Command::new("sh").arg("-c").arg(format!("whitewater() {{ {stub_body}; }}\n{script}")).status();
-        assert_eq!(status.unwrap().code(), Some(expected_code), "{stub_body}");
+        let status = Command::new("sh")
+            .arg("-c")
+            .arg(format!("whitewater() {{ {fake_cli_script}; }}\n{script}"))
+            .status();
+        assert_eq!(status.unwrap().code(), Some(expected_code), "{fake_cli_script}");
     }
 }
 

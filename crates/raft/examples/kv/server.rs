@@ -21,7 +21,7 @@ const QUEUE_LENGTH: usize = 256;
 /// A received frame, and the channel for its response.
 type Input = (Frame, Sender<Response>);
 
-/// Serves until the storage fails.
+/// Runs the node's event loop, which returns only on a fatal error such as a storage failure.
 pub(crate) fn run(
     builder: Builder,
     storage: impl Storage<Put>,
@@ -35,7 +35,7 @@ pub(crate) fn run(
     thread::spawn(move || accept_connections(&listener, inbox));
     let mut pending_requests: BTreeMap<RequestId, (Request, Sender<Response>)> = BTreeMap::new();
     loop {
-        // The requests of one batch share an fsync.
+        // Handle all queued requests as one batch, so that they share a single fsync.
         let first_input = inputs.recv_timeout(raft.deadline().saturating_sub(started_at.elapsed()));
         for (frame, response_sender) in first_input.into_iter().chain(inputs.try_iter().take(QUEUE_LENGTH)) {
             let result = match frame {
@@ -135,7 +135,8 @@ fn accept_connections(listener: &TcpListener, inbox: SyncSender<Input>) {
     }
 }
 
-/// Returns when the connection closes, stays idle, or carries an invalid frame.
+/// Passes each frame from one connection to the Raft thread, and writes back any response. Returns
+/// when the connection closes, stays idle, or carries an invalid frame.
 fn serve_connection(stream: &TcpStream, inbox: &SyncSender<Input>) -> io::Result<()> {
     wire::configure(stream)?;
     loop {
@@ -148,7 +149,8 @@ fn serve_connection(stream: &TcpStream, inbox: &SyncSender<Input>) -> io::Result
     }
 }
 
-/// Sends messages to one peer, and reconnects after an error.
+/// Spawns a thread that sends messages to the peer at `address`, reconnecting after an error.
+/// Returns the queue for those messages.
 fn spawn_sender(address: SocketAddr) -> SyncSender<Envelope<Put>> {
     let (sender, envelopes) = mpsc::sync_channel(QUEUE_LENGTH);
     thread::spawn(move || {

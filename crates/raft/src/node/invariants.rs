@@ -154,7 +154,7 @@ mod tests {
     }
 
     /// Sends the node a log of `length` entries of `term`, all committed.
-    fn replicate(node: &mut Node<()>, term: Term, length: usize) {
+    fn send_committed_log(node: &mut Node<()>, term: Term, length: usize) {
         let entries = &vec![Entry { term, command: None }; length];
         let body = Body::AppendEntries {
             prev_log_index: 0,
@@ -174,7 +174,7 @@ mod tests {
             snapshot_every: 100,
         };
         let mut node = Node::start(config, rules, Stored::default(), &mut DiscardEffects);
-        replicate(&mut node, 1, 2);
+        send_committed_log(&mut node, 1, 2);
         node
     }
 
@@ -191,7 +191,7 @@ mod tests {
         node
     }
 
-    /// Corrupts the state, and runs a step that changes nothing.
+    /// Applies `corrupt` to the node's state, then runs a no-op step to trigger the invariant checks.
     fn corrupt_and_step(mut node: Node<()>, corrupt: fn(&mut State<()>)) {
         corrupt(&mut node.state);
         node.durable(0, &mut DiscardEffects);
@@ -217,13 +217,13 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "match_index 3 of n2 is not below next_index 3")]
-    fn match_index_at_next_index_panics() {
+    fn match_index_equal_to_next_index_panics() {
         corrupt_and_step(leader(), |state| state.progress[1].match_index = 3);
     }
 
     #[test]
     #[should_panic(expected = "last_applied 3 is above commit_index 2")]
-    fn invariants_are_checked_with_service_startup_rule() {
+    fn invariants_are_checked_when_only_the_restart_vote_delay_differs() {
         corrupt_and_step(follower(Rules { heard_before: |_| true, ..Rules::PAPER }), |state| {
             state.last_applied = 3
         });
@@ -243,7 +243,7 @@ mod tests {
     #[test]
     fn leader_that_overwrites_committed_entries_causes_no_panic() {
         let mut node = follower(Rules::PAPER);
-        replicate(&mut node, 2, 1);
+        send_committed_log(&mut node, 2, 1);
         assert_eq!((node.commit_index(), node.log().last_index()), (2, 1));
     }
 }

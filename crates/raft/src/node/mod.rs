@@ -15,7 +15,7 @@ use core::slice;
 use crate::catch_up::SnapshotTransfers;
 use crate::disk::DiskState;
 use crate::effects::{Effects, Reason, Record, Suffix, Timer};
-use crate::features::{Features, LastContact, LeadershipTransfer, LearnerCatchUpRound, ReadState, Time};
+use crate::features::{Features, LastContact, LeadershipTransfer, LearnerCatchUpRound, ReadIndexState, Time};
 use crate::log::Log;
 use crate::members::{ConfigHistory, Members};
 use crate::message::{Body, Extension, Message};
@@ -47,7 +47,7 @@ pub struct Node<C> {
     pub(crate) granted_pre_votes: Vec<NodeId>,
     pub(crate) transfer: Option<LeadershipTransfer>,
     pub(crate) learner_catch_up_round: Option<LearnerCatchUpRound>,
-    pub(crate) reads: ReadState,
+    pub(crate) reads: ReadIndexState,
     pub(crate) snapshot_transfers: SnapshotTransfers,
     /// The configurations in the log, if membership changes are enabled.
     pub(crate) config_history: ConfigHistory,
@@ -129,7 +129,8 @@ impl<C: Clone> Node<C> {
         };
         out.set_timer(Timer::Election, Reason::Started);
         let disk = DiskState::new(hard_state, last_index);
-        // Before the restart, this node may have confirmed a lease that is still valid (thesis §6.4.1).
+        // Before a restart, this node may have acknowledged a leader's lease that is still valid, so it may
+        // have to act as if it had just heard from that leader (thesis §6.4.1).
         let last_contact = LastContact {
             leader_contact_time: (rules.heard_before)(&features).then_some(now),
             ..LastContact::default()
@@ -150,7 +151,7 @@ impl<C: Clone> Node<C> {
             granted_pre_votes: Vec::new(),
             transfer: None,
             learner_catch_up_round: None,
-            reads: ReadState::default(),
+            reads: ReadIndexState::default(),
             snapshot_transfers: SnapshotTransfers::default(),
             config_history: ConfigHistory::default(),
             has_simple_quorum: true,
@@ -168,7 +169,7 @@ impl<C: Clone> Node<C> {
         self.now = now;
     }
 
-    /// Replaces the table of rules while the node runs.
+    /// Replaces the node's decision functions while it runs, for example to plant a bug.
     #[doc(hidden)]
     pub fn set_rules(&mut self, rules: Rules<C>) {
         #[cfg(debug_assertions)]
@@ -216,7 +217,7 @@ impl<C: Clone> Node<C> {
                     self.snapshot_transfers.on_heartbeat();
                     self.broadcast_heartbeat(out);
                     self.resend_or_renew_round(out);
-                    self.continue_transfer(out);
+                    self.retry_or_abort_transfer(out);
                 }
             }
             Role::Follower | Role::Candidate => {}
@@ -276,14 +277,15 @@ impl<C: Clone> Node<C> {
         self.check_invariants();
     }
 
-    /// Returns true for a request, if membership changes are enabled. The sender is not in this node's
-    /// configuration, but may be a member of a newer one (§6).
+    /// Returns true if the node handles this message although the sender is not in its configuration.
+    /// With membership changes enabled it handles requests, because the sender may be a member of a
+    /// newer configuration (§6).
     #[cold]
     fn accepts_from_non_member(&self, body: &Body<'_, C>) -> bool {
         self.features.members && !body.is_reply()
     }
 
-    /// Handles a message of one of the [`Features`].
+    /// Dispatches a message of an optional feature, such as PreVote, to its handler.
     #[inline(never)]
     fn receive_extension(
         &mut self,
@@ -380,7 +382,7 @@ impl<C: Clone> Node<C> {
         self.state.leader = leader;
     }
 
-    /// Sends a message of one of the [`Features`].
+    /// Sends a message of an optional feature, such as PreVote, in the current term.
     pub(crate) fn send_extension(&self, to: NodeId, extension: Extension, out: &mut impl Effects<C>) {
         out.send(to, Message { term: self.state.current_term, body: Body::Extension(extension) });
     }
@@ -418,7 +420,7 @@ impl<C: Clone> Node<C> {
         out.sync();
         self.disk.hard_state = hard_state;
         // A sync covers all earlier writes too, so the whole log is durable.
-        self.disk.record_sync(self.state.log.last_index());
+        self.disk.record_blocking_sync(self.state.log.last_index());
     }
 
     /// Applies entries while commitIndex > lastApplied (figure 2). A leader also replies to the clients

@@ -1,4 +1,5 @@
-//! The rules of CheckQuorum and leader stickiness. Sections are those of Ongaro's thesis.
+//! The rules of CheckQuorum, and of ignoring vote requests while a leader is active. Section numbers
+//! refer to Ongaro's thesis.
 
 use super::View;
 use crate::features::Time;

@@ -16,7 +16,8 @@ use crate::types::NodeId;
 pub struct FeatureRules<C> {
     /// Returns true if the node's heartbeat reply counts toward a read quorum of the given voters.
     pub counts_for_reads: fn(&Members, NodeSet, NodeId) -> bool,
-    /// Returns the start time of a resent heartbeat round, given its first and its latest send time.
+    /// Returns the time from which a lease is measured if its heartbeat was resent, given the times of
+    /// the first and the latest send.
     pub round_start: fn(Time, Time) -> Time,
     /// Returns true if a node that has requested pre-votes still counts the replies.
     pub awaits_pre_votes: fn(&State<C>) -> bool,
@@ -33,7 +34,7 @@ impl<C> FeatureRules<C> {
         Self { counts_for_reads, round_start, awaits_pre_votes, change_is_complete, snapshot_patience: 10 };
 }
 
-// A derive would require `C: Copy`.
+// Written by hand, because a derive would require `C: Copy`.
 impl<C> Clone for FeatureRules<C> {
     fn clone(&self) -> Self {
         *self

@@ -30,7 +30,8 @@ use crate::quorum;
 use crate::state::State;
 use crate::types::{Index, NodeId, Role, Term};
 
-/// The input of a rule that decides about a message.
+/// The inputs of a rule that decides how to handle a message: the message, its sender and the
+/// receiver's state.
 #[derive(Debug)]
 pub struct View<'a, C> {
     /// The receiver's state at this point of the step.
@@ -68,7 +69,7 @@ pub struct BackUp {
 pub struct Rules<C> {
     /// Returns true if the receiver enters the term of this message. Called first for every message.
     pub adopt_term: fn(&View<'_, C>) -> bool,
-    /// Returns the vote of a node that becomes or stays a follower in this term.
+    /// Returns the `voted_for` that a node keeps when it becomes or remains a follower in the given term.
     pub remembered_vote: fn(&State<C>, Term) -> Option<NodeId>,
     /// Returns true if terms and earlier votes allow this vote. The node grants the vote only if `log_up_to_date` also
     /// returns true.
@@ -93,8 +94,8 @@ pub struct Rules<C> {
     /// Returns the number of chunks received for this snapshot. The second argument is the partial
     /// snapshot that the follower holds.
     pub arrived: fn(&View<'_, C>, Option<&PartialSnapshot>) -> u32,
-    /// Returns the chunk at which the leader resumes, given the number of received chunks that it
-    /// assumed and the number that the follower reports.
+    /// Returns the snapshot chunk that the leader sends next, given how many chunks it assumed the
+    /// follower had, and how many the follower reports.
     pub resume_at: fn(u32, u32) -> u32,
     /// Returns the last index that a new snapshot of this node covers.
     pub snapshot_up_to: fn(&State<C>) -> Index,
@@ -165,7 +166,7 @@ pub struct Rules<C> {
 }
 
 impl<C> Rules<C> {
-    /// The decisions of the paper.
+    /// The correct rules, as specified in the Raft paper and Ongaro's thesis.
     pub const PAPER: Self = Self {
         adopt_term,
         remembered_vote,
@@ -318,10 +319,10 @@ pub fn splice<C>(view: &View<'_, C>) -> Option<Splice> {
     let has_entry =
         |(index, term): (Index, Term)| index <= snapshot_index || log.term_at(index) == Some(term);
     let terms = entries.iter().map(|entry| entry.term);
-    let existing_count = (prev_log_index + 1..).zip(terms).position(|entry| !has_entry(entry))?;
+    let matching_entry_count = (prev_log_index + 1..).zip(terms).position(|entry| !has_entry(entry))?;
     Some(Splice {
-        from: prev_log_index + 1 + existing_count as Index,
-        skip: existing_count,
+        from: prev_log_index + 1 + matching_entry_count as Index,
+        skip: matching_entry_count,
         keep_tail: false,
     })
 }

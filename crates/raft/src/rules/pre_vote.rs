@@ -1,4 +1,4 @@
-//! The rules of PreVote. Sections are those of Ongaro's thesis.
+//! The rules of PreVote. Section numbers refer to Ongaro's thesis.
 
 use super::{View, log_up_to_date};
 use crate::message::{Body, Extension};
@@ -21,7 +21,8 @@ pub fn admit_pre_vote<C>(view: &View<'_, C>, granted_by: &[NodeId]) -> bool {
     granted && asked_in == view.state.current_term && !granted_by.contains(&view.from)
 }
 
-/// thesis §9.6: contact with a leader ends the pre-vote, because the leader's lease may rely on this node.
+/// Returns true if the node still counts pre-vote replies. It stops once it hears from a leader,
+/// because that leader's lease may rely on this node not starting an election (thesis §9.6).
 pub(super) fn awaits_pre_votes<C>(state: &State<C>) -> bool {
     state.role == Role::Follower && state.leader.is_none()
 }

@@ -1,4 +1,4 @@
-//! The rules of ReadIndex and lease reads. Sections are those of Ongaro's thesis.
+//! The rules of ReadIndex and lease reads. Section numbers refer to Ongaro's thesis.
 
 use super::View;
 use crate::features::{Features, Lease, Time};
@@ -17,7 +17,8 @@ pub fn heard_before(features: &Features) -> bool {
     features.lease_drift.is_some()
 }
 
-/// §6.4: a new leader does not know which entries of earlier terms are committed until it has committed one of its own.
+/// §6.4: a leader may serve reads only after it has committed an entry of its own term. Until then,
+/// it does not know which entries of earlier terms are committed.
 #[must_use]
 pub fn may_read<C>(state: &State<C>) -> bool {
     state.log.term_at(state.commit_index) == Some(state.current_term)

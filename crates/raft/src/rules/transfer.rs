@@ -1,4 +1,4 @@
-//! The rules of leadership transfer. Sections are those of Ongaro's thesis.
+//! The rules of leadership transfer. Section numbers refer to Ongaro's thesis.
 
 use super::View;
 use crate::features::Time;

@@ -176,13 +176,13 @@ impl Builder {
             let limit = "above 0, and at most half the min election timeout";
             return Err(format!("heartbeat is {heartbeat:?}; it must be {limit}, which is {min:?}"));
         }
-        let count_settings = [
+        let must_be_positive = [
             ("entries_per_message", self.entries_per_message as u64),
             ("entries_in_flight", self.entries_in_flight),
             ("snapshot_every", self.snapshot_every),
             ("snapshot_chunk_bytes", self.snapshot_chunk_bytes as u64),
         ];
-        let zero_setting = count_settings.iter().find(|(_, count)| *count == 0);
+        let zero_setting = must_be_positive.iter().find(|(_, count)| *count == 0);
         zero_setting.map_or(Ok(()), |(name, _)| Err(format!("{name} is 0; it must be at least 1")))
     }
 
@@ -207,7 +207,7 @@ impl Builder {
         // A killed process's writes may be readable from the page cache without being durable.
         storage.sync().map_err(Error::Storage)?;
         let SavedSnapshot { last_index, last_term, .. } = snapshot;
-        // A storage need not delete the entries that its snapshot covers.
+        // Skip the entries that the snapshot covers, because a storage is not required to delete them.
         let entries =
             entries.into_iter().filter(|(index, _)| *index > last_index).map(|(_, entry)| entry).collect();
         let metadata = Snapshot { last_index, last_term, state: checksum(&snapshot.data) };

@@ -53,9 +53,9 @@ pub(super) struct Driver<M: StateMachine, S> {
     /// The last log index of each of the leader's writes that await an fsync.
     pub(super) unsynced_last_indexes: VecDeque<Index>,
     has_unsynced_writes: bool,
-    /// The commit index before this step.
+    /// The node's commit index before it began to handle the current event.
     commit_index: Index,
-    /// The pending proposals, in log order.
+    /// The log index and request ID of each proposed command that is not applied yet, in log order.
     pub(super) proposals: VecDeque<(Index, RequestId)>,
     pub(super) membership_changes: Vec<(Members, RequestId)>,
     pub(super) transfer_request: Option<RequestId>,
@@ -107,11 +107,15 @@ impl<M: StateMachine, S: Storage<M::Command>> Driver<M, S> {
         self.membership_changes.retain(|&(members, request)| {
             // Check for completion first: a leader that commits its own removal steps down, but its
             // membership change has succeeded.
-            let is_done = node.committed_members() == Some(&members);
-            if is_done || !is_leader {
-                outputs.push_back(if is_done { Output::Done { request } } else { outcome_unknown(request) });
+            let is_change_committed = node.committed_members() == Some(&members);
+            if is_change_committed || !is_leader {
+                outputs.push_back(if is_change_committed {
+                    Output::Done { request }
+                } else {
+                    outcome_unknown(request)
+                });
             }
-            !is_done && is_leader
+            !is_change_committed && is_leader
         });
         // After a step-down, the next leader may commit or overwrite the pending proposals, so their
         // outcome is unknown.
@@ -126,7 +130,7 @@ impl<M: StateMachine, S: Storage<M::Command>> Driver<M, S> {
 
 impl<M: StateMachine, S: Storage<M::Command>> Effects<Payload<M::Command>> for Driver<M, S> {
     fn write(&mut self, Record { hard_state, snapshot, suffix }: Record<'_, Payload<M::Command>>) {
-        // Committed entries are never overwritten unless some node has lost its stored state.
+        // Detect an overwrite of committed entries, which means that some node has lost its stored state.
         if let Some(from_index) =
             suffix.map(|suffix| suffix.from).filter(|from_index| *from_index <= self.commit_index)
         {

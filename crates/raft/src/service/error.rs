@@ -39,8 +39,8 @@ pub enum Error {
     Storage(BoxError),
     /// The storage returned a state that no node can have written. Fatal.
     Corrupt(String),
-    /// The leader has another entry at this index than the one that this node knows to be committed. Some node has lost
-    /// stored state, and an acknowledged command may be lost. Fatal.
+    /// The leader's entry at this index differs from the entry that this node has committed. Some node
+    /// has lost stored state, and an acknowledged command may be lost. Fatal.
     Diverged(Index),
     /// The state machine could not restore a snapshot. Fatal.
     Restore(BoxError),

@@ -58,8 +58,8 @@ pub trait StateMachine {
     /// The result of a command, for the client that proposed it.
     type Output;
 
-    /// Applies a committed command. All nodes must get the same state from the same commands. Indexes increase, with
-    /// gaps for the node's own entries.
+    /// Applies a committed command. All nodes must get the same state from the same commands. Indexes
+    /// increase, but skip Raft's internal entries (no-ops and configurations).
     fn apply(&mut self, index: Index, command: &Self::Command) -> Self::Output;
 
     /// Serializes the whole state.
@@ -159,8 +159,8 @@ impl<M: StateMachine, S: Storage<M::Command>> Raft<M, S> {
                 driver.snapshots.current_chunk = Some(*chunk);
             }
             let message = envelope.message();
-            // A joining node starts as a learner and is not asked for votes. So an empty node that is
-            // asked has lost its storage. It may have voted before, and must not vote again.
+            // A joining node starts as a learner, so no candidate asks for its vote. If an empty node gets a vote
+            // request, it has therefore lost its storage. It may have voted before, and must not vote again.
             let is_empty_node = || node.log().last_index() == 0 && node.state().members.voters.is_empty();
             if message.body.candidate_log().is_some() && is_empty_node() {
                 return;

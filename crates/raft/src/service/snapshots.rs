@@ -13,7 +13,7 @@ use crate::progress::PartialSnapshot;
 use crate::service::storage::{SavedSnapshot, checksum};
 use crate::types::{NodeId, Snapshot};
 
-/// The whole data of a snapshot or a part of it, and its configuration.
+/// All or part of a snapshot's data, together with the snapshot's cluster configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct SnapshotChunk {
@@ -21,7 +21,7 @@ pub(super) struct SnapshotChunk {
     pub(super) data: Vec<u8>,
 }
 
-/// The snapshots of one node.
+/// Holds the data of the snapshots that a node has taken, is sending or is receiving.
 #[derive(Debug)]
 pub(super) struct SnapshotStore {
     chunk_bytes: usize,
@@ -103,12 +103,12 @@ impl SnapshotStore {
     pub(super) fn accepts_message<C>(&self, body: &Body<'_, C>, incoming: Option<PartialSnapshot>) -> bool {
         let Some((snapshot, chunk_index, chunk_count)) = chunk_info(body) else { return true };
         let Some(chunk) = &self.current_chunk else { return false };
-        let earlier_data = if chunk_index == 0 { &[] } else { &self.assembled_data[..] };
+        let earlier_chunk_data = if chunk_index == 0 { &[] } else { &self.assembled_data[..] };
         let is_next_chunk =
             chunk_index == 0 || incoming == Some(PartialSnapshot { snapshot, arrived: chunk_index });
         let is_last_chunk = is_next_chunk && chunk_index.saturating_add(1) >= chunk_count;
         // The checksum covers the whole snapshot, so it can only be verified with the last chunk.
-        !is_last_chunk || checksum(earlier_data.iter().chain(&chunk.data)) == snapshot.state
+        !is_last_chunk || checksum(earlier_chunk_data.iter().chain(&chunk.data)) == snapshot.state
     }
 
     /// Appends the chunk received in this step to the earlier chunks. After the last chunk,

@@ -131,10 +131,10 @@ impl SavedSnapshot {
     }
 }
 
-/// 64-bit FNV-1a.
+/// Returns the 64-bit FNV-1a hash of `data`.
 pub(super) fn checksum<'a>(data: impl IntoIterator<Item = &'a u8>) -> u64 {
-    let mix = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(FNV_PRIME);
-    data.into_iter().fold(FNV_OFFSET_BASIS, mix)
+    let hash_byte = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(FNV_PRIME);
+    data.into_iter().fold(FNV_OFFSET_BASIS, hash_byte)
 }
 
 /// The stored state of a node. To build one, start with the default and assign its fields.
@@ -161,8 +161,8 @@ impl<C> Saved<C> {
         let corruption_error = |reason| Err(Error::Corrupt(reason));
         let Some(snapshot) = &self.snapshot else {
             // The first start always stores a snapshot, so any other state without one is incomplete.
-            let is_new = self.hard_state == HardState::default() && self.entries.is_empty();
-            return if is_new {
+            let is_storage_empty = self.hard_state == HardState::default() && self.entries.is_empty();
+            return if is_storage_empty {
                 Ok(())
             } else {
                 corruption_error("there is a term or a log, but no snapshot".into())

@@ -48,10 +48,10 @@ pub(crate) fn last_log_index(stored_state: &Stored<Command>) -> Index {
 /// Replaces the stored entries up to the new snapshot's last index with that snapshot. Discards all
 /// entries if the new snapshot is older than the stored one, or ends past the end of the log.
 fn store_snapshot(stored_state: &mut Stored<Command>, snapshot: Snapshot) {
-    let covered_count = snapshot.last_index.checked_sub(stored_state.snapshot.last_index);
-    match covered_count.map(|covered_count| usize::try_from(covered_count).unwrap()) {
-        Some(covered_count) if covered_count <= stored_state.entries.len() => {
-            drop(stored_state.entries.drain(..covered_count))
+    let compacted_entry_count = snapshot.last_index.checked_sub(stored_state.snapshot.last_index);
+    match compacted_entry_count.map(|compacted_entry_count| usize::try_from(compacted_entry_count).unwrap()) {
+        Some(compacted_entry_count) if compacted_entry_count <= stored_state.entries.len() => {
+            drop(stored_state.entries.drain(..compacted_entry_count))
         }
         _ => stored_state.entries.clear(),
     }
@@ -65,8 +65,8 @@ pub(crate) struct TestDisk {
     pub(crate) durable_state: Stored<Command>,
     pub(crate) unsynced_records: VecDeque<WriteRecord>,
     records_written: usize,
-    /// The asynchronous fsyncs in progress, oldest first, as (`records_written` at the start of the
-    /// fsync, last log index that it covers).
+    /// The asynchronous fsyncs in progress, oldest first. Each is a pair: the number of records written
+    /// before the fsync started, and the last log index that it makes durable.
     pending_syncs: VecDeque<(usize, Index)>,
 }
 
@@ -81,14 +81,14 @@ impl TestDisk {
     }
 
     pub(crate) fn sync(&mut self) {
-        self.sync_up_to(self.records_written);
+        self.sync_first_records(self.records_written);
     }
 
     pub(crate) fn sync_async(&mut self, last_index: Index) {
         self.pending_syncs.push_back((self.records_written, last_index));
     }
 
-    fn sync_up_to(&mut self, record_count: usize) {
+    fn sync_first_records(&mut self, record_count: usize) {
         while self.records_written - self.unsynced_records.len() < record_count {
             self.unsynced_records.pop_front().unwrap().apply_to(&mut self.durable_state);
         }
@@ -97,7 +97,7 @@ impl TestDisk {
     /// Completes the oldest asynchronous sync, and returns the log index that it covers.
     pub(crate) fn finish_sync(&mut self) -> Option<Index> {
         let (record_count, last_index) = self.pending_syncs.pop_front()?;
-        self.sync_up_to(record_count);
+        self.sync_first_records(record_count);
         Some(last_index)
     }
 
@@ -105,7 +105,7 @@ impl TestDisk {
     /// Returns the number of records lost.
     pub(crate) fn crash(&mut self, surviving_record_count: usize) -> usize {
         let surviving_record_count = surviving_record_count.min(self.unsynced_records.len());
-        self.sync_up_to(self.records_written - self.unsynced_records.len() + surviving_record_count);
+        self.sync_first_records(self.records_written - self.unsynced_records.len() + surviving_record_count);
         let lost_record_count = self.unsynced_records.len();
         *self = Self::new(self.durable_state.clone());
         lost_record_count

@@ -13,11 +13,11 @@ pub(crate) fn format_members(members: &Members) -> Command {
     let format_node_set =
         |node_set: NodeSet| node_set.iter().map(|node| format!(" {}", node.0 + 1)).collect::<String>();
     let Members { voters, outgoing, learners } = *members;
-    let outgoing_text =
+    let old_voters_text =
         if outgoing.is_empty() { String::new() } else { format!("{} ->", format_node_set(outgoing)) };
     let learners_text =
         if learners.is_empty() { String::new() } else { format!(" learning{}", format_node_set(learners)) };
-    format!("members{outgoing_text}{}{learners_text}", format_node_set(voters))
+    format!("members{old_voters_text}{}{learners_text}", format_node_set(voters))
 }
 
 /// Parses a configuration command. Returns `None` for a client command.
@@ -46,13 +46,13 @@ pub(crate) fn pack_snapshot(state: u64, members: &Members) -> u64 {
 
 /// Unpacks the `u64` of a snapshot into the state and, if present, the configuration.
 pub(crate) fn unpack_snapshot(packed_snapshot: u64) -> (u64, Option<Members>) {
-    let node_set_at = |shift: u32| {
+    let node_set_at_bit = |shift: u32| {
         (0..8).map(NodeId).filter(|node| packed_snapshot >> (shift + u32::from(node.0)) & 1 == 1).collect()
     };
     let members = Members {
-        voters: node_set_at(SNAPSHOT_STATE_BITS),
-        outgoing: node_set_at(SNAPSHOT_STATE_BITS + 8),
-        learners: node_set_at(SNAPSHOT_STATE_BITS + 16),
+        voters: node_set_at_bit(SNAPSHOT_STATE_BITS),
+        outgoing: node_set_at_bit(SNAPSHOT_STATE_BITS + 8),
+        learners: node_set_at_bit(SNAPSHOT_STATE_BITS + 16),
     };
     (packed_snapshot % (1 << SNAPSHOT_STATE_BITS), (members != Members::default()).then_some(members))
 }

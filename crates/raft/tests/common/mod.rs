@@ -80,10 +80,10 @@ pub(crate) enum Effect {
     Restore(Snapshot),
 }
 
-/// Records a node's effects (disk writes, messages, timers), and checks that each message is backed
-/// by the node's durable state.
+/// Records a node's effects (disk writes, messages, timers), and asserts that the term, vote or
+/// entries that a message relies on are durable before the message is sent.
 #[derive(Clone, Debug)]
-pub(crate) struct EffectSink {
+pub(crate) struct EffectRecorder {
     pub(crate) id: NodeId,
     pub(crate) disk: TestDisk,
     pub(crate) state_machine: TestStateMachine,
@@ -95,7 +95,7 @@ pub(crate) struct EffectSink {
     received_chunks: Vec<(Snapshot, u32)>,
 }
 
-impl EffectSink {
+impl EffectRecorder {
     pub(crate) fn new(id: NodeId, durable_state: Stored<Command>) -> Self {
         let (disk, state_machine) = (TestDisk::new(durable_state), TestStateMachine::default());
         Self {
@@ -137,7 +137,7 @@ impl EffectSink {
     }
 }
 
-impl Effects<Command> for EffectSink {
+impl Effects<Command> for EffectRecorder {
     fn write(&mut self, record: Record<'_, Command>) {
         let write_record = WriteRecord::new(record);
         self.disk.write(write_record.clone());
@@ -242,7 +242,7 @@ impl Effects<Command> for EffectSink {
 #[derive(Clone, Debug)]
 pub(crate) struct TestServer {
     pub(crate) node: Node<Command>,
-    pub(crate) sink: EffectSink,
+    pub(crate) sink: EffectRecorder,
 }
 
 impl TestServer {
@@ -256,7 +256,7 @@ impl TestServer {
         rules: Rules<Command>,
         stored_state: Stored<Command>,
     ) -> Self {
-        let mut sink = EffectSink::new(config.id, stored_state.clone());
+        let mut sink = EffectRecorder::new(config.id, stored_state.clone());
         let node = Node::start_with(features, 0, config, rules, stored_state, &mut sink);
         Self { node, sink }
     }
@@ -324,7 +324,7 @@ impl TestServer {
         last_index.is_some()
     }
 
-    pub(crate) fn step<T>(&mut self, event: impl FnOnce(&mut Node<Command>, &mut EffectSink) -> T) -> T {
+    pub(crate) fn step<T>(&mut self, event: impl FnOnce(&mut Node<Command>, &mut EffectRecorder) -> T) -> T {
         self.sink.effects.clear();
         let result = event(&mut self.node, &mut self.sink);
         let expected_timer =

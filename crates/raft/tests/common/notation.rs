@@ -69,10 +69,10 @@ pub(crate) fn format_message(message: &Message<'_, Command>) -> String {
 }
 
 fn format_snapshot(Snapshot { last_index, last_term, state }: &Snapshot) -> String {
-    format!("{last_index}@{last_term}:{}", format_state(*state))
+    format!("{last_index}@{last_term}:{}", format_snapshot_state(*state))
 }
 
-fn format_state(packed_snapshot: u64) -> String {
+fn format_snapshot_state(packed_snapshot: u64) -> String {
     let (state, members) = members::unpack_snapshot(packed_snapshot);
     members.map_or(state.to_string(), |members| format!("{state} {}", members::format_members(&members)))
 }
@@ -108,7 +108,7 @@ impl fmt::Display for Effect {
             Effect::Reply(index, command) => write!(f, "reply {index} {command}"),
             Effect::Read(read_id, outcome) => write!(f, "read {read_id} {outcome:?}"),
             Effect::TransferFinished(to, succeeded) => write!(f, "transferred {to} {succeeded}"),
-            Effect::Snapshot(state) => write!(f, "snapshot {}", format_state(*state)),
+            Effect::Snapshot(state) => write!(f, "snapshot {}", format_snapshot_state(*state)),
             Effect::Restore(snapshot) => write!(f, "restore {}", format_snapshot(snapshot)),
         }
     }

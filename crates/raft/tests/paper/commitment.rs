@@ -73,7 +73,7 @@ fn leader_does_not_reply_to_clients_of_earlier_leaders() {
 }
 
 #[test]
-fn follower_applies_on_leader_commit_without_replying_to_client() {
+fn follower_applies_committed_entries_without_replying_to_client() {
     let mut server = TestServer::with_log(3, &[]);
     let entries = [whitewater_raft::Entry { term: 1, command: Some("x".to_owned()) }];
     server.receive(2, append_entries(1, (0, 0), &entries, 0));

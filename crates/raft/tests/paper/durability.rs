@@ -4,7 +4,7 @@
 use whitewater_raft::{Body, Effects, Message, Role, Timer};
 
 use crate::common::{
-    EffectSink, TestServer, append_accepted, append_entries, no_ops, node_id, request_vote, vote_reply,
+    EffectRecorder, TestServer, append_accepted, append_entries, no_ops, node_id, request_vote, vote_reply,
 };
 
 #[test]
@@ -116,7 +116,7 @@ fn restarted_node_recovers_term_vote_and_log() {
 #[test]
 #[should_panic(expected = "a term that is not durable")]
 fn harness_panics_on_sending_non_durable_term() {
-    let mut sink = EffectSink::new(node_id(1), whitewater_raft::Stored::default());
+    let mut sink = EffectRecorder::new(node_id(1), whitewater_raft::Stored::default());
     sink.set_timer(Timer::Election, whitewater_raft::Reason::Started);
     sink.send(node_id(2), Message { term: 1, body: Body::RequestVoteReply { granted: false } });
 }
@@ -124,13 +124,13 @@ fn harness_panics_on_sending_non_durable_term() {
 #[test]
 #[should_panic(expected = "its vote is not durable")]
 fn harness_panics_on_sending_non_durable_vote() {
-    let mut sink = EffectSink::new(node_id(1), whitewater_raft::Stored::default());
+    let mut sink = EffectRecorder::new(node_id(1), whitewater_raft::Stored::default());
     sink.send(node_id(2), vote_reply(0, true));
 }
 
 #[test]
 #[should_panic(expected = "acknowledges 1, durable is 0")]
 fn harness_panics_on_acknowledging_non_durable_entry() {
-    let mut sink = EffectSink::new(node_id(1), whitewater_raft::Stored::default());
+    let mut sink = EffectRecorder::new(node_id(1), whitewater_raft::Stored::default());
     sink.send(node_id(2), append_accepted(0, 1));
 }

@@ -1,4 +1,4 @@
-//! Leader election (§5.2) and the election restriction (§5.4.1).
+//! Tests leader election (§5.2), and that only a candidate with an up-to-date log can win (§5.4.1).
 
 use whitewater_raft::{Index, Refused, Role, Term};
 
@@ -167,7 +167,7 @@ fn a_leader_does_not_vote_for_a_rival_of_its_term() {
     assert_eq!(server.effects(), ["-> n2 Vote@1 refused"]);
 }
 
-/// Tries every combination of the voter's last entry and the candidate's last entry.
+/// Checks the vote for each pairing of the voter's last log entry with the candidate's.
 #[test]
 fn vote_is_granted_iff_candidate_log_is_up_to_date() {
     let last_entries: Vec<(Term, Index)> =

@@ -1,4 +1,4 @@
-//! Figures 7 and 8 of the paper, scripted step by step.
+//! Tests that replay the scenarios in figures 7 and 8 of the Raft paper, step by step.
 
 use whitewater_raft::{HardState, Role, Rules, Stored, Term};
 

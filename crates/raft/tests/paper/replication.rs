@@ -1,4 +1,4 @@
-//! Log replication (§5.3).
+//! Tests log replication (§5.3): AppendEntries on the follower, and progress tracking on the leader.
 
 use whitewater_raft::{Index, Mode, Progress, Term};
 
@@ -102,7 +102,7 @@ fn append_of_existing_entries_does_not_truncate_log() {
 }
 
 #[test]
-fn follower_acks_last_index_in_append_rather_than_its_log_end() {
+fn follower_acks_the_last_entry_of_the_request_not_of_its_own_log() {
     let (_, reply) = append_to_follower(&[1, 1, 1, 1, 1], (1, 1), &[1]);
     assert_eq!(reply, "Accepted@9 match=2");
 }
@@ -210,7 +210,7 @@ fn stale_ack_raises_match_index_without_ending_probe_mode() {
 }
 
 #[test]
-fn probing_leader_holds_new_entries_until_probe_is_acked() {
+fn leader_withholds_new_entries_until_it_knows_where_the_logs_match() {
     let mut leader = TestServer::leader(3, &[]);
     leader.propose("x").unwrap();
     assert_eq!(leader.sent_messages(), [""; 0]);
@@ -248,29 +248,29 @@ fn heartbeat_resends_unacknowledged_entries() {
 #[test]
 fn leader_waits_for_larger_batches_when_more_entries_are_in_flight() {
     let replicating_progress = |next_index| Progress { next_index, match_index: 10, mode: Mode::Replicate };
-    let min_ready_last_index = |next_index, batch_size| {
+    let last_index_to_send_at = |next_index, batch_size| {
         (1..200).find(|last_index| replicating_progress(next_index).is_ready(*last_index, batch_size))
     };
-    assert_eq!(min_ready_last_index(11, 8), Some(11), "nothing is on its way");
+    assert_eq!(last_index_to_send_at(11, 8), Some(11), "nothing is on its way");
     for (next_index, batch_size, last_index) in
         [(12, 8, 15), (12, 2, 13), (12, 1, 12), (14, 1, 14), (26, 8, 29)]
     {
         assert_eq!(
-            min_ready_last_index(next_index, batch_size),
+            last_index_to_send_at(next_index, batch_size),
             Some(last_index),
             "four entries, or a full message: {next_index}, {batch_size}"
         );
     }
     for (next_index, last_index) in [(27, 31), (51, 61), (91, 111)] {
         assert_eq!(
-            min_ready_last_index(next_index, 64),
+            last_index_to_send_at(next_index, 64),
             Some(last_index),
             "more than a quarter of what is on its way"
         );
     }
     for (next_index, batch_size) in [(15, 1), (19, 2), (43, 8)] {
         assert_eq!(
-            min_ready_last_index(next_index, batch_size),
+            last_index_to_send_at(next_index, batch_size),
             None,
             "four full messages are on their way: {next_index}, {batch_size}"
         );

@@ -1,4 +1,4 @@
-//! Figure 13: a snapshot that is too large for one message is sent in chunks.
+//! Tests sending a snapshot in chunks when it is too large for one message (figure 13).
 
 use whitewater_raft::{
     Body, Config, Extension, HardState, Message, Mode, Role, Rules, Snapshot, Stored, Term,

@@ -139,7 +139,7 @@ fn crash_before_local_snapshot_is_synced_keeps_the_entries() {
 }
 
 #[test]
-fn leader_takes_snapshot_whether_ack_or_local_fsync_completes_commit() {
+fn leader_takes_snapshot_after_a_commit_by_follower_ack_or_by_its_own_fsync() {
     let mut leader = compacting_follower(1, &[], 0);
     leader.election_timeout();
     leader.receive(2, vote_reply(1, true));
@@ -209,7 +209,7 @@ fn append_of_already_compacted_entries_is_acknowledged_without_a_write() {
 }
 
 #[test]
-fn append_overlapping_snapshot_writes_only_the_remainder() {
+fn append_that_overlaps_the_snapshot_writes_only_later_entries() {
     for (existing_terms, prev_entry, new_terms, expected_write) in [
         (vec![], (0, 0), vec![1, 1, 2, 9], "write log[4..]=[9]"),
         (vec![], (2, 1), vec![2, 8, 9], "write log[4..]=[8 9]"),
@@ -381,7 +381,7 @@ fn a_snapshot_that_arrives_twice_is_installed_once() {
 }
 
 #[test]
-fn stale_snapshot_in_new_term_is_acked_after_term_is_durable() {
+fn follower_persists_a_new_term_before_acking_an_outdated_snapshot() {
     let mut server = follower_with_snapshot(&[]);
     server.receive(2, install_snapshot(10, snapshot(2, 1, 11)));
     assert_eq!(server.effects()[1..], ["write term=10 vote=-", "sync", "-> n2 Accepted@10 match=2"]);

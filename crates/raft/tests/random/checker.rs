@@ -10,7 +10,8 @@ use crate::common::disk::WriteRecord;
 use crate::common::machine::TestStateMachine;
 use crate::common::{Command, Effect, TestServer};
 
-/// Accumulates the history of a run, and records each violation of safety.
+/// Remembers the leaders, log entries and applied entries of a run so far, and records each safety
+/// violation that it finds in them.
 #[derive(Default)]
 pub(crate) struct SafetyChecker {
     pub(crate) leader_by_term: BTreeMap<Term, NodeId>,
@@ -44,7 +45,7 @@ impl SafetyChecker {
     /// Runs all safety checks on node `id`, right after it has handled an event.
     pub(crate) fn check_step(&mut self, cluster: &TestCluster, id: NodeId) {
         let Some(server) = cluster.running_server(id) else { return };
-        self.check_leader(server, id);
+        self.check_election_safety(server, id);
         for effect in &server.sink.effects {
             if let Effect::Apply(index, entry) = effect {
                 self.check_apply(cluster, id, *index, entry);
@@ -58,7 +59,7 @@ impl SafetyChecker {
     }
 
     /// Checks election safety: at most one leader per term.
-    fn check_leader(&mut self, server: &TestServer, id: NodeId) {
+    fn check_election_safety(&mut self, server: &TestServer, id: NodeId) {
         if server.node.role() == Role::Leader {
             let leader = *self.leader_by_term.entry(server.node.current_term()).or_insert(id);
             if leader != id {
@@ -105,7 +106,7 @@ impl SafetyChecker {
     /// Checks that a written snapshot matches the applied entries, and checks log matching.
     fn check_write(&mut self, server: &TestServer, id: NodeId, write_record: &WriteRecord) {
         if let Some(snapshot) = write_record.snapshot {
-            if self.term_and_state_at(snapshot.last_index)
+            if self.applied_term_and_state(snapshot.last_index)
                 != (snapshot.last_term, TestStateMachine::from_snapshot(&snapshot))
             {
                 self.violations
@@ -120,7 +121,7 @@ impl SafetyChecker {
 
     /// The term of the entry applied at `index`, and the state machine after that entry. Returns
     /// default values if no entry has been applied at `index`.
-    fn term_and_state_at(&self, index: Index) -> (Term, TestStateMachine) {
+    fn applied_term_and_state(&self, index: Index) -> (Term, TestStateMachine) {
         let offset = usize::try_from(index).unwrap().checked_sub(1);
         let entry_and_state = offset.and_then(|offset| self.applied_entries.get(offset));
         entry_and_state.map_or_else(Default::default, |(entry, state_machine)| (entry.term, *state_machine))
@@ -153,7 +154,7 @@ impl SafetyChecker {
     /// Checks that a node's state machine matches the applied entries, and never moves backwards.
     fn check_state_machine(&mut self, server: &TestServer, id: NodeId) {
         let state_machine = server.sink.state_machine;
-        if self.term_and_state_at(state_machine.last_applied).1 != state_machine {
+        if self.applied_term_and_state(state_machine.last_applied).1 != state_machine {
             self.violations.push(format!("{id} has a {state_machine:?}, where the entries do not lead"));
         }
         if state_machine.last_applied != server.node.last_applied() {

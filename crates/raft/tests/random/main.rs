@@ -34,7 +34,8 @@ impl Rng {
     }
 }
 
-/// Event counts, used to assert that the runs exercised each kind of behaviour.
+/// How often elections, crashes, snapshots and other events occurred. The tests use these counts to
+/// assert that the runs exercised each kind of behaviour.
 #[derive(Default, Debug)]
 struct EventCounts {
     elections: usize,
@@ -46,7 +47,7 @@ struct EventCounts {
     snapshots: usize,
     lost_snapshots: usize,
     snapshot_installs: usize,
-    installs_keeping_suffix: usize,
+    installs_keeping_log_tail: usize,
     snapshot_restores: usize,
     config_changes: usize,
 }
@@ -62,14 +63,14 @@ impl EventCounts {
         self.snapshots += other.snapshots;
         self.lost_snapshots += other.lost_snapshots;
         self.snapshot_installs += other.snapshot_installs;
-        self.installs_keeping_suffix += other.installs_keeping_suffix;
+        self.installs_keeping_log_tail += other.installs_keeping_log_tail;
         self.snapshot_restores += other.snapshot_restores;
         self.config_changes += other.config_changes;
     }
 
     /// Counts the effects of the event that a node has just handled. `previous_last_index` is the node's last
     /// log index before that event.
-    fn record_step(&mut self, server: &TestServer, previous_last_index: Index) {
+    fn count_step_effects(&mut self, server: &TestServer, previous_last_index: Index) {
         for effect in &server.sink.effects {
             match effect {
                 Effect::Write(WriteRecord { log_suffix: Some((first_index, _)), .. }) => {
@@ -79,7 +80,7 @@ impl EventCounts {
                 Effect::Restore(_) if has_just_started(server) => self.snapshot_restores += 1,
                 Effect::Restore(snapshot) => {
                     self.snapshot_installs += 1;
-                    self.installs_keeping_suffix +=
+                    self.installs_keeping_log_tail +=
                         usize::from(server.node.log().last_index() > snapshot.last_index);
                 }
                 Effect::Write(_)
@@ -137,15 +138,15 @@ impl Simulation {
 
     fn step_node(&mut self, id: NodeId, event: impl FnOnce(&mut TestServer)) {
         if self.cluster.step_node(id, event).is_some() {
-            self.check_and_record(id);
+            self.check_and_count_step(id);
         }
     }
 
-    fn check_and_record(&mut self, id: NodeId) {
+    fn check_and_count_step(&mut self, id: NodeId) {
         self.checker.check_step(&self.cluster, id);
         let Some(server) = self.cluster.running_server(id) else { return };
         let last_index = &mut self.last_log_indexes[usize::from(id.0)];
-        self.event_counts.record_step(server, *last_index);
+        self.event_counts.count_step_effects(server, *last_index);
         *last_index = server.node.log().last_index();
     }
 
@@ -160,7 +161,7 @@ impl Simulation {
             73..82 => self.propose_command(self.cluster.leader().unwrap_or(id)),
             82..97 => {
                 self.cluster.finish_sync(id);
-                self.check_and_record(id);
+                self.check_and_count_step(id);
             }
             97 => self.crash(id),
             _ => self.restart(id),
@@ -181,7 +182,7 @@ impl Simulation {
             }
             _ => {
                 let id = self.cluster.deliver(position);
-                self.check_and_record(id);
+                self.check_and_count_step(id);
             }
         }
     }
@@ -208,7 +209,7 @@ impl Simulation {
     fn restart(&mut self, id: NodeId) {
         if self.cluster.running_server(id).is_none() {
             self.cluster.restart(id);
-            self.check_and_record(id);
+            self.check_and_count_step(id);
         }
     }
 
@@ -339,7 +340,7 @@ fn raft_is_safe_and_live_with_log_compaction() {
     assert!(total_counts.snapshots > 5000, "{total_counts:?}");
     assert!(total_counts.lost_snapshots > 200, "{total_counts:?}");
     assert!(total_counts.snapshot_installs > 1000, "{total_counts:?}");
-    assert!(total_counts.installs_keeping_suffix > 5, "{total_counts:?}");
+    assert!(total_counts.installs_keeping_log_tail > 5, "{total_counts:?}");
     assert!(total_counts.snapshot_restores > 3000, "{total_counts:?}");
 }
 
@@ -355,7 +356,8 @@ fn chunked_snapshots_are_installed_atomically() {
     assert!(snapshot_installs > 300, "{snapshot_installs}");
 }
 
-/// Asserts that each kind of event was common. The thresholds are far below the actual counts.
+/// Asserts that each kind of event occurred often, so that the runs cannot pass by doing nothing.
+/// The thresholds are far below the actual counts.
 fn assert_event_counts_are_high(total_counts: &EventCounts) {
     assert!(total_counts.elections > 3000, "{total_counts:?}");
     assert!(total_counts.commits > 5000, "{total_counts:?}");

@@ -10,8 +10,8 @@ use crate::{EventCounts, Rng, Simulation, simulate};
 
 const NODE_COUNT: usize = 6;
 
-/// Simulates one seed with one to four initial voters. The clock never advances, so leader
-/// stickiness never makes a node ignore a vote request.
+/// Simulates one seed with one to four initial voters. The clock never advances, so no node ignores a
+/// vote request on the grounds that it has recently heard from a leader.
 fn run_membership_seed(
     seed: u64,
     rules: Rules<Command>,

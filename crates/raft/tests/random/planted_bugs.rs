@@ -111,8 +111,9 @@ fn checker_detects_append_that_always_truncates() {
 
 #[test]
 fn checker_detects_append_that_keeps_conflicting_tail() {
-    let never_truncate =
-        |view: &View<'_, Command>| rules::splice(view).map(|log_edit| Splice { keep_tail: true, ..log_edit });
+    let never_truncate = |view: &View<'_, Command>| {
+        rules::splice(view).map(|correct_log_change| Splice { keep_tail: true, ..correct_log_change })
+    };
     assert_bug_detected(Rules { splice: never_truncate, ..Rules::PAPER }, "does not match");
 }
 
@@ -192,8 +193,8 @@ fn checker_detects_installing_a_stale_snapshot() {
     );
 }
 
-/// The harness panics on the non-durable acknowledgement before the safety checker sees a
-/// violation.
+/// With this bug, a follower acknowledges a snapshot that is not on its disk. The test harness
+/// panics on that message before the safety checker can see a violation.
 #[test]
 #[should_panic(expected = "acknowledges")]
 fn harness_detects_snapshot_acked_but_not_installed() {

@@ -73,7 +73,7 @@ fn leader_with_config(members: &str) -> TestServer {
     n1
 }
 
-// Moving from one configuration to the next.
+// Tests of the transition from one configuration to the next.
 
 #[test]
 fn leader_appends_final_configuration_once_joint_one_commits() {
@@ -132,13 +132,14 @@ fn joint_commit_needs_acks_from_both_majorities() {
 
 #[test]
 fn leader_in_joint_consensus_needs_contact_with_both_majorities() {
-    for (responders, expected) in [([2, 3], Role::Follower), ([4, 5], Role::Follower), ([2, 4], Role::Leader)]
+    for (responding_nodes, expected) in
+        [([2, 3], Role::Follower), ([4, 5], Role::Follower), ([2, 4], Role::Leader)]
     {
         let mut n1 = leader_with_config("members 1 2 3 -> 1 4 5");
         n1.node.set_clock(MAX_ELECTION_TIMEOUT);
-        responders.iter().for_each(|from| n1.receive(*from, append_accepted(2, 1)));
+        responding_nodes.iter().for_each(|from| n1.receive(*from, append_accepted(2, 1)));
         n1.heartbeat_timeout();
-        assert_eq!(n1.node.role(), expected, "{responders:?}");
+        assert_eq!(n1.node.role(), expected, "{responding_nodes:?}");
     }
 }
 
@@ -313,7 +314,7 @@ fn unresponsive_learner_cannot_be_promoted() {
 }
 
 #[test]
-fn lagging_learner_is_promoted_only_after_fast_recent_catch_up_round() {
+fn lagging_learner_is_promoted_only_if_it_recently_caught_up_in_time() {
     let learner_behind_error = Err(MembershipError::Behind(node_id(4)));
     for (round_finished_at, requested_at, expected) in [
         (MAX_ELECTION_TIMEOUT - 1, MAX_ELECTION_TIMEOUT, Ok(4)),
@@ -506,9 +507,9 @@ fn snapshot_stores_configuration_as_of_its_last_index() {
     assert_eq!(active_config(&n1), "members 1 2 3 -> 1 2 4", "the snapshot cannot be taken back");
 }
 
-/// A snapshot taken before a node knows any configuration would carry none. A follower that
-/// installed such a snapshot would lose its own configuration, and that follower might be the only
-/// node with the newest log.
+/// A snapshot taken before a node knows any configuration would contain no configuration. A follower
+/// that installed it would lose its own configuration and could not start an election, although it
+/// might be the only node with the newest log.
 #[test]
 fn new_node_takes_no_snapshot_until_it_has_a_configuration() {
     let mut n1 = start_unconfigured(1, Stored::default());

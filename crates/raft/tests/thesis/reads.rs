@@ -87,7 +87,7 @@ fn pending_reads_fail_when_leader_steps_down() {
 }
 
 #[test]
-fn follower_acks_read_heartbeat_only_from_current_term() {
+fn follower_confirms_leadership_only_for_the_current_terms_leader() {
     let mut n1 = start_follower(3, &[1], |_| {});
     n1.receive(2, extension_message(1, Extension::Heartbeat { round: 4 }));
     assert_eq!(n1.sent_messages(), ["-> n2 HeartbeatReply { round: 4 }@1"]);

@@ -49,7 +49,7 @@ fn leadership_transfer_is_aborted_after_an_election_timeout() {
 }
 
 #[test]
-fn leadership_transfer_completes_through_immediate_election_of_target() {
+fn transfer_target_starts_an_election_at_once_and_takes_over() {
     let configure = |features: &mut Features| {
         (features.pre_vote, features.check_quorum) = (true, true);
     };

@@ -6,7 +6,7 @@ use super::{extension_message, start_follower, start_leader};
 use whitewater_raft::Extension;
 
 #[test]
-fn leader_probes_for_lost_acked_entries_only_if_wipe_recovery_is_enabled() {
+fn leader_checks_for_follower_data_loss_only_if_recovery_is_enabled() {
     for (is_recovery_enabled, expected) in
         [(false, vec![]), (true, vec!["-> n2 MatchCheck { match_index: 1, match_term: 1 }@1"])]
     {
@@ -28,7 +28,7 @@ fn follower_reports_lost_acknowledged_entry_only_to_current_leader() {
 }
 
 #[test]
-fn leader_resets_match_index_only_on_up_to_date_report_of_lost_entries() {
+fn leader_resets_match_index_only_if_report_of_data_loss_is_not_stale() {
     for (term, match_index, expected) in [(1, 2, 0), (0, 2, 2), (1, 1, 2)] {
         let mut n1 = start_leader(3, |features| features.recover_wiped = true);
         n1.propose("x").unwrap();

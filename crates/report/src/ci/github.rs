@@ -13,7 +13,7 @@ use whitewater_campaign::summary::Summary;
 #[doc(hidden)]
 pub use crate::compat::github::*;
 
-/// The maximum number of error annotations.
+/// The maximum number of errors to report, because GitHub shows only ten per workflow step.
 const MAX_ANNOTATIONS: usize = 10;
 
 /// Formats the results of the scenarios as GitHub Actions annotations. If `groups` (the failure
@@ -49,7 +49,7 @@ pub fn result_notice(report: &TestReport) -> String {
 }
 
 fn format_annotations(
-    command_problems: &[FailureItem],
+    non_scenario_failures: &[FailureItem],
     scenarios: &[(&Subject, &Summary)],
     groups: &[FailureGroup],
     to_github_path: impl Fn(&str) -> String,
@@ -61,8 +61,9 @@ fn format_annotations(
             .map(|failure| error_annotation(&subject.name, Some(&file), failure))
             .collect::<Vec<String>>()
     };
-    let problem_errors = command_problems.iter().map(|problem| error_annotation("whitewater", None, problem));
-    let errors: Vec<String> = scenarios.iter().flat_map(scenario_errors).chain(problem_errors).collect();
+    let non_scenario_errors =
+        non_scenario_failures.iter().map(|problem| error_annotation("whitewater", None, problem));
+    let errors: Vec<String> = scenarios.iter().flat_map(scenario_errors).chain(non_scenario_errors).collect();
     let mut text: String = errors.iter().take(MAX_ANNOTATIONS).map(String::as_str).collect();
     if let Some(omitted_count) =
         errors.len().checked_sub(MAX_ANNOTATIONS).filter(|omitted_count| *omitted_count > 0)
@@ -86,12 +87,12 @@ fn error_annotation(scenario_name: &str, file: Option<&str>, failure: &FailureIt
     format!("::error {file}title={title}::{message}\n")
 }
 
-/// Escapes the message of a workflow command.
+/// Escapes the message text of a GitHub Actions workflow command, such as `::error::`.
 fn escape_message(text: &str) -> String {
     text.replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A")
 }
 
-/// Escapes a property value of a workflow command.
+/// Escapes the value of a parameter, such as the file or title, of a GitHub Actions workflow command.
 fn escape_property(text: &str) -> String {
     escape_message(text).replace(':', "%3A").replace(',', "%2C")
 }

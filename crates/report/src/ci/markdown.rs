@@ -49,9 +49,10 @@ pub fn campaign_within(
 #[must_use]
 pub fn report_within(report: &TestReport, max_bytes: usize) -> String {
     let Conclusion { text, notes, .. } = report.conclusion();
-    let (notes, omitted_notes) =
+    let (notes, omitted_note_count) =
         join_lines_within(notes.iter().map(|note| format!("\n- {}", escape_markdown(note))), max_bytes / 10);
-    let headline = format!("{}{notes}{}", escape_markdown(&text), omitted_note(omitted_notes, "note"));
+    let headline =
+        format!("{}{notes}{}", escape_markdown(&text), format_omitted_count(omitted_note_count, "note"));
     format_summary(&headline, report.problems(), &report.record.results(), &report.record.groups, max_bytes)
 }
 
@@ -99,8 +100,9 @@ fn scenario_table(scenarios: &[(&Subject, &Summary)], max_bytes: usize) -> Strin
         cells.extend(counts.map(format_number));
         cells
     };
-    let (table, omitted_rows) = table_within_limit(&headings, scenarios.iter().map(scenario_row), max_bytes);
-    format!("\n### Scenarios\n\n{table}{}", omitted_note(omitted_rows, "scenario"))
+    let (table, omitted_row_count) =
+        table_within_limit(&headings, scenarios.iter().map(scenario_row), max_bytes);
+    format!("\n### Scenarios\n\n{table}{}", format_omitted_count(omitted_row_count, "scenario"))
 }
 
 fn failures_section(
@@ -133,9 +135,10 @@ fn failures_section(
             capsule_path,
         ]
     };
-    let (table, omitted_rows) =
+    let (table, omitted_row_count) =
         table_within_limit(&headings, listed_failures.iter().map(failure_row), max_bytes);
-    let omitted_failures = omitted_note(omitted_rows + all_failures.len() - listed_failures.len(), "failure");
+    let omitted_failures =
+        format_omitted_count(omitted_row_count + all_failures.len() - listed_failures.len(), "failure");
     let replay_commands = listed_failures.iter().filter_map(|(_, failure)| failure.replay_command.as_ref());
     let (replay_block, omitted_commands) =
         join_lines_within(replay_commands.map(|command| printable(command) + "\n"), max_bytes);
@@ -144,7 +147,7 @@ fn failures_section(
     } else {
         format!("\nTo reproduce:\n\n```sh\n{replay_block}```\n")
     };
-    let omitted_commands = omitted_note(omitted_commands, "command");
+    let omitted_commands = format_omitted_count(omitted_commands, "command");
     format!("\n### Failures\n\n{table}{omitted_failures}{replay_block}{omitted_commands}")
 }
 
@@ -167,8 +170,8 @@ fn measurements_section(scenarios: &[(&Subject, &Summary)], max_bytes: usize) ->
     if rows.is_empty() {
         return String::new();
     }
-    let (table, omitted_rows) = table_within_limit(&headings, rows.into_iter(), max_bytes);
-    format!("\n### Measurements\n\n{table}{}", omitted_note(omitted_rows, "row"))
+    let (table, omitted_row_count) = table_within_limit(&headings, rows.into_iter(), max_bytes);
+    format!("\n### Measurements\n\n{table}{}", format_omitted_count(omitted_row_count, "row"))
 }
 
 /// Builds a table row with the quantiles, max and mean of `histogram`, each formatted by `format_value`.
@@ -194,31 +197,32 @@ fn table_within_limit(
     max_bytes: usize,
 ) -> (String, usize) {
     let format_row = |cells: Vec<String>| markdown_table::row(cells.iter().map(|cell| escape_markdown(cell)));
-    let (rows, omitted_rows) = join_lines_within(rows.map(format_row), max_bytes);
-    (markdown_table::header(headings.iter().map(|title| (*title, Align::Left))) + &rows, omitted_rows)
+    let (rows, omitted_row_count) = join_lines_within(rows.map(format_row), max_bytes);
+    (markdown_table::header(headings.iter().map(|title| (*title, Align::Left))) + &rows, omitted_row_count)
 }
 
 /// Joins the lines that fit into `max_bytes` bytes. Also returns the number of omitted lines.
 fn join_lines_within(lines: impl Iterator<Item = String>, max_bytes: usize) -> (String, usize) {
-    let (mut text, mut omitted_lines) = (String::new(), 0);
+    let (mut text, mut omitted_line_count) = (String::new(), 0);
     for line in lines {
         match text.len() + line.len() <= max_bytes {
             true => text += &line,
-            false => omitted_lines += 1,
+            false => omitted_line_count += 1,
         }
     }
-    (text, omitted_lines)
+    (text, omitted_line_count)
 }
 
-/// Formats "and N more ...". Empty if `count` is 0.
-fn omitted_note(count: usize, noun: &str) -> String {
+/// Formats the "and N more ..." line that ends a truncated list. Empty if `count` is 0.
+fn format_omitted_count(count: usize, noun: &str) -> String {
     match count {
         0 => String::new(),
         _ => format!("\nand {}\n", pluralize(count as u64, &format!("more {noun}"))),
     }
 }
 
-/// Escapes inline Markdown. The table writer escapes `|`.
+/// Escapes the characters that Markdown treats as inline formatting. `|` is left to the code that
+/// formats table rows.
 fn escape_markdown(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for c in printable(text).chars() {

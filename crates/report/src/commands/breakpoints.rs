@@ -28,7 +28,7 @@ pub(super) fn breakpoint_lines<'a>(
     let format_row = |(number, description, hit_count): (u32, String, usize)| {
         let mut text = StyledText::new();
         let hit_count = pluralize(hit_count as u64, "hit");
-        append_label(&mut text, number, &description)
+        append_breakpoint_label(&mut text, number, &description)
             .add(Style::Dim, format!("   {hit_count} in this run"))
             .end_line();
         text
@@ -37,7 +37,7 @@ pub(super) fn breakpoint_lines<'a>(
 }
 
 /// Appends the "breakpoint N: description" prefix of a line.
-pub(super) fn append_label<'a>(
+pub(super) fn append_breakpoint_label<'a>(
     text: &'a mut StyledText,
     number: u32,
     description: &str,

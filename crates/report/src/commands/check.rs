@@ -40,7 +40,7 @@ pub struct CheckedFile {
 #[derive(Clone, Debug, Serialize)]
 struct ScenarioInfo {
     name: String,
-    /// The display name.
+    /// The name under which the text output lists the scenario.
     #[serde(skip)]
     shown: String,
     /// The description of the scenario.
@@ -97,7 +97,7 @@ const FORMAT_NAME: &str = "whitewater/check";
 /// The value of the `version` field in the JSON output of `whitewater check`.
 const FORMAT_VERSION: u32 = 1;
 
-/// The totals and the exit code, which end the JSON output.
+/// The file counts and the process exit code, which come last in the JSON output.
 #[derive(Serialize)]
 struct CheckSummaryJson {
     summary: FileCounts,

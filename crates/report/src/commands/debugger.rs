@@ -1,6 +1,6 @@
 //! Formats the debugger's responses as text.
 
-use crate::commands::breakpoints::{self, append_label, describe_hit};
+use crate::commands::breakpoints::{self, append_breakpoint_label, describe_hit};
 use crate::sections::explanation;
 use crate::sections::headline::property_heading;
 use crate::text::format::{format_number, pluralize, printable};
@@ -159,7 +159,7 @@ fn format_current_step(debugger: &Debugger, stop_reasons: &[StopReason]) -> Styl
         .iter()
         .filter(|breakpoint| breakpoint.moments.contains(&debugger.cursor()))
     {
-        append_label(&mut text, breakpoint.number, &breakpoint.condition.to_string()).end_line();
+        append_breakpoint_label(&mut text, breakpoint.number, &breakpoint.condition.to_string()).end_line();
     }
     stop_reasons.iter().for_each(|reason| _ = text.append(format_stop_reason(debugger, reason)));
     text
@@ -169,7 +169,7 @@ fn format_stop_reason(debugger: &Debugger, reason: &StopReason) -> StyledText {
     let mut text = StyledText::new();
     match reason {
         StopReason::Trap(number, breakpoint, hit) => {
-            _ = append_label(&mut text, *number, &describe_hit(breakpoint, hit))
+            _ = append_breakpoint_label(&mut text, *number, &describe_hit(breakpoint, hit))
         }
         StopReason::Finding(violation) => {
             text.plain("  ")
@@ -236,7 +236,7 @@ pub(crate) fn format_node_statuses(cluster: &PausedCluster) -> StyledText {
         let state = &node.look;
         text.plain(format!("  {:<3} ", node.node.to_string()));
         text.add(role_style(node), format!("{:<9}", role_name(node)));
-        // Only the durable state of a crashed node is known. commitIndex and lastApplied are volatile.
+        // For a crashed node, show only what is on its disk: commitIndex and lastApplied are lost in a crash.
         let (term, commit_index, last_applied, last_index) = match node.server.up {
             true => {
                 (state.term, state.commit_index.to_string(), state.last_applied.to_string(), state.last_index)
@@ -246,7 +246,7 @@ pub(crate) fn format_node_statuses(cluster: &PausedCluster) -> StyledText {
         text.plain(format!(
             "  term {term:<3} commit {commit_index:<4} applied {last_applied:<4} last {last_index:<4}"
         ));
-        let notes = node_status_notes(node, cluster.time).join(", ");
+        let notes = describe_node_conditions(node, cluster.time).join(", ");
         text.plain(format!("  {notes}").trim_end()).end_line();
     }
     text
@@ -277,7 +277,7 @@ fn role_style(node: &PausedNode) -> Style {
 }
 
 /// Lists a node's abnormal conditions (paused, partitioned, ...) and when its timers expire.
-fn node_status_notes(node: &PausedNode, now: Nanos) -> Vec<String> {
+fn describe_node_conditions(node: &PausedNode, now: Nanos) -> Vec<String> {
     let PausedNode { server: process, cut_off: unreachable_nodes, .. } = node;
     let mut notes = Vec::new();
     let mut add_note_if = |applies: bool, note: String| notes.extend(applies.then_some(note));
@@ -460,10 +460,10 @@ fn format_in_flight_messages(debugger: &Debugger, in_flight: &[InFlightMessage])
 }
 
 fn format_pending_request(request: &PendingRequest, now: Nanos) -> StyledText {
-    let PendingRequest { client, serial: request_serial, since: sent_at, node, asked: attempts } = *request;
+    let PendingRequest { client, serial: request_number, since: sent_at, node, asked: attempts } = *request;
     let attempts = if attempts > 1 { format!(", {}", pluralize(attempts, "attempt")) } else { String::new() };
     text_line(&format!(
-        "c{client}#{request_serial:<4} sent to {node}, pending for {}{attempts}",
+        "c{client}#{request_number:<4} sent to {node}, pending for {}{attempts}",
         format_duration(now.saturating_sub(sent_at))
     ))
 }
@@ -485,7 +485,7 @@ fn format_trace(debugger: &Debugger, count: usize) -> StyledText {
 
 fn format_causal_chain(debugger: &Debugger, causal_chain: &[CauseLink]) -> StyledText {
     let records = &debugger.stop_table().verdict.trace;
-    let format_link = |link: &CauseLink| {
+    let format_cause = |link: &CauseLink| {
         let mut text = StyledText::new();
         text.plain(trace_line_at(records, link.place, &debugger.plan().timeline));
         if link.repeated > 0 {
@@ -494,7 +494,7 @@ fn format_causal_chain(debugger: &Debugger, causal_chain: &[CauseLink]) -> Style
         text.end_line();
         text
     };
-    concat_or_placeholder("this step has no recorded cause", causal_chain.iter().map(format_link))
+    concat_or_placeholder("this step has no recorded cause", causal_chain.iter().map(format_cause))
 }
 
 fn format_help() -> StyledText {

@@ -26,7 +26,7 @@ const FORMAT_NAME: &str = "whitewater/explored";
 /// The value of the `version` field in the JSON output of `whitewater explore`.
 const FORMAT_VERSION: u32 = 1;
 
-/// The behaviours that exploration never models.
+/// The behaviours that the exhaustive search never models. The report lists them as limitations.
 const UNMODELLED_BEHAVIOURS: [&str; 7] = [
     "reads, client retries, and requests to followers",
     "slow or faulty disks, and unsynced writes that survive a crash",
@@ -37,7 +37,7 @@ const UNMODELLED_BEHAVIOURS: [&str; 7] = [
     "liveness and protocol invariants other than log_order",
 ];
 
-/// A schedule that violates a property.
+/// A schedule (sequence of events) that the exhaustive search found to violate a property.
 #[derive(Clone, Debug)]
 pub struct Counterexample {
     /// The violated property.
@@ -68,7 +68,7 @@ impl Counterexample {
 /// The result of an exhaustive search of schedules, with the parameters of the search.
 #[derive(Clone, Copy, Debug)]
 pub struct Report<'a> {
-    /// The run plan, which specifies the system under test and the cluster size.
+    /// The resolved scenario, which specifies the system under test and the cluster size.
     pub plan: &'a Plan,
     /// The maximum number of timeouts, heartbeats, requests, crashes and duplicates per schedule.
     pub bounds: Bounds,
@@ -82,8 +82,8 @@ pub struct Report<'a> {
     pub env: &'a Env,
 }
 
-/// A [`Report`] extended with the progress that the schedules made (elections, commits), the waived
-/// properties, and the external program under test, if any.
+/// A [`Report`] that also says whether the explored schedules elected leaders and committed writes,
+/// which properties were not checked, and which external program was tested, if any.
 #[derive(Clone, Copy, Debug)]
 pub struct FullReport<'a> {
     report: Report<'a>,
@@ -225,16 +225,16 @@ impl<'a> Report<'a> {
 
     fn unmodelled_behaviours(&self) -> Vec<&'static str> {
         let Self { plan, bounds, explored: search_result, .. } = self;
-        let has_ignored_scenario_sections = !(plan.timeline.is_empty()
+        let has_unmodelled_sections = !(plan.timeline.is_empty()
             && plan.chaos.is_empty()
             && plan.clients.is_empty()
             && plan.expect.is_empty());
-        let conditional_behaviours = [
+        let possibly_unmodelled = [
             (!search_result.repeats && bounds.copies.unwrap_or(0) == 0, "duplicate messages (see --copies)"),
             (bounds.heartbeats == 0, "heartbeats (see --heartbeats)"),
-            (has_ignored_scenario_sections, "the timeline, chaos, clients and expectations of the scenario"),
+            (has_unmodelled_sections, "the timeline, chaos, clients and expectations of the scenario"),
         ];
-        conditional_behaviours
+        possibly_unmodelled
             .into_iter()
             .filter_map(|(applies, behaviour)| applies.then_some(behaviour))
             .chain(UNMODELLED_BEHAVIOURS)
@@ -253,8 +253,8 @@ impl<'a> Report<'a> {
 
     /// Describes how many discovered states the search has not visited yet. Empty if there are none.
     fn describe_remaining_work(&self) -> String {
-        let ExploreResult { states, levels: states_per_level, visited, .. } = self.explored;
-        let total_visited = states_per_level.iter().rev().skip(1).sum::<u64>() + visited;
+        let ExploreResult { states, levels: states_per_depth, visited, .. } = self.explored;
+        let total_visited = states_per_depth.iter().rev().skip(1).sum::<u64>() + visited;
         match states.saturating_sub(total_visited) {
             0 => String::new(),
             unvisited_states => format!("; at least {} left to visit", pluralize(unvisited_states, "state")),

@@ -9,7 +9,7 @@ use unicode_width::UnicodeWidthStr;
 /// One item that `whitewater list` prints, such as a scenario, a system or a property.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Item {
-    /// The name to use in files and arguments.
+    /// The identifier by which scenario files and command-line arguments refer to the item.
     pub name: String,
     /// The display name. Empty if the display name equals `name`.
     #[serde(skip)]
@@ -43,10 +43,10 @@ const FORMAT_VERSION: u32 = 1;
 /// Formats the items as a table with one row per item. An item's example follows below its row.
 #[must_use]
 pub fn table(items: &[Item]) -> StyledText {
-    let max_width = |column_text: fn(&Item) -> &str| {
+    let column_width = |column_text: fn(&Item) -> &str| {
         items.iter().map(|item| column_text(item).width()).max().unwrap_or(0)
     };
-    let (name_width, remark_width) = (max_width(Item::display_name), max_width(|item| &item.remark));
+    let (name_width, remark_width) = (column_width(Item::display_name), column_width(|item| &item.remark));
     let mut output = StyledText::new();
     for item in items {
         let Item { remark: remark_text, about: description, example, .. } = item;

@@ -34,9 +34,9 @@ const MAX_TRACE_LINES: usize = 20;
 /// A capsule (saved failing run) together with the result of replaying the capsule.
 #[derive(Clone, Copy, Debug)]
 pub struct ReplayReport<'a> {
-    /// The capsule's scenario, seed and options.
+    /// The scenario, seed and options of the saved failing run.
     pub subject: &'a Subject,
-    /// The failure that the capsule recorded.
+    /// The original failure, as stored in the saved failure file.
     pub found: &'a RecordedFailure,
     /// The result of the replay.
     pub replay: &'a Replay,
@@ -51,7 +51,8 @@ struct ReplayJson {
     capsule: RunResultJson,
     /// The result of the replay.
     now: RunResultJson,
-    /// Whether the capsule stores per-step digests, which locate a divergence.
+    /// Whether the saved failure includes per-step state hashes, which show the step at which a replay
+    /// diverges.
     ladder: bool,
     /// The first divergence between the recorded run and the replay.
     parting: Option<DivergenceJson>,
@@ -163,11 +164,11 @@ impl ReplayReport<'_> {
                 let (first_step, last_step) = (format_number(first_step), format_number(last_step));
                 format!("The runs diverge between steps {first_step} and {last_step}. In this run:")
             }
-            (Some(Divergence::Ends { after: common_steps, of: recorded_steps }), _) => {
-                let (common_steps, recorded_steps) =
-                    (format_number(common_steps as u64), pluralize(recorded_steps as u64, "step"));
+            (Some(Divergence::Ends { after: matching_steps, of: recorded_steps }), _) => {
+                let (matching_steps, recorded_steps) =
+                    (format_number(matching_steps as u64), pluralize(recorded_steps as u64, "step"));
                 format!(
-                    "This run ends after {common_steps} of {recorded_steps}, and is identical until then."
+                    "This run ends after {matching_steps} of {recorded_steps}, and is identical until then."
                 )
             }
             (None, true) => "The events are identical, but the checks give a different result.".to_owned(),
@@ -212,9 +213,12 @@ impl ReplayReport<'_> {
                 ends_after: None,
                 trace: self.divergence_trace(),
             },
-            Divergence::Ends { after: common_steps, .. } => {
-                DivergenceJson { first: None, last: None, ends_after: Some(common_steps), trace: Vec::new() }
-            }
+            Divergence::Ends { after: matching_steps, .. } => DivergenceJson {
+                first: None,
+                last: None,
+                ends_after: Some(matching_steps),
+                trace: Vec::new(),
+            },
         };
         ReplayJson {
             same: self.replay.is_identical(),

@@ -16,13 +16,14 @@ pub fn reference(schema: &Value) -> String {
     let mut pending_definitions = Vec::new();
     let root = resolve_references(schema, &schema["$defs"], &mut pending_definitions);
     let mut text = format!("{INTRODUCTION}\n## Scenario\n{}", render_chapter(&root));
-    let mut rendered_names = Vec::new();
+    let mut rendered_definitions = Vec::new();
     pending_definitions.reverse();
     while let Some(name) = pending_definitions.pop() {
-        let Some(definition) = schema["$defs"].get(name).filter(|_| !rendered_names.contains(&name)) else {
+        let Some(definition) = schema["$defs"].get(name).filter(|_| !rendered_definitions.contains(&name))
+        else {
             continue;
         };
-        rendered_names.push(name);
+        rendered_definitions.push(name);
         let mut child_definitions = Vec::new();
         let body = render_chapter(&resolve_references(definition, &schema["$defs"], &mut child_definitions));
         text += &format!("\n## {}\n{body}", definition_title(name, definition));
@@ -83,7 +84,7 @@ fn render_chapter(schema: &Value) -> String {
             ["Field", "Type", "Description"],
             fields.iter().map(|(name, field)| field_row(schema, name, field)),
         );
-        text += &exactly_one_note(alternatives);
+        text += &one_required_field_note(alternatives);
     } else if fixed_value_schema(schema).is_none()
         && alternatives.iter().any(|alternative| !description(alternative).is_empty())
     {
@@ -118,7 +119,7 @@ fn field_row(schema: &Value, name: &str, field: &Value) -> [String; 3] {
 }
 
 /// Formats the note that exactly one of several fields is required. Empty if there is no such rule.
-fn exactly_one_note(alternatives: &[Value]) -> String {
+fn one_required_field_note(alternatives: &[Value]) -> String {
     let fields: Vec<String> =
         alternatives.iter().flat_map(required_fields).map(|name| format!("`{name}`")).collect();
     match fields.is_empty() {
@@ -140,8 +141,8 @@ fn describe_type(schema: &Value) -> String {
     if let Some(constant) = schema.get("const") {
         return inline_code(constant);
     }
-    if let Some(fixed_schema) = fixed_value_schema(schema) {
-        return format!("{} or [random](#random-values)", describe_type(fixed_schema));
+    if let Some(non_random_schema) = fixed_value_schema(schema) {
+        return format!("{} or [random](#random-values)", describe_type(non_random_schema));
     }
     let allowed_values: Vec<String> = match array_elements(&schema["enum"]) {
         [] => schema_alternatives(schema).iter().map(describe_type).collect(),
@@ -187,9 +188,10 @@ fn describe_number(schema: &Value) -> String {
 /// If `schema` allows a fixed value or a random one (`between`, `one_of`), returns the schema of the
 /// fixed value.
 fn fixed_value_schema(schema: &Value) -> Option<&Value> {
-    let [fixed_schema, between_schema, one_of_schema] = schema_alternatives(schema) else { return None };
+    let [non_random_schema, between_schema, one_of_schema] = schema_alternatives(schema) else { return None };
     let has_property = |schema: &Value, name| schema["properties"].get(name).is_some();
-    (has_property(between_schema, "between") && has_property(one_of_schema, "one_of")).then_some(fixed_schema)
+    (has_property(between_schema, "between") && has_property(one_of_schema, "one_of"))
+        .then_some(non_random_schema)
 }
 
 fn one_line_description(schema: &Value) -> String {

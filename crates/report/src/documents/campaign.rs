@@ -40,7 +40,7 @@ pub(crate) struct CampaignDocumentJson {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) suite: Option<Suite>,
     pub(crate) scenarios: Vec<CampaignScenarioJson>,
-    /// The failure groups.
+    /// The campaign's failures, with similar ones grouped together.
     pub(crate) kinds: Vec<FailureGroupJson>,
     /// The results of retrying the failures that earlier campaigns saved.
     pub(crate) earlier: Vec<RetriedFailureJson>,
@@ -120,7 +120,8 @@ pub(crate) struct QuantileBoundJson {
 pub(crate) struct RetriedFailureJson {
     pub(crate) capsule: String,
     pub(crate) property: String,
-    /// The result of the retry: `fails`, `fixed` or `refused`.
+    /// The result of rerunning the saved failure: `fails` (it still fails), `fixed` (it no longer fails)
+    /// or `refused` (it could not be run).
     pub(crate) fate: String,
     pub(crate) why: Option<String>,
     pub(crate) evidence: Option<String>,
@@ -177,7 +178,7 @@ impl TestReport {
             shards: (!record.shards.are_complete()).then(|| record.shards.clone()),
             identity: self.identity.clone(),
             suite: self.suite.clone(),
-            regressions: self.regressions.as_ref().map(Regressions::to_stored),
+            regressions: self.regressions.as_ref().map(Regressions::with_file_names_only),
             scenarios: record.results().into_iter().zip(&self.skipped_runs).map(scenario_json).collect(),
             kinds: record.groups.iter().map(portable_group_json).collect(),
             earlier: record

@@ -102,7 +102,10 @@ pub fn begin_line<'a>(subjects: impl IntoIterator<Item = &'a Subject>) -> String
         last: DecimalString(subject.seeds.last()),
         list: subject.seeds.to_list(),
     };
-    tagged_line("begin", BeginLineJson { scenarios: subjects.into_iter().map(planned_scenario).collect() })
+    line_with_format_header(
+        "begin",
+        BeginLineJson { scenarios: subjects.into_iter().map(planned_scenario).collect() },
+    )
 }
 
 /// Formats the JSON line that reports one failed run.
@@ -112,14 +115,17 @@ pub fn failed_line(failed_run: FailedRun<'_>) -> String {
     let (name, file) = (subject.scenario.name(), subject.file.as_str());
     let (seed, property_class, property) =
         (DecimalString(seed), property_class_name(property), property.name());
-    tagged_line("failed", FailedRunJson { name, file, seed, property, class: property_class, step, capsule })
+    line_with_format_header(
+        "failed",
+        FailedRunJson { name, file, seed, property, class: property_class, step, capsule },
+    )
 }
 
 /// Formats the JSON line with the result of one scenario. The line has the same fields as an element
 /// of `scenarios` in the JSON document of `whitewater run`.
 #[must_use]
 pub fn scenario_line(subject: &Subject, summary: &Summary) -> String {
-    tagged_line::<ScenarioResultJson>(
+    line_with_format_header::<ScenarioResultJson>(
         "scenario",
         scenario_result_json(subject, summary, TraceMode::LastLines),
     )
@@ -128,7 +134,7 @@ pub fn scenario_line(subject: &Subject, summary: &Summary) -> String {
 /// Formats the JSON line that describes one group of similar failures.
 #[must_use]
 pub fn group_line(group: &FailureGroup) -> String {
-    tagged_line("kind", group_json(group, group.capsule.as_deref()))
+    line_with_format_header("kind", group_json(group, group.capsule.as_deref()))
 }
 
 /// Converts a failure group to JSON. `capsule_path` is the path to write for the group's saved failing
@@ -154,9 +160,9 @@ pub(crate) fn group_json(group: &FailureGroup, capsule_path: Option<&str>) -> Fa
 /// Formats the last line of the JSON Lines output, which holds the totals of the campaign.
 #[must_use]
 pub fn end_line(totals: CommandSummary) -> String {
-    tagged_line("summary", totals)
+    line_with_format_header("summary", totals)
 }
 
-fn tagged_line<T: Serialize>(line_type: &'static str, payload: T) -> String {
+fn line_with_format_header<T: Serialize>(line_type: &'static str, payload: T) -> String {
     json_line(&TaggedLine { format: FORMAT_NAME, version: FORMAT_VERSION, line: line_type, rest: payload })
 }

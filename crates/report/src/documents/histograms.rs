@@ -95,17 +95,17 @@ mod tests {
     #[test]
     fn inconsistent_histogram_is_rejected() {
         let valid_json = r#"{ "least": 1, "greatest": 5, "sum": "6", "buckets": [["1", 1], ["5", 1]] }"#;
-        let parse_with_commits = |commits: &str| {
+        let parse_commit_histogram = |commits: &str| {
             parse_histograms(&format!(r#"{{ "steps": {valid_json}, "commits": {commits} }}"#))
         };
-        assert!(parse_with_commits(valid_json).is_ok());
+        assert!(parse_commit_histogram(valid_json).is_ok());
         for (original, replacement, expected_error) in [
             ("\"greatest\": 5", "\"greatest\": 9", "inconsistent histogram `commits`"),
             ("[\"1\", 1], ", "", "inconsistent histogram `commits`"),
             ("\"6\"", "\"six\"", "`six` is not a number"),
             ("\"sum\"", "\"total\"", "missing field `sum`"),
         ] {
-            let error = parse_with_commits(&valid_json.replace(original, replacement)).unwrap_err();
+            let error = parse_commit_histogram(&valid_json.replace(original, replacement)).unwrap_err();
             assert!(error.starts_with(expected_error), "{error}");
         }
     }

@@ -1,4 +1,4 @@
-//! The JSON documents of `run`, `fuzz` and `merge`.
+//! Writes and parses the JSON output of the `run`, `fuzz` and `merge` subcommands.
 
 pub(crate) mod campaign;
 pub mod campaign_lines;

@@ -117,7 +117,7 @@ pub fn restore_report(
         .collect();
     let skipped_runs: Option<Vec<u128>> =
         document.scenarios.iter().map(|json| Some(json.skipped_runs?.0)).collect();
-    let record = restore_record(document, command_prefix, capsule_path_of)?;
+    let record = restore_campaign_record(document, command_prefix, capsule_path_of)?;
     let report = match skipped_runs {
         Some(skipped_runs) => TestReport::with_skipped_runs(record, skipped_runs),
         None => record.into(),
@@ -151,7 +151,7 @@ fn validate_shards(shards: Shards) -> Result<Shards, String> {
     }
 }
 
-fn restore_record(
+fn restore_campaign_record(
     document: CampaignDocumentJson,
     command_prefix: &str,
     capsule_path_of: impl Fn(&str) -> String,
@@ -187,7 +187,7 @@ fn restore_record(
         summaries: Vec::new(),
         groups: groups
             .into_iter()
-            .map(|json| restore_group(json, &capsule_path_of))
+            .map(|json| restore_failure_group(json, &capsule_path_of))
             .collect::<Result<_, _>>()?,
         earlier: retried_failures
             .into_iter()
@@ -337,12 +337,22 @@ fn restore_expectation(json: ExpectationJson) -> ((usize, String), ExpectationCo
         over_seeds,
         met,
         unmet,
-        first_met,
-        first_unmet,
+        first_met: first_met_seed,
+        first_unmet: first_unmet_seed,
         ..
     } = json;
-    let (first_met, first_unmet) = (first_met.map(|seed| seed.0), first_unmet.map(|seed| seed.0));
-    ((expectation_index, expectation), ExpectationCounts { over_seeds, met, unmet, first_met, first_unmet })
+    let (first_met_seed, first_unmet_seed) =
+        (first_met_seed.map(|seed| seed.0), first_unmet_seed.map(|seed| seed.0));
+    (
+        (expectation_index, expectation),
+        ExpectationCounts {
+            over_seeds,
+            met,
+            unmet,
+            first_met: first_met_seed,
+            first_unmet: first_unmet_seed,
+        },
+    )
 }
 
 fn restore_quantile_bound(json: &QuantileBoundJson) -> Result<QuantileBound, String> {
@@ -366,8 +376,8 @@ fn restore_measures(
     Ok(measures)
 }
 
-/// Rebuilds the verdict of a run with an unmet expectation. Only the fields that reports show are
-/// filled in.
+/// Rebuilds the result of a run that did not meet one of its scenario's expectations. Only the
+/// fields that reports show are filled in.
 fn restore_unmet_verdict(json: FailureJson) -> Verdict {
     let restore_result = |result: ExpectationResultJson| {
         let ExpectationResultJson { what: description, measured, held: is_met, over_seeds } = result;
@@ -406,7 +416,7 @@ fn restore_nondeterminism(json: NondeterminismJson) -> Difference {
     Difference { seed: json.seed.0, step: json.step, digests: (json.digests.0.0, json.digests.1.0) }
 }
 
-fn restore_group(
+fn restore_failure_group(
     json: FailureGroupJson,
     capsule_path_of: &impl Fn(&str) -> String,
 ) -> Result<FailureGroup, String> {

@@ -60,7 +60,8 @@ impl Env {
     }
 }
 
-/// The result of a scenario. Deserialization skips derived fields and display-only fields.
+/// The JSON form of one scenario's results. Deserialization skips the fields that are computed from
+/// other fields or that exist only for display.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct ScenarioResultJson {
     #[serde(skip_deserializing)]
@@ -87,7 +88,7 @@ pub(crate) struct ScenarioResultJson {
     pub(crate) runs: RunCountsJson,
     pub(crate) expectations: Vec<ExpectationJson>,
     pub(crate) measures: Vec<MeasureStats>,
-    /// The number of violating runs for each violated property.
+    /// For each violated property, the number of runs that violated it.
     pub(crate) found: Vec<ViolationCountJson>,
     pub(crate) not_observed: Vec<String>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -380,12 +381,12 @@ fn property_names(properties: &[Property]) -> Vec<String> {
 }
 
 fn expectations_json(subject: &Subject, summary: &Summary) -> Vec<ExpectationJson> {
-    let mut bound_results: BTreeMap<usize, ExpectationResult> =
+    let mut quantile_results: BTreeMap<usize, ExpectationResult> =
         summary.evaluate(&subject.scenario).bound_results().collect();
     let never_met_expectations: Vec<&str> = summary.evaluate(&subject.scenario).never_met().collect();
     let expectation_json =
         |((expectation_index, description), counts): (&(usize, String), &ExpectationCounts)| {
-            let bound_result = bound_results.remove(expectation_index);
+            let bound_result = quantile_results.remove(expectation_index);
             let met_in_all_runs = (!counts.over_seeds).then_some(counts.unmet == 0);
             let met_in_some_run = (counts.over_seeds && counts.met > 0).then_some(true);
             let met_in_no_run = never_met_expectations.contains(&description.as_str()).then_some(false);

@@ -30,7 +30,7 @@ pub(crate) struct TotalsJson {
     pub(crate) stalled: u64,
     /// The number of runs in which a permanent fault made recovery impossible.
     pub(crate) impossible: u64,
-    /// The hit count of each coverage marker, by name.
+    /// How often the runs reached each coverage marker (a named situation of interest), by name.
     pub(crate) markers: BTreeMap<String, u64>,
 }
 

@@ -58,7 +58,7 @@ impl KnownFailureJson {
     }
 }
 
-/// The waived properties and the known (tolerated) failures of one scenario.
+/// The JSON form of one scenario's disabled property checks and known (tolerated) failures.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct ExemptionsJson {
     waivers: Vec<WaiverJson>,
@@ -146,12 +146,12 @@ impl CauseCountsJson {
                 CauseOccurrences::new(json.runs, json.seed.map(|seed| seed.0).zip(json.scenario));
             Ok((Cause::parse(&json.property, &json.cause).map_err(invalid_report_error)?, occurrences))
         };
-        let restore_all = |causes: Vec<CauseCountJson>| {
+        let restore_causes = |causes: Vec<CauseCountJson>| {
             causes.into_iter().map(restore_cause).collect::<Result<BTreeMap<_, _>, String>>()
         };
         let mut counts = CauseCounts::default();
         (counts.known, counts.new, counts.known_runs) =
-            (restore_all(self.known)?, restore_all(self.new)?, self.known_runs);
+            (restore_causes(self.known)?, restore_causes(self.new)?, self.known_runs);
         Ok(counts)
     }
 }

@@ -34,12 +34,12 @@ use whitewater_sim::trace::{Record, RecordKind};
 #[doc(hidden)]
 pub use crate::compat::export_chrome::*;
 
-/// The thread ID offset of a node's role track.
+/// Added to a node's base thread ID to get the Perfetto track that shows the node's Raft role.
 const ROLE_TID_OFFSET: u32 = 1;
-/// The thread ID offset of a node's step track.
+/// Added to a node's base thread ID to get the Perfetto track that shows the node's steps.
 const STEP_TID_OFFSET: u32 = 2;
-/// The multiplier from a process ID to the base of its thread IDs. The value exceeds the number of
-/// nodes, so that no thread ID equals a process ID.
+/// A node's base thread ID is its process ID times this value. It exceeds the number of nodes, so
+/// that no thread ID equals a process ID.
 const TID_STRIDE: u32 = 1000;
 
 /// Returns the Chrome trace JSON of a run as a sequence of strings, to be written in order.
@@ -78,7 +78,7 @@ fn format_micros(time: Nanos) -> String {
 
 /// Formats one Chrome trace event. `extra_fields` holds additional JSON fields, each preceded by a comma.
 fn format_event(
-    phase: char,
+    event_type: char,
     node: NodeId,
     tid_offset: u32,
     time: Nanos,
@@ -88,13 +88,13 @@ fn format_event(
     let (name, timestamp) = (Value::from(name), format_micros(time));
     let pid = u32::from(node.0) + 1;
     let tid = pid * TID_STRIDE + tid_offset;
-    format!(r#"{{"ph":"{phase}","pid":{pid},"tid":{tid},"ts":{timestamp},"name":{name}{extra_fields}}}"#)
+    format!(r#"{{"ph":"{event_type}","pid":{pid},"tid":{tid},"ts":{timestamp},"name":{name}{extra_fields}}}"#)
 }
 
 /// Returns the metadata events that set the name and sort order of a node's process and threads.
 fn metadata_events(node: NodeId) -> Vec<String> {
     let mut events = Vec::new();
-    for (metadata_scope, tid_offset, name, sort_index) in [
+    for (process_or_thread, tid_offset, name, sort_index) in [
         ("process", ROLE_TID_OFFSET, node.to_string(), u32::from(node.0) + 1),
         ("thread", ROLE_TID_OFFSET, "role".to_owned(), ROLE_TID_OFFSET),
         ("thread", STEP_TID_OFFSET, "steps".to_owned(), STEP_TID_OFFSET),
@@ -106,7 +106,7 @@ fn metadata_events(node: NodeId) -> Vec<String> {
                 node,
                 tid_offset,
                 0,
-                &format!("{metadata_scope}_{key}"),
+                &format!("{process_or_thread}_{key}"),
                 &format!(r#","args":{args}"#),
             )
         }));
@@ -121,7 +121,7 @@ fn add_role_events(recording: &Recording, node: NodeId, events: &mut Vec<String>
     let time_of = |moment_index: usize| recording.moments()[moment_index].time;
     let end_time = recording.moments().last().map_or(0, |last_moment| last_moment.time);
     let role_and_term = |state: &NodeState| (state.up, state.role, state.term);
-    let mut period_start = 0;
+    let mut role_start_index = 0;
     for state_index in 0..node_states.len() {
         let (moment_index, state) = &node_states[state_index];
         if state_index == 0 || node_states[state_index - 1].1.commit_index != state.commit_index {
@@ -131,7 +131,7 @@ fn add_role_events(recording: &Recording, node: NodeId, events: &mut Vec<String>
         let next_state = node_states.get(state_index + 1);
         if next_state.is_none_or(|(_, next_state)| role_and_term(next_state) != role_and_term(state)) {
             let (start, end) = (
-                time_of(node_states[period_start].0),
+                time_of(node_states[role_start_index].0),
                 next_state.map_or(end_time, |(moment_index, _)| time_of(*moment_index)),
             );
             let extra_fields =
@@ -146,7 +146,7 @@ fn add_role_events(recording: &Recording, node: NodeId, events: &mut Vec<String>
                     &extra_fields,
                 ));
             }
-            period_start = state_index + 1;
+            role_start_index = state_index + 1;
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Draws the steps that led to a violation as a Mermaid sequence diagram. GitHub and other Markdown viewers show such a
 //! diagram in a fenced block marked `mermaid`.
 
-use crate::export::outline::DiagramOutline;
+use crate::export::outline::DiagramContent;
 use crate::html::RunView;
 use crate::timeline::messages::{Delivery, MessageTrip};
 use crate::timeline::slice::log_overwrites;
@@ -28,22 +28,22 @@ pub fn diagram(run: &RunView<'_>) -> String {
 /// precedes a note.
 fn diagram_rows(run: &RunView<'_>) -> Vec<((usize, bool), String)> {
     let recording = run.film;
-    let outline = DiagramOutline::from_run(run);
+    let outline = DiagramContent::from_run(run);
     let message_row = |trip: &MessageTrip| {
         let record_index = if trip.fate == Delivery::Arrived { trip.end } else { trip.sent };
         ((record_index, false), message_arrow(run, trip))
     };
     let mut rows: Vec<_> = outline.messages.iter().map(message_row).collect();
-    let all_participants = format!("{},{}", NodeId(0), NodeId(recording.nodes().saturating_sub(1)));
+    let all_nodes_span = format!("{},{}", NodeId(0), NodeId(recording.nodes().saturating_sub(1)));
     for (note_number, note) in (1..).zip(&outline.notes) {
-        let participants = note.node.map_or_else(|| all_participants.clone(), |node| node.to_string());
+        let participants = note.node.map_or_else(|| all_nodes_span.clone(), |node| node.to_string());
         rows.push((
             (note.record_index, true),
             format!("Note over {participants}: {note_number}. {}", escape_mermaid(&note.text)),
         ));
     }
     if let Some(caption) = &outline.overview_caption {
-        rows.push(((usize::MAX, true), format!("Note over {all_participants}: {}", escape_mermaid(caption))));
+        rows.push(((usize::MAX, true), format!("Note over {all_nodes_span}: {}", escape_mermaid(caption))));
     }
     for (record_index, text) in log_overwrites(recording, run.verdict) {
         let node = recording.trace().records()[record_index].node;

@@ -23,11 +23,11 @@ const MAX_OVERVIEW_EVENTS: usize = 20;
 const MAX_OVERVIEW_MESSAGES: usize = 100;
 
 /// The notes, messages and steps that an SVG or Mermaid diagram of a run shows.
-pub(super) struct DiagramOutline {
+pub(super) struct DiagramContent {
     pub(super) notes: Vec<DiagramNote>,
     pub(super) messages: Vec<MessageTrip>,
-    /// The trace indexes at which the drawn steps and faults begin.
-    pub(super) column_trace_indexes: BTreeSet<usize>,
+    /// For each column of the diagram (one step or fault), the index of its first trace record.
+    pub(super) column_start_indexes: BTreeSet<usize>,
     /// For an overview, the caption that says what is shown and what is omitted.
     pub(super) overview_caption: Option<String>,
 }
@@ -42,7 +42,7 @@ pub(super) struct DiagramNote {
     pub(super) violates_raft_rule: bool,
 }
 
-impl DiagramOutline {
+impl DiagramContent {
     pub(super) fn from_run(run: &RunView<'_>) -> Self {
         if run.story.lines.is_empty() {
             return Self::overview(run);
@@ -71,14 +71,14 @@ impl DiagramOutline {
     }
 
     fn new(run: &RunView<'_>, notes: Vec<DiagramNote>, steps: &BTreeSet<u32>) -> Self {
-        let column_trace_indexes = steps
+        let column_start_indexes = steps
             .iter()
             .filter_map(|step| run.film.trace().step_start(*step))
             .map(|(record_index, _)| record_index);
         Self {
             notes,
             messages: relevant_messages(run.film, steps),
-            column_trace_indexes: column_trace_indexes.collect(),
+            column_start_indexes: column_start_indexes.collect(),
             overview_caption: None,
         }
     }
@@ -113,7 +113,7 @@ impl DiagramOutline {
             }
         };
         let mut outline = Self::new(run, shown_events.iter().map(event_to_note).collect(), &steps);
-        outline.column_trace_indexes.extend(fault_indexes);
+        outline.column_start_indexes.extend(fault_indexes);
         outline.overview_caption = Some(overview_caption(run, all_events.len(), outline.messages.len()));
         outline.messages.truncate(MAX_OVERVIEW_MESSAGES);
         outline
@@ -137,7 +137,7 @@ fn key_events(records: &[Record], timeline: &[TimelineEntry]) -> Vec<KeyEvent> {
             });
         } else if kind == RecordKind::Started
             && !started_nodes.insert(node)
-            && !actions::is_described_by_action(records, record_index, timeline)
+            && !actions::is_effect_of_action(records, record_index, timeline)
         {
             events.push(KeyEvent { record_index, node, text: format!("{node} {}", describe_event(record)) });
         }
@@ -147,7 +147,7 @@ fn key_events(records: &[Record], timeline: &[TimelineEntry]) -> Vec<KeyEvent> {
 }
 
 fn overview_caption(run: &RunView<'_>, event_count: usize, message_count: usize) -> String {
-    let count_label = |count: usize, max, noun| match count > max {
+    let describe_count = |count: usize, max, noun| match count > max {
         true => format!("the first {max} of {} {noun}s", format_number(count as u64)),
         false => pluralize(count as u64, noun),
     };
@@ -156,7 +156,7 @@ fn overview_caption(run: &RunView<'_>, event_count: usize, message_count: usize)
          Everything else is omitted. Use the report command to see the whole run.",
         pluralize(run.verdict.steps, "step"),
         format_duration(run.verdict.time),
-        count_label(event_count, MAX_OVERVIEW_EVENTS, "key event"),
-        count_label(message_count, MAX_OVERVIEW_MESSAGES, "related message"),
+        describe_count(event_count, MAX_OVERVIEW_EVENTS, "key event"),
+        describe_count(message_count, MAX_OVERVIEW_MESSAGES, "related message"),
     )
 }

@@ -1,7 +1,7 @@
 //! Draws the steps that led to a violation as an SVG diagram. Each node is a row and each step is a
 //! column. Numbered badges refer to the lines of the failure explanation, printed below the diagram.
 
-use crate::export::outline::DiagramOutline;
+use crate::export::outline::DiagramContent;
 use crate::html::RunView;
 use crate::text::format::escape_xml;
 use crate::timeline::messages::{Delivery, MessageTrip};
@@ -17,7 +17,7 @@ const LANE_HEIGHT: usize = 64;
 const LINE_HEIGHT: usize = 19;
 /// The distance between two stacked note badges (numbered circles), in pixels.
 const BADGE_SPACING: usize = 17;
-/// The approximate number of characters that fit into 1,000 pixels.
+/// The approximate number of characters per 1,000 pixels, used to wrap the text below the diagram.
 const CHARS_PER_1000_PX: usize = 145;
 
 const STYLESHEET: &str = "
@@ -34,8 +34,8 @@ const STYLESHEET: &str = "
 /// the first faults, elections and commits.
 #[must_use]
 pub fn picture(run: &RunView<'_>) -> String {
-    let outline = DiagramOutline::from_run(run);
-    let layout = ColumnLayout::from_outline(&outline);
+    let outline = DiagramContent::from_run(run);
+    let layout = ColumnLayout::from_content(&outline);
     let lanes_bottom = TOP_MARGIN + usize::from(run.film.nodes()) * LANE_HEIGHT;
     let lines = legend_lines(&outline, layout.width);
     let height = lanes_bottom + 14 + lines.len() * LINE_HEIGHT;
@@ -75,8 +75,8 @@ struct ColumnLayout {
 }
 
 impl ColumnLayout {
-    fn from_outline(outline: &DiagramOutline) -> Self {
-        let column_starts: Vec<usize> = outline.column_trace_indexes.iter().copied().collect();
+    fn from_content(outline: &DiagramContent) -> Self {
+        let column_starts: Vec<usize> = outline.column_start_indexes.iter().copied().collect();
         let column_width = (1100 / (column_starts.len() + 1)).clamp(42, 90);
         let width = LEFT_MARGIN + column_width * (column_starts.len() + 2);
         Self { column_starts, column_width, width: width.max(760) }
@@ -110,11 +110,11 @@ impl ColumnLayout {
                 );
                 continue;
             }
-            let thickness = [3, 8, 16][state.role as usize];
+            let bar_thickness = [3, 8, 16][state.role as usize];
             let color_index = state.term % 8;
             svg += &format!(
-                "<rect class=\"t{color_index}\" x=\"{x}\" y=\"{}\" width=\"{}\" height=\"{thickness}\"/>\n",
-                y - thickness / 2,
+                "<rect class=\"t{color_index}\" x=\"{x}\" y=\"{}\" width=\"{}\" height=\"{bar_thickness}\"/>\n",
+                y - bar_thickness / 2,
                 self.column_width
             );
             let role_prefix = if state.role == Role::Leader { "leader, " } else { "" };
@@ -173,15 +173,15 @@ impl ColumnLayout {
 
     /// Draws a numbered circle for each line of the failure explanation, and a label for each overwritten
     /// log range. Circles that would overlap are stacked.
-    fn draw_note_badges(&self, run: &RunView<'_>, outline: &DiagramOutline) -> String {
+    fn draw_note_badges(&self, run: &RunView<'_>, outline: &DiagramContent) -> String {
         let mut svg = String::new();
         let mut occupied_positions: Vec<(usize, usize)> = Vec::new();
         for (note_index, note) in outline.notes.iter().enumerate() {
             let y = note.node.map_or(TOP_MARGIN / 2, |node| Self::lane_y(node) - 20);
-            let (x, y) = free_position(&occupied_positions, (self.column_x(note.record_index), y));
+            let (x, y) = free_badge_position(&occupied_positions, (self.column_x(note.record_index), y));
             occupied_positions.push((x, y));
-            let extra_class = if note.violates_raft_rule { " bad" } else { "" };
-            svg += &format!("<circle class=\"mark{extra_class}\" cx=\"{x}\" cy=\"{y}\" r=\"8\"/>");
+            let violation_css_class = if note.violates_raft_rule { " bad" } else { "" };
+            svg += &format!("<circle class=\"mark{violation_css_class}\" cx=\"{x}\" cy=\"{y}\" r=\"8\"/>");
             svg += &format!(
                 "<text text-anchor=\"middle\" x=\"{x}\" y=\"{}\">{}</text>\n",
                 y + 4,
@@ -202,7 +202,7 @@ impl ColumnLayout {
 
 /// Returns the first unoccupied position at or above `preferred`, moving right when there is no room
 /// above.
-fn free_position(occupied_positions: &[(usize, usize)], preferred: (usize, usize)) -> (usize, usize) {
+fn free_badge_position(occupied_positions: &[(usize, usize)], preferred: (usize, usize)) -> (usize, usize) {
     let mut position = preferred;
     while occupied_positions.contains(&position) {
         position = match position.1.checked_sub(BADGE_SPACING) {
@@ -228,7 +228,7 @@ fn arrow_head_path(kind: Kind, points_down: bool) -> &'static str {
 
 /// Returns the numbered lines of the failure explanation, wrapped to `width` pixels. Each line comes
 /// with a flag that is true if the line reports a violation of a Raft rule.
-fn legend_lines(outline: &DiagramOutline, width: usize) -> Vec<(String, bool)> {
+fn legend_lines(outline: &DiagramContent, width: usize) -> Vec<(String, bool)> {
     let max_chars = (width * CHARS_PER_1000_PX / 1000).max(40);
     let mut lines = Vec::new();
     let notes = (1..)
@@ -258,7 +258,7 @@ mod tests {
     fn note_badges_at_same_position_do_not_overlap() {
         let mut occupied_positions = Vec::new();
         for _ in 0..15 {
-            let position = free_position(&occupied_positions, (100, 50));
+            let position = free_badge_position(&occupied_positions, (100, 50));
             assert!(!occupied_positions.contains(&position));
             occupied_positions.push(position);
         }

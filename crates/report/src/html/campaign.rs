@@ -29,7 +29,7 @@ pub struct CampaignFiles {
     pub name: String,
     /// The content of `summary.json`, if there is one.
     pub summary: Option<Value>,
-    /// The Markdown summary: the content of `summary.md`.
+    /// The text of `summary.md`, the campaign's summary in Markdown.
     pub words: String,
     /// The JSON of each capsule (saved failing run), by file name.
     pub capsules: BTreeMap<String, Value>,
@@ -135,8 +135,8 @@ fn descriptions_by_name() -> BTreeMap<&'static str, &'static str> {
 /// its timeline, and the random actions that have a nonzero weight.
 fn fault_kinds(capsule_json: &Value) -> BTreeSet<&str> {
     let timeline_actions = capsule_json["timeline"].as_array().into_iter().flatten();
-    let chaos_rules = capsule_json["chaos"].as_array().into_iter().flatten();
-    let weighted_actions = chaos_rules.flat_map(|rule| rule["pick"].as_array().into_iter().flatten());
+    let random_fault_rules = capsule_json["chaos"].as_array().into_iter().flatten();
+    let weighted_actions = random_fault_rules.flat_map(|rule| rule["pick"].as_array().into_iter().flatten());
     let random_actions =
         weighted_actions.filter(|weighted_action| weighted_action["weight"].as_f64() != Some(0.0));
     timeline_actions.chain(random_actions).filter_map(|action| action_name(&action["do"])).collect()

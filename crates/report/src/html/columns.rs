@@ -18,7 +18,7 @@ pub(super) struct ColumnDescriptor {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 enum ColumnEncoding {
-    /// The value itself.
+    /// Each value is stored unchanged, without delta encoding.
     Plain,
     /// The difference from the previous value in the column.
     Deltas,

@@ -30,7 +30,8 @@ impl ViolationHighlights {
             violation_events.iter().filter_map(|event| referenced_command(&event.says)).collect();
         let violation_details =
             violation.iter().flat_map(|violation| &violation.facts).map(|detail| detail.text.as_str());
-        let blamed_lines = run.story.lines.iter().filter(|line| line.broken).map(|line| line.text.as_str());
+        let rule_violation_lines =
+            run.story.lines.iter().filter(|line| line.broken).map(|line| line.text.as_str());
         let described_operations = run.verdict.history.iter().flat_map(|history| {
             let latest_operations = history
                 .operations()
@@ -38,7 +39,7 @@ impl ViolationHighlights {
             latest_operations.chain(involved_commands.iter().filter_map(|command| history.get(*command)))
         });
         Self {
-            contested_index: violation_details.chain(blamed_lines).find_map(highest_log_index_in),
+            contested_index: violation_details.chain(rule_violation_lines).find_map(highest_log_index_in),
             contested_operations: involved_commands.iter().map(ToString::to_string).collect(),
             operations: described_operations
                 .map(|record| (record.command.to_string(), describe_operation(&record)))
@@ -69,10 +70,10 @@ fn referenced_command(statement: &Statement) -> Option<Command> {
 /// violation details and failure explanations have no index field.
 fn highest_log_index_in(text: &str) -> Option<Index> {
     let words: Vec<&str> = text.split(|c: char| !c.is_alphanumeric()).collect();
-    let names_log_index = |word_pair: &&[&str]| matches!(word_pair[0], "entry" | "entries" | "index");
+    let mentions_log_index = |word_pair: &&[&str]| matches!(word_pair[0], "entry" | "entries" | "index");
     words
         .windows(2)
-        .filter(names_log_index)
+        .filter(mentions_log_index)
         .filter_map(|word_pair| word_pair[1].parse().ok())
         .max()
         .filter(|index| *index > 0)

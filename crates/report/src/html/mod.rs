@@ -60,7 +60,7 @@ pub struct RunView<'a> {
     pub subject: &'a Subject,
     /// The result of the run: violations, expectation results and statistics.
     pub verdict: &'a Verdict,
-    /// The recording of the run.
+    /// The run's trace records, with the state of each node over time.
     pub film: &'a Recording,
     /// The explanation of the failure. Has no lines if there is no failure to explain.
     pub story: &'a Explanation,
@@ -92,10 +92,15 @@ fn page_parts(run: &RunView<'_>) -> [String; 3] {
 }
 
 fn render_page(parts: [&str; 3]) -> String {
-    let [title_pair, text_pair, data_pair] =
+    let [title_replacement, text_replacement, data_replacement] =
         std::array::from_fn(|part_index| (RUN_PLACEHOLDERS[part_index], parts[part_index]));
-    let replacements =
-        [title_pair, ("@@STYLE@@", STYLESHEET), text_pair, data_pair, ("@@SCRIPT@@", PAGE_SCRIPT)];
+    let replacements = [
+        title_replacement,
+        ("@@STYLE@@", STYLESHEET),
+        text_replacement,
+        data_replacement,
+        ("@@SCRIPT@@", PAGE_SCRIPT),
+    ];
     fill_template(include_str!("../../page/run.html"), &replacements)
 }
 
@@ -111,8 +116,8 @@ fn plain_text_view(run: &RunView<'_>) -> String {
             .for_each(|detail| text += &format!("    {}, step {}\n", detail.text, detail.at.step));
     }
     for line in &run.story.lines {
-        let breaks_prefix = if line.broken && !line.section.is_empty() { "breaks " } else { "" };
-        text += &format!("  step {:>6}  {}  {breaks_prefix}{}\n", line.at.step, line.text, line.section);
+        let violation_prefix = if line.broken && !line.section.is_empty() { "breaks " } else { "" };
+        text += &format!("  step {:>6}  {}  {violation_prefix}{}\n", line.at.step, line.text, line.section);
     }
     if let Some(violation) = run.verdict.violations().next() {
         let required_faults = describe_faults(&run.subject.scenario.plan(run.verdict.seed), run.needs);

@@ -71,7 +71,7 @@ impl RecordedRun {
         self.is_reproduced
     }
 
-    /// Returns a view of the run up to its last step.
+    /// Returns the data that the HTML page and diagrams need, up to the step that ended the run.
     #[must_use]
     pub fn view(&self) -> RunView<'_> {
         let Self { subject, verdict, recording, explanation, required_faults, .. } = self;

@@ -16,10 +16,11 @@ use whitewater_scenario::text::nodes_in_mask;
 use whitewater_sim::decoded::{LinkState, TraceEvent};
 use whitewater_sim::trace::{Record, RecordKind};
 
-/// The columns for the numeric details of a record.
+/// The names of the columns that hold the numbers to insert into a record's text template.
 const VALUE_COLUMNS: [&str; 3] = ["value0", "value1", "value2"];
 
-/// The lookup tables in the page header that the record columns refer to.
+/// Data that the HTML page stores once instead of per trace record: record kind names, text
+/// templates and network partitions.
 #[derive(Serialize)]
 pub(super) struct LookupTables {
     /// The names of the record kinds.
@@ -71,7 +72,8 @@ pub(super) fn write_records(
     for ((record, text), is_routine) in
         records.iter().zip(describe_all_records(records, timeline)).zip(routine_flags(records))
     {
-        // A default link state suffices: only the numeric fields are used, and those do not depend on it.
+        // Pass an empty network partition state: only the event's numeric fields are used here, and
+        // they do not depend on which links are cut.
         let (kind_name, details) = event_fields::event_name_and_fields(record, &LinkState::default());
         let (field_names, values): (Vec<_>, Vec<_>) =
             details.numeric_fields().take(VALUE_COLUMNS.len()).unzip();
@@ -92,13 +94,13 @@ pub(super) fn write_records(
         };
         rows.push((intern(&mut kind_ids, kind_name), intern(&mut template_ids, template), values));
     }
-    let column_values = |extract_value: fn(&Record) -> u64| records.iter().map(extract_value);
-    columns.add_deltas("micros", column_values(|record| record.time / 1000));
-    columns.add_deltas("step", column_values(|record| u64::from(record.step)));
-    columns.add_plain("back", column_values(|record| u64::from(steps_since_cause(record))));
+    let field_of_each_record = |extract_value: fn(&Record) -> u64| records.iter().map(extract_value);
+    columns.add_deltas("micros", field_of_each_record(|record| record.time / 1000));
+    columns.add_deltas("step", field_of_each_record(|record| u64::from(record.step)));
+    columns.add_plain("back", field_of_each_record(|record| u64::from(steps_since_cause(record))));
     columns.add_plain("what", rows.iter().map(|(kind_id, ..)| *kind_id));
     columns.add_plain("template", rows.iter().map(|(_, template_id, _)| *template_id));
-    columns.add_plain("node", column_values(|record| u64::from(record.node.0)));
+    columns.add_plain("node", field_of_each_record(|record| u64::from(record.node.0)));
     for (value_index, name) in VALUE_COLUMNS.into_iter().enumerate() {
         let keyed_values = rows.iter().zip(records).map(|((kind_id, _, values), record)| {
             (kind_id * 64 + u64::from(record.node.0), values.get(value_index).copied().unwrap_or(0))

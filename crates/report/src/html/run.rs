@@ -48,7 +48,7 @@ struct RunHeaderJson<'a> {
     stall: Option<String>,
     /// The first violation.
     finding: Option<ViolationJson<'a>>,
-    /// The other protocol invariant violations.
+    /// The protocol invariant violations other than the one in `finding`.
     early: Vec<ViolationJson<'a>>,
     /// The lines of the failure explanation or, if there is none, the key events of the run.
     story: Vec<ExplanationLineJson<'a>>,
@@ -57,7 +57,7 @@ struct RunHeaderJson<'a> {
     /// The faults without which the run does not fail.
     needs: Vec<RequiredFaultJson>,
     spared: Option<&'static str>,
-    /// The numbers of the steps to highlight.
+    /// The step numbers that the page highlights as relevant to the failure.
     lit: BTreeSet<u32>,
     #[serde(flatten)]
     tables: LookupTables,
@@ -154,7 +154,7 @@ pub(super) fn encode_run(run: &RunView<'_>) -> (String, Vec<u8>) {
     let timeline = run.subject.timeline(run.verdict.seed);
     let lookup_tables = write_records(&mut columns, records, &timeline);
     write_messages(&mut columns, run.film);
-    write_moments(&mut columns, run.film);
+    write_step_boundaries(&mut columns, run.film);
     let node_histories: Vec<&NodeHistory> =
         (0..run.film.nodes()).map(|node| run.film.history(NodeId(node))).collect();
     let mut configurations = ConfigurationIds::default();
@@ -201,7 +201,7 @@ fn build_header<'a>(
         .filter(|violation| Some(*violation) != first_violation);
     let unmet_expectations = verdict.unmet();
     let unmet_expectations = unmet_expectations.map(ExpectationResult::sentence);
-    let explanation_lines = explanation.lines.iter().map(|line| line_json(recording, line));
+    let explanation_lines = explanation.lines.iter().map(|line| explanation_line_json(recording, line));
     RunHeaderJson {
         name: &subject.name,
         about: subject.scenario.about(),
@@ -221,7 +221,9 @@ fn build_header<'a>(
         stall: verdict.stalled.as_ref().map(|stall| property_heading(stall.property)),
         finding: first_violation.map(violation_json),
         early: invariant_violations.map(violation_json).collect(),
-        story: explanation_lines.chain(key_events.iter().map(|event| event_json(recording, event))).collect(),
+        story: explanation_lines
+            .chain(key_events.iter().map(|event| key_event_json(recording, event)))
+            .collect(),
         log: recording.log().lines().map(|line| LogLineJson::from_log_line(recording, line)).collect(),
         needs: required_faults(run),
         spared: first_violation.map(|violation| result_without_fault(violation.property)),
@@ -274,9 +276,9 @@ fn violation_json(violation: &Finding) -> ViolationJson<'_> {
     }
 }
 
-fn line_json<'a>(recording: &Recording, line: &'a Line) -> ExplanationLineJson<'a> {
+fn explanation_line_json<'a>(recording: &Recording, line: &'a Line) -> ExplanationLineJson<'a> {
     let Line { at: At { step, node, time }, text, section: paper_section, broken: violates_raft_rule } = line;
-    let (moment_index, node) = partition_moment_and_node(recording, line)
+    let (moment_index, node) = partition_start_and_node(recording, line)
         .unwrap_or_else(|| (recording.step_end(*step, *node), *node));
     // A fault between two steps has the earlier step's number but a later timestamp, so also look up
     // the point in the recording by time.
@@ -293,7 +295,7 @@ fn line_json<'a>(recording: &Recording, line: &'a Line) -> ExplanationLineJson<'
     }
 }
 
-fn event_json<'a>(recording: &Recording, event: &'a KeyEvent) -> ExplanationLineJson<'a> {
+fn key_event_json<'a>(recording: &Recording, event: &'a KeyEvent) -> ExplanationLineJson<'a> {
     let KeyEvent { record_index, node, text } = event;
     let step = recording.trace().records()[*record_index].step;
     ExplanationLineJson {
@@ -310,13 +312,13 @@ fn event_json<'a>(recording: &Recording, event: &'a KeyEvent) -> ExplanationLine
 /// If an explanation line describes a network partition, returns the point in the recording at which
 /// the partition began, and the lowest affected node. Returns `None` if the line cites a section of
 /// the Raft paper, or if the line's node had a fault of its own at the same time.
-fn partition_moment_and_node(recording: &Recording, line: &Line) -> Option<(usize, NodeId)> {
+fn partition_start_and_node(recording: &Recording, line: &Line) -> Option<(usize, NodeId)> {
     let At { time, step, node } = line.at;
     let simultaneous_records: Vec<(usize, &Record)> =
         recording.trace().step_records(step).filter(|(_, record)| record.time == time).collect();
-    let has_fault =
+    let has_node_fault =
         simultaneous_records.iter().any(|(_, record)| record.node == node && is_node_fault(record.what));
-    if !line.section.is_empty() || has_fault {
+    if !line.section.is_empty() || has_node_fault {
         return None;
     }
     let (record_index, record) = simultaneous_records
@@ -368,7 +370,7 @@ fn delivery_code(delivery: Delivery) -> u64 {
     delivery as u64
 }
 
-fn write_moments(columns: &mut EncodedColumns, recording: &Recording) {
+fn write_step_boundaries(columns: &mut EncodedColumns, recording: &Recording) {
     let moments = recording.moments();
     let ended_step_column = |extract_value: fn((u32, NodeId)) -> u64| {
         moments.iter().map(move |moment| moment.ended.map_or(0, extract_value))

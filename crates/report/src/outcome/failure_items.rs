@@ -98,37 +98,37 @@ pub(crate) fn failure_items(
     let mut items: Vec<FailureItem> =
         summary.difference.iter().map(|divergence| builder.nondeterminism_item(divergence)).collect();
     let group_items: Vec<FailureItem> =
-        groups.iter().filter(is_in_scenario).map(|group| builder.group_item(group)).collect();
+        groups.iter().filter(is_in_scenario).map(|group| builder.item_for_group(group)).collect();
     match group_items.is_empty() {
         true => items.extend(summary.violation.iter().flat_map(|verdict| builder.violation_items(verdict))),
         false => items.extend(group_items),
     }
-    // Failure groups are created when a failing seed is rerun to save it. If that rerun was interrupted
-    // or passed, the violation has no group and must be listed from the counts.
+    // A campaign creates a failure group when it reruns a failing seed to save it. If that rerun was
+    // interrupted or passed, there is no group, so list the violation from the scenario's summary.
     if summary.violated > 0 && items.iter().all(|item| item.status != Status::Violated) {
         items.extend(
             summary
                 .found
                 .iter()
-                .map(|(property, run_count)| builder.violation_item(*property, *run_count, None)),
+                .map(|(property, run_count)| builder.item_for_violation(*property, *run_count, None)),
         );
     }
     let has_failure_group = |expectation: &str| {
         groups.iter().filter(is_in_scenario).any(|group| group.reports_unmet_expectation(expectation))
     };
-    let unmet_verdicts = summary
+    let unmet_expectation_runs = summary
         .missed
         .iter()
         .filter(|verdict| !verdict.unmet().all(|result| has_failure_group(&result.what)));
-    items.extend(unmet_verdicts.map(|verdict| builder.unmet_expectation_item(verdict)));
+    items.extend(unmet_expectation_runs.map(|verdict| builder.unmet_expectation_item(verdict)));
     let results = summary.evaluate(&subject.scenario);
     items.extend(results.never_met().map(|expectation| {
-        builder.aggregate_expectation_item(expectation.to_owned(), "no run met this expectation".to_owned())
+        builder.cross_seed_expectation_item(expectation.to_owned(), "no run met this expectation".to_owned())
     }));
     let violated_quantile_bounds = results.bound_results().filter(|(_, bound)| !bound.held);
     items.extend(
         violated_quantile_bounds
-            .map(|(_, bound)| builder.aggregate_expectation_item(bound.what.clone(), bound.sentence())),
+            .map(|(_, bound)| builder.cross_seed_expectation_item(bound.what.clone(), bound.sentence())),
     );
     items
 }
@@ -148,7 +148,7 @@ impl FailureItemBuilder<'_> {
         waiver_hint(property, self.summary.found.keys().copied())
     }
 
-    fn group_item(&self, group: &FailureGroup) -> FailureItem {
+    fn item_for_group(&self, group: &FailureGroup) -> FailureItem {
         let command_prefix = &self.subject.asked.program;
         let replay_command_for = |capsule_path: &String| {
             format!("{command_prefix} replay {}", crate::subject::shell_quote(capsule_path))
@@ -180,7 +180,7 @@ impl FailureItemBuilder<'_> {
         let most_severe_class = self.summary.found.keys().map(|property| property.class()).min();
         let to_item = |(&property, run_count): (&Property, &RunCount)| {
             let example_violation = verdict.violations().find(|violation| violation.property == property);
-            self.violation_item(
+            self.item_for_violation(
                 property,
                 *run_count,
                 example_violation.map(|violation| (verdict.seed, violation)),
@@ -195,7 +195,7 @@ impl FailureItemBuilder<'_> {
         items
     }
 
-    fn violation_item(
+    fn item_for_violation(
         &self,
         property: Property,
         run_count: RunCount,
@@ -263,7 +263,7 @@ impl FailureItemBuilder<'_> {
     }
 
     /// Creates an item for an expectation that is evaluated over all runs together.
-    fn aggregate_expectation_item(&self, title: String, detail: String) -> FailureItem {
+    fn cross_seed_expectation_item(&self, title: String, detail: String) -> FailureItem {
         let totals = &self.summary.totals;
         FailureItem {
             title,

@@ -106,8 +106,8 @@ impl Identity {
         changed_file.map(|(name, _)| name.as_str())
     }
 
-    /// Copies the behaviour digest, if missing, and the file checksums from `other`, so that later shards
-    /// are checked against the values of both fingerprints.
+    /// Merges another shard's fingerprint into this one, so that later shards are compared with both.
+    /// Adds its file checksums and, if this one has none, its digest of the reference runs.
     pub(crate) fn merge(&mut self, other: Self) {
         self.behaviour = self.behaviour.or(other.behaviour);
         self.files.extend(other.files);

@@ -49,9 +49,13 @@ pub fn merge_reports(
 ) -> Result<TestReport, String> {
     let (first_name, mut merged) = reports.next().ok_or("no reports to merge")??;
     let mut seen_shards = merged.record.shards.done.clone();
-    widen_scope_to_campaign(&mut merged);
+    convert_to_campaign_report(&mut merged);
     let mut groups_by_scenario = vec![FailureGroups::default(); merged.record.subjects.len()];
-    add_groups(&mut groups_by_scenario, &merged.record.subjects, std::mem::take(&mut merged.record.groups));
+    add_failure_groups(
+        &mut groups_by_scenario,
+        &merged.record.subjects,
+        std::mem::take(&mut merged.record.groups),
+    );
     let mut warning = None;
     for report in reports {
         let (name, mut shard_report) = report?;
@@ -65,8 +69,8 @@ pub fn merge_reports(
         let format_warning =
             |reason| format!("cannot verify that {name} and {first_name} tested the same system: {reason}");
         warning = warning.or_else(|| unverified_reason(&merged, &shard_report).map(format_warning));
-        widen_scope_to_campaign(&mut shard_report);
-        add_groups(
+        convert_to_campaign_report(&mut shard_report);
+        add_failure_groups(
             &mut groups_by_scenario,
             &merged.record.subjects,
             std::mem::take(&mut shard_report.record.groups),
@@ -95,7 +99,7 @@ pub fn merge_reports(
 
 /// Changes the scope of a shard's report from that shard to the whole campaign. An interrupted shard
 /// keeps its runs and failures, but is not marked as finished.
-fn widen_scope_to_campaign(report: &mut TestReport) {
+fn convert_to_campaign_report(report: &mut TestReport) {
     let is_incomplete =
         report.record.shards.single_shard().is_some() && report.unfinished_runs().any(|runs| runs > 0);
     if report.interrupted || is_incomplete {
@@ -224,12 +228,16 @@ fn merge_into(merged: &mut TestReport, mut shard_report: TestReport) {
     }
     for saved_failure in shard_report.record.earlier {
         let retry_details = shard_report.evidence.remove(&saved_failure.capsule);
-        add_saved_failure(merged, saved_failure, retry_details);
+        merge_retry_result(merged, saved_failure, retry_details);
     }
 }
 
 /// Adds each failure group to the groups of its scenario.
-fn add_groups(groups_by_scenario: &mut [FailureGroups], subjects: &[Subject], groups: Vec<FailureGroup>) {
+fn add_failure_groups(
+    groups_by_scenario: &mut [FailureGroups],
+    subjects: &[Subject],
+    groups: Vec<FailureGroup>,
+) {
     for group in groups {
         if let Some(scenario_index) = subjects.iter().position(|subject| subject.file == group.scenario) {
             groups_by_scenario[scenario_index].add(group);
@@ -239,7 +247,7 @@ fn add_groups(groups_by_scenario: &mut [FailureGroups], subjects: &[Subject], gr
 
 /// Adds the retry result of a saved failure to the merged report, keeping one result per saved
 /// failure. If any shard reproduced the failure, that shard's result wins.
-fn add_saved_failure(merged: &mut TestReport, saved_failure: RetriedFailure, retry_details: Option<String>) {
+fn merge_retry_result(merged: &mut TestReport, saved_failure: RetriedFailure, retry_details: Option<String>) {
     let merged_failures = &mut merged.record.earlier;
     if saved_failure.fate == RetryResult::Fails
         || merged_failures.iter().all(|existing_failure| existing_failure.capsule != saved_failure.capsule)

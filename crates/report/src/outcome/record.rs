@@ -26,7 +26,7 @@ pub struct Record {
     pub shards: Shards,
     /// The maximum number of failing seeds to list per scenario. The lowest seeds are listed.
     pub named: usize,
-    /// Whether the campaign had a time limit and not a fixed number of seeds.
+    /// Whether the campaign ran for a time limit (`--for`) instead of a fixed number of seeds.
     pub timed: bool,
 }
 

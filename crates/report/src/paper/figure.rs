@@ -126,7 +126,7 @@ pub fn relative_deviation(simulated_value: f64, published_value: u32) -> f64 {
 pub struct FigureCurve<'a> {
     /// The curve's statistics as published in the paper.
     pub published: &'a PublishedStatistics,
-    /// The simulated values.
+    /// The times that the simulator measured for this curve, one per seed.
     pub values: &'a Samples,
 }
 
@@ -153,11 +153,11 @@ pub fn distribution_table(lines: &[FigureCurve<'_>]) -> String {
 /// values. Each element of `rows` is a named table row, and each curve is a column.
 #[must_use]
 pub fn median_mean_table(rows: &[(&str, Vec<FigureCurve<'_>>)]) -> String {
-    let first_row = rows.first().into_iter().flat_map(|(_, lines)| lines);
+    let first_row_curves = rows.first().into_iter().flat_map(|(_, lines)| lines);
     let mut headings = vec!["median / mean (ms)".to_owned()];
-    headings.extend(first_row.clone().map(|line| line.published.line.clone()));
+    headings.extend(first_row_curves.clone().map(|line| line.published.line.clone()));
     let mut text = table_header(&headings.iter().map(String::as_str).collect::<Vec<_>>());
-    let published_cells = first_row.map(|line| {
+    let published_cells = first_row_curves.map(|line| {
         let [median, mean] =
             line.published.median_and_mean().map(|number| number.map_or("-".to_owned(), format_integer));
         format!("{median} / {mean}")
@@ -170,17 +170,17 @@ pub fn median_mean_table(rows: &[(&str, Vec<FigureCurve<'_>>)]) -> String {
 }
 
 fn median_mean_cell(line: &FigureCurve<'_>) -> String {
-    let simulated_stats = [line.values.quantile(50), line.values.mean()];
+    let simulated_median_mean = [line.values.quantile(50), line.values.mean()];
     let relative_error = |(simulated, published): (f64, Option<u32>)| {
         published.map_or(String::new(), |published| format_percent(relative_deviation(simulated, published)))
     };
     let [median, mean] = line.published.median_and_mean();
     let [median_error, mean_error] =
-        [(simulated_stats[0], median), (simulated_stats[1], mean)].map(relative_error);
+        [(simulated_median_mean[0], median), (simulated_median_mean[1], mean)].map(relative_error);
     format!(
         "{} / {} ({median_error}, {mean_error})",
-        format_rounded(simulated_stats[0]),
-        format_rounded(simulated_stats[1])
+        format_rounded(simulated_median_mean[0]),
+        format_rounded(simulated_median_mean[1])
     )
 }
 

@@ -37,7 +37,7 @@ pub struct Curve<'a> {
     pub dash: LineStyle,
     /// The values in ascending order, in nanoseconds. There must be at least one.
     pub sorted: &'a [u64],
-    /// The published values: pairs of percent and milliseconds.
+    /// The points from the Raft paper's figure, as (percentile, time in milliseconds).
     pub published: Vec<(usize, f64)>,
 }
 

@@ -104,12 +104,16 @@ fn purpose_and_required_input(check: OptionalCheck) -> (&'static str, &'static s
 pub(crate) fn check_not_run_message(check: OptionalCheck) -> String {
     let (subject, required_input) = purpose_and_required_input(check);
     // Two more properties also depend on the `granted` field of vote replies, so name them too.
-    let other_properties =
+    let other_properties_note =
         if check == OptionalCheck::Votes { ", one_vote_a_term, persist_before_send" } else { "" };
-    format!("{subject} ({}{other_properties}); this check needs {required_input}", check.property().name())
+    format!(
+        "{subject} ({}{other_properties_note}); this check needs {required_input}",
+        check.property().name()
+    )
 }
 
-/// Returns one sentence for each check that applies to every Raft but received no input.
+/// Returns a warning for each check of basic Raft that never ran, because the system under test
+/// did not report the events that the check examines.
 #[must_use]
 pub fn unexercised_core_check_messages(exercised_checks: ExercisedChecks) -> Vec<String> {
     CORE_RAFT_CHECKS

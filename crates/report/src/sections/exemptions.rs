@@ -64,12 +64,12 @@ pub(crate) fn waiver_hint(
     property: Property,
     other_violated_properties: impl IntoIterator<Item = Property>,
 ) -> Option<String> {
-    let is_suggested = |candidate: &Property| DESIGN_DEPENDENT_INVARIANTS.contains(candidate);
+    let is_design_dependent = |candidate: &Property| DESIGN_DEPENDENT_INVARIANTS.contains(candidate);
     let other_violated_properties =
-        other_violated_properties.into_iter().filter(|other| *other != property).filter(is_suggested);
+        other_violated_properties.into_iter().filter(|other| *other != property).filter(is_design_dependent);
     let names: Vec<&str> =
         [property].into_iter().chain(other_violated_properties).map(Property::name).collect();
-    is_suggested(&property).then(|| format!("If by design: --waive {}", names.join(",")))
+    is_design_dependent(&property).then(|| format!("If by design: --waive {}", names.join(",")))
 }
 
 /// The hint for a liveness failure: a system that recovers slowly by design needs a longer deadline.
@@ -85,7 +85,8 @@ pub(crate) fn hint_line(hint: Option<String>) -> StyledText {
     output
 }
 
-/// Suggests a waiver or setting for a failure group that a correct Raft could produce by design.
+/// Suggests a waiver or a longer recovery deadline if a correct Raft could fail in the way that
+/// the runs in `group` did.
 pub(crate) fn failure_group_hint(
     group: &FailureGroup,
     other_violated_properties: impl IntoIterator<Item = Property>,

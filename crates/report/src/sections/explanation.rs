@@ -169,8 +169,8 @@ pub(crate) fn required_faults(explanation: &Explanation, property: Property) -> 
 /// Returns the violation to explain. A stall (liveness failure) counts as a violation only if the
 /// scenario expects the stall. An unexpected stall is reported as an unmet expectation instead.
 fn violation_to_explain(verdict: &Verdict) -> Option<&Finding> {
-    let expected_stall = || verdict.stalled.as_ref().filter(|_| verdict.unmet().next().is_none());
-    verdict.violations().next().or_else(expected_stall)
+    let expected_liveness_failure = || verdict.stalled.as_ref().filter(|_| verdict.unmet().next().is_none());
+    verdict.violations().next().or_else(expected_liveness_failure)
 }
 
 /// Returns true if the run has no violation and met all its expectations.
@@ -202,16 +202,16 @@ pub(crate) fn explanation_table(explanation: &Explanation) -> StyledText {
     };
     let header = format_columns("step", "time", "node");
     output.add(Style::Dim, format!("{header}event")).end_line();
-    let mut latest_step = 1;
+    let mut highest_step_shown = 1;
     for line in &explanation.lines {
         // A fault has no step number of its own. It carries the number of the affected node's last step,
         // which may be lower than that of earlier rows. Print `-` in that case.
-        let step = if line.at.step >= latest_step || line.broken {
+        let step = if line.at.step >= highest_step_shown || line.broken {
             format_number(line.at.step)
         } else {
             "-".to_owned()
         };
-        latest_step = latest_step.max(line.at.step);
+        highest_step_shown = highest_step_shown.max(line.at.step);
         let node_name = line.at.node.to_string();
         let text_after_node = line
             .text
@@ -219,13 +219,13 @@ pub(crate) fn explanation_table(explanation: &Explanation) -> StyledText {
             .and_then(|rest| rest.strip_prefix(' ').or(rest.strip_prefix("'s ")));
         let (node, text) = text_after_node.map_or(("-", line.text.as_str()), |rest| (&node_name, rest));
         output.add(Style::Dim, format_columns(&step, &format_time(line.at.time, last_line.at.time), node));
-        output.append(event_column(line, text, header.len())).end_line();
+        output.append(format_event_cell(line, text, header.len())).end_line();
     }
     output
 }
 
 /// Formats the event column of a row, word-wrapped with a hanging indent of `indent`.
-fn event_column(line: &Line, text: &str, indent: usize) -> StyledText {
+fn format_event_cell(line: &Line, text: &str, indent: usize) -> StyledText {
     let mut output = StyledText::new();
     let mut column = indent;
     let mut push_word = |separator: &str, style, wrap, word: &str| {
@@ -261,11 +261,11 @@ fn split_words(mut text: &str) -> impl Iterator<Item = &str> {
     })
 }
 
-/// Formats a time for the table. The unit is milliseconds, or seconds if `last_nanos`, the time of the
+/// Formats a time for the table. The unit is milliseconds, or seconds if `last_row_nanos`, the time of the
 /// table's last row, is one second or more.
-fn format_time(nanos: u64, last_nanos: u64) -> String {
+fn format_time(nanos: u64, last_row_nanos: u64) -> String {
     let millis = nanos / 1_000_000;
-    match last_nanos < 1_000_000_000 {
+    match last_row_nanos < 1_000_000_000 {
         true => format!("{millis}ms"),
         false => format!("{}.{:03}s", millis / 1_000, millis % 1_000),
     }

@@ -23,16 +23,17 @@ use whitewater_sim::verdict::Verdict;
 #[doc(hidden)]
 pub use crate::compat::failure::*;
 
-/// How much of the trace is shown for a failure.
+/// How much of a failing run's trace the text report prints.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TraceMode {
     /// No trace.
     Nothing,
     /// Only the failure's explanation. If there is no explanation, the last lines of the trace.
     Story,
-    /// The violating steps and the last lines of the condensed trace.
+    /// The trace lines of the steps involved in the violation, and the last lines before it, without
+    /// routine events such as heartbeats.
     LastLines,
-    /// The whole retained trace, in the given format.
+    /// Every trace record that the run kept, in short or full form.
     All(TraceStyle),
 }
 
@@ -101,13 +102,13 @@ impl ScenarioFailures<'_> {
         trace_mode: TraceMode,
         log_source: LogSource<'_>,
     ) -> Option<(Severity, StyledText)> {
-        let (first_violation, no_explanation) = (verdict.violations().next()?, Explanation::default());
-        let explanation = self.summary.stories.get(&verdict.seed).unwrap_or(&no_explanation);
+        let (first_violation, empty_explanation) = (verdict.violations().next()?, Explanation::default());
+        let explanation = self.summary.stories.get(&verdict.seed).unwrap_or(&empty_explanation);
         let runs = self.summary.found.get(&first_violation.property).map_or(1, |count| count.runs);
         let mut output = fail_line(&property_heading(first_violation.property), &self.run_count_suffix(runs));
         output.append(violation_detail_lines(
             first_violation,
-            if trace_mode == TraceMode::LastLines { &no_explanation } else { explanation },
+            if trace_mode == TraceMode::LastLines { &empty_explanation } else { explanation },
         ));
         // Omit unmet expectations in two cases. A safety violation ends the run before the expectations
         // can be met. A capsule (saved failing run) replays one seed, but inherits expectations that
@@ -161,9 +162,9 @@ impl ScenarioFailures<'_> {
         {
             let (step, title) =
                 (format_number(violation.at.step), short_property_heading(violation.property));
-            let repeat_suffix =
+            let repeat_count_suffix =
                 if *count > 1 { format!(", {} times", format_number(*count)) } else { String::new() };
-            output.append(detail_line(format!("Also at step {step}: {title}{repeat_suffix}")));
+            output.append(detail_line(format!("Also at step {step}: {title}{repeat_count_suffix}")));
             let details = violation.facts.iter().filter(|_| trace_mode == TraceMode::LastLines);
             details.for_each(|violation_detail| {
                 _ = output.append(detail_line(format!("  {}", violation_detail.text)))
@@ -178,8 +179,8 @@ impl ScenarioFailures<'_> {
         trace_mode: TraceMode,
         log_source: LogSource<'_>,
     ) -> (Severity, StyledText) {
-        let no_explanation = Explanation::default();
-        let explanation = self.summary.stories.get(&verdict.seed).unwrap_or(&no_explanation);
+        let empty_explanation = Explanation::default();
+        let explanation = self.summary.stories.get(&verdict.seed).unwrap_or(&empty_explanation);
         let (severity, title) = match &verdict.stalled {
             Some(stall) => (Severity::Liveness, property_heading(stall.property)),
             None => (Severity::Expectation, UNMET_EXPECTATION_HEADING.to_owned()),
@@ -215,9 +216,9 @@ impl ScenarioFailures<'_> {
         let unmet_coverage_messages = evaluation
             .never_met()
             .map(|expectation| format!("no run met `{expectation}`; this coverage goal may need more seeds"));
-        let failed_bounds = evaluation.bound_results().filter(|(_, bound)| !bound.held);
+        let failed_metric_bounds = evaluation.bound_results().filter(|(_, bound)| !bound.held);
         let mut messages =
-            unmet_coverage_messages.chain(failed_bounds.map(|(_, bound)| bound.sentence())).peekable();
+            unmet_coverage_messages.chain(failed_metric_bounds.map(|(_, bound)| bound.sentence())).peekable();
         messages.peek()?;
         let title = if self.summary.wanted > 1 {
             "expectation over all seeds not met"

@@ -147,9 +147,9 @@ pub(crate) fn failure_sections(
         failures.push((
             representative.severity(),
             if is_brief {
-                representative.brief_text()
+                representative.text_without_explanation()
             } else {
-                representative.full_text(retried_failures, verbose)
+                representative.text_with_explanation(retried_failures, verbose)
             },
         ));
     }
@@ -173,8 +173,8 @@ fn ungrouped_failures(
         output.append(replay_line(&scenario.subject.rerun_command(count.seed, "")));
         failures.push((Severity::Expectation, output));
     }
-    // A failing seed is run a second time to save it as a capsule, which creates its failure group.
-    // If that second run was interrupted or passed, the violation has no group.
+    // A campaign creates a failure group when it reruns a failing seed to save it to a file. If that
+    // rerun was interrupted or passed, the violation has no group.
     if scenario.summary.violated > 0 && groups.iter().all(|group| group.property == Property::Progress) {
         for (property, count) in &scenario.summary.found {
             let mut output = fail_line(&property_heading(*property), &scenario.run_count_suffix(count.runs));
@@ -185,12 +185,12 @@ fn ungrouped_failures(
     failures
 }
 
-/// Lists the recorded failing seeds, followed by the number of failing seeds that were not recorded.
+/// Lists the failing seeds that the summary kept, followed by the number of further failing seeds.
 pub(crate) fn failing_seeds(summary: &Summary) -> StyledText {
     let omitted_count = (summary.violated + summary.unmet).saturating_sub(summary.failing.len() as u64);
-    let omitted_note =
+    let omitted_seeds_note =
         (omitted_count > 0).then(|| format!("and {} more (see --keep-going)", format_number(omitted_count)));
-    labeled_list("     failing seeds: ", summary.failing.iter().map(u64::to_string).chain(omitted_note))
+    labeled_list("     failing seeds: ", summary.failing.iter().map(u64::to_string).chain(omitted_seeds_note))
 }
 
 /// The failure group that is printed to represent all groups with the same property, system and
@@ -261,13 +261,13 @@ impl RepresentativeGroup<'_> {
         output
     }
 
-    fn brief_text(&self) -> StyledText {
+    fn text_without_explanation(&self) -> StyledText {
         let mut output = fail_line(&short_property_heading(self.group.property), &self.heading_suffix());
         output.append(self.hints_and_replay_command("why"));
         output
     }
 
-    fn full_text(&self, retried_failures: &[RetriedFailure], verbose: bool) -> StyledText {
+    fn text_with_explanation(&self, retried_failures: &[RetriedFailure], verbose: bool) -> StyledText {
         let FailureGroup {
             property,
             trail: causal_trail,
@@ -287,15 +287,17 @@ impl RepresentativeGroup<'_> {
         details.for_each(|detail_text| _ = output.append(detail_line(detail_text)));
         // The explanation may describe a different run: if an earlier campaign saved a shorter run with
         // the same failure, that capsule was kept instead of this group's run.
-        let is_previously_saved = retried_failures.iter().any(|failure| {
+        let saved_by_earlier_campaign = retried_failures.iter().any(|failure| {
             failure.fate == RetryResult::Fails && Some(&failure.path) == capsule_path.as_ref()
         });
-        let other_seed = self.capsule_seed.filter(|capsule_seed| capsule_seed != seed);
+        let differing_saved_seed = self.capsule_seed.filter(|capsule_seed| capsule_seed != seed);
         output.append(
             match shrink_summary.as_ref().map(|summary| (summary.from.steps.into(), summary.to.steps.into()))
             {
-                None if (is_previously_saved || other_seed.is_some()) && !explanation.lines.is_empty() => {
-                    let seed_prefix = match (self.capsule_seed, other_seed) {
+                None if (saved_by_earlier_campaign || differing_saved_seed.is_some())
+                    && !explanation.lines.is_empty() =>
+                {
+                    let seed_prefix = match (self.capsule_seed, differing_saved_seed) {
                         (_, Some(saved_seed)) => {
                             format!("Seed {saved_seed}, saved earlier, fails like seed {seed}. ")
                         }

@@ -12,7 +12,7 @@ use whitewater_scenario::scenario::capsule::RecordedFailure;
 use whitewater_sim::internal::{ExpectationKind, HasExpectationKind};
 use whitewater_sim::verdict::{ExpectationResult, Verdict};
 
-/// The heading of an unmet expectation.
+/// The failure heading for a run that did not meet one of the scenario's `expect` assertions.
 pub(crate) const UNMET_EXPECTATION_HEADING: &str = "expectation not met";
 
 /// The severity of a failure, in ascending order. The order is consistent with the exit codes.
@@ -89,8 +89,8 @@ pub(crate) fn should_print_detail(explanation: &Explanation, property: Property,
         property,
         Property::Progress | Property::Panicked | Property::Linearizability | Property::Audit
     );
-    let has_blamed_step = explanation.lines.iter().any(|line| line.broken);
-    (has_no_violating_events || !has_blamed_step)
+    let has_rule_breaking_step = explanation.lines.iter().any(|line| line.broken);
+    (has_no_violating_events || !has_rule_breaking_step)
         && !explanation.lines.iter().any(|line| line.text.contains(detail_text))
 }
 
@@ -99,7 +99,7 @@ pub(crate) fn violation_detail_lines(violation: &Finding, explanation: &Explanat
     let mut output = StyledText::new();
     let mut details: Vec<_> = violation.facts.iter().collect();
     details.sort_by_key(|detail| detail.at.time);
-    let mut latest_step = 0;
+    let mut highest_step_shown = 0;
     for detail in details
         .into_iter()
         .filter(|detail| should_print_detail(explanation, violation.property, &detail.text))
@@ -107,11 +107,11 @@ pub(crate) fn violation_detail_lines(violation: &Finding, explanation: &Explanat
         output.plain(format!("  {}", detail.text));
         // A fault carries the step number of the affected node's last step, which may be lower than that
         // of the previous line. Print the time instead, so that step numbers never go backwards.
-        let location = match detail.at.step < latest_step {
+        let location = match detail.at.step < highest_step_shown {
             true => format!(" (at {})", whitewater_scenario::text::format_duration(detail.at.time)),
             false => format!(" (step {})", format_number(detail.at.step)),
         };
-        latest_step = latest_step.max(detail.at.step);
+        highest_step_shown = highest_step_shown.max(detail.at.step);
         output.add(Style::Dim, location).end_line();
     }
     output
@@ -120,9 +120,10 @@ pub(crate) fn violation_detail_lines(violation: &Finding, explanation: &Explanat
 /// Lists the unmet expectations of a run. If the cluster failed to recover, only that expectation
 /// is listed, because the stall also causes the other expectations to fail.
 pub(crate) fn unmet_expectation_lines(verdict: &Verdict) -> StyledText {
-    let has_stalled = verdict.unmet().any(|result| result.kind() == ExpectationKind::Recovery);
+    let failed_to_recover = verdict.unmet().any(|result| result.kind() == ExpectationKind::Recovery);
     let mut output = StyledText::new();
-    for result in verdict.unmet().filter(|result| !has_stalled || result.kind() == ExpectationKind::Recovery)
+    for result in
+        verdict.unmet().filter(|result| !failed_to_recover || result.kind() == ExpectationKind::Recovery)
     {
         output.append(detail_line(printable(&result.sentence())));
     }

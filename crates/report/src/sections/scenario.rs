@@ -26,8 +26,8 @@ pub enum Verbosity {
     /// Prints failures and one result line for each scenario.
     #[default]
     Normal,
-    /// Like `Normal`, when only one scenario runs. If the scenario fails, its result line is omitted,
-    /// because the failure section says the same.
+    /// `Normal` output for a command that runs a single scenario. If the scenario fails, its result
+    /// line is omitted, because the failure section repeats it.
     Alone,
     /// Also prints counters, metrics, randomly drawn parameters, expectations, unchecked properties and
     /// the digest (hash) of the runs.
@@ -142,7 +142,7 @@ fn expectation_label(expectation: &str) -> String {
 }
 
 /// Formats the verbose details of a scenario: the result of each expectation, the properties that
-/// were unobserved or waived, and the digest (hash) of the runs.
+/// were waived or had nothing to check, and the digest (hash) of the runs.
 fn expectation_lines(subject: &Subject, summary: &Summary) -> StyledText {
     let mut output = StyledText::new();
     let mut add_line = |text: String| _ = output.plain(format!("     {text}")).end_line();
@@ -163,9 +163,12 @@ fn expectation_lines(subject: &Subject, summary: &Summary) -> StyledText {
                         add_line(format!("{} in {}", expectation_label(name), pluralize(counts.met, "run")));
                     }
                     None => {
-                        let (met_runs, total_runs) =
+                        let (runs_meeting_expectation, total_runs) =
                             (format_number(counts.met), format_number(counts.met + counts.unmet));
-                        add_line(format!("{}: met in {met_runs} of {total_runs}", expectation_label(name)));
+                        add_line(format!(
+                            "{}: met in {runs_meeting_expectation} of {total_runs}",
+                            expectation_label(name)
+                        ));
                     }
                 }
             })

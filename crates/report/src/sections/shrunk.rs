@@ -76,8 +76,9 @@ pub(crate) fn seed_caption(
     explanation: &Explanation,
 ) -> StyledText {
     let last_step = explanation.lines.iter().map(|line| u64::from(line.at.step)).max().unwrap_or(0);
-    let (size_note, run_kind) = match step_counts {
-        // A stall is reported at the step where it began, but the run continues until its deadline.
+    let (shrink_note, original_or_shrunk) = match step_counts {
+        // A liveness failure is reported at the step where progress stopped, but the run continues until
+        // the recovery deadline, so the explanation can cite later steps.
         Some((_, after)) if last_step > after => {
             (format!(", shrunk; the failure begins at step {}", format_number(after)), "shrunk")
         }
@@ -94,9 +95,12 @@ pub(crate) fn seed_caption(
         }
         None => (String::new(), "original"),
     };
-    let steps_caption =
-        if explanation.lines.is_empty() { String::new() } else { format!(" Steps of the {run_kind} run:") };
-    detail_line(format!("Seed {seed}{size_note}.{steps_caption}"))
+    let steps_caption = if explanation.lines.is_empty() {
+        String::new()
+    } else {
+        format!(" Steps of the {original_or_shrunk} run:")
+    };
+    detail_line(format!("Seed {seed}{shrink_note}.{steps_caption}"))
 }
 
 /// Like [`seed_caption`], but takes the step counts from `scenario` if it is a saved, shrunk failing run.
@@ -158,7 +162,8 @@ struct ShrinkDocument<'a> {
     exit: u8,
 }
 
-/// The JSON form of a shrink result: the run's size before and after, and the required faults.
+/// The JSON form of a shrink result: the run's size before and after shrinking, and the faults
+/// without which the run does not fail.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct ShrinkSummaryJson {
     from: RunSizeJson,
@@ -166,7 +171,7 @@ pub(crate) struct ShrinkSummaryJson {
     needs: Vec<String>,
 }
 
-/// The size of a run, in JSON.
+/// The JSON form of a failing run's size, such as its numbers of steps, faults and nodes.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct RunSizeJson {
     steps: u32,

@@ -12,7 +12,7 @@ use whitewater_check::markers::Marker;
 #[doc(hidden)]
 pub use crate::compat::totals::*;
 
-/// The coverage markers that the `Total:` line counts, each with the noun that is printed for it.
+/// The notable events (coverage markers) that the `Total:` line counts, each with its printed noun.
 const TOTAL_LINE_EVENTS: [(Marker, &str); 4] = [
     (Marker::LeaderElected, "leader"),
     (Marker::Crashes, "crash"),
@@ -27,13 +27,13 @@ pub struct Tally {
     pub scenarios: usize,
     /// The number of scenarios that passed.
     pub held: usize,
-    /// Scenarios with an unexpected violation.
+    /// The number of scenarios in which a run unexpectedly violated a property.
     pub violated: usize,
-    /// Scenarios with an unmet expectation.
+    /// The number of scenarios that did not meet one of their `expect` assertions.
     pub unmet: usize,
     /// The number of nondeterministic scenarios, in which two runs of the same seed differed.
     pub differing: usize,
-    /// Scenarios that the system cannot run.
+    /// The number of scenarios that were skipped because the system under test does not support them.
     pub skipped: usize,
     /// The number of scenarios that were interrupted without having failed.
     pub unfinished: usize,
@@ -133,18 +133,18 @@ pub fn totals_text(totals: &Totals) -> StyledText {
     );
     total_line_counts.push(pluralize(totals.faults, "fault"));
     total_line_counts.push(pluralize(totals.steps, "step"));
-    let other_markers = totals.markers.iter().filter(|(coverage_marker, _)| {
+    let other_event_counts = totals.markers.iter().filter(|(coverage_marker, _)| {
         !TOTAL_LINE_EVENTS.iter().any(|(total_line_event, _)| total_line_event == coverage_marker)
     });
     let mut output = labeled_list("Total:   ", total_line_counts);
     output.append(fault_counts_line("Faults:  ", totals));
     output.append(labeled_list(
         "Markers: ",
-        other_markers
+        other_event_counts
             .filter(|(_, count)| *count > 0)
             .map(|(coverage_marker, count)| format!("{coverage_marker} {}", format_number(count))),
     ));
-    output.append(marker_coverage_line(totals)).append(liveness_summary(totals));
+    output.append(event_coverage_line(totals)).append(liveness_summary(totals));
     output
 }
 
@@ -158,18 +158,19 @@ pub(crate) fn fault_counts_line(label: &str, totals: &Totals) -> StyledText {
     )
 }
 
-/// Formats a line that lists the coverage markers that no run reached, or says that all were reached.
-fn marker_coverage_line(totals: &Totals) -> StyledText {
-    let unreached_markers: Vec<String> = totals
+/// Formats a line that lists the notable events (coverage markers) that occurred in no run, or
+/// says that all of them occurred.
+fn event_coverage_line(totals: &Totals) -> StyledText {
+    let unreached_events: Vec<String> = totals
         .markers
         .iter()
         .filter(|(_, count)| *count == 0)
         .map(|(coverage_marker, _)| coverage_marker.to_string())
         .collect();
     let mut output = StyledText::new();
-    match unreached_markers.is_empty() {
+    match unreached_events.is_empty() {
         true => output.add(Style::Good, format!("All {} markers reached", Marker::COUNT)).end_line(),
-        false => output.append(labeled_list("Never reached: ", unreached_markers)),
+        false => output.append(labeled_list("Never reached: ", unreached_events)),
     };
     output
 }
@@ -234,7 +235,7 @@ mod tests {
     fn coverage_line_says_when_all_coverage_markers_were_reached() {
         let mut totals = Totals { runs: 1, ..Totals::default() };
         Marker::ALL.into_iter().for_each(|coverage_marker| totals.markers.add(coverage_marker));
-        assert_eq!(marker_coverage_line(&totals).to_string(), "All 22 markers reached\n");
+        assert_eq!(event_coverage_line(&totals).to_string(), "All 22 markers reached\n");
     }
 
     #[test]

@@ -35,7 +35,7 @@ pub enum Wrap {
     Words,
     /// The span is never broken, so that the user can copy it as one line.
     Whole,
-    /// The span is optional, and is truncated or omitted if the line is too long.
+    /// The span is nonessential, so the printer truncates or omits it if the line is too long.
     Spare,
     /// The span is a soft line break with indentation. It is printed as a space if the line has room.
     Soft,

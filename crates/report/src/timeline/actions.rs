@@ -30,8 +30,9 @@ pub(crate) fn describe_action(action_number: u32, timeline: &[TimelineEntry], ta
     text
 }
 
-/// Returns the bitmask of the nodes affected by the timeline action recorded at `record_index`.
-/// An action's effects are recorded just before the action, with the same timestamp.
+/// Returns the bitmask of the nodes affected by the scripted action at trace index `record_index`.
+/// The simulator traces an action's effects, such as a crash, just before the action itself and
+/// with the same timestamp.
 pub(crate) fn target_node_mask(records: &[Record], record_index: usize, timeline: &[TimelineEntry]) -> u64 {
     let action_record = &records[record_index];
     let Some(action) = timeline_action(action_record, timeline) else { return 0 };
@@ -49,9 +50,9 @@ fn timeline_action<'a>(record: &Record, timeline: &'a [TimelineEntry]) -> Option
     timeline.get((action_number as usize).checked_sub(1)?).map(|timeline_entry| &timeline_entry.act)
 }
 
-/// Returns true if the record at `record_index` is an effect of the next timeline action, whose description
-/// therefore already covers the record.
-pub(crate) fn is_described_by_action(
+/// Returns true if the trace record at `record_index` is an effect, such as a partition, of the
+/// next scripted action. The action's description covers such a record, so callers can omit it.
+pub(crate) fn is_effect_of_action(
     records: &[Record],
     record_index: usize,
     timeline: &[TimelineEntry],
@@ -70,14 +71,14 @@ pub(crate) fn is_described_by_action(
 /// Returns the bitset of the nodes that `record` affects, if `action` could have caused that record.
 fn affected_node_mask(action: &Action, record: &Record) -> Option<u64> {
     if let TraceEvent::Partitioned { partition } = record.event() {
-        let has_target = matches!(
+        let partition_names_nodes = matches!(
             action,
             Action::Isolate(..)
                 | Action::Flap(..)
                 | Action::Bridge(_)
                 | Action::Traffic(TrafficAction::Halve)
         );
-        return has_target.then_some(partition.nodes);
+        return partition_names_nodes.then_some(partition.nodes);
     }
     if let Action::Administer(..) = action {
         let is_admin_request = matches!(

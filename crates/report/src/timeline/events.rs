@@ -5,7 +5,7 @@ use crate::encoding::big_numbers::{DecimalString, Digest};
 use crate::encoding::tagged::{TaggedLine, json_line};
 use crate::subject::Subject;
 use crate::timeline::event_fields::{EventFields, event_name_and_fields};
-use crate::timeline::node_states::{NodeStateIndex, StateFields};
+use crate::timeline::node_states::{StateFieldLookup, StateFields};
 use crate::timeline::trace::{describe_record_at, is_cluster_wide};
 use serde::Serialize;
 use whitewater_campaign::recording::Recording;
@@ -23,7 +23,7 @@ const JSON_FORMAT_NAME: &str = "whitewater/events";
 /// The value of the `version` field in the header line of a JSON trace.
 const JSON_FORMAT_VERSION: u32 = 1;
 
-/// The fields that identify the run.
+/// The first line of a JSON trace, which identifies the run.
 #[derive(Debug, Serialize)]
 pub(crate) struct RunHeader<'a> {
     scenario: &'a str,
@@ -64,7 +64,7 @@ struct EventJson {
     log_lines: Vec<String>,
 }
 
-/// The header line of a trace whose events include node state.
+/// The first line of a JSON trace whose events also include each node's Raft state.
 #[derive(Debug, Serialize)]
 struct StateTraceHeader<'a> {
     #[serde(flatten)]
@@ -112,7 +112,7 @@ pub fn lines_with_state<'a>(
     verdict: &'a Verdict,
     recording: &'a Recording,
 ) -> impl Iterator<Item = String> + use<'a> {
-    let state_index = NodeStateIndex::from_recording(recording);
+    let state_index = StateFieldLookup::from_recording(recording);
     let header_fields = StateTraceHeader {
         run: RunHeader::from_verdict(verdict),
         not_observed: state_index.unreported_fields(),

@@ -47,24 +47,27 @@ impl TraceExcerpt {
         let involved_node_mask = locations.iter().fold(0, |mask, location| mask | location.node.bit());
         let is_in_violating_step = |index: &usize| violating_steps.contains(&records[*index].step);
         let violating_record_indexes: Vec<usize> = (0..records.len()).filter(is_in_violating_step).collect();
-        let max_lines = MAX_EXCERPT_LINES.saturating_sub(violating_record_indexes.len());
+        let max_context_lines = MAX_EXCERPT_LINES.saturating_sub(violating_record_indexes.len());
         let violation_time = violation.map_or(Nanos::MAX, |violation| violation.at.time);
         let earlier_records = &records[..records.partition_point(|record| record.time <= violation_time)];
-        let is_relevant = |index: &usize| {
+        let is_context_record = |index: &usize| {
             earlier_records[*index].what != RecordKind::Requested && !is_in_violating_step(index)
         };
-        let candidate_indexes: Vec<usize> =
-            short_trace_indexes(earlier_records).filter(is_relevant).collect();
-        let is_involved =
+        let context_indexes: Vec<usize> =
+            short_trace_indexes(earlier_records).filter(is_context_record).collect();
+        let concerns_involved_node =
             |record: &Record| is_cluster_wide(record.what) || record.node.bit() & involved_node_mask != 0;
-        let involved_indexes: Vec<usize> =
-            candidate_indexes.iter().copied().filter(|&index| is_involved(&earlier_records[index])).collect();
+        let involved_indexes: Vec<usize> = context_indexes
+            .iter()
+            .copied()
+            .filter(|&index| concerns_involved_node(&earlier_records[index]))
+            .collect();
         let only_involved_nodes =
-            involved_indexes.len() >= max_lines && involved_indexes.len() < candidate_indexes.len();
-        let shown_indexes = if only_involved_nodes { involved_indexes } else { candidate_indexes };
+            involved_indexes.len() >= max_context_lines && involved_indexes.len() < context_indexes.len();
+        let shown_indexes = if only_involved_nodes { involved_indexes } else { context_indexes };
         Self {
             violating_step_lines: violating_record_indexes.iter().flat_map(lines_of_record).collect(),
-            preceding_lines: shown_indexes[shown_indexes.len().saturating_sub(max_lines)..]
+            preceding_lines: shown_indexes[shown_indexes.len().saturating_sub(max_context_lines)..]
                 .iter()
                 .flat_map(lines_of_record)
                 .collect(),
@@ -83,9 +86,9 @@ fn violation_locations(violation: &Finding) -> impl Iterator<Item = At> {
 pub(crate) fn last_log_lines(records: &[Record], log: &NodeLog, violation: &Finding) -> Vec<String> {
     let quoted_lines: Vec<&str> =
         violation.facts.iter().flat_map(|detail| detail.text.lines()).map(str::trim).collect();
-    let is_unquoted =
+    let is_not_already_shown =
         |line: &&LogLine| line.at.node == violation.at.node && !quoted_lines.contains(&line.text.trim());
-    let lines: Vec<&LogLine> = log.lines().filter(is_unquoted).collect();
+    let lines: Vec<&LogLine> = log.lines().filter(is_not_already_shown).collect();
     let last_lines = lines[lines.len().saturating_sub(MAX_PANIC_LOG_LINES)..].iter();
     last_lines
         .filter_map(|line| Some(format_trace_line(records.get(line.record)?, &format_log_message(line))))

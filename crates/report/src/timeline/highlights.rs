@@ -53,8 +53,8 @@ pub(crate) fn select_key_events(records: &[Record], timeline: &[TimelineEntry]) 
     events
 }
 
-/// Wraps the election events in an `Explanation`. The HTML viewer draws the votes of the elections
-/// that an explanation mentions.
+/// Builds an `Explanation` with one line per leader election in `events`. This makes the HTML
+/// viewer draw the votes, which it does only for elections that an explanation mentions.
 pub(crate) fn elections_as_explanation(records: &[Record], events: &[KeyEvent]) -> Explanation {
     let election_events =
         events.iter().filter(|event| matches!(records[event.record_index].what, RecordKind::Became(_)));

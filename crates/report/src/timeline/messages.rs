@@ -58,7 +58,7 @@ pub fn message_trips(trace: &IndexedTrace) -> Vec<MessageTrip> {
         let is_duplicate = previous_send_index.replace(send_index) == Some(send_index);
         let (end_index, delivery) = match arrival_index {
             Some(end_index) => (end_index, Delivery::Arrived),
-            None => dropped_messages.take_outcome(records, send_index),
+            None => dropped_messages.take_drop_outcome(records, send_index),
         };
         trips.push(MessageTrip {
             sent: send_index,
@@ -97,8 +97,9 @@ impl DroppedMessages {
         Self(dropped_messages)
     }
 
-    /// Returns the end index and outcome of the undelivered message sent at trace index `send_index`.
-    fn take_outcome(&mut self, records: &[Record], send_index: usize) -> (usize, Delivery) {
+    /// Finds why the message sent at trace index `send_index` was not delivered. Returns the trace
+    /// index at which the message was dropped (or `send_index` if there is none), and the reason.
+    fn take_drop_outcome(&mut self, records: &[Record], send_index: usize) -> (usize, Delivery) {
         let record = &records[send_index];
         #[expect(clippy::wildcard_enum_match_arm, reason = "all other messages are still on their way")]
         match record.what {
@@ -108,8 +109,8 @@ impl DroppedMessages {
             record_kind => {
                 let kind = sent_kind(record_kind).map_or(Kind::Other, |(kind, _)| kind);
                 let key = (record.step, record.node, record.peer, kind, record.term);
-                let drop_info = self.0.get_mut(&key).and_then(VecDeque::pop_front);
-                drop_info.unwrap_or((send_index, Delivery::Flying))
+                let drop_index_and_cause = self.0.get_mut(&key).and_then(VecDeque::pop_front);
+                drop_index_and_cause.unwrap_or((send_index, Delivery::Flying))
             }
         }
     }

@@ -16,7 +16,8 @@ use whitewater_sim::contents::RecordContent;
 use whitewater_sim::contract_types::HardState;
 use whitewater_sim::trace::{Record, RecordKind};
 
-/// The state fields of an event. Fields that were not observed are omitted.
+/// The Raft state (term, vote, log and commit index) added to one event of a JSON trace. Fields
+/// that the system under test did not report are omitted.
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct StateFields {
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -89,7 +90,7 @@ impl LogEntryJson {
 
 /// Looks up the Raft state fields of any event of a run by the event's trace index.
 #[derive(Debug)]
-pub(crate) struct NodeStateIndex<'a> {
+pub(crate) struct StateFieldLookup<'a> {
     recording: &'a Recording,
     /// The node's state after each step, keyed by the trace index of the step's last record.
     state_after_step: BTreeMap<usize, NodeStateJson>,
@@ -97,9 +98,9 @@ pub(crate) struct NodeStateIndex<'a> {
     truncated_entries: BTreeMap<usize, Vec<LogEntryJson>>,
 }
 
-/// A node's state as reconstructed so far from the recording.
+/// One node's term, vote and log, rebuilt by replaying the run's recorded changes in order.
 #[derive(Clone, Default)]
-struct NodeTracker {
+struct ReconstructedNode {
     incarnation: u32,
     hard_state: HardState,
     /// The number of recorded log changes that have been applied to `log`.
@@ -108,14 +109,14 @@ struct NodeTracker {
     last_state: Option<NodeStateJson>,
 }
 
-impl<'a> NodeStateIndex<'a> {
+impl<'a> StateFieldLookup<'a> {
     pub(crate) fn from_recording(recording: &'a Recording) -> Self {
         let mut state_index =
             Self { recording, state_after_step: BTreeMap::new(), truncated_entries: BTreeMap::new() };
-        let mut trackers = vec![NodeTracker::default(); usize::from(recording.nodes())];
+        let mut trackers = vec![ReconstructedNode::default(); usize::from(recording.nodes())];
         let mut record_count = 0;
-        for (point_index, point_info) in recording.moments().iter().enumerate() {
-            for index in record_count..point_info.noted {
+        for (boundary_index, step_boundary) in recording.moments().iter().enumerate() {
+            for index in record_count..step_boundary.noted {
                 if let Some(RecordContent { hard_state: Some(hard_state), .. }) = recording.content(index) {
                     trackers[state_index.record_at(index).node.slot()].hard_state = *hard_state;
                 }
@@ -124,18 +125,18 @@ impl<'a> NodeStateIndex<'a> {
             // instead. In that case, take the step and node from the first trace record.
             let first_step =
                 || state_index.recording.trace().records().first().map(|record| (record.step, record.node));
-            let ended_step = point_info.ended.and_then(|step_and_node| {
+            let ended_step = step_boundary.ended.and_then(|step_and_node| {
                 if step_and_node.0 > 0 { Some(step_and_node) } else { first_step() }
             });
             if let Some((step, node)) = ended_step {
                 state_index.add_state_after_step(
                     (step, node),
-                    point_index,
-                    point_info.noted,
+                    boundary_index,
+                    step_boundary.noted,
                     &mut trackers[node.slot()],
                 );
             }
-            record_count = point_info.noted;
+            record_count = step_boundary.noted;
         }
         state_index
     }
@@ -148,19 +149,19 @@ impl<'a> NodeStateIndex<'a> {
     fn add_state_after_step(
         &mut self,
         (step, node): (u32, NodeId),
-        point_index: Moment,
+        boundary_index: Moment,
         record_count: usize,
-        tracker: &mut NodeTracker,
+        tracker: &mut ReconstructedNode,
     ) {
         let is_in_step = |&index: &usize| {
             let record = self.record_at(index);
             record.step == step && record.node == node && !is_cluster_wide(record.what)
         };
         let Some(index) = (0..record_count).rev().find(is_in_step) else { return };
-        let node_state = self.recording.state(node, point_index);
+        let node_state = self.recording.state(node, boundary_index);
         let has_restarted = std::mem::replace(&mut tracker.incarnation, node_state.life) != node_state.life;
         let (first_changed_index, removed_entries) =
-            tracker.apply_log_changes(self.recording, node, point_index);
+            tracker.apply_log_changes(self.recording, node, boundary_index);
         let log_from = if has_restarted { Some(1) } else { first_changed_index };
         let log_from = log_from.map(|first_index| first_index.max(node_state.covered + 1));
         let vote = tracker.hard_state.vote.filter(|_| tracker.hard_state.term == node_state.term);
@@ -197,7 +198,7 @@ impl<'a> NodeStateIndex<'a> {
         let (record, content) = (self.record_at(index), self.recording.content(index));
         let hard_state = content.and_then(|content| content.hard_state);
         let written_suffix = content.and_then(|content| content.suffix.as_ref());
-        let carried_entries = content.and_then(|content| content.carries.as_deref());
+        let message_entries = content.and_then(|content| content.carries.as_deref());
         StateFields {
             current_term: hard_state
                 .filter(|_| record.what == RecordKind::WroteSnapshot)
@@ -207,7 +208,7 @@ impl<'a> NodeStateIndex<'a> {
             log_from: written_suffix.map(|(first_index, _)| *first_index),
             log: written_suffix
                 .map(|(_, entries)| entries.as_slice())
-                .or(carried_entries)
+                .or(message_entries)
                 .map(LogEntryJson::from_entries),
             removed: self.truncated_entries.get(&index).cloned(),
             after: self.state_after_step.get(&index).cloned(),
@@ -235,27 +236,29 @@ impl<'a> NodeStateIndex<'a> {
     }
 }
 
-impl NodeTracker {
-    /// Applies the node's recorded log changes up to the recording point `point_index`. Returns the lowest log
-    /// index that changed, and the entries that the log held from that index on before the changes.
+impl ReconstructedNode {
+    /// Updates `log` with the node's recorded log changes up to the step boundary `boundary_index`.
+    /// Returns the lowest log index that changed, and the entries that the log held from that index on
+    /// before the changes.
     fn apply_log_changes(
         &mut self,
         recording: &Recording,
         node: NodeId,
-        point_index: Moment,
+        boundary_index: Moment,
     ) -> (Option<Index>, Vec<LogEntryJson>) {
-        let pending_changes = &recording.history(node).memory.changes[self.applied_log_changes..];
-        let changes_to_apply = pending_changes.partition_point(|log_change| log_change.moment <= point_index);
+        let unapplied_changes = &recording.history(node).memory.changes[self.applied_log_changes..];
+        let due_change_count =
+            unapplied_changes.partition_point(|log_change| log_change.moment <= boundary_index);
         let first_changed_index =
-            pending_changes[..changes_to_apply].iter().map(|log_change| log_change.from).min();
+            unapplied_changes[..due_change_count].iter().map(|log_change| log_change.from).min();
         let removed_entries = first_changed_index.map_or(Vec::new(), |first_index| {
             LogEntryJson::from_entries(self.log.get(first_index as usize - 1..).unwrap_or_default())
         });
-        for log_change in &pending_changes[..changes_to_apply] {
+        for log_change in &unapplied_changes[..due_change_count] {
             self.log.truncate(log_change.from as usize - 1);
             self.log.extend_from_slice(&log_change.entries);
         }
-        self.applied_log_changes += changes_to_apply;
+        self.applied_log_changes += due_change_count;
         (first_changed_index, removed_entries)
     }
 }

@@ -16,7 +16,7 @@ use whitewater_sim::verdict::Verdict;
 #[doc(hidden)]
 pub use crate::compat::slice::*;
 
-/// The number of causal predecessors of each step that the diagram includes.
+/// How many steps back the diagram follows the chain of causes from each step that it shows.
 pub(crate) const MAX_CAUSE_DEPTH: usize = 2;
 
 /// Returns the numbers of the steps that a diagram of the violation shows. Empty if the run has no
@@ -52,11 +52,11 @@ pub fn relevant_steps(recording: &Recording, verdict: &Verdict, explanation: &Ex
 #[must_use]
 pub fn relevant_messages(recording: &Recording, steps: &BTreeSet<u32>) -> Vec<MessageTrip> {
     let records = recording.trace().records();
-    let is_selected = |index: usize| steps.contains(&records[index].step);
+    let is_in_drawn_step = |index: usize| steps.contains(&records[index].step);
     let mut messages = message_trips(recording.trace());
     messages.retain(|trip| {
-        let is_end_selected = trip.fate != Delivery::Arrived || is_selected(trip.end);
-        is_selected(trip.sent) && is_end_selected && trip.fate != Delivery::Flying
+        let is_lost_or_receipt_drawn = trip.fate != Delivery::Arrived || is_in_drawn_step(trip.end);
+        is_in_drawn_step(trip.sent) && is_lost_or_receipt_drawn && trip.fate != Delivery::Flying
     });
     messages
 }
@@ -109,7 +109,7 @@ pub(crate) fn add_step_with_causes(
 
 /// Returns the node and term of each leader election that the explanation mentions.
 fn elected_leaders(recording: &Recording, explanation: &Explanation) -> BTreeSet<(NodeId, u32)> {
-    let is_explained_election = |record: &&Record| {
+    let is_mentioned_election = |record: &&Record| {
         let is_same_step = |line: &Line| line.at.step == record.step && line.at.node == record.node;
         record.what == RecordKind::Became(Role::Leader) && explanation.lines.iter().any(is_same_step)
     };
@@ -117,7 +117,7 @@ fn elected_leaders(recording: &Recording, explanation: &Explanation) -> BTreeSet
         .trace()
         .records()
         .iter()
-        .filter(is_explained_election)
+        .filter(is_mentioned_election)
         .map(|record| (record.node, record.term))
         .collect()
 }

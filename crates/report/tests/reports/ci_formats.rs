@@ -431,9 +431,9 @@ fn markdown_over_size_limit_drops_scenario_rows_but_keeps_failures() {
     );
     assert_eq!(assert_tables_are_rectangular(&text).len(), 4);
     let offset_of = |needle: &str| text.find(needle).unwrap_or_else(|| panic!("{needle} is missing"));
-    let expected_order =
+    let expected_section_order =
         ["Failures", "whitewater run scenarios/bad.json", "| FAIL | bad |", "| PART | held-0-"];
-    assert!(expected_order.map(offset_of).is_sorted(), "{}", &text[..2_000]);
+    assert!(expected_section_order.map(offset_of).is_sorted(), "{}", &text[..2_000]);
     let shown_rows = text.matches("| PART |").count() + 1;
     let omitted_note =
         format!("\nand {} more scenarios\n", format_number((scenarios.len() - shown_rows) as u64));
@@ -485,7 +485,7 @@ fn campaign_json_lines_contain_format_version_and_run_results() {
 }
 
 #[test]
-fn github_annotations_report_failures_that_belong_to_no_failure_group() {
+fn github_annotations_include_failures_that_were_not_grouped() {
     let seeds = seed_range("1..2");
     let scenarios = [(
         test_subject("a", seeds),

@@ -24,7 +24,7 @@ pub(crate) fn test_subject(name: &str, seeds: SeedRange) -> Subject {
     Subject { name: name.to_owned(), file, scenario, seeds, fixed: false, asked: options }
 }
 
-pub(crate) fn location_at(time_ms: u64, step: u32) -> At {
+pub(crate) fn event_location(time_ms: u64, step: u32) -> At {
     At { time: time_ms * 1_000_000, step, node: NodeId(4) }
 }
 
@@ -73,14 +73,14 @@ pub(crate) fn passing_verdict(seed: u64) -> Verdict {
 
 pub(crate) fn violated_verdict(seed: u64) -> Verdict {
     let violation_details = vec![
-        Fact::new(location_at(1_907, 61), "n1 applied [2] c1#1 (term 1)"),
-        Fact::new(location_at(2_318, 87), "n5 applied [2] c2#1 (term 2)"),
+        Fact::new(event_location(1_907, 61), "n1 applied [2] c1#1 (term 1)"),
+        Fact::new(event_location(2_318, 87), "n5 applied [2] c2#1 (term 2)"),
     ];
     let invariant_violation = Finding {
         property: Property::CommittedByTheRule,
-        at: location_at(1_900, 61),
+        at: event_location(1_900, 61),
         facts: vec![Fact::new(
-            location_at(1_900, 61),
+            event_location(1_900, 61),
             "n1 led term 3 and committed [2] of term 1 by counting",
         )],
     };
@@ -89,7 +89,7 @@ pub(crate) fn violated_verdict(seed: u64) -> Verdict {
     Verdict {
         violation: Some(Finding {
             property: Property::StateMachineSafety,
-            at: location_at(2_318, 87),
+            at: event_location(2_318, 87),
             facts: violation_details,
         }),
         early: vec![InvariantViolation { finding: invariant_violation, count: 3 }],

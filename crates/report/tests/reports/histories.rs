@@ -2,8 +2,8 @@
 
 use whitewater_report::history_import::{CheckResult, ImportedHistory, Report};
 
-/// The limit on the linearizability checker's search work for one history.
-const CHECKER_BUDGET: u64 = 100_000;
+/// The maximum number of search steps that the linearizability checker may take per key.
+const MAX_SEARCH_STEPS: u64 = 100_000;
 const PASSED_RESULT_JSON: &str = r#""result":"held""#;
 const FAILED_RESULT_JSON: &str = r#""result":"violated""#;
 const EMPTY_RESULT_JSON: &str = r#""result":"empty""#;
@@ -14,8 +14,8 @@ fn check_history(text: &str) -> String {
         Ok(history) => Report {
             file: "",
             history: &history,
-            judged: &history.check(CHECKER_BUDGET),
-            budget: CHECKER_BUDGET,
+            judged: &history.check(MAX_SEARCH_STEPS),
+            budget: MAX_SEARCH_STEPS,
         }
         .line(0),
         Err(error) => error.message,
@@ -250,7 +250,7 @@ fn corrupted_history_is_checked_or_rejected_with_a_valid_line_number() {
             for text in corrupted_texts.iter().map(String::as_str).chain([before]) {
                 match ImportedHistory::read(text) {
                     Ok(history) => {
-                        assert!(!matches!(history.check(CHECKER_BUDGET), CheckResult::Undecided { .. }))
+                        assert!(!matches!(history.check(MAX_SEARCH_STEPS), CheckResult::Undecided { .. }))
                     }
                     Err(error) => assert!(error.place.line <= text.lines().count() + 1, "{text}"),
                 }
@@ -268,8 +268,8 @@ fn shortened_linearizability_report_still_shows_the_offending_operation() {
     let output = Report {
         file: "",
         history: &history,
-        judged: &history.check(CHECKER_BUDGET),
-        budget: CHECKER_BUDGET,
+        judged: &history.check(MAX_SEARCH_STEPS),
+        budget: MAX_SEARCH_STEPS,
     }
     .render();
     let text: String = output.spans().map(|(_, text)| text).collect();

@@ -1,5 +1,5 @@
-//! Tests of the report of `whitewater replay`. They use fixtures, because real runs rarely diverge
-//! from their recording in the ways that are tested here.
+//! Tests of the report of `whitewater replay`. They use fixtures, because a real replay rarely
+//! diverges from the saved run in the ways that are tested here.
 
 use crate::fixtures::{summary_of_runs, test_subject, violated_verdict};
 use serde_json::Value;

@@ -1,7 +1,7 @@
 //! Tests of the text and JSON reports, using hard-coded run results instead of real simulations.
 
 use crate::fixtures::{
-    location_at, passing_verdict, summary_of_runs, summary_with_election_bound, test_subject,
+    event_location, passing_verdict, summary_of_runs, summary_with_election_bound, test_subject,
     unmet_expectation_verdict, verdict_with_elections, violated_verdict,
 };
 use serde_json::Value;
@@ -24,18 +24,24 @@ use whitewater_sim::verdict::{ExpectationResult, RecoveryOutcome, Verdict};
 fn scenario_result_lines_are_aligned_in_columns() {
     let single_seed = SeedRange::single(1);
     let many_seeds = SeedRange::new(1, 500).unwrap();
-    let (short_named, long_named) =
+    let (short_name_subject, long_name_subject) =
         (test_subject("a", single_seed), test_subject("election/first-leader", many_seeds));
-    let columns = Columns::of([&short_named, &long_named]);
-    let passed_line =
-        columns.line(&short_named, &summary_of_runs(single_seed, vec![passing_verdict(1)])).to_string();
+    let columns = Columns::of([&short_name_subject, &long_name_subject]);
+    let passed_line = columns
+        .line(&short_name_subject, &summary_of_runs(single_seed, vec![passing_verdict(1)]))
+        .to_string();
     let failed_summary = summary_of_runs(many_seeds, vec![violated_verdict(3), passing_verdict(4)]);
-    let failed_line = columns.line(&long_named, &failed_summary).to_string();
+    let failed_line = columns.line(&long_name_subject, &failed_summary).to_string();
     assert_eq!(passed_line, "PASS a                      seed 1\n");
     assert_eq!(failed_line, "FAIL election/first-leader  seeds 1..500  failed in 1 of 2 runs\n");
-    let verbose_text =
-        scenario_section(&long_named, &failed_summary, columns, TraceMode::Nothing, Verbosity::Verbose)
-            .to_string();
+    let verbose_text = scenario_section(
+        &long_name_subject,
+        &failed_summary,
+        columns,
+        TraceMode::Nothing,
+        Verbosity::Verbose,
+    )
+    .to_string();
     let counters_line = "     5 nodes, 4,620 steps, 2 leaders, 0 faults, 824 client commands\n";
     assert!(verbose_text.starts_with(&(failed_line + counters_line)), "{verbose_text}");
 }
@@ -134,7 +140,7 @@ fn trace_excerpt_includes_violating_steps_from_early_in_the_run() {
     ];
     failed_run.trace.extend((1_000..1_060).map(|step| trace_record(step, 4, RecordKind::Applied)));
     failed_run.trace.extend((1_060..1_100).map(|step| trace_record(step, 4, RecordKind::Requested)));
-    failed_run.violation.as_mut().unwrap().at = location_at(2_000, 1_059);
+    failed_run.violation.as_mut().unwrap().at = event_location(2_000, 1_059);
     let (text, sections) = trace_sections(failed_run);
     assert!(text.contains("0.061000s      61  n5   -> n1  RequestVote reply term 1"), "{text}");
     assert!(text.contains("0.061000s      61  n5   waits for fsync"), "{text}");
@@ -144,12 +150,12 @@ fn trace_excerpt_includes_violating_steps_from_early_in_the_run() {
 
 #[test]
 fn trace_excerpt_prefers_nodes_involved_in_the_violation() {
-    let fill_trace = |failed_run: &mut Verdict, involved_node_period: u32| {
+    let fill_trace = |failed_run: &mut Verdict, involved_every_nth_step: u32| {
         failed_run.trace = (100..200)
             .map(|step| {
                 trace_record(
                     step,
-                    if step.is_multiple_of(involved_node_period) { 4 } else { 2 },
+                    if step.is_multiple_of(involved_every_nth_step) { 4 } else { 2 },
                     RecordKind::Applied,
                 )
             })
@@ -208,7 +214,7 @@ fn unmet_expectations_are_listed_unless_a_violation_ended_the_run() {
 }
 
 #[test]
-fn reachability_expectation_that_no_seed_meets_is_reported_as_failure() {
+fn sometimes_expectation_that_no_seed_meets_is_reported_as_failure() {
     let seeds = SeedRange::new(1, 2).unwrap();
     let verdict_with_unmet_sometimes = |seed| {
         let name = "sometimes truncated".to_owned();
@@ -238,9 +244,9 @@ FAIL expectation over all seeds not met, 2 runs
 fn median_election_time_above_its_limit_is_reported_as_failure() {
     let seeds = SeedRange::new(1, 2).unwrap();
     let verdicts = || vec![verdict_with_elections(1, &[100, 200]), verdict_with_elections(2, &[300])];
-    let exceeded_summary = summary_with_election_bound(seeds, Bound::AtMost(150_000_000), verdicts());
+    let over_limit_summary = summary_with_election_bound(seeds, Bound::AtMost(150_000_000), verdicts());
     let text =
-        failure_sections(&test_subject("swarm", seeds), &exceeded_summary, TraceMode::Nothing).to_string();
+        failure_sections(&test_subject("swarm", seeds), &over_limit_summary, TraceMode::Nothing).to_string();
     let expected = "
 FAIL expectation over all seeds not met, 2 runs
   expected election time p50 at most 150.0ms, measured 201.3ms (samples: 3)
@@ -249,7 +255,7 @@ FAIL expectation over all seeds not met, 2 runs
 ";
     assert_eq!(text, expected);
     let subject = test_subject("swarm", seeds);
-    let line = Columns::of([&subject]).line(&subject, &exceeded_summary).to_string();
+    let line = Columns::of([&subject]).line(&subject, &over_limit_summary).to_string();
     assert_eq!(line, "FAIL swarm  seeds 1..2  expectation over all seeds not met\n");
     let within_bound_summary = summary_with_election_bound(seeds, Bound::AtMost(250_000_000), verdicts());
     assert!(failure_sections(&subject, &within_bound_summary, TraceMode::Nothing).is_empty());
@@ -390,7 +396,7 @@ fn json_report_includes_election_time_statistics_and_limit_check() {
 }
 
 #[test]
-fn cross_seed_expectation_is_null_in_json_until_all_runs_finish() {
+fn expectation_over_all_seeds_is_null_in_json_until_all_runs_finish() {
     let expectation_result = |seed_range: &str, met_per_run: &[bool], is_cross_seed| {
         let seeds: SeedRange = seed_range.parse().unwrap();
         let to_verdict = |(seed, &passed): (u64, &bool)| {

@@ -116,19 +116,19 @@ fn planted_bug_tables_show_seeds_to_detection_and_shrunk_run_sizes() {
 }
 
 #[test]
-fn root_cause_accuracy_counts_appear_in_table_markdown_and_json() {
-    let blame_counts = |causes_found, false_blames| {
-        Some(BlameCheckTotals { told: 25, named: causes_found, false_accusations: false_blames })
+fn reports_show_how_often_explanations_found_the_root_cause() {
+    let root_cause_counts = |correct_root_causes, false_blames| {
+        Some(BlameCheckTotals { told: 25, named: correct_root_causes, false_accusations: false_blames })
     };
-    let with_blame = |(result, counts): (BugResult, Option<BlameCheckTotals>)| CheckedBugResult {
+    let with_root_cause_counts = |(result, counts): (BugResult, Option<BlameCheckTotals>)| CheckedBugResult {
         hunted: result,
         stories: counts,
         untried: 0,
     };
     let rows: Vec<_> = sample_results()
         .into_iter()
-        .zip([blame_counts(24, 0), None, blame_counts(25, 1), blame_counts(0, 3)])
-        .map(with_blame)
+        .zip([root_cause_counts(24, 0), None, root_cause_counts(25, 1), root_cause_counts(0, 3)])
+        .map(with_root_cause_counts)
         .collect();
     let text = table(&rows).to_string();
     let lines: Vec<&str> = text.lines().skip_while(|line| !line.contains("explained")).collect();
@@ -149,13 +149,13 @@ fn root_cause_accuracy_counts_appear_in_table_markdown_and_json() {
     );
     let json: Value =
         serde_json::from_str(&document(&rows, "whitewater zoo", (2, 1_000), 1)).expect("it is one document");
-    let blame_counts_of = |row: usize| json["bugs"][row]["stories"].clone();
-    assert_eq!(blame_counts_of(0), json!({ "told": 25, "named": 24, "false_accusations": 0 }));
-    assert_eq!(blame_counts_of(1), Value::Null);
+    let root_cause_counts_of = |row: usize| json["bugs"][row]["stories"].clone();
+    assert_eq!(root_cause_counts_of(0), json!({ "told": 25, "named": 24, "false_accusations": 0 }));
+    assert_eq!(root_cause_counts_of(1), Value::Null);
 }
 
 #[test]
-fn untriggered_bug_is_distinguished_from_missed_bug() {
+fn report_says_when_an_undetected_bug_was_never_triggered() {
     let missed_bug = sample_results().swap_remove(2);
     let row = CheckedBugResult { hunted: missed_bug, stories: None, untried: 1 };
     let text = table(std::slice::from_ref(&row)).to_string();
@@ -201,7 +201,7 @@ fn planted_bug_markdown_shows_a_dash_for_missing_values() {
 }
 
 #[test]
-fn planted_bug_markdown_notes_bugs_with_fewer_campaigns_than_requested() {
+fn markdown_notes_planted_bugs_that_ran_fewer_campaigns_than_requested() {
     let markdown_for =
         |campaign_count| markdown(&sample_results(), "whitewater zoo", (campaign_count, 1_000));
     assert!(markdown_for(2).contains("covers 3 bugs: 2 found by every campaign"));

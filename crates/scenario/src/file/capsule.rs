@@ -87,7 +87,7 @@ impl RecordedFailure {
     #[must_use]
     pub fn is_unmet_expectation(&self) -> bool {
         self.property == Property::Progress
-            && self.facts.iter().any(|evidence_line| evidence_line.starts_with(Self::EXPECTATION_PREFIX))
+            && self.facts.iter().any(|failure_detail| failure_detail.starts_with(Self::EXPECTATION_PREFIX))
     }
 
     /// Serializes the failure as the `found` field of a capsule (a saved failing run).
@@ -110,7 +110,7 @@ impl RecordedFailure {
         if !self.facts.is_empty() {
             json.push_field(
                 "facts",
-                Json::List(self.facts.iter().map(|evidence_line| Json::string(evidence_line)).collect()),
+                Json::List(self.facts.iter().map(|failure_detail| Json::string(failure_detail)).collect()),
             );
         }
         self.ladder
@@ -122,12 +122,12 @@ impl RecordedFailure {
 
 /// Returns true if `text` is a version such as `1.2.3`, with an optional suffix.
 pub(crate) fn is_valid_version(text: &str) -> bool {
-    let (version_core, suffix) = text.split_at(text.find(['-', '+']).unwrap_or(text.len()));
+    let (version_numbers, suffix) = text.split_at(text.find(['-', '+']).unwrap_or(text.len()));
     let is_number =
         |component: &str| !component.is_empty() && component.bytes().all(|byte| byte.is_ascii_digit());
     let is_suffix_byte = |byte: u8| byte.is_ascii_alphanumeric() || b".+-".contains(&byte);
-    version_core.split('.').count() == 3
-        && version_core.split('.').all(is_number)
+    version_numbers.split('.').count() == 3
+        && version_numbers.split('.').all(is_number)
         && suffix.len() != 1
         && suffix.bytes().all(is_suffix_byte)
 }

@@ -25,21 +25,22 @@ impl ConditionSpec {
         self.0.as_ref().expect("a file with a wrong predicate does not become a scenario")
     }
 
-    /// Converts the condition to a [`Predicate`]. Returns `None` if it uses syntax that type lacks.
+    /// Converts the condition to a [`Predicate`], which supports only part of the condition language.
+    /// Returns `None` if the condition uses other syntax, such as `completed(ID)`.
     pub(crate) fn as_predicate(&self) -> Option<Predicate> {
         self.parsed_condition().as_predicate().cloned()
     }
 
-    /// Returns the condition if it uses syntax that [`Predicate`] cannot represent. A plan stores such
-    /// a condition in the `AnnotatedAction` that wraps the triggered action.
-    pub(crate) fn non_predicate_condition(&self) -> Option<predicate::Condition> {
+    /// Returns the condition if it uses syntax that [`Predicate`] does not support, such as
+    /// `completed(ID)`. The caller attaches it to the triggered action as an `AnnotatedAction`.
+    pub(crate) fn extended_condition(&self) -> Option<predicate::Condition> {
         Some(self.parsed_condition()).filter(|condition| condition.as_predicate().is_none()).cloned()
     }
 
     /// The predicate to store in a plan's trigger. If [`Predicate`] cannot represent the condition,
     /// returns an always-true placeholder, and the action's `AnnotatedAction` wrapper holds the real
     /// condition.
-    pub(crate) fn trigger_predicate(&self) -> Predicate {
+    pub(crate) fn predicate_or_placeholder(&self) -> Predicate {
         self.as_predicate().unwrap_or(Predicate::Count(NodeGroup::Up, CompareOp::AtLeast, 0))
     }
 }

@@ -49,7 +49,7 @@ pub(crate) struct LognormalParams {
 impl DistributionSpec {
     /// A lower bound, in nanoseconds, on the distribution's median, whichever parameter values a seed
     /// samples.
-    pub(crate) fn min_median(&self) -> Nanos {
+    pub(crate) fn median_lower_bound(&self) -> Nanos {
         let lower_bound =
             |value: &MaybeRandom<DurationSpec>| value.possible_range().map_or(0, |(low, _)| low);
         match self {

@@ -105,8 +105,8 @@ impl Expectation {
         })
     }
 
-    /// Wraps the expectation in a no-op timeline entry if `plan::Expect` cannot represent it. Otherwise
-    /// returns `None`.
+    /// Stores an expectation that `plan::Expect` has no variant for in a timeline entry that runs no
+    /// action, so that it still reaches the simulator. Returns `None` for all other expectations.
     pub(crate) fn to_timeline_entry(&self) -> Option<TimelineEntry> {
         let (quantifier, condition) = self.quantifier_and_condition().filter(|_| self.resolve().is_none())?;
         let expectation = Some((quantifier, condition.parsed_condition().clone()));

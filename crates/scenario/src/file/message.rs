@@ -121,8 +121,8 @@ impl Visitor<'_> for MessageKindVisitor {
             return RaftMessageKind::deserialize(text.into_deserializer())
                 .map(|kind| MessageKind(kind.to_observed_kind()));
         }
-        let named_kind = MessageName::new(text).map(observe::Kind::Named);
-        named_kind
+        let custom_kind = MessageName::new(text).map(observe::Kind::Named);
+        custom_kind
             .map(MessageKind)
             .ok_or_else(|| E::custom("too many distinct custom message types in this process"))
     }
@@ -167,8 +167,8 @@ impl MessageFilter {
         selector
     }
 
-    /// Builds the action that drops, holds, delays or duplicates the matching messages, as
-    /// `interference` specifies.
+    /// Builds the action that applies a message fault (`interference`: drop, hold, delay or duplicate)
+    /// to the messages that match this filter.
     pub(crate) fn to_intercept_action(
         &self,
         sampler: &mut Sampler,

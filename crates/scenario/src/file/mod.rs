@@ -135,7 +135,7 @@ pub(crate) struct ScenarioFile {
 impl ScenarioFile {
     /// Iterates over the scripted actions in the timeline, followed by the random faults in `chaos`.
     pub(crate) fn actions(&self) -> impl Iterator<Item = &Action> {
-        let fault_choices = self.chaos.iter().flat_map(|chaos_spec| &chaos_spec.pick);
+        let fault_choices = self.chaos.iter().flat_map(|random_fault_source| &random_fault_source.pick);
         self.timeline
             .iter()
             .filter_map(|timeline_entry| timeline_entry.act.as_ref())

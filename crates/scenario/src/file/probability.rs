@@ -25,7 +25,7 @@ impl Probability {
         self.0
     }
 
-    /// Converts the probability to a threshold for comparison with random numbers.
+    /// Converts to the simulator's form of a probability: an integer threshold out of 2^32.
     pub(crate) fn to_chance(self) -> Chance {
         Chance::per_billion(self.0)
     }

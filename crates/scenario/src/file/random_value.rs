@@ -14,7 +14,8 @@ use serde::de::{self, Deserializer, IntoDeserializer, MapAccess, Visitor};
 use std::fmt;
 use std::marker::PhantomData;
 
-/// A type that can be sampled, by mapping its values to integers.
+/// A type of scenario value that can be chosen at random. The sampler draws an integer and converts
+/// it to the type.
 pub(crate) trait Sampleable: Copy + fmt::Debug {
     /// Describes a valid constant of this type, for the "expected ..." part of an error message.
     const EXPECTED_DESCRIPTION: &'static str;
@@ -119,7 +120,8 @@ impl<T: Sampleable> MaybeRandom<T> {
     }
 }
 
-/// Samples and records the random values of one run.
+/// Chooses the values of a scenario file's `between` and `one_of` fields for one seed, and keeps a
+/// list of the choices for reports.
 #[derive(Debug)]
 pub(crate) struct Sampler {
     random_key: Key,
@@ -134,12 +136,12 @@ impl Sampler {
 
     /// Samples and records the value at `path` in the scenario file. Returns 0 for an empty range or
     /// list, which validation reports as an error.
-    pub(crate) fn sample<T: Sampleable>(&mut self, path: &JsonPath<'_>, maybe_random: &MaybeRandom<T>) -> T {
-        if maybe_random.possible_range().is_none() {
+    pub(crate) fn sample<T: Sampleable>(&mut self, path: &JsonPath<'_>, value_spec: &MaybeRandom<T>) -> T {
+        if value_spec.possible_range().is_none() {
             return T::from_number(0);
         }
         let random_bits = |path: &str| self.random_key.draw(address_of(path));
-        let (path, value) = match maybe_random {
+        let (path, value) = match value_spec {
             MaybeRandom::Constant(value) => return *value,
             MaybeRandom::Between(low, high) => {
                 let path = path.to_string();
@@ -158,11 +160,12 @@ impl Sampler {
 
     /// Returns true for about half of all seeds. Swarm testing uses this coin flip to decide whether the
     /// fault kind that `path` names is disabled in this run.
-    pub(crate) fn is_disabled_by_coin_flip(&self, path: &JsonPath<'_>) -> bool {
+    pub(crate) fn is_disabled_for_seed(&self, path: &JsonPath<'_>) -> bool {
         self.random_key.draw(address_of(&path.to_string())) & 1 == 1
     }
 
-    /// Adds a random choice that the caller made itself to the list of this run's sampled values.
+    /// Adds a choice that the caller made, such as the fault kinds that swarm testing disabled, to the
+    /// list of this run's sampled values.
     pub(crate) fn record_choice(&mut self, path: &JsonPath<'_>, value: String) {
         self.sampled_values.push((path.to_string(), value));
     }

@@ -135,13 +135,13 @@ fn resolve_distribution(
     )
 }
 
-fn resolve_chance(
+fn sample_probability(
     sampler: &mut Sampler,
     path: &JsonPath<'_>,
     probability: Option<&MaybeRandom<Probability>>,
-    default_chance: Chance,
+    default_probability: Chance,
 ) -> Chance {
-    probability.map_or(default_chance, |probability| sampler.sample(path, probability).to_chance())
+    probability.map_or(default_probability, |probability| sampler.sample(path, probability).to_chance())
 }
 
 impl NetworkSpec {
@@ -153,21 +153,26 @@ impl NetworkSpec {
                 self.latency.as_ref(),
                 DEFAULT_LATENCY_RANGE,
             ),
-            loss: resolve_chance(sampler, &path.field("loss"), self.loss.as_ref(), Chance::NEVER),
-            duplicate: resolve_chance(
+            loss: sample_probability(sampler, &path.field("loss"), self.loss.as_ref(), Chance::NEVER),
+            duplicate: sample_probability(
                 sampler,
                 &path.field("duplicate"),
                 self.duplicate.as_ref(),
                 Chance::NEVER,
             ),
-            reorder: resolve_chance(sampler, &path.field("reorder"), self.reorder.as_ref(), Chance::NEVER),
+            reorder: sample_probability(
+                sampler,
+                &path.field("reorder"),
+                self.reorder.as_ref(),
+                Chance::NEVER,
+            ),
         };
         let links = resolve_each(&self.links, &path.field("links"), |link, path| {
             link.resolve(sampler, path, &default_link, all_nodes_mask)
         });
-        let asymmetry =
-            resolve_chance(sampler, &path.field("asymmetry"), self.asymmetry.as_ref(), Chance::NEVER);
-        let network_plan = NetworkPlan { all: default_link, links, asymmetry };
+        let latency_asymmetry =
+            sample_probability(sampler, &path.field("asymmetry"), self.asymmetry.as_ref(), Chance::NEVER);
+        let network_plan = NetworkPlan { all: default_link, links, asymmetry: latency_asymmetry };
         if self.in_order { network_plan.in_order() } else { network_plan }
     }
 
@@ -193,14 +198,14 @@ impl LinkOverride {
                 || default_link.latency.clone(),
                 |latency_spec| latency_spec.resolve(sampler, &path.field("latency")),
             ),
-            loss: resolve_chance(sampler, &path.field("loss"), self.loss.as_ref(), default_link.loss),
-            duplicate: resolve_chance(
+            loss: sample_probability(sampler, &path.field("loss"), self.loss.as_ref(), default_link.loss),
+            duplicate: sample_probability(
                 sampler,
                 &path.field("duplicate"),
                 self.duplicate.as_ref(),
                 default_link.duplicate,
             ),
-            reorder: resolve_chance(
+            reorder: sample_probability(
                 sampler,
                 &path.field("reorder"),
                 self.reorder.as_ref(),
@@ -248,14 +253,16 @@ impl TimelineEntrySpec {
         );
         let trigger = match &self.when {
             None => Trigger::At(start_time.unwrap_or(0)),
-            Some(condition) if self.waits => Trigger::When(condition.trigger_predicate(), delay.unwrap_or(0)),
-            Some(condition) => Trigger::Whenever(condition.trigger_predicate(), delay.unwrap_or(0)),
+            Some(condition) if self.waits => {
+                Trigger::When(condition.predicate_or_placeholder(), delay.unwrap_or(0))
+            }
+            Some(condition) => Trigger::Whenever(condition.predicate_or_placeholder(), delay.unwrap_or(0)),
         };
         let action = self
             .act
             .as_ref()
             .map_or(plan::Action::Nothing, |action| action.resolve(sampler, &path.field("do")));
-        let condition = self.when.as_ref().and_then(ConditionSpec::non_predicate_condition);
+        let condition = self.when.as_ref().and_then(ConditionSpec::extended_condition);
         let action =
             AnnotatedAction { action, id: self.id.clone(), trigger_condition: condition, expectation: None }
                 .into_action();
@@ -279,7 +286,7 @@ impl ChaosSpec {
                 INFINITE_INTERVAL,
             )),
             Some(condition) => ChaosTrigger::When(
-                condition.trigger_predicate(),
+                condition.predicate_or_placeholder(),
                 resolve_distribution(sampler, &path.field("after"), self.after.as_ref(), ZERO_DELAY_RANGE),
             ),
         };
@@ -288,7 +295,7 @@ impl ChaosSpec {
         if self.swarm {
             apply_swarm_testing(&mut fault_choices, sampler, &path.field("swarm"));
         }
-        if let Some(condition) = self.when.as_ref().and_then(ConditionSpec::non_predicate_condition) {
+        if let Some(condition) = self.when.as_ref().and_then(ConditionSpec::extended_condition) {
             for plan::FaultChoice { act: action, .. } in &mut fault_choices {
                 *action = AnnotatedAction {
                     action: action.clone(),
@@ -313,8 +320,7 @@ fn apply_swarm_testing(fault_choices: &mut [plan::FaultChoice], sampler: &mut Sa
         fault_choices.iter().filter_map(|choice| choice.act.fault_kind()).collect();
     disabled_kinds.sort_unstable();
     disabled_kinds.dedup();
-    disabled_kinds
-        .retain(|fault_kind| sampler.is_disabled_by_coin_flip(&swarm_path.field(fault_kind.name())));
+    disabled_kinds.retain(|fault_kind| sampler.is_disabled_for_seed(&swarm_path.field(fault_kind.name())));
     for choice in fault_choices.iter_mut().filter(|choice| {
         choice.act.fault_kind().is_some_and(|fault_kind| disabled_kinds.contains(&fault_kind))
     }) {

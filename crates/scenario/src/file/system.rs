@@ -23,7 +23,7 @@ use whitewater_check::types::NodeId;
 
 const DEFAULT_SYSTEM: &str = "whitewater";
 
-/// The system under test, and its options.
+/// The `system` field of a scenario file: which Raft implementation to test, with its options.
 #[derive(Clone, Debug)]
 pub(crate) struct SystemSpec {
     name: String,

@@ -26,7 +26,7 @@ pub(crate) fn text_with_sampled_values(
     let span_tree = JsonNode::parse(text).expect("what was read as a scenario is not nested too deep");
     let sampled_values = plan.drawn.iter().map(|(path, value)| (path.as_str(), value.as_str())).collect();
     let mut json = SampleSubstituter { text, sampled_values }.to_json(&span_tree, &JsonPath::Root);
-    write_swarm_weights(&mut json, plan);
+    write_disabled_faults(&mut json, plan);
     json.set_field("seed", Json::Scalar(plan.seed.to_string()), "run_for");
     json.set_field("seeds", Json::string("fixed"), "run_for");
     if *system != plan.system {
@@ -70,7 +70,7 @@ pub(crate) fn system_to_json(system: &SystemConfig) -> Json {
     Json::Object(vec![(system.name.clone(), Json::Object(cluster_fields))])
 }
 
-/// A file's text and the samples that replace its random values.
+/// Copies a scenario file's JSON, replacing each random value with the value sampled for one run.
 struct SampleSubstituter<'a> {
     text: &'a str,
     /// The text of each sampled value, keyed by the value's JSON path in the scenario file.
@@ -114,7 +114,7 @@ fn sampled_value_to_json(sampled_text: &str) -> Json {
 
 /// Removes the `swarm` flag from each `"chaos"` entry, and instead sets weight 0 on the faults that
 /// swarm testing disabled in this run.
-fn write_swarm_weights(json: &mut Json, plan: &Plan) {
+fn write_disabled_faults(json: &mut Json, plan: &Plan) {
     for (chaos_json, chaos) in json.elements_mut("chaos").iter_mut().zip(&plan.chaos) {
         chaos_json.remove_field("swarm");
         for (choice_json, planned_choice) in chaos_json.elements_mut("pick").iter_mut().zip(&chaos.pick) {

@@ -4,12 +4,12 @@
 use crate::model::plan::{Action, Chaos, ChaosTrigger, Expect, FaultChoice, Plan, Quantifier, TimelineEntry};
 use crate::predicate::{Condition, StateDependencies};
 
-/// A timeline entry of a plan, decoded into either an action or an expectation.
+/// What a timeline entry holds: an action to run, or an expectation that is only stored there.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DecodedEntry<'a> {
     /// A scripted action, such as a fault or a client request.
     Action(DecodedAction<'a>),
-    /// An expectation that [`Expect`] cannot represent.
+    /// An expectation that is stored in the timeline because [`Expect`] cannot represent its condition.
     Expectation(Quantifier, &'a Condition),
 }
 
@@ -19,7 +19,7 @@ pub enum DecodedEntry<'a> {
 pub struct DecodedAction<'a> {
     /// The position of the action's entry in [`Plan::timeline`].
     pub index: usize,
-    /// The action, without annotations.
+    /// The action itself, without the wrapper that holds its ID and trigger condition.
     pub action: &'a Action,
     /// The ID by which conditions refer to the action, as in `completed(ID)`.
     pub id: Option<&'a str>,
@@ -56,8 +56,8 @@ pub fn timeline_actions(plan: &Plan) -> impl Iterator<Item = DecodedAction<'_>> 
     })
 }
 
-/// Iterates over the plan's random fault choices, including disabled ones (weight 0). Each choice is
-/// paired with its action, stripped of annotations.
+/// Iterates over the plan's random fault choices, including disabled ones (weight 0). Each choice
+/// is paired with its action, without the wrapper that may hold a trigger condition.
 pub fn chaos_actions(plan: &Plan) -> impl Iterator<Item = (&FaultChoice, &Action)> {
     plan.chaos
         .iter()
@@ -127,7 +127,7 @@ impl Plan {
 
     /// Returns an equivalent plan in which every reference to the ID of a removed timeline entry is
     /// replaced by a false predicate. A scenario file with such a reference would fail validation.
-    pub(crate) fn without_unknown_ids(&self) -> Self {
+    pub(crate) fn without_dangling_ids(&self) -> Self {
         let known_ids: Vec<&str> = self.timeline.iter().filter_map(TimelineEntry::id).collect();
         let mut plan = self.clone();
         for action in plan.actions_mut() {

@@ -302,13 +302,13 @@ impl ClientPlan {
 /// A scripted action and its trigger.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct TimelineEntry {
-    /// The trigger of the action.
+    /// When the action runs: at a fixed time, or after a predicate becomes true.
     pub due: Trigger,
     /// The action to run.
     pub act: Action,
     /// The duration after which the action is undone, if any.
     pub lasts: Option<Nanos>,
-    /// Whether the fault stays active during recovery.
+    /// Whether the fault stays active during the final liveness check, when other faults are undone.
     pub standing: bool,
     /// A comment that appears in the trace when the action runs.
     pub note: Option<String>,
@@ -342,7 +342,7 @@ impl Trigger {
 /// A source of random faults: one element of a scenario file's `chaos` list.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Chaos {
-    /// The trigger of the faults.
+    /// When to inject a fault: at random intervals, or whenever a predicate becomes true.
     pub pace: ChaosTrigger,
     /// The weighted faults to choose from. Faults that swarm testing disabled in this run have weight 0.
     pub pick: Vec<FaultChoice>,

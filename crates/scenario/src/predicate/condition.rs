@@ -28,7 +28,8 @@ pub(super) enum Expression {
     Any(Vec<Self>),
 }
 
-/// Whether a request must have completed, or only received a response.
+/// What a condition requires of a scripted request: completion (`completed(ID)`), or any response,
+/// including a refusal (`answered(ID)`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum RequestOutcome {
     Completed,
@@ -97,7 +98,8 @@ impl Condition {
     #[must_use]
     pub fn highest_node(&self) -> Option<NodeId> {
         let mut highest_node = None;
-        self.0.visit(&mut |subexpression| highest_node = highest_node.max(subexpression.highest_own_node()));
+        self.0
+            .visit(&mut |subexpression| highest_node = highest_node.max(subexpression.highest_direct_node()));
         highest_node
     }
 
@@ -114,7 +116,7 @@ impl Condition {
     }
 
     /// Returns true if the condition depends on the committed cluster membership.
-    pub(crate) fn reads_configuration(&self) -> bool {
+    pub(crate) fn depends_on_membership(&self) -> bool {
         let counts_members = |operand: &Operand| matches!(operand.quantity, Quantity::MemberCount(_));
         let mut reads_membership = false;
         self.0.visit(&mut |subexpression| {
@@ -203,7 +205,7 @@ impl Expression {
 
     /// The highest node ID that this expression mentions, ignoring the operands of `Not`, `All` and
     /// `Any`.
-    fn highest_own_node(&self) -> Option<NodeId> {
+    fn highest_direct_node(&self) -> Option<NodeId> {
         match self {
             Self::SimplePredicate(predicate) => predicate.highest_node(),
             Self::Comparison(left, _, right) => left.quantity.named_node().max(right.quantity.named_node()),

@@ -168,7 +168,7 @@ impl Condition {
     pub fn describe_values(&self, cluster: &impl ClusterView) -> Vec<String> {
         let mut descriptions = Vec::new();
         self.0.visit(&mut |subexpression| {
-            for description in subexpression.describe_own_values(cluster) {
+            for description in subexpression.describe_direct_values(cluster) {
                 if !descriptions.contains(&description) {
                     descriptions.push(description);
                 }
@@ -179,7 +179,7 @@ impl Condition {
 }
 
 impl Expression {
-    fn describe_own_values(&self, cluster: &impl ClusterView) -> Vec<String> {
+    fn describe_direct_values(&self, cluster: &impl ClusterView) -> Vec<String> {
         let describe_quantity = |quantity: Quantity| match (quantity.evaluate(cluster), quantity.named_node())
         {
             (Some(value), _) => format!("{quantity} is {value}"),

@@ -102,7 +102,7 @@ pub trait ClusterView {
     }
 }
 
-/// A set of nodes that can be counted.
+/// The nodes that a `count(...)` predicate counts, as in `count(leaders) > 1`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum NodeGroup {
     /// Live leaders. Two nodes can lead at the same time, in different terms.

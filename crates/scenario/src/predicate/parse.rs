@@ -127,15 +127,15 @@ impl Parser<'_> {
 
     fn parse_atom(&mut self, token: Token<'_>) -> Result<Expression, SyntaxError> {
         let mut lookahead = self.lexer;
-        let has_field = lookahead.next().is_text(".");
+        let is_followed_by_dot = lookahead.next().is_text(".");
         match token.text {
-            "leader" if !has_field => {
+            "leader" if !is_followed_by_dot => {
                 self.expect_token("elected").map(|()| Expression::SimplePredicate(Predicate::LeaderElected))
             }
             "logs" => self.expect_token("equal").map(|()| Expression::SimplePredicate(Predicate::LogsEqual)),
-            word if looks_like_node_name(word) && has_field && lookahead.next().is_text("role") => {
+            word if looks_like_node_name(word) && is_followed_by_dot && lookahead.next().is_text("role") => {
                 self.lexer = lookahead;
-                self.parse_role_test(parse_node(token)?)
+                self.parse_role_predicate(parse_node(token)?)
             }
             word => {
                 if let Some(quantity) = self.parse_quantity(token)? {
@@ -234,7 +234,7 @@ impl Parser<'_> {
             })
     }
 
-    fn parse_role_test(&mut self, node: NodeId) -> Result<Expression, SyntaxError> {
+    fn parse_role_predicate(&mut self, node: NodeId) -> Result<Expression, SyntaxError> {
         let operator_token = self.lexer.next();
         let is_negated = operator_token.is_text("!=");
         if !operator_token.is_text("==") && !is_negated {
@@ -243,11 +243,11 @@ impl Parser<'_> {
             );
         }
         let make_predicate = if is_negated { Predicate::PlaysNot } else { Predicate::Plays };
-        let raft_role_tests =
+        let raft_role_predicates =
             ROLE_KEYWORDS.map(|(name, role)| (name, Expression::SimplePredicate(make_predicate(node, role))));
-        let member_role_tests = MEMBER_ROLE_KEYWORDS
+        let member_role_predicates = MEMBER_ROLE_KEYWORDS
             .map(|(name, role)| (name, Expression::HasMemberRole { node, role, is_negated }));
-        self.parse_keyword(&[raft_role_tests, member_role_tests].concat(), "a role")
+        self.parse_keyword(&[raft_role_predicates, member_role_predicates].concat(), "a role")
     }
 
     fn parse_comparison(&mut self, left: Quantity) -> Result<Expression, SyntaxError> {

@@ -17,7 +17,7 @@
 
 use crate::duration::{DAY, DisplayDuration};
 use crate::random::quantiles::{
-    EXPONENTIAL_QUANTILES, FRACTION_BITS, KNOT_COUNT, MEDIAN_KNOT, NORMAL_LOWER_QUANTILES, NORMAL_P99,
+    EXPONENTIAL_QUANTILES, FRACTION_BITS, MEDIAN_INDEX, NORMAL_LOWER_QUANTILES, NORMAL_P99, QUANTILE_COUNT,
 };
 use std::fmt;
 use whitewater_check::types::Nanos;
@@ -42,8 +42,9 @@ pub enum Distribution {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Quantiles {
     parameters: DistributionParams,
-    /// The duration at each interpolation point (knot) of the table, in ascending order.
-    knot_values: [Nanos; KNOT_COUNT],
+    /// The tabulated quantiles in nanoseconds, in ascending order. Samples are interpolated between
+    /// them.
+    quantile_values: [Nanos; QUANTILE_COUNT],
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -74,13 +75,13 @@ impl Distribution {
     /// The exponential distribution: the time until the next of many independent events.
     #[must_use]
     pub fn exponential(mean: Nanos) -> Self {
-        let knot_values = std::array::from_fn(|i| {
+        let quantile_values = std::array::from_fn(|i| {
             let product = (u128::from(mean) * u128::from(EXPONENTIAL_QUANTILES[i])) >> FRACTION_BITS;
             product.min(u128::from(DAY)) as Nanos
         });
         Self::Quantiles(Box::new(Quantiles {
             parameters: DistributionParams::Exponential { mean },
-            knot_values,
+            quantile_values,
         }))
     }
 
@@ -98,16 +99,16 @@ impl Distribution {
             "no lognormal has median {median} and p99 {p99} ns"
         );
         let log_ratio = i128::from(fixed_point_log2(p99) - fixed_point_log2(median));
-        let knot_values = std::array::from_fn(|i| {
-            let is_lower_half = i <= MEDIAN_KNOT;
+        let quantile_values = std::array::from_fn(|i| {
+            let is_lower_half = i <= MEDIAN_INDEX;
             let z_score =
-                i128::from(NORMAL_LOWER_QUANTILES[if is_lower_half { i } else { KNOT_COUNT - 1 - i }]);
+                i128::from(NORMAL_LOWER_QUANTILES[if is_lower_half { i } else { QUANTILE_COUNT - 1 - i }]);
             let exponent = log_ratio * z_score / i128::from(NORMAL_P99);
             scale_by_exp2(median, if is_lower_half { -exponent } else { exponent } as i64)
         });
         Self::Quantiles(Box::new(Quantiles {
             parameters: DistributionParams::Lognormal { median, p99 },
-            knot_values,
+            quantile_values,
         }))
     }
 
@@ -130,7 +131,7 @@ impl Distribution {
         match self {
             Self::Constant(duration) => *duration,
             Self::Uniform { low, width } => low + width,
-            Self::Quantiles(quantile_table) => quantile_table.knot_values[KNOT_COUNT - 1],
+            Self::Quantiles(quantile_table) => quantile_table.quantile_values[QUANTILE_COUNT - 1],
         }
     }
 
@@ -140,31 +141,32 @@ impl Distribution {
         match self {
             Self::Constant(duration) => *duration,
             Self::Uniform { low, .. } => *low,
-            Self::Quantiles(quantile_table) => quantile_table.knot_values[0],
+            Self::Quantiles(quantile_table) => quantile_table.quantile_values[0],
         }
     }
 }
 
 impl Quantiles {
-    /// Maps random bits to a duration by interpolating linearly between two tabulated quantiles (knots).
-    /// The top bit selects the lower or upper half of the distribution, and the other bits give the
-    /// distance from the outer end of that half. The leading zeros of the distance select the octave, the
-    /// three bits after its highest set bit select the knot, and the next 28 bits give the position
-    /// between that knot and the next.
+    /// Maps random bits to a duration by interpolating linearly between two tabulated quantiles. The
+    /// top bit selects the lower or upper half of the distribution, and the other bits give the
+    /// distance from the outer end of that half. The leading zeros of the distance select a power of
+    /// two, the three bits after its highest set bit select one of the eight quantiles in that range,
+    /// and the next 28 bits give the position between that quantile and the next.
     #[inline]
     fn sample(&self, random_bits: u32) -> Nanos {
         let is_upper_half = random_bits >> 31 == 1;
-        let distance_from_end = if is_upper_half { !random_bits } else { random_bits }.max(1 << 15);
-        let octave = 16 - distance_from_end.leading_zeros();
-        let normalized_distance = distance_from_end << distance_from_end.leading_zeros();
-        let knot_index = (octave << 3 | (normalized_distance >> 28 & 7)) as usize;
+        let tail_distance = if is_upper_half { !random_bits } else { random_bits }.max(1 << 15);
+        let power_of_two_index = 16 - tail_distance.leading_zeros();
+        let normalized_distance = tail_distance << tail_distance.leading_zeros();
+        let table_index = (power_of_two_index << 3 | (normalized_distance >> 28 & 7)) as usize;
         let fraction = i128::from(normalized_distance & 0x0fff_ffff);
-        let (from_knot, to_knot) = if is_upper_half {
-            (KNOT_COUNT - 1 - knot_index, KNOT_COUNT - 2 - knot_index)
+        let (from_index, to_index) = if is_upper_half {
+            (QUANTILE_COUNT - 1 - table_index, QUANTILE_COUNT - 2 - table_index)
         } else {
-            (knot_index, knot_index + 1)
+            (table_index, table_index + 1)
         };
-        let (from_value, to_value) = (self.knot_values[from_knot] as i64, self.knot_values[to_knot] as i64);
+        let (from_value, to_value) =
+            (self.quantile_values[from_index] as i64, self.quantile_values[to_index] as i64);
         (from_value + ((i128::from(to_value - from_value) * fraction) >> 28) as i64) as Nanos
     }
 }
@@ -286,9 +288,9 @@ mod tests {
 
     #[test]
     fn exponential_quantile_table_matches_inverse_cdf() {
-        for (i, knot_value) in EXPONENTIAL_QUANTILES.iter().enumerate() {
-            let expected = -(-knot_probability(i)).ln_1p();
-            let actual = *knot_value as f64 / FIXED_POINT_ONE;
+        for (i, quantile_value) in EXPONENTIAL_QUANTILES.iter().enumerate() {
+            let expected = -(-table_probability(i)).ln_1p();
+            let actual = *quantile_value as f64 / FIXED_POINT_ONE;
             assert!((actual - expected).abs() < 1e-9, "knot {i}: {actual}, not {expected}");
         }
     }
@@ -297,8 +299,8 @@ mod tests {
     /// probability.
     #[test]
     fn normal_quantile_table_matches_integrated_density() {
-        for (i, knot_value) in NORMAL_LOWER_QUANTILES.iter().enumerate() {
-            let z_score = *knot_value as f64 / FIXED_POINT_ONE;
+        for (i, quantile_value) in NORMAL_LOWER_QUANTILES.iter().enumerate() {
+            let z_score = *quantile_value as f64 / FIXED_POINT_ONE;
             let interval_count = 2_000;
             let interval_width = z_score / f64::from(interval_count);
             let density = |point: i32| (-(f64::from(point) * interval_width).powi(2) / 2.0).exp();
@@ -310,20 +312,20 @@ mod tests {
                 / (2.0 * std::f64::consts::PI).sqrt();
             let lower_tail = 0.5 - area;
             assert!(
-                (lower_tail - knot_probability(i)).abs() < 1e-9,
+                (lower_tail - table_probability(i)).abs() < 1e-9,
                 "knot {i}: {lower_tail}, not {}",
-                knot_probability(i)
+                table_probability(i)
             );
         }
     }
 
-    fn knot_probability(knot_index: usize) -> f64 {
+    fn table_probability(table_index: usize) -> f64 {
         let lower_half_probability =
             |n: usize| (2_f64).powi(n as i32 / 8 - 17) * (1.0 + (n % 8) as f64 / 8.0);
-        if knot_index <= MEDIAN_KNOT {
-            lower_half_probability(knot_index)
+        if table_index <= MEDIAN_INDEX {
+            lower_half_probability(table_index)
         } else {
-            1.0 - lower_half_probability(KNOT_COUNT - 1 - knot_index)
+            1.0 - lower_half_probability(QUANTILE_COUNT - 1 - table_index)
         }
     }
 }

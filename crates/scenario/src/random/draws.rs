@@ -34,7 +34,7 @@ pub enum KeyPurpose {
     Timeline = 6,
     /// The clock of one node.
     Clock = 7,
-    /// The recovery phase.
+    /// The random choices of the recovery phase, which checks liveness after the faults end.
     Settle = 8,
     /// The random numbers that the system under test uses on one node.
     Luck = 9,
@@ -133,7 +133,8 @@ pub fn address_of(name: &str) -> u64 {
     name.bytes().fold(0xcbf2_9ce4_8422_2325, |hash, byte| mix(hash, u64::from(byte)))
 }
 
-/// A probability, as an integer threshold out of 2^32.
+/// A probability, stored as an integer out of 2^32 so that deciding an event needs no floating
+/// point.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Chance(i64);
 

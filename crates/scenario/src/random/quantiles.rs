@@ -8,10 +8,10 @@
 //! Values are in units of 2^-32, rounded to nearest.
 
 /// The number of interpolation points in a quantile table.
-pub(crate) const KNOT_COUNT: usize = 257;
+pub(crate) const QUANTILE_COUNT: usize = 257;
 
 /// The index of the median (cumulative probability 1/2) in a quantile table.
-pub(crate) const MEDIAN_KNOT: usize = 128;
+pub(crate) const MEDIAN_INDEX: usize = 128;
 
 /// The number of fractional bits in a table value.
 pub(crate) const FRACTION_BITS: u32 = 32;
@@ -21,7 +21,7 @@ pub(crate) const NORMAL_P99: u64 = 9_991_588_038;
 
 /// The quantiles of the exponential distribution with mean 1: `-ln(1 - u)`.
 #[rustfmt::skip]
-pub(crate) const EXPONENTIAL_QUANTILES: [u64; KNOT_COUNT] = [
+pub(crate) const EXPONENTIAL_QUANTILES: [u64; QUANTILE_COUNT] = [
     32_768, 36_864, 40_960, 45_056, 49_152, 53_248, 57_344, 61_440, 65_537, 73_729, 81_921, 90_113, 98_305,
     106_497, 114_690, 122_882, 131_074, 147_459, 163_843, 180_228, 196_613, 212_997, 229_382, 245_767,
     262_152, 294_922, 327_693, 360_463, 393_234, 426_005, 458_777, 491_548, 524_320, 589_865, 655_410,
@@ -63,7 +63,7 @@ pub(crate) const EXPONENTIAL_QUANTILES: [u64; KNOT_COUNT] = [
 /// The absolute values of the standard normal quantiles for cumulative probabilities up to 1/2. The
 /// upper half follows by symmetry.
 #[rustfmt::skip]
-pub(crate) const NORMAL_LOWER_QUANTILES: [u64; MEDIAN_KNOT + 1] = [
+pub(crate) const NORMAL_LOWER_QUANTILES: [u64; MEDIAN_INDEX + 1] = [
     18_575_385_838, 18_463_560_116, 18_363_001_927, 18_271_601_194, 18_187_793_370, 18_110_385_767,
     18_038_448_015, 17_971_240_164, 17_908_163_882, 17_792_525_976, 17_688_503_161, 17_593_922_827,
     17_507_173_678, 17_427_027_115, 17_352_524_560, 17_282_903_485, 17_217_547_189, 17_097_690_773,

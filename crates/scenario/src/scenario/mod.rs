@@ -60,7 +60,7 @@ pub struct Scenario {
 pub enum Seeds {
     /// Run once with this seed, regardless of which seeds the caller requests.
     Fixed(u64),
-    /// Run with any seed. The file may specify a default.
+    /// Run with the seeds that the caller requests. Holds the file's default seed, if it gives one.
     Free(Option<u64>),
 }
 
@@ -129,7 +129,8 @@ impl Scenario {
         Self { project_program: program_command, ..self }
     }
 
-    /// The command given to [`Scenario::with_project_program`].
+    /// The command line of the external program that the project file selects as the system under
+    /// test, as set by [`Scenario::with_project_program`].
     #[must_use]
     pub fn project_program(&self) -> Option<&str> {
         self.project_program.as_deref()

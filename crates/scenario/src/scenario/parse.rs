@@ -56,18 +56,18 @@ pub(crate) fn parse(source: Source<'_>, overrides: &[Setting]) -> Result<ParsedF
     }
     let (parsed_file, problems) = deserialize_and_validate(&mut patched_text);
     let is_valid = problems.iter().all(|problem| problem.severity == Severity::Warning);
-    let source_at = |source_index| match source_index {
+    let source_by_index = |source_index| match source_index {
         0 => source,
         source_index => overrides[source_index - 1].source(),
     };
-    let diagnostics = to_diagnostics(problems, &patched_text, source_at);
+    let diagnostics = to_diagnostics(problems, &patched_text, source_by_index);
     match parsed_file.filter(|_| is_valid) {
         Some((file, span_tree)) => {
             let timeline_entry_lines = find_timeline_entry_lines(source.text, &patched_text, &span_tree);
             let system_config_locations =
                 config_part_ranges(&file, &span_tree).into_iter().map(|(config_part, range)| {
                     let (source_index, range) = patched_text.source_range_of(&range);
-                    (config_part, source_at(source_index).diagnostic(range, "", None))
+                    (config_part, source_by_index(source_index).diagnostic(range, "", None))
                 });
             let system_config_locations = system_config_locations.collect();
             Ok(ParsedFile {
@@ -95,18 +95,19 @@ fn find_timeline_entry_lines(
         (source_index == 0).then(|| 1 + newline_offsets.partition_point(|&offset| offset < range.start))
     };
     let path = JsonPath::Root.field("timeline").path_steps();
-    match &span_tree.locate(&path).node.contents {
+    match &span_tree.find_by_path(&path).node.contents {
         JsonContents::List(entry_nodes) => entry_nodes.iter().map(line_of).collect(),
         JsonContents::Object(_) | JsonContents::Scalar => Vec::new(),
     }
 }
 
-/// Converts problems in the patched text to diagnostics that point into the original file or `--set`
-/// argument. Returns the first `MAX_PROBLEMS` in source order.
+/// Converts errors and warnings, whose byte ranges refer to the text with `--set` overrides
+/// applied, to diagnostics that point into the original file or `--set` argument. Returns the
+/// first `MAX_PROBLEMS` in source order.
 fn to_diagnostics<'a>(
     problems: Vec<Problem>,
     text: &PatchedText,
-    source_at: impl Fn(usize) -> Source<'a>,
+    source_by_index: impl Fn(usize) -> Source<'a>,
 ) -> Vec<Diagnostic> {
     let located_problems = problems.into_iter().map(|problem| {
         let (source_index, range) = text.source_range_of(&problem.range);
@@ -118,7 +119,7 @@ fn to_diagnostics<'a>(
     located_problems
         .into_iter()
         .take(MAX_PROBLEMS)
-        .map(|(source_index, problem)| to_diagnostic(source_at(source_index), problem))
+        .map(|(source_index, problem)| to_diagnostic(source_by_index(source_index), problem))
         .collect()
 }
 

@@ -158,19 +158,19 @@ impl<'t> Repairer<'t> {
     /// whole file and so cannot be repaired.
     fn report_and_repair(&mut self, location: &ErrorLocation<'_>, message: String) -> Option<()> {
         let placeholder = self.placeholder_for(location.located_value.node, &message);
-        let field_rename =
-            suggestion_for(&message).and_then(|name| Some((location.renamable_key_range(name)?, name)));
+        let spelling_fix =
+            suggestion_for(&message).and_then(|name| Some((location.misspelled_key_range(name)?, name)));
         if !self.is_cascading_error(location, &message) {
-            self.report_error(location.highlight_range.clone(), message.clone());
+            self.report_error(location.underline_range.clone(), message.clone());
         }
-        match (placeholder, field_rename) {
+        match (placeholder, spelling_fix) {
             (Some((offset, text)), _) => {
                 let inserted_range = self.insert_text(offset, &text);
                 self.repairs.record_placeholder(inserted_range);
             }
             (None, Some((key_range, name))) => self.rename_field(key_range, name),
             (None, None) => {
-                self.remove_element(location.located_value.full_range.clone()?, location.parent_offset)
+                self.remove_element(location.located_value.range_with_key.clone()?, location.parent_offset)
             }
         }
         Some(())
@@ -181,7 +181,7 @@ impl<'t> Repairer<'t> {
         let start = location.located_value.node.range.start;
         match missing_field_name(message) {
             Some(name) => self.repairs.field_was_removed(start, name),
-            None => location.located_value.full_range.is_some() && self.repairs.has_removal_in(start),
+            None => location.located_value.range_with_key.is_some() && self.repairs.has_removal_in(start),
         }
     }
 
@@ -251,7 +251,7 @@ struct ErrorLocation<'a> {
     /// The fields of the enclosing object.
     sibling_fields: &'a [JsonField],
     /// The byte range to underline.
-    highlight_range: Range<usize>,
+    underline_range: Range<usize>,
 }
 
 impl<'a> ErrorLocation<'a> {
@@ -261,7 +261,7 @@ impl<'a> ErrorLocation<'a> {
         let unknown_name = message.strip_prefix("unknown ").and_then(|rest| rest.split('`').nth(1));
         let mut path_steps: Vec<PathStep<'_>> = path.iter().filter_map(to_path_step).collect();
         path_steps.extend(unknown_name.map(PathStep::Field));
-        let mut located_value = LocatedValue { node: span_tree, full_range: None };
+        let mut located_value = LocatedValue { node: span_tree, range_with_key: None };
         let (mut parent_offset, mut last_step) = (None, None);
         let mut sibling_fields: &[JsonField] = &[];
         for path_step in path_steps {
@@ -271,25 +271,25 @@ impl<'a> ErrorLocation<'a> {
                 located_value = child;
             }
         }
-        let mut highlight_range = located_value.node.range.clone();
-        if let (Some(unknown_name), Some(field_range)) = (unknown_name, &located_value.full_range) {
+        let mut underline_range = located_value.node.range.clone();
+        if let (Some(unknown_name), Some(field_range)) = (unknown_name, &located_value.range_with_key) {
             let quoted_name = format!("\"{unknown_name}\"");
             if last_step == Some(PathStep::Field(unknown_name))
-                && text[highlight_range.clone()] != quoted_name
+                && text[underline_range.clone()] != quoted_name
             {
-                highlight_range = field_range.start..field_range.start + quoted_name.len();
+                underline_range = field_range.start..field_range.start + quoted_name.len();
             }
         }
         if missing_field_name(message).is_some() {
-            highlight_range.end = highlight_range.start + 1;
+            underline_range.end = underline_range.start + 1;
         }
-        Self { located_value, parent_offset, sibling_fields, highlight_range }
+        Self { located_value, parent_offset, sibling_fields, underline_range }
     }
 
     /// Returns the byte range of a misspelled field name that can be corrected to `name`. Returns `None`
     /// if the error is in the field's value, or if the object already has a field called `name`.
-    fn renamable_key_range(&self, name: &str) -> Option<Range<usize>> {
-        let error_is_in_key = self.highlight_range.end <= self.located_value.node.range.start;
+    fn misspelled_key_range(&self, name: &str) -> Option<Range<usize>> {
+        let error_is_in_key = self.underline_range.end <= self.located_value.node.range.start;
         let name_is_unused = self.sibling_fields.iter().all(|field| field.name != name);
         let error_field =
             self.sibling_fields.iter().find(|field| field.value.range == self.located_value.node.range);
@@ -298,7 +298,7 @@ impl<'a> ErrorLocation<'a> {
 
     /// Rewrites serde's confusing error messages about `[min, max]` pairs and enum variant arguments.
     fn reword_serde_message(&self, text: &str, message: String) -> String {
-        let snippet = &text[self.highlight_range.clone()];
+        let snippet = &text[self.underline_range.clone()];
         match (message.as_str(), &self.located_value.node.contents) {
             ("expected value", JsonContents::Scalar) => {
                 "expected a string, or an object with a single field".to_owned()

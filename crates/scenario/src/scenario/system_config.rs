@@ -19,7 +19,8 @@ pub use crate::compat::scenario_system_config::*;
 /// The maximum number of values of one random option that `Scenario::system_configs` returns.
 const MAX_VALUES_PER_OPTION: usize = 100;
 
-/// One component of a scenario's system configuration.
+/// A part of a scenario's `system` field that an error can point at: the name, an option or the
+/// planted bugs.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ConfigPart {
     /// The name of the system under test.
@@ -54,7 +55,7 @@ impl Scenario {
     pub fn system_configs(&self) -> Vec<SystemConfig> {
         let system = &self.file.system;
         let values_by_option: BTreeMap<&str, Vec<u64>> =
-            system.options().map(|(name, option_value)| (name, candidate_values(option_value))).collect();
+            system.options().map(|(name, option_value)| (name, values_to_validate(option_value))).collect();
         let option_at_minimum = |(name, values): (&&str, &Vec<u64>)| (str::to_owned(name), values[0]);
         let baseline_config = SystemConfig {
             name: system.name().to_owned(),
@@ -85,7 +86,7 @@ impl Scenario {
 }
 
 /// The possible values of a system option, in ascending order. A range contributes only its endpoints.
-fn candidate_values(option_value: &MaybeRandom<u64>) -> Vec<u64> {
+fn values_to_validate(option_value: &MaybeRandom<u64>) -> Vec<u64> {
     let mut values = match option_value {
         MaybeRandom::Constant(value) => vec![*value],
         MaybeRandom::Between(low, high) => vec![*low, *high],
@@ -107,9 +108,9 @@ pub(crate) fn config_part_ranges(
     let field_range = |name: &str| {
         let path = JsonPath::Root.field("system");
         let located_value = with_option_path(&path.field(file.system.name()), name, |path| {
-            span_tree.locate(&path.path_steps())
+            span_tree.find_by_path(&path.path_steps())
         });
-        located_value.full_range.unwrap_or_else(|| located_value.node.range.clone())
+        located_value.range_with_key.unwrap_or_else(|| located_value.node.range.clone())
     };
     let option_ranges =
         file.system.options().map(|(name, _)| (ConfigPart::Option(name.to_owned()), field_range(name)));

@@ -29,14 +29,15 @@ impl Json {
         }
     }
 
-    /// Sets a field of an object. A new field is inserted before the field named `anchor_field`, or at the
+    /// Sets a field of an object. A new field is inserted before the field named `insert_before`, or at the
     /// start of the object if there is no field with that name.
-    pub(crate) fn set_field(&mut self, name: &str, value: Self, anchor_field: &str) {
+    pub(crate) fn set_field(&mut self, name: &str, value: Self, insert_before: &str) {
         let Self::Object(fields) = self else { return };
         match fields.iter_mut().find(|(field_name, _)| field_name == name) {
             Some((_, old_value)) => *old_value = value,
             None => {
-                let index = fields.iter().position(|(field_name, _)| field_name == anchor_field).unwrap_or(0);
+                let index =
+                    fields.iter().position(|(field_name, _)| field_name == insert_before).unwrap_or(0);
                 fields.insert(index, (name.to_owned(), value));
             }
         }

@@ -6,7 +6,8 @@ use crate::syntax::setting::{PathSegment, SegmentKind, Setting};
 use crate::syntax::spans::{JsonContents, JsonNode};
 use std::ops::Range;
 
-/// Text assembled from fragments of the file and of overrides.
+/// A scenario file's text with `--set` overrides applied, and a source map that gives the origin of
+/// every byte.
 #[derive(Debug)]
 pub(crate) struct PatchedText {
     text: String,
@@ -27,13 +28,13 @@ struct TextFragment {
 
 impl TextFragment {
     /// Returns true if each byte of the fragment maps to one byte of `source_range`.
-    fn is_verbatim(&self) -> bool {
+    fn maps_byte_for_byte(&self) -> bool {
         self.length == self.source_range.len()
     }
 
     /// Returns a subrange of the fragment.
     fn slice(&self, subrange: Range<usize>) -> Self {
-        let source_range = match self.is_verbatim() {
+        let source_range = match self.maps_byte_for_byte() {
             true => self.source_range.start + subrange.start..self.source_range.start + subrange.end,
             false => self.source_range.clone(),
         };
@@ -125,7 +126,7 @@ impl PatchedText {
         let mut json_node = &span_tree;
         for (depth, segment) in setting.path().iter().enumerate() {
             let Some(child) = json_node.child(segment.to_path_step()) else {
-                let (range, insertions) = insertion_for(json_node, setting, depth)?;
+                let (range, insertions) = missing_path_insertions(json_node, setting, depth)?;
                 self.replace_with_insertions(range, override_number, insertions);
                 return Ok(());
             };
@@ -186,7 +187,7 @@ impl PatchedText {
 /// Returns the position and the text to insert in order to create the missing part of an override's
 /// path. `depth` is the index of the first missing path segment, and `json_node` is the existing JSON value
 /// that must receive the new child.
-fn insertion_for(
+fn missing_path_insertions(
     json_node: &JsonNode,
     setting: &Setting,
     depth: usize,
@@ -268,6 +269,6 @@ fn value_insertions(setting: &Setting) -> Vec<Insertion> {
     if quoted_text.len() != text.len() + 2 {
         return vec![(quoted_text, range)];
     }
-    let quote_at = |offset: usize| ("\"".to_owned(), offset..offset);
-    vec![quote_at(range.start), (text.to_owned(), range.clone()), quote_at(range.end)]
+    let quote_insertion_at = |offset: usize| ("\"".to_owned(), offset..offset);
+    vec![quote_insertion_at(range.start), (text.to_owned(), range.clone()), quote_insertion_at(range.end)]
 }

@@ -3,7 +3,7 @@
 use crate::syntax::diagnostic::Severity;
 use std::ops::Range;
 
-/// The maximum number of errors to collect.
+/// The maximum number of errors that are reported for one scenario file.
 pub(crate) const MAX_PROBLEMS: usize = 50;
 
 /// An error or warning about a byte range of the text.

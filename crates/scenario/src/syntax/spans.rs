@@ -41,7 +41,7 @@ pub(crate) struct JsonField {
 pub(crate) struct LocatedValue<'a> {
     pub(crate) node: &'a JsonNode,
     /// The byte range of the element, or of the field including its key. `None` for the root.
-    pub(crate) full_range: Option<Range<usize>>,
+    pub(crate) range_with_key: Option<Range<usize>>,
 }
 
 impl JsonNode {
@@ -56,8 +56,8 @@ impl JsonNode {
 
     /// Returns the JSON value at a path. If the path does not exist, returns the deepest value along the
     /// path that does exist.
-    pub(crate) fn locate(&self, path_steps: &[PathStep<'_>]) -> LocatedValue<'_> {
-        let mut located_value = LocatedValue { node: self, full_range: None };
+    pub(crate) fn find_by_path(&self, path_steps: &[PathStep<'_>]) -> LocatedValue<'_> {
+        let mut located_value = LocatedValue { node: self, range_with_key: None };
         for path_step in path_steps {
             match located_value.node.child(*path_step) {
                 Some(child) => located_value = child,
@@ -67,19 +67,19 @@ impl JsonNode {
         located_value
     }
 
-    /// Looks up a direct child.
+    /// Returns the field or list element that `path_step` selects in this value, if there is one.
     pub(crate) fn child(&self, path_step: PathStep<'_>) -> Option<LocatedValue<'_>> {
         match (&self.contents, path_step) {
             (JsonContents::Object(fields), PathStep::Field(name)) => {
                 let field = fields.iter().find(|field| field.name == name)?;
                 Some(LocatedValue {
                     node: &field.value,
-                    full_range: Some(field.key_range.start..field.value.range.end),
+                    range_with_key: Some(field.key_range.start..field.value.range.end),
                 })
             }
             (JsonContents::List(elements), PathStep::Item(index)) => {
                 let node = elements.get(index)?;
-                Some(LocatedValue { node, full_range: Some(node.range.clone()) })
+                Some(LocatedValue { node, range_with_key: Some(node.range.clone()) })
             }
             (
                 JsonContents::Object(_) | JsonContents::List(_) | JsonContents::Scalar,
@@ -228,7 +228,7 @@ mod tests {
     fn json_path_lookup_returns_byte_range_of_the_value() {
         let span_tree = JsonNode::parse(SAMPLE_JSON).unwrap();
         let text_at =
-            |path_steps: &[PathStep<'_>]| &SAMPLE_JSON[span_tree.locate(path_steps).node.range.clone()];
+            |path_steps: &[PathStep<'_>]| &SAMPLE_JSON[span_tree.find_by_path(path_steps).node.range.clone()];
         assert_eq!(text_at(&[]), SAMPLE_JSON.trim());
         assert_eq!(text_at(&[PathStep::Field("a"), PathStep::Item(0)]), "1");
         assert_eq!(text_at(&[PathStep::Field("a"), PathStep::Item(1), PathStep::Field("b")]), r#""x\"}""#);
@@ -239,8 +239,8 @@ mod tests {
             r#"[1, {"b": "x\"}"}, []]"#,
             "the nearest above"
         );
-        let full_range = span_tree.locate(&[PathStep::Field("c\n")]).full_range.unwrap();
-        assert_eq!(&SAMPLE_JSON[full_range], r#""c\n": {}"#);
+        let range_with_key = span_tree.find_by_path(&[PathStep::Field("c\n")]).range_with_key.unwrap();
+        assert_eq!(&SAMPLE_JSON[range_with_key], r#""c\n": {}"#);
     }
 
     #[test]

@@ -41,7 +41,7 @@ impl Action {
             Self::Flap(args) => {
                 validator.check_duration(&path.field("every"), &args.every, MILLISECOND..=DAY)
             }
-            Self::Drift(args) => validator.check_has_possible_value(&path.field("rate"), Some(&args.rate)),
+            Self::Drift(args) => validator.require_nonempty_range(&path.field("rate"), Some(&args.rate)),
             Self::Jump(args) => validator.check_duration(&path.field("by"), &args.by, MILLISECOND..=DAY),
             Self::Wipe(_) => validator.require_beyond_raft_flag(path),
             Self::Transfer(transfer) => validator.check_leader_transfer(transfer, path),

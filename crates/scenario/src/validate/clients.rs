@@ -18,8 +18,8 @@ impl Validator<'_> {
         self.check_integer(&path.field("count"), &client_group.count, 1..=1_000);
         self.check_request_pacing(client_group, path);
         self.check_integer(&path.field("keys"), &client_group.keys, 1..=MAX_KEYS);
-        self.check_has_possible_value(&path.field("reads"), Some(&client_group.reads));
-        self.check_has_possible_value(&path.field("skew"), client_group.skew.as_ref());
+        self.require_nonempty_range(&path.field("reads"), Some(&client_group.reads));
+        self.require_nonempty_range(&path.field("skew"), client_group.skew.as_ref());
         self.check_duration(&path.field("timeout"), &client_group.timeout, MILLISECOND..=DAY);
     }
 

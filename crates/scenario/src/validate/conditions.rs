@@ -35,7 +35,7 @@ impl Validator<'_> {
         let known_ids =
             self.scenario.timeline.iter().filter_map(|timeline_entry| timeline_entry.id.as_deref());
         if known_ids.clone().any(|known_id| known_id == id)
-            || !self.is_unrepaired(&JsonPath::Root.field("timeline"))
+            || !self.parsed_cleanly(&JsonPath::Root.field("timeline"))
         {
             return;
         }
@@ -43,7 +43,7 @@ impl Validator<'_> {
             Some(suggestion) => format!("did you mean `{suggestion}`?"),
             None => format!("add `\"id\": \"{id}\"` to the entry that makes the request"),
         };
-        let problem = Problem::new(self.range_of(path), format!("no timeline entry has the ID `{id}`"));
+        let problem = Problem::new(self.byte_range_of(path), format!("no timeline entry has the ID `{id}`"));
         self.problems.push(Problem { help: Some(help), ..problem });
     }
 
@@ -61,7 +61,7 @@ impl Validator<'_> {
             } else if timeline[..index].iter().any(|earlier_entry| earlier_entry.id == timeline_entry.id) {
                 format!("an earlier entry has the ID `{id}`; choose another")
             } else if !timeline_entry.act.as_ref().is_some_and(is_completable_request)
-                && self.is_unrepaired(&path)
+                && self.parsed_cleanly(&path)
             {
                 "only `request`, `transfer`, `replace_disk` and membership changes can complete; remove `id`"
                     .to_owned()
@@ -73,13 +73,13 @@ impl Validator<'_> {
     }
 
     /// Warns about expectations that test cluster membership when membership changes are not enabled.
-    pub(super) fn warn_fixed_membership(&mut self, file: &ScenarioFile, path: &JsonPath<'_>) {
+    pub(super) fn warn_if_membership_disabled(&mut self, file: &ScenarioFile, path: &JsonPath<'_>) {
         if file.system.options().any(|(name, _)| name == MEMBERS_OPTION) {
             return;
         }
         for (index, expectation) in file.expect.iter().enumerate() {
             if let Some((quantifier, condition)) = expectation.quantifier_and_condition()
-                && condition.0.as_ref().is_ok_and(predicate::Condition::reads_configuration)
+                && condition.0.as_ref().is_ok_and(predicate::Condition::depends_on_membership)
             {
                 let message = "all nodes are always voters; set the system option `members` to allow changes";
                 self.report_problem(&path.item(index).field(quantifier.name()), message.to_owned());

@@ -39,7 +39,7 @@ impl Validator<'_> {
     fn check_measure_bound(&mut self, bound: &MeasureBound, path: &JsonPath<'_>) {
         self.require_object(path);
         let MeasureBound { what: measure, percent, at_most: max_limit, at_least: min_limit } = bound;
-        if !self.scenario.measure.contains(measure) && self.field_is_unrepaired(&JsonPath::Root, "measure") {
+        if !self.scenario.measure.contains(measure) && self.field_parsed_cleanly(&JsonPath::Root, "measure") {
             let message = format!("`{}` is not measured: add it to `measure`", measure.0.name());
             self.report_problem(&path.field("what"), message);
         }
@@ -65,7 +65,7 @@ impl Validator<'_> {
         limit: MeasureLimit,
         bound_path: &JsonPath<'_>,
     ) {
-        if limit.matches_unit(measure.0) || !self.is_unrepaired(&bound_path.field("what")) {
+        if limit.matches_unit(measure.0) || !self.parsed_cleanly(&bound_path.field("what")) {
             return;
         }
         let measure_name = measure.0.name();

@@ -17,21 +17,21 @@ const MAX_APPENDED_ENTRIES: u64 = 100_000;
 impl Validator<'_> {
     pub(super) fn check_initial_states(&mut self, initial_states: &[InitialStateSpec], path: &JsonPath<'_>) {
         let problem_count_before = self.problems.len();
-        let mut listed_node_mask = 0;
+        let mut seen_node_mask = 0;
         for (index, initial_state) in initial_states.iter().enumerate() {
             let list_path = path;
             let path = path.item(index);
             self.require_object(&path);
             self.check_nodes_exist(&path.field("node"), initial_state.node.0);
             let node_mask = if self.has_node_field(&path) { initial_state.node.0 } else { 0 };
-            if listed_node_mask & node_mask != 0 {
+            if seen_node_mask & node_mask != 0 {
                 let message = format!(
                     "n{} is listed twice in `start`",
-                    highest_node_number(listed_node_mask & node_mask)
+                    highest_node_number(seen_node_mask & node_mask)
                 );
                 self.report_problem(&path.field("node"), message);
             }
-            listed_node_mask |= node_mask;
+            seen_node_mask |= node_mask;
             self.check_integer(&path.field("term"), &MaybeRandom::Constant(initial_state.term), 1..=MAX_TERM);
             self.check_log(initial_state, &path.field("log"));
             self.check_optional_integer(
@@ -45,8 +45,8 @@ impl Validator<'_> {
         // Whether a leader could have been elected in a term depends on the state of all nodes, so check
         // for a quorum only if every node's initial state is valid.
         let all_valid = self.problems.len() == problem_count_before
-            && self.is_unrepaired(path)
-            && self.is_unrepaired(&JsonPath::Root.field("nodes"));
+            && self.parsed_cleanly(path)
+            && self.parsed_cleanly(&JsonPath::Root.field("nodes"));
         for (index, initial_state) in initial_states.iter().enumerate().filter(|_| all_valid) {
             self.check_term_has_quorum(initial_states, initial_state, &path.item(index).field("log"));
         }
@@ -110,25 +110,26 @@ impl Validator<'_> {
         let last_path = list_path.item(earlier_states.len());
         let path = last_path.field("log");
         let log = longest_possible_log(initial_state);
-        if log.is_empty() || !self.is_unrepaired(&path) {
+        if log.is_empty() || !self.parsed_cleanly(&path) {
             return;
         }
         for (index, other_state) in earlier_states.iter().enumerate() {
             let other_path = list_path.item(index);
-            if let Some((first_mismatch, later_match)) =
+            if let Some((first_mismatch, later_equal_position)) =
                 find_log_matching_violation(&longest_possible_log(other_state), &log)
-                && self.is_unrepaired(&other_path.field("log"))
+                && self.parsed_cleanly(&other_path.field("log"))
                 && self.has_node_field(&other_path)
             {
-                let (node_number, term) = (highest_node_number(other_state.node.0), log[later_match]);
+                let (node_number, term) =
+                    (highest_node_number(other_state.node.0), log[later_equal_position]);
                 let message = format!(
                     "this log and n{node_number}'s violate Log Matching: both contain entry {} (term {term}) but \
                      differ at index {}",
-                    later_match + 1,
+                    later_equal_position + 1,
                     first_mismatch + 1,
                 );
-                let error_path = if later_match < initial_state.log.len() {
-                    path.item(later_match)
+                let error_path = if later_equal_position < initial_state.log.len() {
+                    path.item(later_equal_position)
                 } else {
                     last_path.field("entries")
                 };
@@ -140,7 +141,7 @@ impl Validator<'_> {
     /// Returns true if the initial state's `"node"` field was written in the file, and is not a
     /// placeholder inserted by error recovery.
     fn has_node_field(&self, state_path: &JsonPath<'_>) -> bool {
-        !self.repairs.is_placeholder(&self.range_of(&state_path.field("node")))
+        !self.repairs.is_placeholder(&self.byte_range_of(&state_path.field("node")))
     }
 }
 
@@ -160,6 +161,6 @@ fn longest_possible_log(initial_state: &InitialStateSpec) -> Vec<Term> {
 fn find_log_matching_violation(a: &[Term], b: &[Term]) -> Option<(usize, usize)> {
     let mut term_pairs = a.iter().zip(b);
     let first_mismatch = term_pairs.position(|(a, b)| a != b)?;
-    let later_match = term_pairs.position(|(a, b)| a == b)?;
-    Some((first_mismatch, first_mismatch + 1 + later_match))
+    let later_equal_position = term_pairs.position(|(a, b)| a == b)?;
+    Some((first_mismatch, first_mismatch + 1 + later_equal_position))
 }

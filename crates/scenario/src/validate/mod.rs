@@ -41,7 +41,8 @@ const MAX_TERM: u64 = 1_000_000;
 /// The schema's file name, without a directory.
 const SCHEMA_FILE_NAME: &str = "scenario.schema.json";
 
-/// Returns a file's semantic errors. `repairs` identifies the values that error recovery changed.
+/// Returns a file's semantic errors. `repairs` lists the malformed values that the parser removed
+/// or replaced in order to continue; those values are not reported again.
 pub(crate) fn find_errors(
     file: &ScenarioFile,
     text: &str,
@@ -110,8 +111,8 @@ impl Validator<'_> {
         for (name, value) in file.system.options() {
             with_option_path(&system_path, name, |path| self.check_integer(path, value, 0..=u64::MAX));
         }
-        let overridden_nodes = file.system.nodes_with_overrides();
-        overridden_nodes
+        let nodes_with_overrides = file.system.nodes_with_overrides();
+        nodes_with_overrides
             .into_iter()
             .for_each(|node| self.check_nodes_exist(&system_path.field(&node.to_string()), node.bit()));
         self.check_timing(file, root_path);
@@ -125,7 +126,7 @@ impl Validator<'_> {
         self.check_total_client_count(&file.clients, &root_path.field("clients"));
         self.check_each(&file.timeline, &root_path.field("timeline"), Self::check_timeline_entry);
         self.check_timeline_ids(&file.timeline, &root_path.field("timeline"));
-        self.check_each(&file.chaos, &root_path.field("chaos"), Self::check_chaos);
+        self.check_each(&file.chaos, &root_path.field("chaos"), Self::check_random_faults);
         self.check_measures(&file.measure, &root_path.field("measure"));
         self.check_each(&file.expect, &root_path.field("expect"), Self::check_expectation);
         self.check_optional_integer(
@@ -145,6 +146,7 @@ impl Validator<'_> {
         file.found.iter().for_each(|failure| self.check_recorded_failure(failure, &root_path.field("found")));
     }
 
+    /// Reports `error`, if any, for one element of the `"waivers"` or `"known_failures"` list.
     fn check_exemption(&mut self, error: Option<InvalidExemption>, path: &JsonPath<'_>) {
         self.require_object(path);
         if let Some(error) = error {
@@ -163,9 +165,9 @@ impl Validator<'_> {
                 format!("expected the path to `{SCHEMA_FILE_NAME}`"),
             );
         }
-        let is_name_byte =
+        let is_valid_name_char =
             |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || b"-_/".contains(&byte);
-        if !(1..=64).contains(&file.name.len()) || !file.name.bytes().all(is_name_byte) {
+        if !(1..=64).contains(&file.name.len()) || !file.name.bytes().all(is_valid_name_char) {
             let message = "a name must have 1 to 64 characters from a-z, 0-9, `-`, `_` and `/`";
             self.report_problem(&root_path.field("name"), message.to_owned());
         }
@@ -198,7 +200,7 @@ impl Validator<'_> {
         let probabilities =
             [("loss", &network.loss), ("duplicate", &network.duplicate), ("reorder", &network.reorder)];
         for (field_name, probability) in probabilities {
-            self.check_has_possible_value(&path.field(field_name), probability.as_ref());
+            self.require_nonempty_range(&path.field(field_name), probability.as_ref());
         }
         self.check_fraction(&path.field("asymmetry"), network.asymmetry.as_ref());
         self.check_each(&network.links, &path.field("links"), Self::check_link);
@@ -220,7 +222,7 @@ impl Validator<'_> {
         for (field_name, probability) in
             [("loss", &link.loss), ("duplicate", &link.duplicate), ("reorder", &link.reorder)]
         {
-            self.check_has_possible_value(&path.field(field_name), probability.as_ref());
+            self.require_nonempty_range(&path.field(field_name), probability.as_ref());
         }
     }
 
@@ -255,13 +257,13 @@ impl Validator<'_> {
     /// Reports an error if the value at `path` is a list instead of an object. Serde would accept a list,
     /// and read its elements as the struct's fields in order.
     fn require_object(&mut self, path: &JsonPath<'_>) {
-        if let JsonContents::List(_) = self.span_tree.locate(&path.path_steps()).node.contents {
+        if let JsonContents::List(_) = self.span_tree.find_by_path(&path.path_steps()).node.contents {
             self.report_problem(path, "expected an object, found a list".to_owned());
         }
     }
 
     fn report_problem(&mut self, path: &JsonPath<'_>, message: String) {
-        let range = self.range_of(path);
+        let range = self.byte_range_of(path);
         if !self.repairs.is_placeholder(&range) {
             self.problems.push(Problem::new(range, message));
         }
@@ -269,35 +271,36 @@ impl Validator<'_> {
 
     /// The byte range of the value at `path`. If the path does not exist, returns the range of the deepest
     /// enclosing value that does.
-    fn range_of(&self, path: &JsonPath<'_>) -> Range<usize> {
-        self.span_tree.locate(&path.path_steps()).node.range.clone()
+    fn byte_range_of(&self, path: &JsonPath<'_>) -> Range<usize> {
+        self.span_tree.find_by_path(&path.path_steps()).node.range.clone()
     }
 
-    /// Returns true if error recovery removed the field `field_name`, or a likely misspelling of that name, from
-    /// the object at `parent_path`.
+    /// Returns true if the parser, recovering from an error, removed the field `field_name` (or a
+    /// likely misspelling of it) from the object at `parent_path`.
     fn field_was_removed(&self, parent_path: &JsonPath<'_>, field_name: &str) -> bool {
-        self.repairs.field_was_removed(self.range_of(parent_path).start, field_name)
+        self.repairs.field_was_removed(self.byte_range_of(parent_path).start, field_name)
     }
 
-    /// Returns true if error recovery neither changed nor removed the field `field_name` of the object at
-    /// `parent_path`. A field that the file never had counts as unchanged.
-    fn field_is_unrepaired(&self, parent_path: &JsonPath<'_>, field_name: &str) -> bool {
-        let field = self.span_tree.locate(&parent_path.path_steps()).node.child(PathStep::Field(field_name));
+    /// Returns true if the parser did not have to change or remove the field `field_name` of the
+    /// object at `parent_path` to recover from an error. Also true if the file has no such field.
+    fn field_parsed_cleanly(&self, parent_path: &JsonPath<'_>, field_name: &str) -> bool {
+        let field =
+            self.span_tree.find_by_path(&parent_path.path_steps()).node.child(PathStep::Field(field_name));
         match field {
             Some(located_value) => !self.repairs.has_repair_in(&located_value.node.range),
             None => !self.field_was_removed(parent_path, field_name),
         }
     }
 
-    /// Returns true if error recovery neither removed nor inserted anything in the value at `path`.
-    fn is_unrepaired(&self, path: &JsonPath<'_>) -> bool {
-        !self.repairs.has_repair_in(&self.range_of(path))
+    /// Returns true if the parser did not have to edit the value at `path` to recover from an error.
+    fn parsed_cleanly(&self, path: &JsonPath<'_>) -> bool {
+        !self.repairs.has_repair_in(&self.byte_range_of(path))
     }
 
     /// The byte range in the file of `width` bytes at `offset` inside the JSON string at `path`. If the
     /// string has escape sequences, the offset is unreliable, so the whole string's range is returned.
     fn range_in_string(&self, path: &JsonPath<'_>, offset: usize, width: usize) -> Range<usize> {
-        let string_range = self.range_of(path);
+        let string_range = self.byte_range_of(path);
         if self.text[string_range.clone()].contains('\\') {
             return string_range;
         }

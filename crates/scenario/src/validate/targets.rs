@@ -9,8 +9,8 @@ use crate::syntax::path::JsonPath;
 use crate::validate::Validator;
 
 impl Validator<'_> {
-    /// Checks the target of every action for likely mistakes. Also warns if the `beyond_raft` flag is set
-    /// although no action is outside Raft's fault model.
+    /// Warns about actions that probably select the wrong nodes. Also warns if the file sets
+    /// `"beyond_raft"` (allow faults that Raft does not tolerate) but has no such fault.
     pub(super) fn warn_suspicious_targets(&mut self, file: &ScenarioFile, root_path: &JsonPath<'_>) {
         let timeline_path = root_path.field("timeline");
         for (index, timeline_entry) in file.timeline.iter().enumerate() {
@@ -78,7 +78,7 @@ impl Validator<'_> {
         let path = path.field("node");
         if target == Target::Minority && self.max_node_count() <= 2 {
             self.report_problem(&path, "`minority` selects no nodes in a cluster of one or two".to_owned());
-        } else if matches!(action, Action::Bridge(_)) && self.min_target_size(target) > 1 {
+        } else if matches!(action, Action::Bridge(_)) && self.min_selected_nodes(target) > 1 {
             self.report_problem(&path, "`bridge` takes one node; only the first is used".to_owned());
         } else if !self.scenario.beyond_raft && self.corrupts_majority_of_disks(action) {
             let message = "corrupting a majority of the disks is outside Raft's fault model; set \
@@ -91,7 +91,7 @@ impl Validator<'_> {
         let Action::Damage(args) = action else { return false };
         let target = args.node.0;
         let is_always_majority = matches!(target, Target::All | Target::Majority);
-        is_always_majority || 2 * self.min_target_size(target) > self.max_node_count()
+        is_always_majority || 2 * self.min_selected_nodes(target) > self.max_node_count()
     }
 
     fn max_node_count(&self) -> u64 {
@@ -99,7 +99,7 @@ impl Validator<'_> {
     }
 
     /// The minimum number of nodes that a target selects.
-    fn min_target_size(&self, target: Target) -> u64 {
+    fn min_selected_nodes(&self, target: Target) -> u64 {
         match target {
             Target::Nodes(node_mask) => u64::from(node_mask.count_ones()),
             Target::All => self.min_node_count,

@@ -63,12 +63,12 @@ impl Validator<'_> {
         if let Some(duration) = &timeline_entry.lasts {
             self.check_duration(&path.field("for"), duration, 1..=DAY);
         }
-        self.check_entry_duration(timeline_entry, has_action, path);
+        self.check_fault_duration(timeline_entry, has_action, path);
     }
 
     /// Checks that a timeline entry's action allows the entry's `"for"` (undo after a duration) or
     /// `"standing"` (never undo) field.
-    fn check_entry_duration(
+    fn check_fault_duration(
         &mut self,
         timeline_entry: &TimelineEntrySpec,
         has_action: bool,
@@ -103,9 +103,9 @@ impl Validator<'_> {
         }
     }
 
-    pub(super) fn check_chaos(&mut self, chaos_spec: &ChaosSpec, path: &JsonPath<'_>) {
-        self.check_chaos_trigger(chaos_spec, path);
-        if chaos_spec.pick.is_empty() && self.is_unrepaired(&path.field("pick")) {
+    pub(super) fn check_random_faults(&mut self, chaos_spec: &ChaosSpec, path: &JsonPath<'_>) {
+        self.check_fault_trigger(chaos_spec, path);
+        if chaos_spec.pick.is_empty() && self.parsed_cleanly(&path.field("pick")) {
             self.report_problem(&path.field("pick"), "expected at least one kind of fault".to_owned());
         }
         for (index, fault_choice) in chaos_spec.pick.iter().enumerate() {
@@ -127,7 +127,7 @@ impl Validator<'_> {
 
     /// Requires a source of random faults to have exactly one trigger: `"every"` (an interval) or `"when"`
     /// (a condition).
-    fn check_chaos_trigger(&mut self, chaos_spec: &ChaosSpec, path: &JsonPath<'_>) {
+    fn check_fault_trigger(&mut self, chaos_spec: &ChaosSpec, path: &JsonPath<'_>) {
         let has_interval = chaos_spec.every.is_some() || self.field_was_removed(path, "every");
         let has_condition = chaos_spec.when.is_some() || self.field_was_removed(path, "when");
         if has_interval && chaos_spec.when.is_some() {
@@ -224,8 +224,10 @@ impl Validator<'_> {
         }
     }
 
+    /// Rejects a disk wipe unless the file sets `"beyond_raft"` to allow faults that Raft does not
+    /// tolerate.
     pub(crate) fn require_beyond_raft_flag(&mut self, path: &JsonPath<'_>) {
-        if !self.scenario.beyond_raft && self.field_is_unrepaired(&JsonPath::Root, "beyond_raft") {
+        if !self.scenario.beyond_raft && self.field_parsed_cleanly(&JsonPath::Root, "beyond_raft") {
             let message = "`wipe` is outside Raft's fault model; set `\"beyond_raft\": true` at the top \
                            level to allow it";
             self.report_problem(path, message.to_owned());
@@ -268,7 +270,8 @@ impl Validator<'_> {
         } else {
             (from == Target::Leader).then(|| "the leader".to_owned())
         };
-        let is_unrepaired = self.is_unrepaired(&path.field("from")) && self.is_unrepaired(&path.field("to"));
+        let is_unrepaired =
+            self.parsed_cleanly(&path.field("from")) && self.parsed_cleanly(&path.field("to"));
         if let Some(sender) = sender.filter(|_| from == to && is_unrepaired) {
             self.report_problem(
                 &path.field("to"),
@@ -277,6 +280,7 @@ impl Validator<'_> {
         }
     }
 
+    /// Requires the target to be a running node other than the leader, which has no election timer.
     pub(crate) fn require_election_timer(&mut self, target: TargetSpec, path: &JsonPath<'_>) {
         if target.0 == Target::Leader {
             self.report_problem(
@@ -298,21 +302,21 @@ impl Validator<'_> {
 
     pub(crate) fn check_partition_groups(&mut self, path: &JsonPath<'_>, groups: &PartitionGroups) {
         let PartitionGroups::Explicit(groups) = groups else { return };
-        if groups.is_empty() && self.is_unrepaired(path) {
+        if groups.is_empty() && self.parsed_cleanly(path) {
             self.report_problem(path, "expected at least one group of nodes".to_owned());
         }
-        let mut assigned_nodes = 0;
+        let mut grouped_nodes_mask = 0;
         for (index, group) in groups.iter().enumerate() {
             let path = path.item(index);
             self.check_nodes_exist(&path, group.0);
-            if assigned_nodes & group.0 != 0 {
-                let node_number = (assigned_nodes & group.0).trailing_zeros() + 1;
+            if grouped_nodes_mask & group.0 != 0 {
+                let node_number = (grouped_nodes_mask & group.0).trailing_zeros() + 1;
                 self.report_problem(
                     &path,
                     format!("the groups overlap: n{node_number} is in an earlier one"),
                 );
             }
-            assigned_nodes |= group.0;
+            grouped_nodes_mask |= group.0;
         }
     }
 

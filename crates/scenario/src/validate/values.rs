@@ -35,7 +35,7 @@ impl Validator<'_> {
                 self.require_object(&path);
                 self.check_duration(&path.field("median"), &params.median, 1..=DAY);
                 self.check_duration(&path.field("p99"), &params.p99, 1..=DAY);
-                if self.is_unrepaired(&path.field("median")) && self.is_unrepaired(&path.field("p99")) {
+                if self.parsed_cleanly(&path.field("median")) && self.parsed_cleanly(&path.field("p99")) {
                     self.check_bounds_ordered(&path.field("p99"), &params.median, &params.p99);
                 }
             }
@@ -51,7 +51,7 @@ impl Validator<'_> {
     ) {
         if let (Some((_, low)), Some((high, _))) = (low.possible_range(), high.possible_range())
             && low > high
-            && self.is_unrepaired(path)
+            && self.parsed_cleanly(path)
         {
             let message = format!(
                 "the lower bound can be {}, which exceeds the upper bound {}",
@@ -109,7 +109,7 @@ impl Validator<'_> {
         }
     }
 
-    /// Requires a fraction to be at most 0.9.
+    /// Reports an error if any seed can sample a fraction above 0.9 for `value`.
     pub(super) fn check_fraction(&mut self, path: &JsonPath<'_>, value: Option<&MaybeRandom<Probability>>) {
         const MAX_FRACTION: Probability = Probability::from_per_billion(900_000_000);
         let max_value = value.and_then(|value| self.checked_range(path, value)).map_or(0, |(_, high)| high);
@@ -119,7 +119,7 @@ impl Validator<'_> {
         }
     }
 
-    pub(crate) fn check_has_possible_value<T: Sampleable>(
+    pub(crate) fn require_nonempty_range<T: Sampleable>(
         &mut self,
         path: &JsonPath<'_>,
         value: Option<&MaybeRandom<T>>,
@@ -136,7 +136,7 @@ impl Validator<'_> {
         value: &MaybeRandom<T>,
     ) -> Option<(u64, u64)> {
         let range = value.possible_range();
-        if range.is_none() && self.is_unrepaired(path) {
+        if range.is_none() && self.parsed_cleanly(path) {
             let message = match value {
                 MaybeRandom::Between(low, high) => {
                     format!(

@@ -25,7 +25,7 @@ impl Validator<'_> {
         self.warn_slow_disk(file, root_path);
         self.warn_endless_split_vote(file, root_path);
         self.warn_suspicious_targets(file, root_path);
-        self.warn_fixed_membership(file, &root_path.field("expect"));
+        self.warn_if_membership_disabled(file, &root_path.field("expect"));
         let network_path = root_path.field("network");
         self.check_each(&file.network.links, &network_path.field("links"), Self::warn_empty_link_override);
     }
@@ -37,7 +37,7 @@ impl Validator<'_> {
         let latency = file.network.latency.as_ref();
         let median_round_trip = latency
             .map_or(DEFAULT_LATENCY_RANGE.0 + DEFAULT_LATENCY_RANGE.1, |latency| {
-                latency.min_median().saturating_mul(2)
+                latency.median_lower_bound().saturating_mul(2)
             });
         if max_value(&file.nodes) == 1 {
             return;
@@ -76,7 +76,7 @@ impl Validator<'_> {
 
     fn warn_slow_disk(&mut self, file: &ScenarioFile, root_path: &JsonPath<'_>) {
         let election_timeout = max_value(&file.election_timeout.0);
-        let median_fsync = file.disk.sync.as_ref().map_or(0, DistributionSpec::min_median);
+        let median_fsync = file.disk.sync.as_ref().map_or(0, DistributionSpec::median_lower_bound);
         if median_fsync > election_timeout {
             let message = format!(
                 "the median fsync (at least {}) exceeds the min election timeout ({}), so elections can \
@@ -114,9 +114,10 @@ impl Validator<'_> {
         if !file.settle {
             return;
         }
-        let conditional_entries = file.timeline.iter().filter(|timeline_entry| timeline_entry.at.is_none());
+        let condition_triggered_entries =
+            file.timeline.iter().filter(|timeline_entry| timeline_entry.at.is_none());
         let fault_choices = file.chaos.iter().flat_map(|chaos_spec| &chaos_spec.pick);
-        if conditional_entries
+        if condition_triggered_entries
             .filter_map(|timeline_entry| timeline_entry.act.as_ref())
             .any(may_restart_or_resume_nodes)
             || fault_choices.map(|fault_choice| &fault_choice.act).any(may_restart_or_resume_nodes)
@@ -166,6 +167,7 @@ impl Validator<'_> {
         }
     }
 
+    /// Warns if the scenario releases held-back messages but has no action that holds any back.
     fn warn_release_without_hold(&mut self, file: &ScenarioFile, path: &JsonPath<'_>) {
         let is_hold = |action: &Action| matches!(action, Action::Hold(_));
         let has_hold = file.actions().any(is_hold);

@@ -52,8 +52,8 @@ pub(super) fn timeline_entry_to_json(decoded_action: DecodedAction<'_>) -> Json 
     json
 }
 
-/// Serializes one source of random faults as an element of the `"chaos"` list. Faults disabled by swarm
-/// testing have weight 0.
+/// Serializes one source of random faults as an element of the `"chaos"` list. Faults that swarm
+/// testing (a random subset of fault kinds per seed) has disabled get weight 0.
 pub(super) fn chaos_to_json(chaos: &Chaos) -> Json {
     let choices_field = ("pick", json_list(chaos.pick.iter().map(fault_choice_to_json)));
     match &chaos.pace {

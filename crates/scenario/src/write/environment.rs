@@ -10,7 +10,7 @@ use crate::model::plan::{ClientPacing, ClientPlan, ClockPlan, CrashMode, DiskPla
 use crate::random::distribution::Distribution;
 use crate::random::draws::Chance;
 use crate::syntax::json::Json;
-use crate::write::push_non_empty;
+use crate::write::add_field_if_nonempty;
 
 /// The probabilities of loss, duplicates and reordering in a healthy network.
 const ZERO_FAULT_PROBABILITIES: [Chance; 3] = [Chance::NEVER; 3];
@@ -45,7 +45,7 @@ pub(super) fn network_to_json(network: &NetworkPlan, all_nodes_mask: u64) -> Jso
         push_link_overrides(&mut json, link, &network.all.latency, fault_probabilities(&network.all));
         json
     });
-    push_non_empty(&mut json, "links", json_list(links));
+    add_field_if_nonempty(&mut json, "links", json_list(links));
     json
 }
 

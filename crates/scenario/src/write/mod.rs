@@ -38,7 +38,7 @@ pub(crate) fn format_plan(
     description: &str,
     exemptions: &Exemptions,
 ) -> String {
-    let plan = &plan.without_unknown_ids();
+    let plan = &plan.without_dangling_ids();
     let mut file_json = json_object([
         ("version", number_to_json(FORMAT_VERSION)),
         ("name", Json::string(&plan.name)),
@@ -56,8 +56,8 @@ pub(crate) fn format_plan(
     if !plan.settles {
         file_json.push_field("settle", Json::Scalar("false".to_owned()));
     }
-    push_system(&mut file_json, &plan.system);
-    push_timing(&mut file_json, &plan.timing);
+    add_system_field(&mut file_json, &plan.system);
+    add_timing_fields(&mut file_json, &plan.timing);
     let sections = [
         ("network", network_to_json(&plan.network, all_nodes_mask(plan))),
         ("disk", disk_to_json(&plan.disk)),
@@ -68,17 +68,17 @@ pub(crate) fn format_plan(
         ("chaos", json_list(plan.chaos.iter().map(chaos_to_json))),
     ];
     for (name, value) in sections {
-        push_non_empty(&mut file_json, name, value);
+        add_field_if_nonempty(&mut file_json, name, value);
     }
     if has_disk_wipe(plan) {
         file_json.push_field("beyond_raft", Json::Scalar("true".to_owned()));
     }
     let measures = plan.measures.iter().map(|measure| Json::string(measure.name()));
-    push_non_empty(&mut file_json, "measure", json_list(measures));
+    add_field_if_nonempty(&mut file_json, "measure", json_list(measures));
     let expected_conditions = plan.expected_conditions().map(|(quantifier, condition)| {
         json_object([(quantifier.name(), Json::string(&condition.to_string()))])
     });
-    push_non_empty(
+    add_field_if_nonempty(
         &mut file_json,
         "expect",
         json_list(plan.expect.iter().map(expectation_to_json).chain(expected_conditions)),
@@ -94,7 +94,7 @@ fn all_nodes_mask(plan: &Plan) -> u64 {
 }
 
 /// Adds a field to a JSON object, unless the value is an empty object or an empty list.
-fn push_non_empty(file_json: &mut Json, name: &str, value: Json) {
+fn add_field_if_nonempty(file_json: &mut Json, name: &str, value: Json) {
     let is_empty = match &value {
         Json::Object(fields) => fields.is_empty(),
         Json::List(elements) => elements.is_empty(),
@@ -105,7 +105,7 @@ fn push_non_empty(file_json: &mut Json, name: &str, value: Json) {
     }
 }
 
-fn push_system(file_json: &mut Json, system: &SystemConfig) {
+fn add_system_field(file_json: &mut Json, system: &SystemConfig) {
     let has_no_settings = system.options.is_empty() && system.bug.is_none();
     match has_no_settings {
         true if system.name == DEFAULT_SYSTEM => {}
@@ -114,7 +114,7 @@ fn push_system(file_json: &mut Json, system: &SystemConfig) {
     }
 }
 
-fn push_timing(file_json: &mut Json, timing: &Timing) {
+fn add_timing_fields(file_json: &mut Json, timing: &Timing) {
     let election_timeout_range = |timing: &Timing| (timing.election_timeout_min, timing.election_timeout_max);
     if election_timeout_range(timing) != election_timeout_range(&DEFAULT_TIMING) {
         let (min, max) = election_timeout_range(timing);
@@ -139,7 +139,7 @@ fn initial_state_to_json(initial_state: &InitialState) -> Json {
         .filter(|trailing_entry_count| *trailing_entry_count > MAX_LISTED_LOG_ENTRIES);
     let listed_terms =
         &initial_state.log[..trailing_entry_count.map_or(initial_state.log.len(), |_| prefix_len)];
-    push_non_empty(&mut json, "log", json_list(listed_terms.iter().copied().map(number_to_json)));
+    add_field_if_nonempty(&mut json, "log", json_list(listed_terms.iter().copied().map(number_to_json)));
     trailing_entry_count.iter().for_each(|trailing_entry_count| {
         json.push_field("entries", number_to_json(*trailing_entry_count as u64))
     });

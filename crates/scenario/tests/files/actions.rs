@@ -20,7 +20,7 @@ fn plan_with_fields(json_fields: &str) -> Plan {
 }
 
 #[test]
-fn timeline_fault_is_permanent_only_if_flagged() {
+fn timeline_fault_is_permanent_only_if_marked_standing() {
     let plan = plan_with_fields(
         r#""nodes": 3, "timeline": [{"at": "1s", "do": {"crash": {"node": "n1"}}, "standing": true},
             {"at": "2s", "do": "ring", "standing": false, "for": "1s"}, {"at": "3s", "do": "heal"}]"#,
@@ -107,7 +107,7 @@ fn actions_parse_both_as_scheduled_and_as_random_faults() {
 }
 
 #[test]
-fn message_filters_parse_node_roles_and_message_ordinals() {
+fn message_filter_can_select_by_node_role_and_nth_match() {
     let mut second_append_from_leader = MessageSelector::default();
     (second_append_from_leader.kind, second_append_from_leader.from, second_append_from_leader.nth) =
         (Some(Kind::AppendEntries), Target::Leader, Nth::Only(2));

@@ -39,7 +39,7 @@ impl ClusterView for FakeCluster {
 }
 
 #[test]
-fn membership_and_cross_node_conditions_evaluate_against_cluster_state() {
+fn conditions_can_test_membership_and_compare_nodes() {
     for (text, expected_value) in [
         ("n4.role == learner and n4.role == follower", true),
         ("n3.role == voter and n5.role == outsider and joint", true),
@@ -64,7 +64,7 @@ fn scenario_text(json_fields: &str) -> String {
 }
 
 #[test]
-fn invalid_condition_or_timeline_id_is_rejected_with_its_cause() {
+fn error_explains_why_a_condition_or_timeline_id_is_invalid() {
     let request_json = r#"{ id: "read", at: "1s", do: { request: { node: "n1" } } }"#;
     let fields_with_condition =
         |text: &str| format!(r#"timeline: [{request_json}], expect: [{{ never: "{text}" }}]"#);

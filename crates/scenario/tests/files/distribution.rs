@@ -86,10 +86,14 @@ fn lognormal_panics_if_median_exceeds_p99() {
 #[test]
 fn exponential_tails_are_clamped_to_min_and_max() {
     let distribution = Distribution::exponential(1_000_000_000);
-    let clamp_threshold = u32::MAX - (1 << 15) + 1;
+    let first_clamped_input = u32::MAX - (1 << 15) + 1;
     assert_eq!(distribution.sample(u32::MAX), distribution.max());
-    assert_eq!(distribution.sample(clamp_threshold), distribution.max(), "one draw in 131,072 is at the end");
-    assert!(distribution.sample(clamp_threshold - (1 << 14)) < distribution.max());
+    assert_eq!(
+        distribution.sample(first_clamped_input),
+        distribution.max(),
+        "one draw in 131,072 is at the end"
+    );
+    assert!(distribution.sample(first_clamped_input - (1 << 14)) < distribution.max());
     assert_eq!(distribution.sample(0), distribution.min());
     assert_eq!(Distribution::exponential(DAY_NANOS).max(), DAY_NANOS, "no time is longer than a day");
     assert_eq!(Distribution::exponential(0).max(), 0);

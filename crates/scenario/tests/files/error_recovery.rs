@@ -50,7 +50,7 @@ fn parse_errors(text: &str) -> Vec<(usize, String)> {
     errors.into_iter().map(|error| (error.line, error.message)).collect()
 }
 
-/// Returns the line number and message fragment of every `//?` annotation in `text`.
+/// Returns the line number and expected message fragment of every `//?` comment in `text`.
 fn expected_errors(text: &str) -> Vec<(usize, &str)> {
     let lines = (1..).zip(text.lines());
     lines
@@ -181,7 +181,7 @@ fn misspelled_key_does_not_replace_existing_field() {
 
 #[test]
 fn malformed_value_causes_no_cascading_errors() {
-    let crash_at_20s_field = ("timeline", r#"[{ "at": "20s", "do": { "crash": { "node": "n9" } } }]"#);
+    let late_crash_timeline = ("timeline", r#"[{ "at": "20s", "do": { "crash": { "node": "n9" } } }]"#);
     let table = [
         vec![("run_for", "\"8\""), ("timeline", r#"[{ "at": "20s", "do": "heal" }]"#)],
         vec![("nodes", "\"5\""), ("timeline", r#"[{ "at": "2s", "do": { "crash": { "node": "n9" } } }]"#)],
@@ -189,7 +189,7 @@ fn malformed_value_causes_no_cascading_errors() {
             ("nodes", "{ \"around\": [1, 2] }"),
             ("run_fro", "8"),
             ("run_for", "\"30s\""),
-            crash_at_20s_field,
+            late_crash_timeline,
         ],
         vec![("seed", "-7"), ("seeds", "\"fixed\"")],
         vec![("start", r#"[{ "node": "n1", "term": 1 }, { "node": "x", "term": 1 }]"#)],

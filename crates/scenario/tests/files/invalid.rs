@@ -447,25 +447,27 @@ fn all_errors_are_reported_in_source_order() {
 /// the same two messages as the files with only one.
 #[test]
 fn type_error_never_hides_an_independent_semantic_error() {
-    let sole_error = |(original_text, replacement, ..): &ErrorCase| {
+    let only_error_of = |(original_text, replacement, ..): &ErrorCase| {
         parse_errors(&VALID_SCENARIO.replacen(original_text, replacement, 1)).remove(0)
     };
     let mut checked_pairs = 0;
-    for type_case in TYPE_ERROR_CASES {
-        for semantic_case in
-            SEMANTIC_ERROR_CASES.iter().filter(|semantic_case| !cases_interact(type_case, semantic_case))
+    for type_error_case in TYPE_ERROR_CASES {
+        for semantic_error_case in SEMANTIC_ERROR_CASES
+            .iter()
+            .filter(|semantic_error_case| !cases_conflict(type_error_case, semantic_error_case))
         {
-            let text = scenario_with_both_errors(type_case, semantic_case);
+            let text = scenario_with_both_errors(type_error_case, semantic_error_case);
             let errors = parse_errors(&text);
             let mut messages: Vec<&str> = errors.iter().map(|error| error.message.as_str()).collect();
-            let (type_error, semantic_error) = (sole_error(type_case), sole_error(semantic_case));
+            let (type_error, semantic_error) =
+                (only_error_of(type_error_case), only_error_of(semantic_error_case));
             let mut expected = vec![type_error.message.as_str(), semantic_error.message.as_str()];
             messages.sort_unstable();
             expected.sort_unstable();
-            assert_eq!(messages, expected, "{type_case:?} {semantic_case:?}");
+            assert_eq!(messages, expected, "{type_error_case:?} {semantic_error_case:?}");
             assert!(
                 errors.is_sorted_by_key(|error| (error.line, error.column)),
-                "{type_case:?} {semantic_case:?}"
+                "{type_error_case:?} {semantic_error_case:?}"
             );
             checked_pairs += 1;
         }
@@ -488,29 +490,31 @@ fn scenario_with_both_errors(first_case: &ErrorCase, second_case: &ErrorCase) ->
 
 /// Returns true if the two cases cannot be combined: they edit the same text or field, or the semantic
 /// error depends on the value that the type error makes unreadable.
-fn cases_interact(type_case: &ErrorCase, semantic_case: &ErrorCase) -> bool {
-    let range_of = |(original_text, ..): &ErrorCase| {
+fn cases_conflict(type_error_case: &ErrorCase, semantic_error_case: &ErrorCase) -> bool {
+    let replaced_range = |(original_text, ..): &ErrorCase| {
         VALID_SCENARIO
             .find(original_text)
             .map(|offset| offset..offset + original_text.len())
             .expect("it is there")
     };
-    let (type_range, semantic_range) = (range_of(type_case), range_of(semantic_case));
-    let is_dependent = match type_case.0 {
-        "\"nodes\": 5" => semantic_case.4.contains("there is no n"),
-        "\"8s\"" => semantic_case.4.contains("after the end of the run"),
-        "\"loss\"" if type_case.1 == "\"bandwidth\"" => semantic_case.0 == "0.01",
-        "\"seed\": 7" if type_case.1.contains("\"measure\"") => semantic_case.4.contains("`measure`"),
-        "\"seed\": 7" if type_case.1.contains("\"beyond_raft\"") => {
-            semantic_case.4.contains("\"beyond_raft\"")
+    let (type_range, semantic_range) = (replaced_range(type_error_case), replaced_range(semantic_error_case));
+    let needs_malformed_value = match type_error_case.0 {
+        "\"nodes\": 5" => semantic_error_case.4.contains("there is no n"),
+        "\"8s\"" => semantic_error_case.4.contains("after the end of the run"),
+        "\"loss\"" if type_error_case.1 == "\"bandwidth\"" => semantic_error_case.0 == "0.01",
+        "\"seed\": 7" if type_error_case.1.contains("\"measure\"") => {
+            semantic_error_case.4.contains("`measure`")
         }
-        "\"seed\": 7" | "\"seed\"" => semantic_case.4.contains("requires a `seed`"),
+        "\"seed\": 7" if type_error_case.1.contains("\"beyond_raft\"") => {
+            semantic_error_case.4.contains("\"beyond_raft\"")
+        }
+        "\"seed\": 7" | "\"seed\"" => semantic_error_case.4.contains("requires a `seed`"),
         _ => false,
     };
     let sets_same_field = ["\"clock\"", "\"measure\""]
         .iter()
-        .any(|name| type_case.1.contains(name) && semantic_case.1.contains(name));
-    is_dependent
+        .any(|name| type_error_case.1.contains(name) && semantic_error_case.1.contains(name));
+    needs_malformed_value
         || sets_same_field
         || (type_range.start < semantic_range.end && semantic_range.start < type_range.end)
 }

@@ -1,6 +1,6 @@
 //! Malformed and hostile files: parsing ends promptly, reports a position and never panics.
 
-use crate::resolve_check::check_resolved_text;
+use crate::resolve_check::check_derandomized_text;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use whitewater_scenario::scenario::{Diagnostic, Scenario};
@@ -44,11 +44,12 @@ fn parse_errors(text: &str) -> Vec<Diagnostic> {
 #[test]
 fn truncated_file_reports_error_at_its_end() {
     let full_length = SCRIPTED_SCENARIO.trim_end().len();
-    for (cut_offset, _) in
-        SCRIPTED_SCENARIO.char_indices().filter(|&(cut_offset, _)| 0 < cut_offset && cut_offset < full_length)
+    for (truncated_length, _) in SCRIPTED_SCENARIO
+        .char_indices()
+        .filter(|&(truncated_length, _)| 0 < truncated_length && truncated_length < full_length)
     {
-        let text = SCRIPTED_SCENARIO[..cut_offset].trim_end();
-        let diagnostics = parse_errors(&SCRIPTED_SCENARIO[..cut_offset]);
+        let text = SCRIPTED_SCENARIO[..truncated_length].trim_end();
+        let diagnostics = parse_errors(&SCRIPTED_SCENARIO[..truncated_length]);
         let last_line_length = text.rsplit('\n').next().unwrap_or("").chars().count();
         let (diagnostic, line) = (&diagnostics[0], text.matches('\n').count() + 1);
         let is_truncated_number =
@@ -100,13 +101,13 @@ fn non_scenario_input_is_rejected_with_position() {
 }
 
 #[test]
-fn huge_invalid_files_yield_bounded_diagnostics() {
+fn huge_invalid_file_reports_a_limited_number_of_errors() {
     let text_with_duplicate_keys = format!("{{{}}}", "\"a\":1,".repeat(150_000));
     let text_with_malformed_entries = format!("{{\"timeline\": [{}]}}", "{\"at\":1},".repeat(100_000));
-    let entries_past_end_json = "{ \"at\": \"99s\", \"do\": \"heal\" },".repeat(25_000);
-    let text_past_run_end =
-        SCRIPTED_SCENARIO.replace("{ \"at\": \"3s\"", &format!("{entries_past_end_json}{{ \"at\": \"3s\""));
-    for text in [text_with_duplicate_keys, text_with_malformed_entries, text_past_run_end] {
+    let late_actions_json = "{ \"at\": \"99s\", \"do\": \"heal\" },".repeat(25_000);
+    let text_with_late_actions =
+        SCRIPTED_SCENARIO.replace("{ \"at\": \"3s\"", &format!("{late_actions_json}{{ \"at\": \"3s\""));
+    for text in [text_with_duplicate_keys, text_with_malformed_entries, text_with_late_actions] {
         let diagnostics = parse_errors(&text);
         assert!((1..=60).contains(&diagnostics.len()), "{}", diagnostics.len());
         assert!(diagnostics.iter().all(|diagnostic| diagnostic.to_string().len() < 2_000));
@@ -165,7 +166,7 @@ fn any_text_with_mutated_bytes() -> impl Strategy<Value = String> {
                 .rev()
                 .find(|&offset| text.is_char_boundary(offset))
                 .unwrap_or(0);
-            text.replace_range(offset..range_end(&text, offset, length), fragment);
+            text.replace_range(offset..end_at_char_boundary(&text, offset, length), fragment);
         }
         text
     })
@@ -187,14 +188,14 @@ fn any_text_with_replaced_values() -> impl Strategy<Value = String> {
         replacements.dedup_by_key(|((offset, _), _)| *offset);
         let mut text = text.to_owned();
         for ((offset, length), fragment) in replacements {
-            text.replace_range(offset..range_end(&text, offset, length), fragment);
+            text.replace_range(offset..end_at_char_boundary(&text, offset, length), fragment);
         }
         text
     })
 }
 
 /// The last character boundary that is at most `length` bytes after `offset`.
-fn range_end(text: &str, offset: usize, length: usize) -> usize {
+fn end_at_char_boundary(text: &str, offset: usize, length: usize) -> usize {
     let is_boundary = |&end: &usize| text.is_char_boundary(end);
     (offset..=(offset + length).min(text.len())).rev().find(is_boundary).unwrap_or(offset)
 }
@@ -203,7 +204,7 @@ fn value_length(text: &str) -> usize {
     text.find([',', '}', ']', '\n']).unwrap_or(text.len())
 }
 
-fn check_positions_in_text(text: &str, diagnostics: &[Diagnostic]) -> Result<(), TestCaseError> {
+fn check_positions_in_bounds(text: &str, diagnostics: &[Diagnostic]) -> Result<(), TestCaseError> {
     let lines: Vec<&str> = text.split('\n').collect();
     for diagnostic in diagnostics {
         prop_assert!((1..=lines.len()).contains(&diagnostic.line) && diagnostic.width >= 1, "{}", diagnostic);
@@ -219,16 +220,16 @@ fn check_positions_in_text(text: &str, diagnostics: &[Diagnostic]) -> Result<(),
 fn check_parse_result(text: &str) -> Result<(), TestCaseError> {
     match Scenario::parse("mutated.json", text) {
         Ok(scenario) => {
-            check_positions_in_text(text, scenario.warnings())?;
+            check_positions_in_bounds(text, scenario.warnings())?;
             for seed in 0..8 {
                 let plan = scenario.plan(seed);
                 prop_assert!((1..=63).contains(&plan.nodes));
-                check_resolved_text(&scenario, seed).map_err(TestCaseError::fail)?;
+                check_derandomized_text(&scenario, seed).map_err(TestCaseError::fail)?;
             }
         }
         Err(diagnostics) => {
             prop_assert!(!diagnostics.is_empty());
-            check_positions_in_text(text, &diagnostics)?;
+            check_positions_in_bounds(text, &diagnostics)?;
         }
     }
     Ok(())

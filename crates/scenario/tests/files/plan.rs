@@ -1,7 +1,7 @@
 //! Tests of building a run plan from a scenario file and a seed: default values, sampling of random
 //! values, and the scenarios checked into the repository.
 
-use crate::resolve_check::check_resolved_text;
+use crate::resolve_check::check_derandomized_text;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use whitewater_scenario::distribution::Distribution;
@@ -62,7 +62,7 @@ fn recovery_timeout_is_sampled_per_seed() {
         "{recovery_timeouts:?}"
     );
     assert!(recovery_timeouts.iter().any(|time| *time != recovery_timeouts[0]), "{recovery_timeouts:?}");
-    check_resolved_text(&scenario, 3).unwrap_or_else(|error| panic!("{error}"));
+    check_derandomized_text(&scenario, 3).unwrap_or_else(|error| panic!("{error}"));
 }
 
 #[test]
@@ -291,13 +291,13 @@ fn swarm_testing_disables_a_fault_kind_based_only_on_seed_and_kind() {
         (scenario_with_fields(SWARM_TESTING_FIELDS), scenario_with_fields(&text_with_fewer_faults));
     for seed in 0..200 {
         let plan = swarm_scenario.plan(seed);
-        let weight_of =
+        let fault_weight =
             |chaos_index: usize, choice_index: usize| plan.chaos[chaos_index].pick[choice_index].weight;
         assert!(
-            weight_of(0, 0) == weight_of(0, 1) && weight_of(0, 0) == weight_of(1, 0),
+            fault_weight(0, 0) == fault_weight(0, 1) && fault_weight(0, 0) == fault_weight(1, 0),
             "all crashes of swarms agree"
         );
-        assert!([0, 3].contains(&weight_of(0, 2)) && weight_of(0, 6) == 1 && weight_of(2, 0) == 1);
+        assert!([0, 3].contains(&fault_weight(0, 2)) && fault_weight(0, 6) == 1 && fault_weight(2, 0) == 1);
         let disabled_by_kind = disabled_fault_kinds(&swarm_scenario, seed);
         assert!(
             disabled_fault_kinds(&scenario_with_fewer_faults, seed)
@@ -354,7 +354,7 @@ fn sampled_values_are_determined_by_the_seed() {
 }
 
 #[test]
-fn making_one_value_constant_leaves_other_samples_unchanged() {
+fn making_one_random_value_constant_does_not_change_the_others() {
     let replacements = [
         (r#"{"one_of": [3, 5, 7]}"#, "3"),
         (r#"{"between": [1, 1000000]}"#, "1"),
@@ -362,14 +362,14 @@ fn making_one_value_constant_leaves_other_samples_unchanged() {
         (r#"{"between": ["2ms", "900ms"]}"#, r#""2ms""#),
     ];
     for seed in 0..20 {
-        let all_samples: BTreeMap<String, String> =
+        let all_sampled_values: BTreeMap<String, String> =
             scenario_with_fields(RANDOMIZED_FIELDS).plan(seed).drawn.into_iter().collect();
         for (random_json, constant_json) in replacements {
-            let remaining_samples =
+            let other_sampled_values =
                 scenario_with_fields(&RANDOMIZED_FIELDS.replace(random_json, constant_json)).plan(seed).drawn;
-            assert_eq!(remaining_samples.len(), 3, "{random_json}");
+            assert_eq!(other_sampled_values.len(), 3, "{random_json}");
             assert!(
-                remaining_samples.iter().all(|(path, value)| all_samples.get(path) == Some(value)),
+                other_sampled_values.iter().all(|(path, value)| all_sampled_values.get(path) == Some(value)),
                 "{random_json}"
             );
         }
@@ -453,13 +453,13 @@ fn checked_in_scenarios_are_valid_and_have_expectations() {
         assert_eq!(scenario.warnings(), [], "{}", scenario.name());
         for seed in 0..50 {
             assert!(scenario.plan(seed).has_expectations(), "{}", scenario.name());
-            check_resolved_text(&scenario, seed).unwrap_or_else(|error| panic!("{error}"));
+            check_derandomized_text(&scenario, seed).unwrap_or_else(|error| panic!("{error}"));
         }
     }
 }
 
 #[test]
-fn fifo_network_removes_expectations_of_reordered_or_duplicate_messages() {
+fn in_order_network_does_not_expect_reordered_or_duplicate_messages() {
     let expectation_count = |in_order: bool| {
         let json_fields = format!(
             r#""nodes": 3, "network": {{"in_order": {in_order}}},

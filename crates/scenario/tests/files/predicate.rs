@@ -6,12 +6,12 @@ use whitewater_check::observe::Role;
 use whitewater_check::types::NodeId;
 use whitewater_scenario::predicate::{ClusterView, CompareOp, NodeField, NodeGroup, NodeView, Predicate};
 
-const COVERAGE_MARKER_NAMES: [&str; 3] = ["truncated", "split_vote", "commits"];
+const COVERAGE_COUNTER_NAMES: [&str; 3] = ["truncated", "split_vote", "commits"];
 
 struct FakeCluster {
     nodes: Vec<NodeView>,
     logs_equal: bool,
-    coverage_marker_counts: [u64; 3],
+    coverage_counts: [u64; 3],
 }
 
 impl ClusterView for FakeCluster {
@@ -28,7 +28,7 @@ impl ClusterView for FakeCluster {
     }
 
     fn marker(&self, marker_index: usize) -> u64 {
-        self.coverage_marker_counts[marker_index]
+        self.coverage_counts[marker_index]
     }
 }
 
@@ -49,11 +49,11 @@ fn sample_cluster() -> FakeCluster {
         node_view(true, Role::Candidate, 6, 7),
         node_view(false, Role::Leader, 9, 20),
     ];
-    FakeCluster { nodes, logs_equal: false, coverage_marker_counts: [2, 0, 1] }
+    FakeCluster { nodes, logs_equal: false, coverage_counts: [2, 0, 1] }
 }
 
 fn parse_predicate(text: &str) -> Predicate {
-    Predicate::parse(text, &COVERAGE_MARKER_NAMES).unwrap_or_else(|error| panic!("{text}: {error}"))
+    Predicate::parse(text, &COVERAGE_COUNTER_NAMES).unwrap_or_else(|error| panic!("{text}: {error}"))
 }
 
 #[test]
@@ -98,7 +98,7 @@ fn atomic_predicates_evaluate_against_cluster_state() {
 
 #[test]
 fn empty_cluster_has_no_leader_and_term_zero() {
-    let empty_cluster = FakeCluster { nodes: Vec::new(), logs_equal: true, coverage_marker_counts: [0; 3] };
+    let empty_cluster = FakeCluster { nodes: Vec::new(), logs_equal: true, coverage_counts: [0; 3] };
     for (text, expected) in [("leader elected", false), ("term == 0", true), ("n1.term == 0", false)] {
         assert_eq!(parse_predicate(text).holds(&empty_cluster), expected, "{text}");
     }
@@ -106,12 +106,12 @@ fn empty_cluster_has_no_leader_and_term_zero() {
 
 #[test]
 fn boolean_operators_follow_their_truth_tables() {
-    let (true_atom, false_atom) = ("leader elected", "logs equal");
+    let (true_condition, false_condition) = ("leader elected", "logs equal");
     let table = [
-        (false_atom, false_atom, false, false),
-        (false_atom, true_atom, false, true),
-        (true_atom, false_atom, false, true),
-        (true_atom, true_atom, true, true),
+        (false_condition, false_condition, false, false),
+        (false_condition, true_condition, false, true),
+        (true_condition, false_condition, false, true),
+        (true_condition, true_condition, true, true),
     ];
     for (left, right, expected_and, expected_or) in table {
         assert_eq!(parse_predicate(&format!("{left} and {right}")).holds(&sample_cluster()), expected_and);
@@ -129,16 +129,22 @@ fn boolean_operators_follow_their_truth_tables() {
 
 #[test]
 fn negation_binds_tighter_than_conjunction_than_disjunction() {
-    let (true_atom, false_atom) = ("leader elected", "logs equal");
+    let (true_condition, false_condition) = ("leader elected", "logs equal");
     assert!(
-        parse_predicate(&format!("{true_atom} or {true_atom} and {false_atom}")).holds(&sample_cluster())
+        parse_predicate(&format!("{true_condition} or {true_condition} and {false_condition}"))
+            .holds(&sample_cluster())
     );
     assert!(
-        !parse_predicate(&format!("({true_atom} or {true_atom}) and {false_atom}")).holds(&sample_cluster())
+        !parse_predicate(&format!("({true_condition} or {true_condition}) and {false_condition}"))
+            .holds(&sample_cluster())
     );
-    assert!(!parse_predicate(&format!("not {true_atom} and {false_atom}")).holds(&sample_cluster()));
-    assert!(parse_predicate(&format!("not ({true_atom} and {false_atom})")).holds(&sample_cluster()));
-    assert!(parse_predicate(&format!("not not {true_atom}")).holds(&sample_cluster()));
+    assert!(
+        !parse_predicate(&format!("not {true_condition} and {false_condition}")).holds(&sample_cluster())
+    );
+    assert!(
+        parse_predicate(&format!("not ({true_condition} and {false_condition})")).holds(&sample_cluster())
+    );
+    assert!(parse_predicate(&format!("not not {true_condition}")).holds(&sample_cluster()));
 }
 
 #[test]
@@ -203,7 +209,7 @@ fn invalid_predicate_is_rejected_with_its_offset() {
         (overnested_text.as_str(), 32, "too deeply (max 32 levels)"),
     ];
     for (text, offset, message_fragment) in table {
-        let error = Predicate::parse(text, &COVERAGE_MARKER_NAMES).expect_err(text);
+        let error = Predicate::parse(text, &COVERAGE_COUNTER_NAMES).expect_err(text);
         assert_eq!(error.at, offset, "{text}: {error}");
         assert!(error.message.contains(message_fragment), "{text}: {error}");
     }
@@ -221,10 +227,10 @@ fn misspelled_keyword_gets_a_suggestion() {
         ("trem > 5", "term"),
     ];
     for (text, suggestion) in table {
-        let error = Predicate::parse(text, &COVERAGE_MARKER_NAMES).expect_err(text);
+        let error = Predicate::parse(text, &COVERAGE_COUNTER_NAMES).expect_err(text);
         assert_eq!(error.help, Some(format!("did you mean `{suggestion}`?")), "{text}");
     }
-    assert_eq!(Predicate::parse("bananas", &COVERAGE_MARKER_NAMES).expect_err("bananas").help, None);
+    assert_eq!(Predicate::parse("bananas", &COVERAGE_COUNTER_NAMES).expect_err("bananas").help, None);
 }
 
 fn any_atomic_predicate() -> impl Strategy<Value = Predicate> {
@@ -242,9 +248,9 @@ fn any_atomic_predicate() -> impl Strategy<Value = Predicate> {
     prop_oneof![
         Just(Predicate::LeaderElected),
         Just(Predicate::LogsEqual),
-        (0..COVERAGE_MARKER_NAMES.len()).prop_map(|marker_index| Predicate::Marker {
+        (0..COVERAGE_COUNTER_NAMES.len()).prop_map(|marker_index| Predicate::Marker {
             index: marker_index,
-            name: COVERAGE_MARKER_NAMES[marker_index]
+            name: COVERAGE_COUNTER_NAMES[marker_index]
         }),
         (prop::sample::select(node_groups), any_compare_op(), any::<u64>())
             .prop_map(|(group, compare_op, value)| Predicate::Count(group, compare_op, value)),
@@ -274,12 +280,12 @@ proptest! {
     fn displayed_predicate_round_trips(predicate in any_predicate()) {
         let text = predicate.to_string();
         prop_assume!(text.len() <= 1_000);
-        prop_assert_eq!(Predicate::parse(&text, &COVERAGE_MARKER_NAMES), Ok(predicate));
+        prop_assert_eq!(Predicate::parse(&text, &COVERAGE_COUNTER_NAMES), Ok(predicate));
     }
 
     #[test]
     fn predicate_parser_never_panics_on_arbitrary_text(text in "(leader|elected|n3|not|and|or|count|term|[().<>=! é0-9]){0,30}") {
-        if let Err(error) = Predicate::parse(&text, &COVERAGE_MARKER_NAMES) {
+        if let Err(error) = Predicate::parse(&text, &COVERAGE_COUNTER_NAMES) {
             prop_assert!(error.at <= text.len() && error.width > 0);
         }
     }

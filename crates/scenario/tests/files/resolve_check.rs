@@ -5,7 +5,7 @@ use whitewater_scenario::plan::Plan;
 use whitewater_scenario::scenario::{Scenario, Seeds};
 
 /// Formats the parts of a plan that affect the simulation.
-fn format_simulated_fields(plan: Plan) -> String {
+fn format_plan_for_comparison(plan: Plan) -> String {
     format!("{:?}", Plan { free: false, drawn: Vec::new(), ..plan })
 }
 
@@ -15,7 +15,7 @@ fn format_simulated_fields(plan: Plan) -> String {
 /// # Errors
 ///
 /// A description of the first check that fails.
-pub(crate) fn check_resolved_text(scenario: &Scenario, seed: u64) -> Result<(), String> {
+pub(crate) fn check_derandomized_text(scenario: &Scenario, seed: u64) -> Result<(), String> {
     let text = scenario.resolved_text(&scenario.plan(seed), scenario.recorded_failure());
     let reparsed_scenario =
         Scenario::parse("resolved.json", &text).map_err(|errors| format!("{}\n{text}", errors[0]))?;
@@ -29,7 +29,7 @@ pub(crate) fn check_resolved_text(scenario: &Scenario, seed: u64) -> Result<(), 
             "resolving it changes it",
         ),
         (
-            format_simulated_fields(plan) == format_simulated_fields(scenario.plan(seed)),
+            format_plan_for_comparison(plan) == format_plan_for_comparison(scenario.plan(seed)),
             "the plan is another",
         ),
     ];

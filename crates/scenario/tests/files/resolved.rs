@@ -1,7 +1,7 @@
 //! Tests of capsules (saved failing runs): the scenario text with every random value replaced by the
 //! value drawn for one seed, and the validation of the failure recorded in that text.
 
-use crate::resolve_check::check_resolved_text;
+use crate::resolve_check::check_derandomized_text;
 use std::collections::BTreeMap;
 use whitewater_check::property::Property;
 use whitewater_scenario::plan::{Expect, Plan, SystemConfig};
@@ -53,7 +53,7 @@ fn substituting_sampled_values_into_scenario_preserves_its_plan() {
         RANDOMIZED_SCENARIO.matches("between").count() + RANDOMIZED_SCENARIO.matches("one_of").count();
     for seed in (0..300).chain([u64::MAX]) {
         assert_eq!(randomized_scenario.plan(seed).drawn.len(), random_value_count + 1, "and swarm mode");
-        check_resolved_text(&randomized_scenario, seed).unwrap_or_else(|error| panic!("{error}"));
+        check_derandomized_text(&randomized_scenario, seed).unwrap_or_else(|error| panic!("{error}"));
     }
 }
 
@@ -103,7 +103,7 @@ fn scenario_saved_for_a_seed_keeps_overrides_and_schema_path() {
     let text = overridden_scenario.resolved_text(&overridden_scenario.plan(4), None);
     assert!(text.contains("\"loss\": 0.5"), "{text}");
     assert!(text.starts_with("{\n  \"$schema\": \"../scenario.schema.json\",\n"), "{text}");
-    check_resolved_text(&overridden_scenario, 4).unwrap();
+    check_derandomized_text(&overridden_scenario, 4).unwrap();
 }
 
 #[test]
@@ -128,7 +128,7 @@ fn scenario_saved_for_a_seed_uses_system_config_of_the_run() {
             let text = scenario.resolved_text(&Plan { system: system.clone(), ..scenario.plan(9) }, None);
             let reparsed_scenario = Scenario::parse("a.json", &text).unwrap();
             assert_eq!(reparsed_scenario.plan(9).system, system, "{text}");
-            check_resolved_text(&reparsed_scenario, 9).unwrap();
+            check_derandomized_text(&reparsed_scenario, 9).unwrap();
         }
     }
 }
@@ -160,11 +160,11 @@ fn recorded_failure_survives_saving_and_reparsing_the_scenario() {
     let randomized_scenario = parse_scenario(RANDOMIZED_SCENARIO);
     for failure in [sample_failure(), minimal_failure] {
         let text = randomized_scenario.resolved_text(&randomized_scenario.plan(7), Some(&failure));
-        let failure_capsule = parse_scenario(&text);
-        assert_eq!(failure_capsule.recorded_failure(), Some(&failure), "{text}");
-        check_resolved_text(&failure_capsule, 7).unwrap();
+        let saved_failure = parse_scenario(&text);
+        assert_eq!(saved_failure.recorded_failure(), Some(&failure), "{text}");
+        check_derandomized_text(&saved_failure, 7).unwrap();
         assert_eq!(
-            parse_scenario(&failure_capsule.resolved_text(&failure_capsule.plan(7), None)).recorded_failure(),
+            parse_scenario(&saved_failure.resolved_text(&saved_failure.plan(7), None)).recorded_failure(),
             None
         );
         assert_eq!(
@@ -179,12 +179,13 @@ fn recorded_failure_survives_saving_and_reparsing_the_scenario() {
 fn saved_failure_converted_to_regression_test_expects_only_its_violation() {
     let text = r#"{"version": 1, "name": "a", "about": "b", "nodes": 5, "run_for": "8s",
         "expect": [{ "committed_at_least": 9 }, { "finally": "logs equal" }]}"#;
-    let plain_scenario = parse_scenario(text);
-    assert_eq!(plain_scenario.clone().expect_recorded_failure().plan(1).expect.len(), 2);
-    let failure_capsule =
-        parse_scenario(&plain_scenario.resolved_text(&plain_scenario.plan(1), Some(&sample_failure())));
-    assert_eq!(failure_capsule.plan(1).expect.len(), 2, "as the run had it that the record is of");
-    let regression_scenario = failure_capsule.expect_recorded_failure();
+    let scenario_without_failure = parse_scenario(text);
+    assert_eq!(scenario_without_failure.clone().expect_recorded_failure().plan(1).expect.len(), 2);
+    let saved_failure = parse_scenario(
+        &scenario_without_failure.resolved_text(&scenario_without_failure.plan(1), Some(&sample_failure())),
+    );
+    assert_eq!(saved_failure.plan(1).expect.len(), 2, "as the run had it that the record is of");
+    let regression_scenario = saved_failure.expect_recorded_failure();
     let expectations = regression_scenario.plan(1).expect;
     assert!(matches!(expectations[..], [Expect::Violates(Property::LogMatching)]), "{expectations:?}");
     assert_eq!(regression_scenario.recorded_failure(), None);

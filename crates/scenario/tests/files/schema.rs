@@ -11,8 +11,8 @@ use whitewater_scenario::scenario::{Scenario, schema};
 
 /// Returns each schema violation in `value`, prefixed with its path.
 fn validate(root_schema: &Value, schema: &Value, value: &Value, path: &str) -> Vec<String> {
-    if let Some(allows_all) = schema.as_bool() {
-        return if allows_all { Vec::new() } else { vec![format!("{path}: nothing is allowed here")] };
+    if let Some(accepts_any_value) = schema.as_bool() {
+        return if accepts_any_value { Vec::new() } else { vec![format!("{path}: nothing is allowed here")] };
     }
     let schema_keywords = schema.as_object().expect("a schema is an object");
     let mut errors = Vec::new();
@@ -89,8 +89,8 @@ fn validate_children(
     value: &Value,
     path: &str,
 ) -> Vec<String> {
-    let prefix_item_count = schema_keywords.get("prefixItems").and_then(Value::as_array).map_or(0, Vec::len);
-    let is_declared = |name: &String| {
+    let tuple_length = schema_keywords.get("prefixItems").and_then(Value::as_array).map_or(0, Vec::len);
+    let is_field_in_schema = |name: &String| {
         let entries_of_keyword =
             |keyword| schema_keywords.get(keyword).and_then(Value::as_object).into_iter().flatten();
         entries_of_keyword("properties").any(|(field, _)| field == name)
@@ -119,17 +119,16 @@ fn validate_children(
             errors
         }
         "additionalProperties" => fields
-            .filter(|(name, _)| !is_declared(name))
+            .filter(|(name, _)| !is_field_in_schema(name))
             .flat_map(|field| validate_field(keyword_value, field))
             .collect(),
         "prefixItems" => elements
-            .take(prefix_item_count)
+            .take(tuple_length)
             .flat_map(|(index, child)| validate_element(&keyword_value[index], (index, child)))
             .collect(),
-        _ => elements
-            .skip(prefix_item_count)
-            .flat_map(|element| validate_element(keyword_value, element))
-            .collect(),
+        _ => {
+            elements.skip(tuple_length).flat_map(|element| validate_element(keyword_value, element)).collect()
+        }
     }
 }
 
@@ -379,14 +378,14 @@ fn object_paths(value: &Value, path: &str) -> Vec<String> {
 
 /// The name and subschema of every field that a schema declares, at any depth.
 fn declared_fields(schema: &Value) -> Vec<(&str, &Value)> {
-    let own_fields = schema.get("properties").and_then(Value::as_object).into_iter().flatten();
-    let own_fields = own_fields.map(|(name, field_schema)| (name.as_str(), field_schema));
+    let top_level_fields = schema.get("properties").and_then(Value::as_object).into_iter().flatten();
+    let top_level_fields = top_level_fields.map(|(name, field_schema)| (name.as_str(), field_schema));
     let children: Vec<&Value> = match schema {
         Value::Object(schema_keywords) => schema_keywords.values().collect(),
         Value::Array(list) => list.iter().collect(),
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => Vec::new(),
     };
-    own_fields.chain(children.into_iter().flat_map(declared_fields)).collect()
+    top_level_fields.chain(children.into_iter().flat_map(declared_fields)).collect()
 }
 
 #[test]

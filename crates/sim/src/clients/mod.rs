@@ -27,8 +27,8 @@ const MAX_REDIRECTS: u8 = 3;
 /// A request is abandoned after this many client timeouts.
 const TIMEOUTS_BEFORE_GIVING_UP: u64 = 10;
 
-/// Indexes into a client's keyed random stream. Each kind of random decision has its own index, so
-/// that the decisions are independent of each other.
+/// Positions in a client's random number stream. Each kind of random decision reads its own
+/// position, so that the decisions are independent of each other.
 const START_DELAY_DRAW_INDEX: u64 = 0;
 const REQUEST_INTERVAL_DRAW_INDEX: u64 = 2;
 const NETWORK_DRAW_INDEX: u64 = 3;
@@ -60,14 +60,14 @@ pub(crate) enum Response {
 /// What a client does when its timeout event fires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum TimeoutAction {
-    /// Nothing: the request was answered, or the client is closed.
+    /// Do nothing: the request was answered, or the client has been stopped.
     Idle,
     /// The response deadline was extended to the given time, so the client keeps waiting.
     WaitUntil(Nanos),
     /// Resend the request to another node.
     Retry(Request),
-    /// Abandon the request. For a closed-loop client, holds the client's ID and the delay until the
-    /// client's next request.
+    /// Abandon the request. For a closed-loop client (one request at a time), holds the client's ID and
+    /// the delay until its next request.
     GiveUp(Option<(u32, Nanos)>),
 }
 
@@ -77,7 +77,7 @@ pub(crate) struct CompletedOperation {
     pub client: u32,
     /// When the client first sent the operation.
     pub invoked_at: Nanos,
-    /// The time until the client's next request, if it is a closed-loop client.
+    /// The delay until the client's next request, if the client waits for each response (closed loop).
     pub next_request_delay: Option<Nanos>,
 }
 
@@ -128,11 +128,11 @@ pub(crate) struct Clients {
     /// Indexed by session ID.
     sessions: Vec<Session>,
     node_count: u8,
-    /// Whether the run has membership changes. Nodes may then give stale leader hints indefinitely.
-    has_dynamic_membership: bool,
-    /// The lowest ID of an open client. Clients with a lower ID are closed: they neither start nor
-    /// retry requests.
-    first_open_client: u32,
+    /// Whether retries try every node in turn. Set if the run has membership changes, because removed
+    /// nodes may give stale leader hints indefinitely.
+    retries_round_robin: bool,
+    /// Clients with an ID below this one have been stopped: they neither start nor retry requests.
+    first_active_client: u32,
     pub read_tracker: ReadTracker,
     scripted_writer: Option<u32>,
     completed_operation_count: u64,
@@ -148,26 +148,26 @@ impl Clients {
         self.sessions.clear();
         self.read_tracker.reset(node_count);
         (self.node_count, self.scripted_writer) = (node_count, None);
-        (self.completed_operation_count, self.pending_operation_count, self.has_dynamic_membership) =
+        (self.completed_operation_count, self.pending_operation_count, self.retries_round_robin) =
             (0, 0, false);
-        self.open_workload_clients(keys);
+        self.start_workload_clients(keys);
     }
 
-    /// Adds the workload clients of every client plan and returns their IDs. Closes all existing
+    /// Adds the workload clients of every client plan and returns their IDs. Stops all existing
     /// clients, so that they send no more requests.
-    pub(crate) fn open_workload_clients(&mut self, keys: &KeyGenerator) -> Range<u32> {
-        self.first_open_client = self.count();
+    pub(crate) fn start_workload_clients(&mut self, keys: &KeyGenerator) -> Range<u32> {
+        self.first_active_client = self.count();
         for plan_index in 0..self.plans.len() {
             for _ in 0..self.plans[plan_index].count {
                 self.add_client(ClientKind::Workload(plan_index as u32), keys);
             }
         }
-        self.first_open_client..self.count()
+        self.first_active_client..self.count()
     }
 
     /// Makes clients try nodes round-robin after a timeout, regardless of any leader hints.
     pub(crate) fn enable_round_robin_retries(&mut self) {
-        self.has_dynamic_membership = true;
+        self.retries_round_robin = true;
     }
 
     /// How many clients there are.
@@ -206,12 +206,12 @@ impl Clients {
         )
     }
 
-    /// Starts the client's next operation. Returns `None` once clients are closed.
+    /// Starts the client's next operation. Returns `None` if the client has been stopped.
     pub(crate) fn start_next_operation(&mut self, client_id: u32, now: Nanos) -> Option<NewOperation> {
         let client = &mut self.clients[client_id as usize];
         let ClientKind::Workload(plan_index) = client.kind else { return None };
-        // A closed client may still have a timer event in the queue.
-        if client_id < self.first_open_client {
+        // A stopped client may still have a timer event in the queue.
+        if client_id < self.first_active_client {
             return None;
         }
         client.operation_count += 1;
@@ -233,7 +233,7 @@ impl Clients {
     }
 
     /// Adds a client for the liveness check, which retries a single write until the write is answered.
-    /// Works even after `close` has stopped the other clients.
+    /// Works even after `stop_requests` has stopped the other clients.
     pub(crate) fn start_liveness_write(
         &mut self,
         timeout: Nanos,
@@ -290,8 +290,8 @@ impl Clients {
     }
 
     /// Returns true if no client waits for the answer to `command` any more.
-    pub(crate) fn is_answered(&self, command: Command) -> bool {
-        !self.sessions[command.client() as usize].waits_for(command)
+    pub(crate) fn is_no_longer_pending(&self, command: Command) -> bool {
+        !self.sessions[command.client() as usize].is_waiting_for(command)
     }
 
     /// Returns 64 random bits that decide the delay or loss of the request for `command`, or of the
@@ -323,7 +323,7 @@ impl Clients {
         let is_liveness_writer = matches!(self.session_owner(session_id).kind, ClientKind::LivenessWriter(_));
         let session = &mut self.sessions[session_id as usize];
         session.is_timeout_scheduled = false;
-        if !session.is_pending || session.client < self.first_open_client && !is_liveness_writer {
+        if !session.is_pending || session.client < self.first_active_client && !is_liveness_writer {
             return TimeoutAction::Idle;
         }
         if session.deadline > now {
@@ -343,7 +343,7 @@ impl Clients {
         let to = match self.session_owner(session_id).presumed_leader {
             // A node that was removed from the cluster may return the same stale leader hint forever, so try
             // every node in turn.
-            _ if self.has_dynamic_membership => next_node,
+            _ if self.retries_round_robin => next_node,
             // Another session of this client has switched to a different node, so retry on that node.
             target if target != last_target => target,
             target => NodeId((target.0 + 1) % self.node_count),
@@ -353,7 +353,7 @@ impl Clients {
 
     /// Delivers `result` to the client that issued `command`. Returns `None` if the client is no longer
     /// waiting for the command.
-    pub(crate) fn complete(
+    pub(crate) fn complete_operation(
         &mut self,
         command: Command,
         responder: NodeId,
@@ -361,7 +361,7 @@ impl Clients {
     ) -> Option<CompletedOperation> {
         let session = self.sessions.get_mut(command.client() as usize)?;
         // A late or duplicate response: the operation was already answered or abandoned.
-        if !session.waits_for(command) {
+        if !session.is_waiting_for(command) {
             return None;
         }
         let (client_id, invoked_at, op_number, operation) =
@@ -390,16 +390,16 @@ impl Clients {
         // The hint comes from the system under test and may name a node that does not exist.
         let to = leader_hint.filter(|leader_hint| leader_hint.0 < self.node_count)?;
         let session = self.sessions.get_mut(command.client() as usize)?;
-        let may_redirect = session.waits_for(command) && session.redirect_count < MAX_REDIRECTS;
+        let may_follow_redirect = session.is_waiting_for(command) && session.redirect_count < MAX_REDIRECTS;
         let ignores_hints = matches!(
             self.clients[session.client as usize].kind,
             ClientKind::Scripted(_) | ClientKind::LivenessReader
         );
-        let is_closed = session.client < self.first_open_client;
+        let is_stopped = session.client < self.first_active_client;
         // Without the redirect limit, nodes with stale hints could bounce a request between them.
-        if !may_redirect
+        if !may_follow_redirect
             || ignores_hints
-            || is_closed
+            || is_stopped
                 && !matches!(self.session_owner(command.client()).kind, ClientKind::LivenessWriter(_))
         {
             return None;
@@ -410,8 +410,8 @@ impl Clients {
 
     /// Stops all clients from starting or retrying requests. The liveness check's write is still
     /// retried.
-    pub(crate) fn close(&mut self) {
-        self.first_open_client = u32::MAX;
+    pub(crate) fn stop_requests(&mut self) {
+        self.first_active_client = u32::MAX;
     }
 
     fn add_client(&mut self, kind: ClientKind, keys: &KeyGenerator) -> u32 {
@@ -463,7 +463,7 @@ impl Clients {
         now: Nanos,
     ) -> Request {
         let to = self.session_owner(session_id).presumed_leader;
-        self.sessions[session_id as usize].begin(operation, op_number, now);
+        self.sessions[session_id as usize].begin_operation(operation, op_number, now);
         self.pending_operation_count += 1;
         self.send(session_id, to)
     }

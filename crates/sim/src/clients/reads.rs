@@ -39,7 +39,7 @@ impl ReadTracker {
 
     /// Records that `node` rejected or forwarded a request while it was not leader. From now on, the
     /// node is expected to respond to every read.
-    pub(crate) fn mark_follower_responds(&mut self, node: NodeId) {
+    pub(crate) fn expect_read_responses(&mut self, node: NodeId) {
         self.responding_followers_mask |= node.bit();
     }
 

@@ -24,7 +24,7 @@ pub(super) struct Session {
     pub redirect_count: u8,
     /// The node that the operation was last sent to.
     pub target: NodeId,
-    /// The round-robin cursor for retries after a timeout, used if the run has membership changes.
+    /// The last node tried in round-robin order. Retries use this order if the run changes membership.
     pub round_robin_node: u8,
     /// When the operation was first sent.
     pub invoked_at: Nanos,
@@ -36,12 +36,12 @@ pub(super) struct Session {
 
 impl Session {
     /// Returns true if the client still waits for the answer to `command`, which belongs to this session.
-    pub(super) fn waits_for(&self, command: Command) -> bool {
+    pub(super) fn is_waiting_for(&self, command: Command) -> bool {
         self.is_pending && self.last_serial == command.serial()
     }
 
     /// Starts the next operation.
-    pub(super) fn begin(&mut self, operation: Operation, op_number: u64, now: Nanos) {
+    pub(super) fn begin_operation(&mut self, operation: Operation, op_number: u64, now: Nanos) {
         self.last_serial += 1;
         (self.operation, self.op_number, self.is_pending, self.invoked_at) =
             (Some(operation), op_number, true, now);

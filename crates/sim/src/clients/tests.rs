@@ -23,7 +23,7 @@ fn open_loop_client_opens_new_session_only_when_all_sessions_are_busy() {
     let (first, second) = (start_operation(&mut clients, 0, 0), start_operation(&mut clients, 0, 10 * MS));
     assert_eq!((first.next_request_delay, second.next_request_delay), (Some(10 * MS), Some(10 * MS)));
     assert_ne!(first.request.command.client(), second.request.command.client());
-    clients.complete(first.request.command, NodeId(0), 0).expect("it waits");
+    clients.complete_operation(first.request.command, NodeId(0), 0).expect("it waits");
     let third_command = start_operation(&mut clients, 0, 20 * MS).request.command;
     assert_eq!((third_command.client(), third_command.serial()), (first.request.command.client(), 2));
     assert_eq!((clients.completed_operation_count(), clients.pending_operation_count()), (1, 2));
@@ -34,12 +34,12 @@ fn closed_loop_client_schedules_next_request_after_response() {
     let mut clients = new_clients(ClientPacing::Think);
     let operation = start_operation(&mut clients, 1, 5);
     assert_eq!(operation.next_request_delay, None);
-    let completed = clients.complete(operation.request.command, NodeId(2), 0);
+    let completed = clients.complete_operation(operation.request.command, NodeId(2), 0);
     assert_eq!(
         completed,
         Some(CompletedOperation { client: 1, invoked_at: 5, next_request_delay: Some(10 * MS) })
     );
-    assert_eq!(clients.complete(operation.request.command, NodeId(2), 0), None, "answered twice");
+    assert_eq!(clients.complete_operation(operation.request.command, NodeId(2), 0), None, "answered twice");
     assert_eq!(start_operation(&mut clients, 1, 6).request.to, NodeId(2), "who answered is asked again");
 }
 
@@ -85,7 +85,7 @@ fn client_timeout_is_rescheduled_when_response_deadline_is_extended() {
     let deadline = clients.arm_timeout(command, 0);
     assert_eq!((deadline, clients.arm_timeout(command, 100 * MS)), (Some(500 * MS), None));
     assert_eq!(clients.check_timeout(command.client(), 500 * MS), TimeoutAction::WaitUntil(600 * MS));
-    clients.complete(command, NodeId(0), 0);
+    clients.complete_operation(command, NodeId(0), 0);
     assert_eq!(clients.check_timeout(command.client(), 600 * MS), TimeoutAction::Idle);
 }
 
@@ -94,7 +94,7 @@ fn only_liveness_check_client_retries_after_clients_are_stopped() {
     let mut clients = new_clients(ClientPacing::Every);
     let command = start_operation(&mut clients, 0, 0).request.command;
     clients.arm_timeout(command, 0);
-    clients.close();
+    clients.stop_requests();
     assert!(clients.start_next_operation(0, 0).is_none());
     assert_eq!(clients.check_timeout(command.client(), 500 * MS), TimeoutAction::Idle);
     let liveness_check_command =
@@ -104,8 +104,8 @@ fn only_liveness_check_client_retries_after_clients_are_stopped() {
         clients.check_timeout(liveness_check_command.client(), 5_000 * MS),
         TimeoutAction::Retry(_)
     ));
-    clients.complete(liveness_check_command, NodeId(0), 0);
-    assert!(clients.is_answered(liveness_check_command) && !clients.is_answered(command));
+    clients.complete_operation(liveness_check_command, NodeId(0), 0);
+    assert!(clients.is_no_longer_pending(liveness_check_command) && !clients.is_no_longer_pending(command));
 }
 
 #[test]
@@ -115,7 +115,7 @@ fn responses_to_unissued_commands_are_ignored() {
     assert!(clients.has_issued(operation.request.command));
     for command in [Command::new(0, 2), Command::new(77, 1)] {
         assert!(!clients.has_issued(command));
-        assert!(clients.complete(command, NodeId(0), 0).is_none());
+        assert!(clients.complete_operation(command, NodeId(0), 0).is_none());
     }
     assert!(clients.handle_redirect(Command::new(77, 1), Some(NodeId(0))).is_none());
 }

@@ -112,11 +112,12 @@ mod tests {
         };
         let operations = sample_operations(&plan);
         assert!((27..=33).contains(&percent_matching(&operations, |operation| operation.is_read())));
-        let gets: Vec<Operation> = operations.into_iter().filter(|operation| operation.is_read()).collect();
+        let read_operations: Vec<Operation> =
+            operations.into_iter().filter(|operation| operation.is_read()).collect();
         // Skew sends half of the reads to key 0. The other half is spread evenly over four keys, so about
         // 62.5 % of reads go to key 0.
-        assert!((57..=68).contains(&percent_matching(&gets, |operation| operation.key() == 0)));
-        assert!(gets.iter().all(|operation| operation.key() < 4));
+        assert!((57..=68).contains(&percent_matching(&read_operations, |operation| operation.key() == 0)));
+        assert!(read_operations.iter().all(|operation| operation.key() < 4));
     }
 
     #[test]

@@ -15,7 +15,7 @@ use whitewater_scenario::plan::Plan;
 
 impl Environment {
     /// Tells the checker which nodes are configured to serve ReadIndex reads or lease reads.
-    pub(super) fn declare_read_modes(&mut self, plan: &Plan) {
+    pub(super) fn configure_read_checks(&mut self, plan: &Plan) {
         for node in (0..plan.nodes).map(NodeId) {
             let config = plan.system.for_node(node);
             let is_option_on = |option: &str| config.options.get(option).is_some_and(|value| *value != 0);
@@ -27,10 +27,10 @@ impl Environment {
 
     pub(crate) fn reply(&mut self, node: NodeId, command: Command, index: Index) {
         self.digest.add_words(index, command.word());
-        self.record(node, RecordKind::Replied, command_trace_detail(Some(command), index));
-        let first_application = self.state_machines.applied_request(node, command, &self.checks);
+        self.trace_node_event(node, RecordKind::Replied, command_trace_detail(Some(command), index));
+        let original_execution = self.state_machines.applied_request(node, command, &self.checks);
         // The command took effect at an earlier index, so the entry at `index` is a deduplicated retry.
-        if first_application.is_some_and(|first_application| first_application.index < index) {
+        if original_execution.is_some_and(|original_execution| original_execution.index < index) {
             self.count_coverage_marker(Marker::RetryFromSession);
         }
         if self.checks_enabled {
@@ -38,10 +38,10 @@ impl Environment {
             self.checks.on_reply(
                 self.current_step_of(node),
                 command,
-                first_application.map_or(index, |first_application| first_application.index),
+                original_execution.map_or(index, |original_execution| original_execution.index),
             );
         }
-        let result = first_application.map_or(0, |first_application| first_application.result);
+        let result = original_execution.map_or(0, |original_execution| original_execution.result);
         self.send_response(node, command, Response::Succeeded { result, read_at_index: None });
     }
 
@@ -66,17 +66,17 @@ impl Environment {
             self.checks.on_reply(self.current_step_of(node), command, read_at_index);
         }
         self.digest.add_words(read_at_index, command.word());
-        self.record(node, RecordKind::Replied, command_trace_detail(Some(command), read_at_index));
+        self.trace_node_event(node, RecordKind::Replied, command_trace_detail(Some(command), read_at_index));
         self.send_response(node, command, Response::Succeeded { result, read_at_index: Some(read_at_index) });
     }
 
     pub(crate) fn reject_request(&mut self, node: NodeId, command: Command, leader_hint: Option<NodeId>) {
         self.digest.add_words(u64::from(node.0), command.word());
-        self.record(node, RecordKind::Refused, command_trace_detail(Some(command), 0));
+        self.trace_node_event(node, RecordKind::Refused, command_trace_detail(Some(command), 0));
         self.send_response(node, command, Response::Redirect(leader_hint));
     }
 
-    /// Sends an answer to the client of `command`.
+    /// Sends a node's response over the simulated network to the client that issued `command`.
     fn send_response(&mut self, from: NodeId, command: Command, response: Response) {
         if !self.clients.has_issued(command) && self.checks_enabled {
             // No client issued this command. The checker reports a response to such a command as a violation.
@@ -85,7 +85,11 @@ impl Environment {
         }
         self.clients.record_response(from, command, response);
         let Some(delay) = self.client_latency(command, true) else {
-            return self.record(from, RecordKind::AnswerLost, command_trace_detail(Some(command), 0));
+            return self.trace_node_event(
+                from,
+                RecordKind::AnswerLost,
+                command_trace_detail(Some(command), 0),
+            );
         };
         let response_slot = self.responses.allocate();
         self.responses[response_slot] = Some(ResponseInFlight { command, from, response });
@@ -137,8 +141,8 @@ impl Environment {
                 }
             }
             Response::Succeeded { result, read_at_index } => {
-                // Only the first response to a pending operation enters the history.
-                let Some(completed) = self.clients.complete(command, from, result) else { return };
+                // Only the first response to an operation is added to the history of client operations.
+                let Some(completed) = self.clients.complete_operation(command, from, result) else { return };
                 if self.checks_enabled {
                     let at = At { time: self.now, step: self.step_count, node: from };
                     self.checks.on_response(at, command, result, read_at_index);

@@ -20,7 +20,7 @@ struct Channel {
     /// The sequence number of the last message sent.
     last_sent_sequence: u32,
     /// All messages up to this sequence number have been delivered or lost.
-    last_resolved_sequence: u32,
+    delivered_or_lost_up_to: u32,
     /// The arrival time of the last message sent. Later messages must not arrive before this time.
     last_arrival_time: Nanos,
 }
@@ -55,7 +55,7 @@ impl Connections {
     /// Returns true if message number `sequence` was dropped because its connection broke.
     #[inline]
     pub(crate) fn is_message_lost(&self, from: NodeId, to: NodeId, sequence: u32) -> bool {
-        self.are_enabled() && sequence <= self.channels[self.channel_index(from, to)].last_resolved_sequence
+        self.are_enabled() && sequence <= self.channels[self.channel_index(from, to)].delivered_or_lost_up_to
     }
 
     fn channel_index(&self, from: NodeId, to: NodeId) -> usize {
@@ -82,13 +82,13 @@ impl Connections {
     /// Drops all messages in flight from `from` to `to`.
     fn drop_in_flight(&mut self, from: NodeId, to: NodeId) {
         let channel = self.channel_mut(from, to);
-        channel.last_resolved_sequence = channel.last_sent_sequence;
+        channel.delivered_or_lost_up_to = channel.last_sent_sequence;
     }
 }
 
 impl Environment {
-    /// Applies in-order connection semantics to a message that is being sent. Takes and returns the
-    /// trace record kind, the delay and the delivery decision.
+    /// Adjusts the network's decision about an outgoing message for an in-order connection: the message
+    /// cannot overtake earlier ones or be duplicated, and losing it breaks the connection.
     #[cold]
     pub(super) fn send_in_order(
         &mut self,
@@ -122,30 +122,30 @@ impl Environment {
     /// Returns true if the message is the next one due on its connection. Otherwise postpones the
     /// message until the earlier messages have arrived.
     #[cold]
-    pub(crate) fn arrives_in_order(&mut self, message_slot: u32) -> bool {
+    pub(crate) fn accept_or_postpone(&mut self, message_slot: u32) -> bool {
         let Envelope { from, to, sequence, .. } = self.messages[message_slot];
         let channel = self.connections.channel_mut(from, to);
-        if sequence == channel.last_resolved_sequence + 1 {
-            channel.last_resolved_sequence = sequence;
+        if sequence == channel.delivered_or_lost_up_to + 1 {
+            channel.delivered_or_lost_up_to = sequence;
             return true;
         }
-        let (last_resolved_sequence, messages) = (channel.last_resolved_sequence, &self.messages);
-        let is_predecessor = |other_slot: u32| {
+        let (delivered_or_lost_up_to, messages) = (channel.delivered_or_lost_up_to, &self.messages);
+        let is_earlier_message = |other_slot: u32| {
             let other_envelope = &messages[other_slot];
             (other_envelope.from, other_envelope.to) == (from, to)
-                && (last_resolved_sequence + 1..sequence).contains(&other_envelope.sequence)
+                && (delivered_or_lost_up_to + 1..sequence).contains(&other_envelope.sequence)
         };
-        // If the interceptor holds none of the earlier messages, they are all in the event queue, so
-        // requeue this message after them.
-        if !self.interceptor.hold_behind_predecessor(message_slot, is_predecessor) {
+        // If no scripted fault is holding back an earlier message, all earlier messages are in the event
+        // queue, so requeue this message after them.
+        if !self.interceptor.hold_behind_earlier_message(message_slot, is_earlier_message) {
             let arrival_time = self.connections.reserve_arrival_time(from, to, self.now);
             self.queue.push(arrival_time, ScheduledEvent::DeliverMessage(message_slot).pack());
         }
         false
     }
 
-    /// Schedules the delivery of messages that the interceptor was holding back and has released.
-    pub(crate) fn schedule_released(&mut self, mut released_messages: Vec<HeldMessage>) {
+    /// Schedules the delivery of messages that a scripted fault was holding back and has released.
+    pub(crate) fn schedule_released_messages(&mut self, mut released_messages: Vec<HeldMessage>) {
         if self.connections.are_enabled() {
             // The loop below assigns arrival times in list order, so sort the messages into send order.
             released_messages.sort_by_key(|held_message| self.messages[held_message.slot].sequence);

@@ -1,8 +1,8 @@
-//! Everything around the replicas: time, event queue, network, processes, clients, checks and
-//! trace.
+//! Everything around the replicas: time, event queue, network, processes, clients, checks and trace.
 //!
-//! Replicas change the environment only through their effects. The environment is independent of
-//! the system under test, because the environment reads only the `MessageInfo` of a message.
+//! A replica changes the environment only by requesting effects, such as sends and disk writes. The
+//! environment works with any system under test, because it reads only a message's Raft-level
+//! summary (`MessageInfo`).
 
 pub(crate) mod client_messages;
 pub(crate) mod connection;
@@ -25,7 +25,7 @@ use crate::queue::event::ScheduledEvent;
 use crate::queue::slab::Slab;
 use crate::record::actions::ActionLog;
 use crate::record::admin_requests::AdminCounts;
-use crate::record::contents::{RecordContent, RecordContentStore};
+use crate::record::contents::{RecordContent, TraceAttachments};
 use crate::record::digest::Digest;
 use crate::record::gauges::RunMetrics;
 use crate::record::trace::{NodeLog, RecordDetail, RecordKind, Trace};
@@ -68,8 +68,8 @@ pub(crate) struct RunCounters {
     /// Client commands that at least one node has applied.
     pub commits: u64,
     /// The highest log index that any node has applied.
-    pub max_applied: Index,
-    /// The time at which `max_applied` was first applied.
+    pub max_applied_index: Index,
+    /// The time at which `max_applied_index` was first applied.
     pub last_commit_at: Nanos,
     /// When the first leader was elected.
     pub first_election_at: Option<Nanos>,
@@ -112,7 +112,7 @@ pub(crate) struct Environment {
     pub trace: Trace,
     /// Details that do not fit in trace records, such as written entries. Kept only if a run observer
     /// requests them.
-    pub trace_contents: RecordContentStore,
+    pub trace_contents: TraceAttachments,
     /// The nodes' log output, kept only if an observer requests it.
     pub node_log: Option<Box<NodeLog>>,
     /// A step number, and a function to call before that step runs. Steps are numbered from 1, so 0
@@ -128,8 +128,8 @@ pub(crate) struct Environment {
     pub action_log: Option<Box<ActionLog>>,
     /// The parts of the cluster state that have changed since the scenario's conditions were last
     /// evaluated.
-    pub changed_predicate_inputs: StateDependencies,
-    /// The steps in which a planted bug changed a node's behavior.
+    pub changed_condition_inputs: StateDependencies,
+    /// The steps in which a deliberately injected bug changed a node's behavior.
     pub bug_trigger_steps: Vec<At>,
     pub lease_status: LeaseStatus,
     /// The membership last reported as committed since the latest admin request.
@@ -161,7 +161,7 @@ impl Environment {
             checks: Checks::new(),
             checks_enabled: true,
             trace: Trace::default(),
-            trace_contents: RecordContentStore::default(),
+            trace_contents: TraceAttachments::default(),
             node_log: None,
             breakpoint: (0, drop),
             digest: Digest::default(),
@@ -169,7 +169,7 @@ impl Environment {
             metrics: RunMetrics::default(),
             stored_entry_count: 0,
             action_log: None,
-            changed_predicate_inputs: StateDependencies::ALL,
+            changed_condition_inputs: StateDependencies::ALL,
             bug_trigger_steps: Vec::new(),
             lease_status: LeaseStatus::Off,
             committed_membership: None,
@@ -213,14 +213,14 @@ impl Environment {
         self.mean_latency_cache.take();
         self.crash_mode = plan.disk.crash_leaves;
         self.checks.reset(u32::from(plan.nodes));
-        self.declare_read_modes(plan);
+        self.configure_read_checks(plan);
         if let Some(initial_members) = plan.initial_members() {
             self.checks.set_initial_members(initial_members);
             self.clients.enable_round_robin_retries();
         }
         self.digest = Digest::default();
         self.counters = RunCounters::default();
-        (self.stored_entry_count, self.changed_predicate_inputs) = (0, StateDependencies::ALL);
+        (self.stored_entry_count, self.changed_condition_inputs) = (0, StateDependencies::ALL);
         self.metrics.reset(plan.timing.election_timeout_min);
     }
 
@@ -254,7 +254,7 @@ impl Environment {
 
     /// Adds a record about a node to the trace.
     #[inline(always)]
-    pub(crate) fn record(&mut self, node: NodeId, kind: RecordKind, detail: RecordDetail) {
+    pub(crate) fn trace_node_event(&mut self, node: NodeId, kind: RecordKind, detail: RecordDetail) {
         self.trace.record(self.current_step_of(node), kind, detail);
     }
 
@@ -268,7 +268,7 @@ impl Environment {
         );
     }
 
-    /// Increments the count of a coverage marker (a noteworthy situation that the run has reached).
+    /// Counts that the run has reached a noteworthy situation, such as a commit during a partition.
     pub(crate) fn count_coverage_marker(&mut self, marker: Marker) {
         self.checks.markers_mut().add(marker);
     }
@@ -317,7 +317,7 @@ impl Environment {
 
     /// Attaches a message's commit index to the latest trace record.
     #[cold]
-    pub(crate) fn record_message_content(&mut self, info: &MessageInfo) {
+    pub(crate) fn trace_message_commit_index(&mut self, info: &MessageInfo) {
         let record_index = self.trace.records().len().saturating_sub(1);
         self.trace_contents.add(RecordContent {
             record: record_index,
@@ -329,7 +329,7 @@ impl Environment {
     /// Stops the process of `node`. Any later effects of the node's current step are discarded.
     pub(crate) fn halt(&mut self, node: NodeId) {
         self.processes[node.slot()].is_halting = true;
-        self.record(node, RecordKind::Halted, RecordDetail::default());
+        self.trace_node_event(node, RecordKind::Halted, RecordDetail::default());
     }
 
     /// Sets a timer of `node`, which fires after `delay` nanoseconds of the node's own clock.
@@ -362,7 +362,7 @@ impl Environment {
     /// the usual case that another node has already applied the same commands.
     pub(crate) fn apply(&mut self, node: NodeId, commands: impl Iterator<Item = (Index, Option<Command>)>) {
         let at = self.current_step_of(node);
-        let Self { state_machines, checks, digest, trace, changed_predicate_inputs, .. } = self;
+        let Self { state_machines, checks, digest, trace, changed_condition_inputs, .. } = self;
         let mut commands = commands.peekable();
         let reapplied_range =
             state_machines.apply_shared_prefix(node, &mut commands, checks, |index, command, hash| {
@@ -370,7 +370,7 @@ impl Environment {
                 trace.record(at, RecordKind::Applied, command_trace_detail(command, index));
             });
         if let Some(indexes) = reapplied_range {
-            *changed_predicate_inputs |= StateDependencies::TERMS_AND_LOGS;
+            *changed_condition_inputs |= StateDependencies::TERMS_AND_LOGS;
             checks.on_reapply(at, indexes);
         }
         for (index, command) in commands {
@@ -379,7 +379,7 @@ impl Environment {
         }
     }
 
-    /// Records that a planted bug changed the behavior of the node's current step.
+    /// Records that a deliberately injected bug changed what `node` does in its current step.
     #[cold]
     pub(crate) fn mark_bug_triggered(&mut self, node: NodeId) {
         let at = self.current_step_of(node);
@@ -413,10 +413,10 @@ impl Environment {
     ) {
         let at = self.current_step_of(node);
         let ApplyOutcome { result, state_hash: hash } = outcome;
-        self.changed_predicate_inputs |= StateDependencies::TERMS_AND_LOGS;
+        self.changed_condition_inputs |= StateDependencies::TERMS_AND_LOGS;
         // Count each index as a commit only once, when the first node applies the index.
-        if index > self.counters.max_applied {
-            (self.counters.max_applied, self.counters.last_commit_at) = (index, self.now);
+        if index > self.counters.max_applied_index {
+            (self.counters.max_applied_index, self.counters.last_commit_at) = (index, self.now);
             self.counters.commits += u64::from(command.is_some());
             if self.checks_enabled {
                 self.checks.on_first_apply(at, index);

@@ -22,7 +22,7 @@ pub(crate) const MAX_MESSAGES_IN_FLIGHT: usize = 1 << 18;
 /// reached only if a single step sends messages endlessly.
 pub(crate) const MAX_MESSAGE_SLOTS: u32 = 4 * MAX_MESSAGES_IN_FLIGHT as u32;
 
-/// A message in flight.
+/// The sender, receiver and summary of an in-flight message. The payload is stored separately.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Envelope {
     /// The Raft-level summary of the message. The message's log entries count toward `stored_entry_count`
@@ -45,7 +45,7 @@ pub(super) enum DeliveryDecision {
     Dropped,
     /// The message will arrive. If `duplicate_delay` is set, a duplicate arrives after that delay.
     InFlight { duplicate_delay: Option<Nanos> },
-    /// The message is held back until every scripted interception that matches it has ended.
+    /// The message is held back until every scripted hold fault that matches it has ended.
     Held,
 }
 
@@ -72,8 +72,8 @@ impl Environment {
         // Fast path for the common case, in which nothing intercepts or logs messages.
         let (record_kind, delay, delivery) =
             match self.interceptor.can_skip_interception() && self.action_log.is_none() {
-                true => default_delivery(outcome, info.kind),
-                false => self.intercepted_delivery(from, to, info, outcome),
+                true => delivery_from_outcome(outcome, info.kind),
+                false => self.apply_scripted_faults(from, to, info, outcome),
             };
         let (record_kind, delay, delivery) = match self.connections.are_enabled() {
             false => (record_kind, delay, delivery),
@@ -81,11 +81,11 @@ impl Environment {
         };
         let link_and_kind = u64::from(from.0) << 16 | u64::from(to.0) << 8 | info.kind.table_index() as u64;
         self.digest.add_words(delay << 24 | link_and_kind, info.term << 32 | u64::from(sequence));
-        let (log_position_word, reply_word) = pack_for_digest(info);
-        self.digest.add_words(log_position_word, reply_word);
+        let (packed_log_position, packed_reply_fields) = pack_for_digest(info);
+        self.digest.add_words(packed_log_position, packed_reply_fields);
         self.trace.record(at, record_kind, message_trace_detail(to, at.step, info));
         if self.trace_contents.is_enabled() {
-            self.record_message_content(info);
+            self.trace_message_commit_index(info);
         }
         if delivery == DeliveryDecision::Dropped {
             // A send that was deferred behind an fsync already has an envelope. Free the envelope, because the
@@ -115,7 +115,7 @@ impl Environment {
     /// Applies the active scripted interceptions (drop, hold, delay, duplicate) to a message. Also
     /// records the send in the action log, if that log is enabled.
     #[cold]
-    fn intercepted_delivery(
+    fn apply_scripted_faults(
         &mut self,
         from: NodeId,
         to: NodeId,
@@ -132,7 +132,9 @@ impl Environment {
             return (RecordKind::Dropped(info.kind), 0, DeliveryDecision::Dropped);
         }
         let (delay, duplicate_delay) = match (outcome, forced_delay) {
-            (SendOutcome::Cut, _) | (SendOutcome::Lost, None) => return default_delivery(outcome, info.kind),
+            (SendOutcome::Cut, _) | (SendOutcome::Lost, None) => {
+                return delivery_from_outcome(outcome, info.kind);
+            }
             // A scripted delay overrides random loss, but not a cut link.
             (SendOutcome::Lost | SendOutcome::Arrives { .. }, Some(forced_delay)) => {
                 (forced_delay, forced_duplicate)
@@ -192,7 +194,7 @@ impl Environment {
     #[cold]
     pub(crate) fn hold_if_link_clogged(&mut self, slot: u32) -> bool {
         let Envelope { from, to, .. } = self.messages[slot];
-        !self.is_undeliverable(slot) && self.interceptor.hold_if_clogged(from, to, slot)
+        !self.is_undeliverable(slot) && self.interceptor.hold_if_stalled(from, to, slot)
     }
 
     /// Returns the slots of all held or in-flight messages that match `filter`. The filter's `nth`
@@ -219,7 +221,7 @@ impl Environment {
         self.queue.cancel(
             |packed_event| matches!(ScheduledEvent::unpack(packed_event), ScheduledEvent::DeliverMessage(slot) if slots.contains(&slot)),
         );
-        self.interceptor.release_slots(slots)
+        self.interceptor.release_messages(slots)
     }
 
     /// Discards and traces a message whose link is cut, whose receiver is down, or whose connection
@@ -234,14 +236,14 @@ impl Environment {
         }
         let record_kind =
             if is_link_down { RecordKind::Severed(info.kind) } else { RecordKind::Missed(info.kind) };
-        self.record(to, record_kind, message_trace_detail(from, sent_step, &info));
+        self.trace_node_event(to, record_kind, message_trace_detail(from, sent_step, &info));
         self.messages.release(slot);
     }
 }
 
 /// Converts the network's decision about a message into a trace record kind, a delay and a
 /// `DeliveryDecision`. Used when no scripted interception affects the message.
-fn default_delivery(outcome: SendOutcome, kind: Kind) -> (RecordKind, Nanos, DeliveryDecision) {
+fn delivery_from_outcome(outcome: SendOutcome, kind: Kind) -> (RecordKind, Nanos, DeliveryDecision) {
     match outcome {
         SendOutcome::Cut => (RecordKind::Cut(kind), 0, DeliveryDecision::Dropped),
         SendOutcome::Lost => (RecordKind::Lost(kind), 0, DeliveryDecision::Dropped),
@@ -255,10 +257,10 @@ fn default_delivery(outcome: SendOutcome, kind: Kind) -> (RecordKind, Nanos, Del
 fn pack_for_digest(info: &MessageInfo) -> (u64, u64) {
     // The system under test may report any index, even `u64::MAX`, so use wrapping addition.
     let encode_index = |index: Option<Index>| index.map_or(0, |index| index.wrapping_add(1));
-    let granted_code = info.granted.map_or(0, |granted| u64::from(granted) + 1);
+    let encoded_granted = info.granted.map_or(0, |granted| u64::from(granted) + 1);
     (
         info.prev_log_index << 32 ^ u64::from(info.entries),
-        encode_index(info.acknowledged) << 32 ^ encode_index(info.commit_index) << 2 ^ granted_code,
+        encode_index(info.acknowledged) << 32 ^ encode_index(info.commit_index) << 2 ^ encoded_granted,
     )
 }
 

@@ -23,7 +23,7 @@ fn membership_trace_detail(members: Membership) -> RecordDetail {
     RecordDetail { a: members.voters, b: members.learners, ..RecordDetail::default() }
 }
 
-/// Packs the time and the node into one word for the digest.
+/// Packs the time and the node ID into one `u64`, as input to the run's digest.
 fn pack_time_and_node(at: At) -> u64 {
     at.time << 8 | u64::from(at.node.0)
 }
@@ -34,16 +34,16 @@ impl Environment {
     pub(crate) fn begin_step(&mut self, node: NodeId, handles_disk_failure: bool) -> At {
         self.step_count += 1;
         if self.step_count == self.breakpoint.0 {
-            self.hit_breakpoint(node);
+            self.call_breakpoint_hook(node);
         }
         let process = &mut self.processes[node.slot()];
-        (process.current_step, process.handles_disk_failure) = (self.step_count, handles_disk_failure);
+        (process.current_step, process.is_handling_disk_failure) = (self.step_count, handles_disk_failure);
         At { time: self.now, step: self.step_count, node }
     }
 
     #[cold]
     #[inline(never)]
-    fn hit_breakpoint(&self, node: NodeId) {
+    fn call_breakpoint_hook(&self, node: NodeId) {
         (self.breakpoint.1)(At { time: self.now, step: self.step_count, node });
     }
 
@@ -81,13 +81,13 @@ impl Environment {
         self.trace.record(at, RecordKind::Received(info.kind), message_trace_detail(from, sent_step, info));
         if self.trace_contents.is_enabled() {
             let info = *info;
-            self.record_message_content(&info);
+            self.trace_message_commit_index(&info);
         }
         from
     }
 
     /// Records that a step handles a timer that has fired.
-    pub(crate) fn record_timer(&mut self, at: At, timer: TimerId) {
+    pub(crate) fn record_timer_fired(&mut self, at: At, timer: TimerId) {
         let set_in_step = self.processes[at.node.slot()].timer_state_mut(timer).set_in_step;
         let (kind, custom_id_plus_one, digest_word) = match timer.custom_id() {
             None if timer == TimerId::ELECTION => (RecordKind::ElectionTimeout, 0, 0),
@@ -102,8 +102,8 @@ impl Environment {
         );
     }
 
-    /// Records that a step handles a client's request.
-    pub(crate) fn record_request(&mut self, at: At, command: Command) {
+    /// Records in the trace and digest that the step `at` handles a client request.
+    pub(crate) fn record_client_request(&mut self, at: At, command: Command) {
         self.digest.add_words(pack_time_and_node(at), command.word());
         self.trace.record(at, RecordKind::Requested, command_trace_detail(Some(command), 0));
     }
@@ -126,7 +126,7 @@ impl Environment {
     }
 
     /// Records that a step handles a reconnection to `peer`.
-    pub(crate) fn record_connected(&mut self, at: At, peer: NodeId) {
+    pub(crate) fn record_reconnection(&mut self, at: At, peer: NodeId) {
         self.digest.add_words(pack_time_and_node(at), u64::from(peer.0) << 4 | 6);
         let kind = MessageName::new("Connected").map_or(Kind::Other, Kind::Named);
         self.trace.record(at, RecordKind::Received(kind), RecordDetail { peer, ..RecordDetail::default() });
@@ -151,7 +151,7 @@ impl Environment {
         self.record_admin_event(at, AdminEvent::SnapshotAsked, RecordDetail::default());
     }
 
-    /// Records how a transfer of leadership has ended.
+    /// Records the outcome that a node reports for a leadership transfer.
     pub(crate) fn record_transfer_result(
         &mut self,
         node: NodeId,
@@ -211,7 +211,7 @@ impl Environment {
     /// the write changed the term or the vote.
     #[cold]
     pub(crate) fn check_pre_vote_write(&mut self, node: NodeId) {
-        if let Some(HardState { term, vote }) = self.processes[node.slot()].disk.changed_hard_state() {
+        if let Some(HardState { term, vote }) = self.processes[node.slot()].disk.hard_state_if_changed() {
             self.checks.on_pre_vote_side_effect(node, Changed::HardState { term, vote });
         }
     }
@@ -219,7 +219,7 @@ impl Environment {
     /// Adds a node's state after a step to the digest, and records any state changes in the trace and
     /// the counters. Returns true if the node's role or term has changed.
     #[inline(always)]
-    pub(crate) fn record_observation(&mut self, node: NodeId, observation: &Observation) -> bool {
+    pub(crate) fn record_node_state(&mut self, node: NodeId, observation: &Observation) -> bool {
         self.digest.add_words(
             observation.term << 2 | observation.role as u64,
             observation.commit_index << 32 ^ observation.last_index,
@@ -232,7 +232,7 @@ impl Environment {
     #[inline(never)]
     fn record_state_change(&mut self, node: NodeId, observation: &Observation) -> bool {
         let old_observation = std::mem::replace(&mut self.observations[node.slot()], *observation);
-        self.changed_predicate_inputs |= StateDependencies::TERMS_AND_LOGS;
+        self.changed_condition_inputs |= StateDependencies::TERMS_AND_LOGS;
         self.stored_entry_count = self
             .stored_entry_count
             .saturating_add(observation.last_index)
@@ -241,13 +241,13 @@ impl Environment {
         let role_or_term_changed =
             old_observation.role != observation.role || old_observation.term != observation.term;
         if role_or_term_changed {
-            self.record(
+            self.trace_node_event(
                 node,
                 RecordKind::Became(observation.role),
                 RecordDetail { a: observation.last_index, ..detail },
             );
             if old_observation.role != observation.role {
-                self.changed_predicate_inputs |= StateDependencies::ROLES;
+                self.changed_condition_inputs |= StateDependencies::ROLES;
                 self.metrics.on_role_change(observation.role, self.now);
             }
             if observation.role == Role::Leader {
@@ -263,7 +263,7 @@ impl Environment {
             .changed_from
             .filter(|&first_changed_index| first_changed_index <= old_observation.last_index)
         {
-            self.record(
+            self.trace_node_event(
                 node,
                 RecordKind::Truncated,
                 RecordDetail {
@@ -276,7 +276,7 @@ impl Environment {
         if observation.commit_index > old_observation.commit_index {
             let detail =
                 RecordDetail { a: old_observation.commit_index, b: observation.commit_index, ..detail };
-            self.record(node, RecordKind::Committed, detail);
+            self.trace_node_event(node, RecordKind::Committed, detail);
         }
         role_or_term_changed
     }

@@ -30,19 +30,19 @@ impl Environment {
             self.report_write_as_durable(node, hard_state, None, suffix);
         }
         let (term, first_index, entry_count) = self.add_write_to_digest(node, hard_state, suffix);
-        self.record(
+        self.trace_node_event(
             node,
             RecordKind::Wrote,
             RecordDetail { term, a: first_index, b: entry_count, ..RecordDetail::default() },
         );
         if self.trace_contents.is_enabled() {
-            self.record_written_content(hard_state, suffix);
+            self.trace_written_data(hard_state, suffix);
         }
     }
 
     /// Attaches the written hard state and entries to the latest trace record.
     #[cold]
-    pub(crate) fn record_written_content(
+    pub(crate) fn trace_written_data(
         &mut self,
         hard_state: Option<HardState>,
         suffix: Option<(Index, &[Entry])>,
@@ -57,7 +57,7 @@ impl Environment {
         });
     }
 
-    /// Adds metadata changes to the next record that `node` writes.
+    /// Buffers metadata changes, so that they reach the disk with the next write of `node`.
     pub(crate) fn stage_metadata(&mut self, node: NodeId, update: MetadataUpdate) {
         self.add_bytes_to_digest(node, update.blob.as_deref().unwrap_or_default());
         for (name, value) in &update.named_values {
@@ -135,7 +135,7 @@ impl Environment {
         let (at, state) = (self.current_step_of(node), self.state_machines.snapshot_state(snapshot));
         if self.checks_enabled {
             self.checks.on_snapshot_write(at, last_index, state);
-            if let Some(members) = Membership::from_bytes(self.state_machines.attached_bytes(handle)) {
+            if let Some(members) = Membership::from_bytes(self.state_machines.snapshot_metadata(handle)) {
                 self.checks.on_snapshot_config(at, last_index, members);
             }
         }
@@ -146,9 +146,9 @@ impl Environment {
         self.digest.add_words(last_index << 8 | u64::from(node.0), last_term << 32 ^ handle.0);
         let detail =
             RecordDetail { term: last_term, a: last_index, b: state.applied, ..RecordDetail::default() };
-        self.record(node, RecordKind::WroteSnapshot, detail);
+        self.trace_node_event(node, RecordKind::WroteSnapshot, detail);
         if self.trace_contents.is_enabled() {
-            self.record_written_content(hard_state, suffix);
+            self.trace_written_data(hard_state, suffix);
         }
     }
 
@@ -162,10 +162,10 @@ impl Environment {
         if self.checks_enabled {
             self.checks.on_snapshot_restore(at, snapshot.last_index, state);
         }
-        self.changed_predicate_inputs |= StateDependencies::TERMS_AND_LOGS;
+        self.changed_condition_inputs |= StateDependencies::TERMS_AND_LOGS;
         self.digest.add_words(snapshot.last_index << 8 | u64::from(node.0), state.hash);
         let (last_index, applied_index) = (snapshot.last_index, state.applied);
-        self.record(
+        self.trace_node_event(
             node,
             RecordKind::Restored,
             RecordDetail { a: last_index, b: applied_index, ..RecordDetail::default() },
@@ -178,7 +178,7 @@ impl Environment {
             self.write(node, None, None);
         }
         // If the write above failed, the remaining effects of the step are discarded, including this fsync.
-        if self.processes[node.slot()].disk_failed {
+        if self.processes[node.slot()].disk_failed_in_step {
             return;
         }
         let process = &mut self.processes[node.slot()];
@@ -188,14 +188,14 @@ impl Environment {
         let rng_key = process.disk_rng_key;
         let finish_time =
             process.disk.sync(self.now, sync_token, process.current_step, &self.sync_latency, rng_key);
-        // A sync without a token is synchronous: the node handles no events until it finishes.
+        // Only asynchronous fsyncs have a token. Otherwise the node handles no events until the fsync ends.
         process.is_blocked_on_sync = sync_token.is_none();
         // The event carries the incarnation (restart count), so that the completion is ignored if the node
         // crashes before the fsync finishes.
         let incarnation = process.incarnation;
         self.queue.push(finish_time, ScheduledEvent::SyncCompleted(node, incarnation).pack());
         if sync_token.is_none() {
-            self.record(node, RecordKind::Syncing, RecordDetail::default());
+            self.trace_node_event(node, RecordKind::Syncing, RecordDetail::default());
         } else {
             self.checks.on_background_sync(node);
         }
@@ -204,7 +204,7 @@ impl Environment {
     /// Marks a write or fsync of `node` as failed. The remaining effects of the step are discarded.
     pub(crate) fn fail_disk_operation(&mut self, node: NodeId) {
         let process = &mut self.processes[node.slot()];
-        process.disk_failed = true;
+        process.disk_failed_in_step = true;
         process.disk.discard_staged_metadata();
     }
 

@@ -19,7 +19,8 @@ use whitewater_check::property::Property;
 use whitewater_check::types::NodeId;
 use whitewater_scenario::plan::Plan;
 
-/// An effect count large enough that the node crashes only after the last effect of its step.
+/// An effect count (sends, writes and so on) so large that the node crashes only at the end of its
+/// step.
 pub(super) const CRASH_AFTER_ALL_EFFECTS: u32 = 1_000;
 
 /// The maximum number of events that one explorer choice may trigger without virtual time
@@ -88,8 +89,8 @@ impl<S: System> ReplayCluster<S> {
         };
         cluster.restart();
         let records = cluster.world().environment.trace.records();
-        // Messages sent at startup bypass the hold interception. Restart with slow links, which keep those
-        // messages in flight.
+        // The fault that holds back all messages starts after the nodes do, so it misses messages sent at
+        // startup. Restart with slow links, which keep those messages in flight.
         if records.iter().any(|record| matches!(record.what, RecordKind::Sent(_))) {
             model::delay_startup_messages(&mut cluster.world_mut().plan);
             (cluster.error, cluster.program_failure) = (None, None);
@@ -132,12 +133,12 @@ impl<S: System> ReplayCluster<S> {
             world.replicas.iter().flatten().all(|replica| replica.fingerprint().is_some());
         self.history.record_step(&world.environment, (!self.has_fingerprints).then_some(0));
         for id in world.nodes().filter(|_| self.panic_finding.is_none()) {
-            self.nodes[id.slot()] = observe::observe_node(world, id, 0, &mut Vec::new());
+            self.nodes[id.slot()] = observe::summarize_node(world, id, 0, &mut Vec::new());
         }
         self.collect_sent_messages(0);
     }
 
-    /// Returns the cluster's current abstract state, with `history_hashes` and `symmetric_nodes` left
+    /// Returns the cluster's current abstract state, with `history_hashes` and `interchangeable_nodes` left
     /// empty.
     pub(super) fn state(&self, remaining_budget: Bounds) -> ExplorerState {
         let in_flight = self.in_flight.iter().map(|(_, in_flight)| *in_flight).collect();
@@ -147,18 +148,18 @@ impl<S: System> ReplayCluster<S> {
             in_flight,
             history_hashes: Vec::new(),
             remaining_budget,
-            symmetric_nodes: 0,
+            interchangeable_nodes: 0,
         }
     }
 
     /// Reports nondeterminism if the cluster is not in `state`, unless a property has already been
     /// violated.
-    pub(super) fn verify_state(&mut self, state: &ExplorerState) {
+    pub(super) fn verify_replayed_state(&mut self, state: &ExplorerState) {
         let in_flight = self.in_flight.iter().map(|(_, in_flight)| in_flight);
-        let is_in_state = self.nodes == state.nodes
+        let state_matches = self.nodes == state.nodes
             && self.shared_state() == state.shared_state
             && state.in_flight.iter().eq(in_flight);
-        if !is_in_state && self.violation().is_none() {
+        if !state_matches && self.violation().is_none() {
             self.report_nondeterminism();
         }
     }
@@ -179,13 +180,13 @@ impl<S: System> ReplayCluster<S> {
         self.error.get_or_insert(Unsupported(reason));
     }
 
-    /// Fails if the exploration cannot continue.
-    pub(super) fn check_error(&self) -> Result<(), Unsupported> {
+    /// Returns the error that stopped the exploration, if there is one.
+    pub(super) fn ensure_no_error(&self) -> Result<(), Unsupported> {
         self.error.clone().map_or(Ok(()), Err)
     }
 
-    /// Executes the schedule `schedule`. Continues from the current state if the schedule executed so far
-    /// is a prefix of `schedule`, and restarts the cluster otherwise.
+    /// Brings the cluster to the state after `schedule`. Continues from the current state if the events
+    /// executed so far are a prefix of `schedule`, and restarts the cluster otherwise.
     pub(super) fn replay(&mut self, schedule: &[Choice]) {
         if self.error.is_none() && !schedule.starts_with(&self.schedule) {
             self.restart();
@@ -217,7 +218,7 @@ impl<S: System> ReplayCluster<S> {
             .and_then(|record| record.event().request());
         let step_hash = fingerprint(&(self.nodes[id.slot()].fingerprint, event_hash, command, observed_time));
         let (mut history_hashes, trace_record_count) = (Vec::new(), records.len());
-        self.nodes[id.slot()] = observe::observe_node(world, id, step_hash, &mut history_hashes);
+        self.nodes[id.slot()] = observe::summarize_node(world, id, step_hash, &mut history_hashes);
         self.history.record_step(&world.environment, (!self.has_fingerprints).then_some(step_hash));
         let sent_messages = self.collect_sent_messages(step_hash);
         Some(StepResult {
@@ -259,7 +260,7 @@ impl<S: System> ReplayCluster<S> {
             }
             world.environment.processes[node.slot()].effects_until_crash = effects_before_crash(crash_after);
             match (event, message_slot) {
-                (_, Some(slot)) => world.deliver_now(slot),
+                (_, Some(slot)) => world.deliver_ignoring_clog(slot),
                 (ExploreEvent::Timeout(_), _) => world.force_election_timeout(node),
                 (ExploreEvent::Heartbeat(_), _) => world.force_heartbeat(node),
                 (ExploreEvent::Request(_), _) => {
@@ -270,7 +271,7 @@ impl<S: System> ReplayCluster<S> {
                 (ExploreEvent::Arrives(_) | ExploreEvent::CopyArrives(_), None) => {}
             }
         });
-        // Disarm a crash point that the step did not reach, so that it cannot fire in the node's next step.
+        // Cancel a planned crash that the step did not reach, so that it cannot hit the node's next step.
         self.world_mut().environment.processes[node.slot()].effects_until_crash = None;
     }
 
@@ -325,7 +326,7 @@ impl<S: System> ReplayCluster<S> {
             )),
             Err(panic) => {
                 let is_external_program_failure = panic.is::<ExternalSystemFailure>();
-                let finding = world.panic_finding(panic);
+                let finding = world.panic_to_violation(panic);
                 // Each failure of an external program costs a process restart or a timeout, so stop exploring at
                 // the first failure.
                 if is_external_program_failure {
@@ -358,7 +359,7 @@ impl<S: System> ReplayCluster<S> {
         environment.queue.reset();
         let mut sent_messages = Vec::with_capacity(slots.len());
         for (position, slot) in slots.into_iter().enumerate() {
-            let message = observe::observe_message(world, slot, fingerprint(&(step_hash, position)));
+            let message = observe::summarize_message(world, slot, fingerprint(&(step_hash, position)));
             let drops_duplicates = self.allows_redelivery && self.has_fingerprints;
             if drops_duplicates
                 && self
@@ -398,7 +399,7 @@ impl<S: System> ReplayCluster<S> {
         if self.error.is_none() && self.violation().is_none() {
             self.run_to_quiescence(World::run_full_state_checks);
         }
-        if self.violation().is_none() && self.has_unapplied_acknowledgement() {
+        if self.violation().is_none() && self.has_acked_unapplied_write() {
             let name = &self.plan().system.name;
             self.set_error(format!(
                 "a node of {name} acknowledged a write that no node had applied, and only a read can show \
@@ -409,7 +410,7 @@ impl<S: System> ReplayCluster<S> {
 
     /// Returns true if a write was acknowledged but never applied. The `log_order` property reports
     /// such a write, unless the user has disabled that property.
-    fn has_unapplied_acknowledgement(&self) -> bool {
+    fn has_acked_unapplied_write(&self) -> bool {
         let mut writes = self.world().environment.checks.history().operations();
         writes.any(|write| write.answer.is_some() && write.effect.is_none())
     }

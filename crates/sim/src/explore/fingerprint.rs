@@ -20,8 +20,8 @@ impl Hasher for FingerprintHasher {
 
     fn write(&mut self, bytes: &[u8]) {
         for chunk in bytes.chunks(8) {
-            // Seed the fold with the chunk's length, so that short chunks that differ only in leading zero
-            // bytes hash differently.
+            // Start from the chunk's length, so that short chunks that differ only in leading zero bytes hash
+            // differently.
             let word = chunk.iter().fold(chunk.len() as u64, |word, byte| word << 8 | u64::from(*byte));
             self.write_u64(word);
         }

@@ -117,7 +117,7 @@ impl ExploreEvent {
 pub struct Choice {
     /// The event that occurs in this step.
     pub happens: ExploreEvent,
-    /// The number of effects that the node executes for the event before it crashes, or 0 for no crash.
+    /// How many effects (sends, writes and so on) the node executes before it crashes; 0 for no crash.
     pub crash_after: u8,
 }
 
@@ -160,7 +160,7 @@ impl Choice {
 /// The maximum number of messages in flight, since a choice stores the index in one byte.
 const MAX_MESSAGES_IN_FLIGHT: usize = u8::MAX as usize + 1;
 
-/// Navigates the state space of one cluster.
+/// Moves through the reachable states of one cluster, on behalf of the model checker's search.
 pub trait Explorer {
     /// Backtracks to the state after the first `prefix_len` choices of the current path, then applies
     /// `choices`.
@@ -169,8 +169,8 @@ pub trait Explorer {
     /// The fingerprint of the current state.
     fn fingerprint(&self) -> u64;
 
-    /// The checker fingerprint: a hash of the part of the current state that the checker sees. States
-    /// with equal checker fingerprints need to be checked only once.
+    /// A hash of the part of the current state that the safety checks read. States with equal hashes
+    /// need to be checked only once.
     fn judged_by(&self) -> u64;
 
     /// Checks the current schedule by replaying it in the simulator. Returns the first violation of a
@@ -237,7 +237,8 @@ pub(crate) struct Exploration<S: System> {
     /// A reusable buffer for successor states.
     successor_buffer: ExplorerState,
     progress: ScheduleProgress,
-    /// The result hash of every step of the random schedules run so far, by step cache key.
+    /// The hash of each step's result in the random schedules so far, keyed by the step's inputs. Used
+    /// to detect nondeterminism.
     sampled_step_results: FingerprintMap<u64>,
 }
 
@@ -298,7 +299,7 @@ impl<S: System> Explorer for Exploration<S> {
     }
 
     fn judged_by(&self) -> u64 {
-        self.current_state().checker_fingerprint()
+        self.current_state().checked_state_hash()
     }
 
     fn judge(&mut self) -> Result<Option<Finding>, Unsupported> {
@@ -335,7 +336,7 @@ impl<S: System> Explorer for Exploration<S> {
                 path.truncate(path_len);
             });
         }
-        step_cache.cluster.check_error()
+        step_cache.cluster.ensure_no_error()
     }
 
     fn scenario(&mut self) -> Plan {

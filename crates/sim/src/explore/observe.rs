@@ -17,7 +17,7 @@ use whitewater_check::types::NodeId;
 /// Summarizes a node after a step. If the system has no fingerprints, `event_history_hash` stands in for the
 /// node's in-memory state. Appends to `history_hashes` a hash for each election that the node won in the
 /// step and for each entry in the node's log.
-pub(super) fn observe_node<S: System>(
+pub(super) fn summarize_node<S: System>(
     world: &World<S>,
     id: NodeId,
     event_history_hash: u64,
@@ -49,14 +49,13 @@ pub(super) fn observe_node<S: System>(
         environment.trace.records().iter().filter(|record| record.what == RecordKind::Became(Role::Leader));
     history_hashes.extend(elections_won.map(|record| fingerprint(&("leads", record.term, record.node))));
     let (is_leader, can_time_out) = (observation.role == Role::Leader, world.can_force_election_timeout(id));
-    // The checker cannot see a node's private in-memory state, so the checker-visible fingerprint
-    // excludes that state.
-    let checker_fingerprint = hasher.finish();
+    // The safety checks cannot read a node's private in-memory state, so this hash excludes it.
+    let checked_state_hash = hasher.finish();
     let memory_fingerprint =
         replicas[id.slot()].as_ref().map(|replica| replica.fingerprint().unwrap_or(event_history_hash));
     NodeSummary {
-        fingerprint: fingerprint(&(checker_fingerprint, memory_fingerprint)),
-        checker_fingerprint,
+        fingerprint: fingerprint(&(checked_state_hash, memory_fingerprint)),
+        checked_state_hash,
         is_up: process.is_up,
         is_leader,
         can_time_out,
@@ -66,7 +65,7 @@ pub(super) fn observe_node<S: System>(
 
 /// Summarizes the message in `message_slot`. If the system has no fingerprints, `sending_step_hash` (a hash of the
 /// sending step) stands in for the message's content.
-pub(super) fn observe_message<S: System>(
+pub(super) fn summarize_message<S: System>(
     world: &World<S>,
     message_slot: u32,
     sending_step_hash: u64,

@@ -38,7 +38,7 @@ pub(super) fn run_random_schedule<S: System>(
     };
     // Mix two strategies: delivering messages in send order elects leaders and commits entries, while
     // picking events at random reaches rare code paths.
-    let in_order_bias = 1 << random_below(5);
+    let random_pick_one_in = 1 << random_below(5);
     let (mut sample, mut next_undelivered_index) = (Sample::default(), 0);
     cluster.replay(&[]);
     for event_count in 1..=MAX_EVENTS_PER_NODE * usize::from(cluster.plan().nodes) {
@@ -49,7 +49,7 @@ pub(super) fn run_random_schedule<S: System>(
         }
         let is_undelivered_message = |event: &&ExploreEvent| matches!(event, ExploreEvent::Arrives(index) if *index >= next_undelivered_index);
         let next_delivery =
-            events.iter().find(is_undelivered_message).filter(|_| random_below(in_order_bias) > 0);
+            events.iter().find(is_undelivered_message).filter(|_| random_below(random_pick_one_in) > 0);
         // With redelivery, a delivered message stays in flight, so advance the cursor past the message.
         if let (Some(ExploreEvent::Arrives(index)), true) = (next_delivery, cluster.allows_redelivery) {
             next_undelivered_index = index.saturating_add(1);
@@ -62,7 +62,7 @@ pub(super) fn run_random_schedule<S: System>(
             crash_after: if crashes_mid_step { 1 + random_below(4) as u8 } else { 0 },
         };
         let Some(step) = cluster.step(choice) else { break };
-        remaining_budget.deduct_choice(choice);
+        remaining_budget.deduct_from_budget(choice);
         let result_hash = fingerprint(&(step.node, step.shared_state, &step.sent_messages));
         sample.digest = mix(sample.digest, result_hash);
         if cluster.violation().is_some() {
@@ -74,5 +74,5 @@ pub(super) fn run_random_schedule<S: System>(
             cluster.report_nondeterminism();
         }
     }
-    cluster.check_error().map(|()| Sample { reached: cluster.progress(), ..sample })
+    cluster.ensure_no_error().map(|()| Sample { reached: cluster.progress(), ..sample })
 }

@@ -42,7 +42,7 @@ pub(super) struct SharedHistory {
     /// linearizability check both depend on that sequence.
     client_history_hash: u64,
     /// Hash of the term in which each index was first committed, which Leader Completeness depends on.
-    commit_terms_hash: u64,
+    first_commit_terms_hash: u64,
     /// For each snapshot, the hash of the step that took the snapshot. Used only for systems without
     /// fingerprints.
     snapshot_step_hashes: Vec<u64>,
@@ -63,12 +63,12 @@ impl SharedHistory {
             } else if let TraceEvent::Committed { term, commit_index, .. } = event
                 && u64::from(commit_index) > self.progress.commits
             {
-                // The hash is a telescoping sum, so committing two entries at once gives the same hash as
-                // committing them one by one.
+                // Add the new commit index's hash and subtract the old one's, so that committing two entries at
+                // once gives the same total as committing them one by one.
                 let commit_hash_at = |index: u64| fingerprint(&(term, index));
                 let hash_delta = commit_hash_at(u64::from(commit_index))
                     .wrapping_sub(commit_hash_at(self.progress.commits));
-                self.commit_terms_hash = self.commit_terms_hash.wrapping_add(hash_delta);
+                self.first_commit_terms_hash = self.first_commit_terms_hash.wrapping_add(hash_delta);
                 self.progress.commits = u64::from(commit_index);
             }
         }
@@ -86,7 +86,7 @@ impl SharedHistory {
             // name, which may differ between runs.
             let content_hash = self.snapshot_step_hashes.get(snapshot_number).copied();
             let content_hash =
-                content_hash.unwrap_or_else(|| fingerprint(&state_machines.attached_bytes(handle)));
+                content_hash.unwrap_or_else(|| fingerprint(&state_machines.snapshot_metadata(handle)));
             let state = state_machines.captured_state(handle);
             hash = fingerprint(&(hash, state.applied, state.hash, content_hash));
         }
@@ -94,6 +94,6 @@ impl SharedHistory {
             .handles_ignoring_no_ops
             .iter()
             .fold(hash, |hash, handle| fingerprint(&(hash, handle)));
-        self.fingerprint = fingerprint(&(hash, self.commit_terms_hash));
+        self.fingerprint = fingerprint(&(hash, self.first_commit_terms_hash));
     }
 }

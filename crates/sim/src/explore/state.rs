@@ -8,8 +8,8 @@ use whitewater_check::types::NodeId;
 pub(super) struct NodeSummary {
     /// The fingerprint of the node's in-memory state and disk.
     pub fingerprint: u64,
-    /// The fingerprint of the part of the node's state that the checker can see.
-    pub checker_fingerprint: u64,
+    /// A hash of the part of the node's state that the safety checks read.
+    pub checked_state_hash: u64,
     pub is_up: bool,
     pub is_leader: bool,
     /// Whether the node's election timer can fire.
@@ -45,7 +45,7 @@ impl InFlightMessage {
     }
 }
 
-/// A state of the cluster.
+/// One state in the search: each node's fingerprint, the messages in flight and the cluster's history.
 #[derive(Debug)]
 pub(super) struct ExplorerState {
     pub nodes: Vec<NodeSummary>,
@@ -55,16 +55,17 @@ pub(super) struct ExplorerState {
     /// A sorted set of hashes, one for each (term, leader) pair and for each log entry that a node has
     /// stored or committed.
     pub history_hashes: Vec<u64>,
-    /// The remaining budget for each kind of event.
+    /// How many more timeouts, heartbeats, requests, crashes and duplicates the schedule may contain.
     pub remaining_budget: Bounds,
     /// Bitmask of the nodes that have taken no step yet and differ only in their IDs. Used only for
     /// symmetry reduction, and not part of the fingerprint.
-    pub symmetric_nodes: u64,
+    pub interchangeable_nodes: u64,
 }
 
 impl Clone for ExplorerState {
     fn clone(&self) -> Self {
-        let Self { nodes, shared_state, in_flight, history_hashes, remaining_budget, symmetric_nodes } = self;
+        let Self { nodes, shared_state, in_flight, history_hashes, remaining_budget, interchangeable_nodes } =
+            self;
         let (nodes, in_flight, history_hashes) = (nodes.clone(), in_flight.clone(), history_hashes.clone());
         Self {
             nodes,
@@ -72,7 +73,7 @@ impl Clone for ExplorerState {
             in_flight,
             history_hashes,
             remaining_budget: *remaining_budget,
-            symmetric_nodes: *symmetric_nodes,
+            interchangeable_nodes: *interchangeable_nodes,
         }
     }
 
@@ -80,8 +81,8 @@ impl Clone for ExplorerState {
         self.nodes.clone_from(&other.nodes);
         self.in_flight.clone_from(&other.in_flight);
         self.history_hashes.clone_from(&other.history_hashes);
-        (self.shared_state, self.remaining_budget, self.symmetric_nodes) =
-            (other.shared_state, other.remaining_budget, other.symmetric_nodes);
+        (self.shared_state, self.remaining_budget, self.interchangeable_nodes) =
+            (other.shared_state, other.remaining_budget, other.interchangeable_nodes);
     }
 }
 
@@ -92,12 +93,12 @@ impl ExplorerState {
         let messages_hash =
             self.in_flight.iter().fold(0_u64, |sum, message| sum.wrapping_add(message.fingerprint));
         let nodes_hash = self.nodes.iter().fold(0_u64, |sum, node| sum.wrapping_add(node.fingerprint));
-        fingerprint(&(self.checker_fingerprint(), nodes_hash, messages_hash, self.remaining_budget))
+        fingerprint(&(self.checked_state_hash(), nodes_hash, messages_hash, self.remaining_budget))
     }
 
-    /// The fingerprint of the part of the state that the checker sees.
-    pub(super) fn checker_fingerprint(&self) -> u64 {
-        let node_fingerprints = self.nodes.iter().map(|node| node.checker_fingerprint);
+    /// A hash of the part of the cluster's state that the safety checks read.
+    pub(super) fn checked_state_hash(&self) -> u64 {
+        let node_fingerprints = self.nodes.iter().map(|node| node.checked_state_hash);
         node_fingerprints
             .chain(self.history_hashes.iter().copied())
             .fold(self.shared_state.fingerprint, u64::wrapping_add)
@@ -197,30 +198,32 @@ impl ExplorerState {
             add_if_enabled(ExploreEvent::Crash(id), crashes > 0 && node.is_up);
             add_if_enabled(ExploreEvent::Restart(id), !node.is_up);
         }
-        events.retain(|event| !self.has_lower_symmetric_node(self.handling_node(*event)));
+        events.retain(|event| !self.has_equivalent_lower_node(self.handling_node(*event)));
         events
     }
 
     /// Returns true if `node` and a lower-numbered node have both taken no step and have the same
     /// pending messages. Exploring the steps of `node` is then redundant, because they equal the
     /// lower-numbered node's steps with the IDs swapped.
-    fn has_lower_symmetric_node(&self, node: NodeId) -> bool {
-        let inbox_of = |node: NodeId| {
+    fn has_equivalent_lower_node(&self, node: NodeId) -> bool {
+        let messages_to = |node: NodeId| {
             let incoming_messages = self.in_flight.iter().filter(|message| message.to == node);
             let mut inbox: Vec<(NodeId, u64)> =
                 incoming_messages.map(|message| (message.from, message.content_hash)).collect();
             inbox.sort_unstable();
             inbox
         };
-        let is_symmetric = |node: NodeId| self.symmetric_nodes & node.bit() != 0;
+        let is_symmetric = |node: NodeId| self.interchangeable_nodes & node.bit() != 0;
         is_symmetric(node)
-            && (0..node.0).map(NodeId).any(|other| is_symmetric(other) && inbox_of(other) == inbox_of(node))
+            && (0..node.0)
+                .map(NodeId)
+                .any(|other| is_symmetric(other) && messages_to(other) == messages_to(node))
     }
 }
 
 impl Bounds {
-    /// Deducts a choice from the remaining budget.
-    pub(super) fn deduct_choice(&mut self, Choice { happens: event, crash_after }: Choice) {
+    /// Reduces the remaining limits by the event and the crash, if any, that a choice uses.
+    pub(super) fn deduct_from_budget(&mut self, Choice { happens: event, crash_after }: Choice) {
         match event {
             ExploreEvent::Timeout(_) => self.timeouts -= 1,
             ExploreEvent::Heartbeat(_) => self.heartbeats -= 1,

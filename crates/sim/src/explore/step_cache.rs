@@ -5,7 +5,7 @@ use crate::explore::model;
 use crate::explore::state::{ExplorerState, InFlightMessage};
 use crate::explore::{AFTER_LAST_EFFECT, Bounds, Choice, ExploreEvent, FingerprintMap, Granularity};
 use crate::replica::{System, Unsupported};
-use crate::world::systems::{NodeSystems, unforceable_timer_error};
+use crate::world::systems::{NodeSystems, cannot_force_timeout_error};
 use std::rc::Rc;
 use whitewater_check::finding::Finding;
 use whitewater_check::property::Property;
@@ -16,21 +16,21 @@ use whitewater_scenario::plan::{MEMBERS_OPTION, Plan};
 /// as many no-op steps may be cached, at 20 bytes each.
 const MAX_CACHED_STEPS: usize = 1 << 20;
 
-/// The sentinel that `step_indexes` stores for a step that changes nothing.
+/// The sentinel that `result_index_by_key` stores for a step that changes nothing.
 const NO_OP_STEP_INDEX: u32 = u32::MAX;
 
 /// Cached step results, and a simulated cluster that executes steps on a cache miss.
 pub(super) struct StepCache<S: System> {
     pub cluster: ReplayCluster<S>,
     /// Bitmask of the nodes that differ only in their IDs.
-    symmetric_nodes: u64,
+    interchangeable_nodes: u64,
     /// Whether delivered messages stay in flight, so that they can be delivered again.
     allows_redelivery: bool,
     step_results: Vec<StepResult>,
     /// Maps a cache key to an index into `step_results`.
-    step_indexes: FingerprintMap<u32>,
-    /// The crash points of each (node state, event) pair, by cache key. A crash point is a number of
-    /// effects after which crashing has a distinct outcome.
+    result_index_by_key: FingerprintMap<u32>,
+    /// For each (node state, event) pair, the numbers of effects (sends, writes and so on) after which a
+    /// crash gives a distinct outcome.
     crash_point_cache: FingerprintMap<Rc<[u8]>>,
 }
 
@@ -43,7 +43,7 @@ impl<S: System> StepCache<S> {
         let systems = NodeSystems::<S>::configure(&plan)?;
         (0..plan.nodes).try_for_each(|node| systems.for_node(NodeId(node)).explorable())?;
         if !systems.can_force_timeouts() {
-            return Err(unforceable_timer_error(&plan, "`explore`"));
+            return Err(cannot_force_timeout_error(&plan, "`explore`"));
         }
         let member_count = plan.system.options.get(MEMBERS_OPTION);
         let has_non_members = member_count.is_some_and(|count| (1..u64::from(plan.nodes)).contains(count));
@@ -55,17 +55,20 @@ impl<S: System> StepCache<S> {
             (cluster.allows_redelivery, is_symmetric && cluster.envelopes().is_empty());
         Ok(Self {
             cluster,
-            symmetric_nodes: if is_symmetric { u64::MAX } else { 0 },
+            interchangeable_nodes: if is_symmetric { u64::MAX } else { 0 },
             allows_redelivery,
             step_results: Vec::new(),
-            step_indexes: FingerprintMap::default(),
+            result_index_by_key: FingerprintMap::default(),
             crash_point_cache: FingerprintMap::default(),
         })
     }
 
     /// The state in which all nodes have just started.
     pub(super) fn initial_state(&self, remaining_budget: Bounds) -> ExplorerState {
-        ExplorerState { symmetric_nodes: self.symmetric_nodes, ..self.cluster.state(remaining_budget) }
+        ExplorerState {
+            interchangeable_nodes: self.interchangeable_nodes,
+            ..self.cluster.state(remaining_budget)
+        }
     }
 
     /// Returns true if delivered messages stay in flight and can be delivered again.
@@ -77,9 +80,14 @@ impl<S: System> StepCache<S> {
     /// schedule that leads to `state`. Returns `None` if the step changes nothing, which is the most
     /// common case.
     #[inline]
-    fn cached_step(&mut self, state: &ExplorerState, path: &[Choice], choice: Choice) -> Option<&StepResult> {
+    fn get_or_execute_step(
+        &mut self,
+        state: &ExplorerState,
+        path: &[Choice],
+        choice: Choice,
+    ) -> Option<&StepResult> {
         let cache_key = state.cache_key(choice);
-        let step_index = self.step_indexes.get(&cache_key).copied();
+        let step_index = self.result_index_by_key.get(&cache_key).copied();
         let step_index = step_index.unwrap_or_else(|| self.execute_and_cache(cache_key, state, path, choice));
         self.step_results.get(step_index as usize)
     }
@@ -95,14 +103,16 @@ impl<S: System> StepCache<S> {
         choice: Choice,
     ) -> u32 {
         // Clear a full cache to bound memory use. Evicted steps are executed again when needed.
-        if self.step_results.len() >= MAX_CACHED_STEPS || self.step_indexes.len() >= 4 * MAX_CACHED_STEPS {
+        if self.step_results.len() >= MAX_CACHED_STEPS
+            || self.result_index_by_key.len() >= 4 * MAX_CACHED_STEPS
+        {
             self.step_results.clear();
-            self.step_indexes.clear();
+            self.result_index_by_key.clear();
             self.crash_point_cache.clear();
         }
         self.cluster.replay(path);
         // A result may be cached under `cache_key` only if the replay really reached `state`.
-        self.cluster.verify_state(state);
+        self.cluster.verify_replayed_state(state);
         let Some(step) = self.cluster.step(choice) else { return NO_OP_STEP_INDEX };
         let is_no_op = step.node == state.nodes[state.handling_node(choice.happens).slot()]
             && step.shared_state == state.shared_state
@@ -112,7 +122,7 @@ impl<S: System> StepCache<S> {
         if step_index != NO_OP_STEP_INDEX {
             self.step_results.push(step);
         }
-        self.step_indexes.insert(cache_key, step_index);
+        self.result_index_by_key.insert(cache_key, step_index);
         step_index
     }
 
@@ -141,21 +151,21 @@ impl<S: System> StepCache<S> {
 
     /// Returns true if `choice` has no effect other than consuming a message.
     pub(super) fn is_no_op(&mut self, state: &ExplorerState, path: &[Choice], choice: Choice) -> bool {
-        self.cached_step(state, path, choice).is_none()
+        self.get_or_execute_step(state, path, choice).is_none()
     }
 
     fn apply_choice(&mut self, state: &mut ExplorerState, path: &mut Vec<Choice>, choice: Choice) -> bool {
         let allows_redelivery = self.allows_redelivery;
-        let Some(step) = self.cached_step(state, path, choice) else { return false };
+        let Some(step) = self.get_or_execute_step(state, path, choice) else { return false };
         path.push(choice);
         let handling_node = state.handling_node(choice.happens);
-        state.symmetric_nodes &= !handling_node.bit();
+        state.interchangeable_nodes &= !handling_node.bit();
         let node_index = handling_node.slot();
         let mut state_changed = state.nodes[node_index] != step.node
             || state.shared_state != step.shared_state
             || advances_clocks(choice, step);
         (state.nodes[node_index], state.shared_state) = (step.node, step.shared_state);
-        state.remaining_budget.deduct_choice(choice);
+        state.remaining_budget.deduct_from_budget(choice);
         if let ExploreEvent::Arrives(index) = choice.happens
             && !allows_redelivery
         {
@@ -187,7 +197,7 @@ impl<S: System> StepCache<S> {
             let choice = Choice { happens: ExploreEvent::Arrives(index as u8), crash_after: 0 };
             if node.is_up
                 && is_candidate(index, &message)
-                && let Some(step) = self.cached_step(state, path, choice)
+                && let Some(step) = self.get_or_execute_step(state, path, choice)
             {
                 let sends_new_message =
                     || step.sent_messages.iter().any(|sent_message| !state.contains_message(sent_message));
@@ -233,7 +243,7 @@ impl<S: System> StepCache<S> {
     fn find_crash_points(&mut self, state: &ExplorerState, path: &[Choice], event: ExploreEvent) -> Vec<u8> {
         let handling_node = state.handling_node(event);
         let mut step_result_for = |event, crash_after| {
-            self.cached_step(state, path, Choice { happens: event, crash_after }).cloned()
+            self.get_or_execute_step(state, path, Choice { happens: event, crash_after }).cloned()
         };
         let (Some(crash_before_event), Some(crash_after_last_effect)) = (
             step_result_for(ExploreEvent::Crash(handling_node), 0),
@@ -282,9 +292,9 @@ impl<S: System> StepCache<S> {
         path: &[Choice],
     ) -> Result<Option<Finding>, Unsupported> {
         self.cluster.replay(path);
-        self.cluster.verify_state(state);
+        self.cluster.verify_replayed_state(state);
         self.cluster.run_final_checks();
-        self.cluster.check_error().map(|()| self.cluster.violation().cloned())
+        self.cluster.ensure_no_error().map(|()| self.cluster.violation().cloned())
     }
 }
 

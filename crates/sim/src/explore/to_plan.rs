@@ -39,7 +39,7 @@ pub(super) fn schedule_to_plan<S: System>(
         let clock_jump = clock_advance_before(event).filter(|_| reads_clock);
         let clock_jump =
             clock_jump.map(|clock_advance| Action::Jump(Target::Nodes(all_nodes_mask(&plan)), clock_advance));
-        let actions = clock_jump.into_iter().chain(actions_for(cluster, choice));
+        let actions = clock_jump.into_iter().chain(actions_for_choice(cluster, choice));
         plan.timeline
             .extend(actions.map(|scripted_action| timeline_entry_at(time_ms * MILLISECOND, scripted_action)));
         plan.run_for = (time_ms + 1) * MILLISECOND;
@@ -53,7 +53,7 @@ pub(super) fn schedule_to_plan<S: System>(
 }
 
 /// The timeline actions that reproduce a choice in the cluster's current state.
-fn actions_for<S: System>(
+fn actions_for_choice<S: System>(
     cluster: &ReplayCluster<S>,
     Choice { happens: event, crash_after }: Choice,
 ) -> Vec<Action> {
@@ -81,8 +81,8 @@ fn actions_for<S: System>(
     crash_action.into_iter().chain([action]).collect()
 }
 
-/// Builds a selector that identifies `envelopes[index]` by kind, sender, receiver and term. The
-/// selector includes an ordinal only if several messages match.
+/// Builds a selector that identifies `envelopes[index]` by kind, sender, receiver and term. If
+/// several messages match, the selector also says which match is meant (the n-th).
 fn select_message(envelopes: &[Envelope], index: usize) -> MessageSelector {
     let Envelope { info, from, to, .. } = envelopes[index];
     let is_match = |other: &&Envelope| {
@@ -91,13 +91,13 @@ fn select_message(envelopes: &[Envelope], index: usize) -> MessageSelector {
             && (info.term == 0 || other.info.term == info.term)
     };
     let earlier_matches = envelopes[..index].iter().filter(is_match).count();
-    let match_ordinal = (envelopes.iter().filter(is_match).count() > 1).then_some(earlier_matches as u32 + 1);
+    let match_number = (envelopes.iter().filter(is_match).count() > 1).then_some(earlier_matches as u32 + 1);
     let term = Some(info.term).filter(|term| *term > 0);
     MessageSelector::from(MessageFilter {
         kind: Some(info.kind),
         from: from.bit(),
         to: to.bit(),
         term,
-        nth: match_ordinal,
+        nth: match_number,
     })
 }

@@ -24,7 +24,7 @@ struct Interception {
     filter: MessageFilter,
     interference: Interference,
     /// Whether the interception also applies to every match after the filter's n-th match.
-    applies_after_nth: bool,
+    includes_later_matches: bool,
     /// How many messages have matched so far.
     match_count: u32,
     /// For each sender, a bitmask of the receivers to which at least one message has been intercepted.
@@ -42,16 +42,16 @@ pub(crate) struct LinkBlockingCriteria {
     pub include_votes: bool,
     /// Whether an interception of RequestVote or AppendEntries traffic blocks a link even before the
     /// interception has matched a message.
-    pub assume_raft_messages_used: bool,
+    pub block_before_first_match: bool,
 }
 
 impl Interception {
-    fn new(id: u32, filter: MessageFilter, interference: Interference, applies_after_nth: bool) -> Self {
+    fn new(id: u32, filter: MessageFilter, interference: Interference, includes_later_matches: bool) -> Self {
         Self {
             id,
             filter,
             interference,
-            applies_after_nth,
+            includes_later_matches,
             match_count: 0,
             intercepted_links: [0; NodeId::MAX],
         }
@@ -69,7 +69,7 @@ impl Interception {
     /// link shows that the kind is needed on all links.
     fn disrupts_link(&self, from: NodeId, to: NodeId, criteria: LinkBlockingCriteria) -> bool {
         let is_kind_in_use = || {
-            criteria.assume_raft_messages_used
+            criteria.block_before_first_match
                 || self.intercepted_links.iter().any(|receivers| *receivers != 0)
         };
         self.covers_link(from, to)
@@ -92,27 +92,29 @@ impl Interception {
     /// Returns true if this interception applies to the most recent matching message, given the
     /// filter's `nth` setting.
     fn applies_to_last_match(&self) -> bool {
-        self.filter
-            .nth
-            .is_none_or(|nth| self.match_count == nth || self.applies_after_nth && self.match_count > nth)
+        self.filter.nth.is_none_or(|nth| {
+            self.match_count == nth || self.includes_later_matches && self.match_count > nth
+        })
     }
 
     /// Returns true if this interception applies to all future matching messages.
     fn applies_to_all_future(&self) -> bool {
-        self.filter.nth.is_none_or(|nth| self.applies_after_nth && nth <= self.match_count.saturating_add(1))
+        self.filter
+            .nth
+            .is_none_or(|nth| self.includes_later_matches && nth <= self.match_count.saturating_add(1))
     }
 }
 
 /// A fault that stalls links: every message from a node in bitmask `from` to a node in bitmask `to`
 /// is held back until the fault ends.
 #[derive(Clone, Copy, Debug)]
-struct Clog {
+struct LinkStall {
     id: u32,
     from: u64,
     to: u64,
 }
 
-impl Clog {
+impl LinkStall {
     fn covers_link(&self, from: NodeId, to: NodeId) -> bool {
         self.from & from.bit() != 0 && self.to & to.bit() != 0
     }
@@ -129,11 +131,11 @@ pub(crate) struct InterceptionResult {
     pub duplicate_delay: Option<Nanos>,
 }
 
-/// A message that an interception or a clogged link is holding back.
+/// A message that a scripted hold fault or a stalled link is holding back.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct HeldMessage {
-    held_by_ids: Vec<u32>,
-    /// The slot of the message's envelope in the message slab.
+    holding_fault_ids: Vec<u32>,
+    /// The message's index in `Environment::messages`.
     pub slot: u32,
     /// The message's network delay after it is released, in nanoseconds.
     pub delay: Nanos,
@@ -143,10 +145,10 @@ pub(crate) struct HeldMessage {
 #[derive(Debug, Default)]
 pub(crate) struct Interceptor {
     active_interceptions: Vec<Interception>,
-    clogs: Vec<Clog>,
+    link_stalls: Vec<LinkStall>,
     pub late_message_faults: LateMessageFaults,
-    /// The IDs of the clogs and interceptions that hold the most recently intercepted message.
-    last_holder_ids: Vec<u32>,
+    /// The IDs of the faults (link stalls and hold rules) that hold the last intercepted message.
+    last_holding_fault_ids: Vec<u32>,
     held_messages: Vec<HeldMessage>,
     /// Set when a message is intercepted on a link for the first time, because the link may then count
     /// as blocked.
@@ -157,13 +159,13 @@ impl Interceptor {
     /// Removes all interceptions and held messages, in preparation for another run.
     pub(crate) fn reset(&mut self) {
         self.active_interceptions.clear();
-        self.clogs.clear();
+        self.link_stalls.clear();
         self.late_message_faults.reset();
         self.held_messages.clear();
         self.has_new_intercepted_link = false;
     }
 
-    /// Activates an interception.
+    /// Starts fault `id`, which drops, holds, delays or duplicates the messages that match `filter`.
     pub(crate) fn begin_interception(&mut self, id: u32, filter: MessageFilter, interference: Interference) {
         self.active_interceptions.push(Interception::new(id, filter, interference, false));
     }
@@ -180,28 +182,28 @@ impl Interceptor {
 
     /// Starts holding back messages from the nodes in `from` to the nodes in `to`, including messages
     /// already in flight.
-    pub(crate) fn begin_clog(&mut self, id: u32, from: u64, to: u64) {
-        self.clogs.push(Clog { id, from, to });
+    pub(crate) fn begin_link_stall(&mut self, id: u32, from: u64, to: u64) {
+        self.link_stalls.push(LinkStall { id, from, to });
     }
 
-    pub(crate) fn has_no_clogs(&self) -> bool {
-        self.clogs.is_empty()
+    pub(crate) fn has_no_link_stalls(&self) -> bool {
+        self.link_stalls.is_empty()
     }
 
     /// Returns true if no interception is active and no link is clogged (stalled).
     pub(crate) fn is_idle(&self) -> bool {
-        self.active_interceptions.is_empty() && self.clogs.is_empty()
+        self.active_interceptions.is_empty() && self.link_stalls.is_empty()
     }
 
     /// Returns true if messages can be sent without calling [`Self::intercept`].
     pub(crate) fn can_skip_interception(&self) -> bool {
-        self.is_idle() && !self.late_message_faults.enabled
+        self.is_idle() && !self.late_message_faults.records_sent_kinds
     }
 
     /// Applies all active interceptions to an outgoing message and returns their combined effect.
     pub(crate) fn intercept(&mut self, from: NodeId, to: NodeId, info: &MessageInfo) -> InterceptionResult {
         let mut effect =
-            InterceptionResult { held: self.is_clogged(from, to), ..InterceptionResult::default() };
+            InterceptionResult { held: self.is_link_stalled(from, to), ..InterceptionResult::default() };
         for interception in self
             .active_interceptions
             .iter_mut()
@@ -217,7 +219,7 @@ impl Interceptor {
                 Interference::Drop => effect.dropped = true,
                 Interference::Hold => {
                     effect.held = true;
-                    self.last_holder_ids.push(interception.id);
+                    self.last_holding_fault_ids.push(interception.id);
                 }
                 // If several interceptions set a delay, the oldest one wins.
                 Interference::Delay(delay) => _ = effect.delay.get_or_insert(delay),
@@ -240,24 +242,24 @@ impl Interceptor {
         effect
     }
 
-    /// Holds back the arriving message in `slot` if its link is clogged (stalled). Returns true if the
-    /// message was held.
+    /// Holds back the arriving message in `slot` if its link is stalled. Returns true if it was held.
     #[cold]
-    pub(crate) fn hold_if_clogged(&mut self, from: NodeId, to: NodeId, slot: u32) -> bool {
-        let is_link_clogged = self.is_clogged(from, to);
-        if is_link_clogged {
+    pub(crate) fn hold_if_stalled(&mut self, from: NodeId, to: NodeId, slot: u32) -> bool {
+        let is_stalled = self.is_link_stalled(from, to);
+        if is_stalled {
             self.hold(slot, 0);
         }
-        is_link_clogged
+        is_stalled
     }
 
-    /// Returns true if the link is clogged (stalled). Stores the IDs of the responsible faults in
-    /// `last_holder_ids`.
-    fn is_clogged(&mut self, from: NodeId, to: NodeId) -> bool {
-        self.last_holder_ids.clear();
-        self.last_holder_ids
-            .extend(self.clogs.iter().filter(|clog| clog.covers_link(from, to)).map(|clog| clog.id));
-        !self.last_holder_ids.is_empty()
+    /// Returns true if the link is stalled. Stores the IDs of the responsible faults in
+    /// `last_holding_fault_ids`.
+    fn is_link_stalled(&mut self, from: NodeId, to: NodeId) -> bool {
+        self.last_holding_fault_ids.clear();
+        self.last_holding_fault_ids.extend(
+            self.link_stalls.iter().filter(|stall| stall.covers_link(from, to)).map(|stall| stall.id),
+        );
+        !self.last_holding_fault_ids.is_empty()
     }
 
     /// Returns true if the link between the two nodes is unusable for Raft: all messages, or all
@@ -304,7 +306,7 @@ impl Interceptor {
 
     /// Returns true if every message from `from` to `to` is dropped or held.
     pub(crate) fn blocks_all_messages(&self, from: NodeId, to: NodeId) -> bool {
-        self.clogs.iter().any(|clog| clog.covers_link(from, to))
+        self.link_stalls.iter().any(|stall| stall.covers_link(from, to))
             || self.active_interceptions.iter().any(|interception| {
                 interception.drops_or_holds()
                     && interception.filter.kind.is_none()
@@ -315,23 +317,27 @@ impl Interceptor {
     /// Holds back the most recently intercepted message until all interceptions that hold the message
     /// have ended.
     pub(crate) fn hold(&mut self, slot: u32, delay: Nanos) {
-        self.held_messages.push(HeldMessage { held_by_ids: self.last_holder_ids.clone(), slot, delay });
+        self.held_messages.push(HeldMessage {
+            holding_fault_ids: self.last_holding_fault_ids.clone(),
+            slot,
+            delay,
+        });
     }
 
     /// If an earlier message on the same connection is held, holds the message in `slot` until the same
     /// interceptions end. Returns true if the message in `slot` was held.
-    pub(crate) fn hold_behind_predecessor(
+    pub(crate) fn hold_behind_earlier_message(
         &mut self,
         slot: u32,
         is_predecessor: impl Fn(u32) -> bool,
     ) -> bool {
-        let predecessor_holder_ids = self
+        let earlier_message_fault_ids = self
             .held_messages
             .iter()
             .rfind(|held_message| is_predecessor(held_message.slot))
-            .map(|held_message| held_message.held_by_ids.clone());
-        self.held_messages.extend(predecessor_holder_ids.map(|held_by_ids| HeldMessage {
-            held_by_ids,
+            .map(|held_message| held_message.holding_fault_ids.clone());
+        self.held_messages.extend(earlier_message_fault_ids.map(|holding_fault_ids| HeldMessage {
+            holding_fault_ids,
             slot,
             delay: 0,
         }));
@@ -340,7 +346,7 @@ impl Interceptor {
 
     /// Releases the messages in `slots`, even if their interceptions are still active. Returns how many
     /// of the messages were being held.
-    pub(crate) fn release_slots(&mut self, slots: &[u32]) -> usize {
+    pub(crate) fn release_messages(&mut self, slots: &[u32]) -> usize {
         let old_len = self.held_messages.len();
         self.held_messages.retain(|held_message| !slots.contains(&held_message.slot));
         old_len - self.held_messages.len()
@@ -371,23 +377,23 @@ impl Interceptor {
         self.late_message_faults
             .active_faults
             .retain(|late_message_fault| !should_end(late_message_fault.id));
-        self.clogs.retain(|clog| !should_end(clog.id));
+        self.link_stalls.retain(|stall| !should_end(stall.id));
         // A message is released only when the last interception that holds the message ends.
         self.held_messages
             .iter_mut()
-            .for_each(|held_message| held_message.held_by_ids.retain(|id| !should_end(*id)));
+            .for_each(|held_message| held_message.holding_fault_ids.retain(|id| !should_end(*id)));
         let (released, still_held) = std::mem::take(&mut self.held_messages)
             .into_iter()
-            .partition(|held_message| held_message.held_by_ids.is_empty());
+            .partition(|held_message| held_message.holding_fault_ids.is_empty());
         self.held_messages = still_held;
         released
     }
 
-    /// Ends all interceptions that hold messages and unclogs all links. Returns the released messages.
-    /// Drop, delay and duplicate interceptions stay active.
+    /// Ends all hold faults and link stalls, and returns the released messages. Drop, delay and
+    /// duplicate faults stay active.
     pub(crate) fn release_all_held(&mut self) -> Vec<HeldMessage> {
         self.active_interceptions.retain(|interception| interception.interference != Interference::Hold);
-        self.clogs.clear();
+        self.link_stalls.clear();
         std::mem::take(&mut self.held_messages)
     }
 }
@@ -399,7 +405,7 @@ mod tests {
     const ANY_MESSAGE: MessageFilter =
         MessageFilter { kind: None, from: u64::MAX, to: u64::MAX, term: None, nth: None };
     const OBSERVED_TRAFFIC_CRITERIA: LinkBlockingCriteria =
-        LinkBlockingCriteria { max_round_trip: 100, include_votes: true, assume_raft_messages_used: false };
+        LinkBlockingCriteria { max_round_trip: 100, include_votes: true, block_before_first_match: false };
 
     fn intercept(
         interceptor: &mut Interceptor,
@@ -523,11 +529,11 @@ mod tests {
     }
 
     #[test]
-    fn clogged_link_holds_back_messages_that_were_already_in_flight() {
+    fn stalled_link_holds_back_messages_that_were_already_in_flight() {
         let mut interceptor = Interceptor::default();
         interceptor.begin_interception(1, ANY_MESSAGE, Interference::Hold);
-        interceptor.begin_clog(2, u64::MAX, 0b10);
-        let mut is_held = |from, to, slot| interceptor.hold_if_clogged(NodeId(from), NodeId(to), slot);
+        interceptor.begin_link_stall(2, u64::MAX, 0b10);
+        let mut is_held = |from, to, slot| interceptor.hold_if_stalled(NodeId(from), NodeId(to), slot);
         assert_eq!((is_held(1, 0, 10), is_held(0, 1, 11)), (false, true));
         assert_eq!(released_slots(interceptor.end_interception(2)), [11]);
     }

@@ -69,7 +69,7 @@ impl LateMessageFault {
 pub(crate) struct LateMessageFaults {
     /// Whether the plan contains a `straggle` action. If not, the kinds of sent messages are not
     /// recorded, to save time.
-    pub enabled: bool,
+    pub records_sent_kinds: bool,
     /// The message kinds sent so far, in order of first use. Not sorted, because the `Ord` of `Kind`
     /// can differ between processes.
     pub sent_kinds: Vec<Kind>,
@@ -78,13 +78,13 @@ pub(crate) struct LateMessageFaults {
 
 impl LateMessageFaults {
     pub(crate) fn reset(&mut self) {
-        self.enabled = false;
+        self.records_sent_kinds = false;
         self.sent_kinds.clear();
         self.active_faults.clear();
     }
 
     pub(crate) fn record_sent_kind(&mut self, kind: Kind) {
-        if self.enabled && !self.sent_kinds.contains(&kind) {
+        if self.records_sent_kinds && !self.sent_kinds.contains(&kind) {
             self.sent_kinds.push(kind);
         }
     }

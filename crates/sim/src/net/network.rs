@@ -18,8 +18,8 @@ use whitewater_scenario::plan::{Direction, LinkPlan, NetworkPlan};
 /// A reordered message's delay is multiplied by this factor.
 const REORDER_DELAY_FACTOR: u64 = 4;
 
-/// A latency scale factor of 1, in parts per million.
-const LATENCY_SCALE_ONE_PPM: u32 = 1_000_000;
+/// The scale factor that leaves a link's latency unchanged, in parts per million.
+const UNSCALED_LATENCY_PPM: u32 = 1_000_000;
 
 /// The index in a link's random stream that decides the link's latency scale. No message's draw
 /// uses the same index.
@@ -51,15 +51,16 @@ struct Link {
     /// For each message kind: the term of the last message sent, and how many messages of the kind were
     /// sent in that term.
     send_counts_by_kind: [(Term, u32); Kind::COUNT],
-    /// The sequence number of the last message sent, and the highest one that has arrived.
+    /// The sequence number of the last message sent on this link.
     last_sent_sequence: u32,
+    /// The highest sequence number that has arrived over this link.
     highest_delivered_sequence: u32,
 }
 
 /// An active partition fault. For each sender, holds a bitmask of the receivers that the sender
 /// cannot reach.
 #[derive(Clone, Debug)]
-struct LinkCut {
+struct PartitionFault {
     id: u32,
     blocked_receivers: [u64; 64],
 }
@@ -70,9 +71,8 @@ pub(crate) struct Network {
     node_count: usize,
     link_plans: Vec<LinkPlan>,
     links: Vec<Link>,
-    cuts: Vec<LinkCut>,
-    /// The union of all active cuts: for each sender, a bitmask of the receivers that the sender cannot
-    /// reach.
+    partitions: Vec<PartitionFault>,
+    /// For each sender, a bitmask of the receivers that any active partition makes unreachable.
     blocked_receivers: Vec<u64>,
     /// Set during the recovery phase, which has no random loss, duplication or reordering.
     random_faults_stopped: bool,
@@ -105,7 +105,7 @@ impl Network {
                 });
             }
         }
-        self.cuts.clear();
+        self.partitions.clear();
         self.rebuild_blocked_links();
     }
 
@@ -134,7 +134,7 @@ impl Network {
         }
         let draw_index = (info.term << 32 | u64::from(*count)) << 3 | info.kind.table_index() as u64;
         let plan = &self.link_plans[usize::from(link.plan_index)];
-        let outcome = draw_outcome(
+        let outcome = draw_send_outcome(
             link.rng_key.draw(draw_index),
             plan,
             link.latency_scale_ppm,
@@ -150,7 +150,7 @@ impl Network {
 
     /// Returns true if any link is cut now.
     pub(crate) fn is_partitioned(&self) -> bool {
-        !self.cuts.is_empty()
+        !self.partitions.is_empty()
     }
 
     /// Records the arrival of message `sequence` on a link. Returns true if it arrived out of order.
@@ -168,7 +168,7 @@ impl Network {
 
     /// Adds a partition fault with the given `id`, under which each node can send only to the nodes in
     /// the bitmask `reachable_from(node)`. Returns true if the fault cuts at least one link.
-    pub(crate) fn add_cut(&mut self, id: u32, reachable_from: impl Fn(NodeId) -> u64) -> bool {
+    pub(crate) fn add_partition(&mut self, id: u32, reachable_from: impl Fn(NodeId) -> u64) -> bool {
         let all_nodes = node_mask_where(self.node_count, |_| true);
         let mut blocked_receivers = [0; 64];
         for (node, blocked_receivers) in blocked_receivers.iter_mut().enumerate().take(self.node_count) {
@@ -176,7 +176,7 @@ impl Network {
             // A node can always reach itself.
             *blocked_receivers = all_nodes & !(reachable_from(node) | node.bit());
         }
-        // A cut that blocks no link must not make the network count as partitioned.
+        // A partition that blocks no link must not make the network count as partitioned.
         if blocked_receivers.iter().all(|&blocked_receivers| blocked_receivers == 0) {
             return false;
         }
@@ -185,27 +185,27 @@ impl Network {
         {
             *blocked_by_any_cut |= blocked_receivers;
         }
-        self.cuts.push(LinkCut { id, blocked_receivers });
+        self.partitions.push(PartitionFault { id, blocked_receivers });
         true
     }
 
-    /// The IDs of the active cuts, oldest first.
-    pub(crate) fn cut_ids(&self) -> impl ExactSizeIterator<Item = u32> {
-        self.cuts.iter().map(|cut| cut.id)
+    /// The fault IDs of the active partitions, oldest first.
+    pub(crate) fn partition_ids(&self) -> impl ExactSizeIterator<Item = u32> {
+        self.partitions.iter().map(|partition| partition.id)
     }
 
     /// Removes the partition fault with the given `id`. Returns true if the fault was active.
-    pub(crate) fn remove_cut(&mut self, id: u32) -> bool {
-        let old_len = self.cuts.len();
-        self.cuts.retain(|cut| cut.id != id);
-        // Cuts may overlap, so rebuild the union instead of clearing this cut's bits.
+    pub(crate) fn remove_partition(&mut self, id: u32) -> bool {
+        let old_len = self.partitions.len();
+        self.partitions.retain(|partition| partition.id != id);
+        // Partitions may overlap, so recompute the blocked links instead of clearing this one's bits.
         self.rebuild_blocked_links();
-        self.cuts.len() < old_len
+        self.partitions.len() < old_len
     }
 
-    /// Removes every cut except those in `permanent_cut_ids`.
-    pub(crate) fn heal(&mut self, permanent_cut_ids: &[u32]) {
-        self.cuts.retain(|cut| permanent_cut_ids.contains(&cut.id));
+    /// Ends every partition except those in `permanent_ids`.
+    pub(crate) fn heal(&mut self, permanent_ids: &[u32]) {
+        self.partitions.retain(|partition| permanent_ids.contains(&partition.id));
         self.rebuild_blocked_links();
     }
 
@@ -225,9 +225,9 @@ impl Network {
     fn rebuild_blocked_links(&mut self) {
         self.blocked_receivers.clear();
         self.blocked_receivers.resize(self.node_count, 0);
-        for cut in &self.cuts {
+        for partition in &self.partitions {
             for (blocked_by_any_cut, blocked_receivers) in
-                self.blocked_receivers.iter_mut().zip(cut.blocked_receivers)
+                self.blocked_receivers.iter_mut().zip(partition.blocked_receivers)
             {
                 *blocked_by_any_cut |= blocked_receivers;
             }
@@ -238,15 +238,15 @@ impl Network {
 /// Draws a link's latency scale factor, in parts per million.
 fn draw_latency_scale(asymmetry: Chance, rng_key: Key) -> u32 {
     // Cap the spread, so that the latency scale factor stays above zero.
-    let spread_ppm = (asymmetry.to_per_billion() / 1_000).min(u64::from(LATENCY_SCALE_ONE_PPM) - 1);
+    let spread_ppm = (asymmetry.to_per_billion() / 1_000).min(u64::from(UNSCALED_LATENCY_PPM) - 1);
     uniform_between(
         rng_key.draw(LATENCY_SCALE_DRAW_INDEX),
-        u64::from(LATENCY_SCALE_ONE_PPM) - spread_ppm,
-        u64::from(LATENCY_SCALE_ONE_PPM) + spread_ppm,
+        u64::from(UNSCALED_LATENCY_PPM) - spread_ppm,
+        u64::from(UNSCALED_LATENCY_PPM) + spread_ppm,
     ) as u32
 }
 
-fn draw_outcome(
+fn draw_send_outcome(
     random_bits: u64,
     plan: &LinkPlan,
     latency_scale_ppm: u32,
@@ -263,7 +263,7 @@ fn draw_outcome(
     let mut delay = scale_floor(
         plan.latency.sample((random_bits >> 32) as u32 & !0xff),
         latency_scale_ppm,
-        LATENCY_SCALE_ONE_PPM,
+        UNSCALED_LATENCY_PPM,
     );
     let mut duplicate_delay = None;
     if !random_faults_stopped {
@@ -273,7 +273,7 @@ fn draw_outcome(
         if plan.duplicate.happens(random_bits >> 16, 12) {
             // All 64 random bits are already used, so derive fresh bits for the duplicate's delay.
             let latency = plan.latency.sample((mix(random_bits, 1) >> 32) as u32);
-            duplicate_delay = Some(scale_floor(latency, latency_scale_ppm, LATENCY_SCALE_ONE_PPM));
+            duplicate_delay = Some(scale_floor(latency, latency_scale_ppm, UNSCALED_LATENCY_PPM));
         }
     }
     SendOutcome::Arrives { delay, duplicate_delay }
@@ -285,12 +285,13 @@ fn retransmission_outcome(random_bits: u64, plan: &LinkPlan, latency_scale_ppm: 
     let delay = scale_floor(
         plan.latency.sample((mix(random_bits, 1) >> 32) as u32),
         latency_scale_ppm,
-        LATENCY_SCALE_ONE_PPM,
+        UNSCALED_LATENCY_PPM,
     );
     SendOutcome::Arrives { delay: delay.saturating_mul(REORDER_DELAY_FACTOR), duplicate_delay: None }
 }
 
-/// The reachability function for a cut that isolates each node in `isolated_nodes`.
+/// Returns a function from a node to the bitmask of nodes it can reach, when each node in
+/// `isolated_nodes` is isolated.
 pub(crate) fn isolation_reachability(isolated_nodes: u64, direction: Direction) -> impl Fn(NodeId) -> u64 {
     move |from| match direction {
         Direction::Both if isolated_nodes & from.bit() != 0 => 0,
@@ -300,13 +301,15 @@ pub(crate) fn isolation_reachability(isolated_nodes: u64, direction: Direction) 
     }
 }
 
-/// The reachability function for a partition into `groups`. Unlisted nodes form one more group.
+/// Returns a function from a node to the bitmask of nodes it can reach, when the cluster is split
+/// into `groups`. Unlisted nodes form one more group.
 pub(crate) fn partition_reachability(groups: &[u64]) -> impl Fn(NodeId) -> u64 {
     let grouped_nodes = groups.iter().fold(0, |node_mask, group| node_mask | group);
     move |from| groups.iter().copied().find(|group| group & from.bit() != 0).unwrap_or(!grouped_nodes)
 }
 
-/// The reachability function for two halves that are connected only through `bridge`.
+/// Returns a function from a node to the bitmask of nodes it can reach, when two halves of the
+/// cluster are connected only through the node `bridge`.
 pub(crate) fn bridge_reachability(bridge: NodeId, node_count: usize) -> impl Fn(NodeId) -> u64 {
     let in_first_half = move |node: NodeId| {
         let offset = (node.slot() + node_count - bridge.slot()) % node_count;
@@ -432,7 +435,7 @@ mod tests {
             send_many(&mut net, 0, 1, 1)[..],
             [SendOutcome::Arrives { duplicate_delay: None, .. }]
         ));
-        net.add_cut(1, isolation_reachability(0b01, Direction::Both));
+        net.add_partition(1, isolation_reachability(0b01, Direction::Both));
         assert_eq!(send_many(&mut net, 0, 1, 1), [SendOutcome::Cut]);
     }
 
@@ -462,22 +465,22 @@ mod tests {
     #[test]
     fn each_partition_shape_gives_expected_reachability() {
         let mut net = new_network(5, lossy_link_plan(0));
-        net.add_cut(1, isolation_reachability(0b00001, Direction::Both));
+        net.add_partition(1, isolation_reachability(0b00001, Direction::Both));
         assert_eq!(reachability_matrix(&net), ["10000", "01111", "01111", "01111", "01111"]);
         net.heal(&[]);
-        net.add_cut(2, isolation_reachability(0b00001, Direction::In));
+        net.add_partition(2, isolation_reachability(0b00001, Direction::In));
         assert_eq!(reachability_matrix(&net), ["11111", "01111", "01111", "01111", "01111"]);
         net.heal(&[]);
-        net.add_cut(3, isolation_reachability(0b00001, Direction::Out));
+        net.add_partition(3, isolation_reachability(0b00001, Direction::Out));
         assert_eq!(reachability_matrix(&net), ["10000", "11111", "11111", "11111", "11111"]);
         net.heal(&[]);
-        net.add_cut(4, partition_reachability(&[0b00011]));
+        net.add_partition(4, partition_reachability(&[0b00011]));
         assert_eq!(reachability_matrix(&net), ["11000", "11000", "00111", "00111", "00111"]);
         net.heal(&[]);
-        net.add_cut(5, bridge_reachability(NodeId(2), 5));
+        net.add_partition(5, bridge_reachability(NodeId(2), 5));
         assert_eq!(reachability_matrix(&net), ["11100", "11100", "11111", "00111", "00111"]);
         net.heal(&[]);
-        net.add_cut(6, ring_reachability(5));
+        net.add_partition(6, ring_reachability(5));
         assert_eq!(reachability_matrix(&net), ["11001", "11100", "01110", "00111", "10011"]);
     }
 
@@ -485,25 +488,25 @@ mod tests {
     fn partition_that_blocks_no_link_is_ignored() {
         let mut two_node_net = new_network(2, lossy_link_plan(0));
         assert!(
-            !two_node_net.add_cut(1, ring_reachability(2))
-                && !two_node_net.add_cut(2, bridge_reachability(NodeId(0), 2))
-                && !two_node_net.add_cut(3, partition_reachability(&[0b11]))
+            !two_node_net.add_partition(1, ring_reachability(2))
+                && !two_node_net.add_partition(2, bridge_reachability(NodeId(0), 2))
+                && !two_node_net.add_partition(3, partition_reachability(&[0b11]))
         );
         assert!(!two_node_net.is_partitioned());
         let mut three_node_net = new_network(3, lossy_link_plan(0));
-        assert!(three_node_net.add_cut(4, ring_reachability(3)));
+        assert!(three_node_net.add_partition(4, ring_reachability(3)));
         assert_eq!(reachability_matrix(&three_node_net), ["110", "111", "011"]);
     }
 
     #[test]
     fn healing_one_of_two_overlapping_partitions_leaves_the_other_active() {
         let mut net = new_network(3, lossy_link_plan(0));
-        net.add_cut(1, isolation_reachability(0b001, Direction::Both));
-        net.add_cut(2, isolation_reachability(0b010, Direction::Both));
+        net.add_partition(1, isolation_reachability(0b001, Direction::Both));
+        net.add_partition(2, isolation_reachability(0b010, Direction::Both));
         assert_eq!(reachability_matrix(&net), ["100", "010", "001"]);
-        assert!(net.remove_cut(1));
+        assert!(net.remove_partition(1));
         assert_eq!(reachability_matrix(&net), ["101", "010", "101"]);
-        assert!(!net.remove_cut(1) && net.is_partitioned());
+        assert!(!net.remove_partition(1) && net.is_partitioned());
         net.heal(&[]);
         assert!(!net.is_partitioned());
     }

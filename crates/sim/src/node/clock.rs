@@ -17,9 +17,10 @@ pub(crate) struct Clock {
     /// The rate that was randomly chosen for this clock at the start of the run, in parts per million.
     initial_rate_ppm: u32,
     /// The current rate, in parts per million.
-    rate: u32,
-    /// The virtual time at which the current rate was set, and the clock's reading at that time.
+    rate_ppm: u32,
+    /// The virtual time at which the current rate was set.
     rate_set_at: Nanos,
+    /// This clock's reading at `rate_set_at`.
     reading_at_rate_change: Nanos,
 }
 
@@ -27,7 +28,7 @@ impl Default for Clock {
     fn default() -> Self {
         Self {
             initial_rate_ppm: NOMINAL_RATE_PPM,
-            rate: NOMINAL_RATE_PPM,
+            rate_ppm: NOMINAL_RATE_PPM,
             rate_set_at: 0,
             reading_at_rate_change: 0,
         }
@@ -41,10 +42,10 @@ impl Clock {
         let drift_ppm = plan.drift_ppm.min(NOMINAL_RATE_PPM - 1);
         let (min_rate, max_rate) =
             (u64::from(NOMINAL_RATE_PPM - drift_ppm), u64::from(NOMINAL_RATE_PPM + drift_ppm));
-        let rate = uniform_between(rng_key.draw(0), min_rate, max_rate) as u32;
+        let rate_ppm = uniform_between(rng_key.draw(0), min_rate, max_rate) as u32;
         Self {
-            initial_rate_ppm: rate,
-            rate,
+            initial_rate_ppm: rate_ppm,
+            rate_ppm,
             rate_set_at: 0,
             reading_at_rate_change: uniform_between(rng_key.draw(1), 0, plan.offset_max),
         }
@@ -54,7 +55,7 @@ impl Clock {
     pub(crate) fn read(&self, now: Nanos) -> Nanos {
         self.reading_at_rate_change.saturating_add(scale_floor(
             now - self.rate_set_at,
-            self.rate,
+            self.rate_ppm,
             NOMINAL_RATE_PPM,
         ))
     }
@@ -63,15 +64,15 @@ impl Clock {
     /// reads its clock when a timer fires finds that the deadline has passed.
     pub(crate) fn to_virtual_duration(self, duration: Nanos) -> Nanos {
         // Fast path for the common case of a clock without drift, which needs no division.
-        if self.rate == NOMINAL_RATE_PPM {
+        if self.rate_ppm == NOMINAL_RATE_PPM {
             return duration;
         }
-        scale_ceil(duration, NOMINAL_RATE_PPM, self.rate.max(1))
+        scale_ceil(duration, NOMINAL_RATE_PPM, self.rate_ppm.max(1))
     }
 
     /// The current rate, in parts per million of the nominal rate.
-    pub(crate) fn rate(&self) -> u32 {
-        self.rate
+    pub(crate) fn rate_ppm(&self) -> u32 {
+        self.rate_ppm
     }
 
     /// Jumps the clock forward. Timers that are already set are not affected.
@@ -79,13 +80,13 @@ impl Clock {
         self.reading_at_rate_change = self.reading_at_rate_change.saturating_add(jump_size);
     }
 
-    /// Sets the clock's rate, or restores the initial rate if `rate` is `None`. Returns the new rate.
-    pub(crate) fn set_rate(&mut self, rate: Option<u32>, now: Nanos) -> u32 {
+    /// Sets the clock's rate, or restores the initial rate if `rate_ppm` is `None`. Returns the new rate.
+    pub(crate) fn set_rate(&mut self, rate_ppm: Option<u32>, now: Nanos) -> u32 {
         // Record the current reading first, so that the new rate does not apply to time that has already
         // passed.
         (self.reading_at_rate_change, self.rate_set_at) = (self.read(now), now);
-        self.rate = rate.unwrap_or(self.initial_rate_ppm).max(1);
-        self.rate
+        self.rate_ppm = rate_ppm.unwrap_or(self.initial_rate_ppm).max(1);
+        self.rate_ppm
     }
 }
 
@@ -112,7 +113,7 @@ mod tests {
     fn random_clock_rates_and_offsets_stay_within_configured_bounds() {
         let plan = ClockPlan { drift_ppm: 100_000, offset_max: 50 };
         let clocks: Vec<Clock> = (0..200).map(|node| Clock::new(&plan, clock_rng_key(node))).collect();
-        assert!(clocks.iter().all(|clock| (900_000..=1_100_000).contains(&clock.rate)));
+        assert!(clocks.iter().all(|clock| (900_000..=1_100_000).contains(&clock.rate_ppm)));
         assert!(clocks.iter().any(|clock| clock.to_virtual_duration(1_000) < 950));
         assert!(clocks.iter().any(|clock| clock.to_virtual_duration(1_000) > 1_050));
         assert!(
@@ -136,7 +137,7 @@ mod tests {
 
         #[test]
         fn timer_fires_as_soon_as_local_clock_has_advanced_by_delay(
-            rate in 1..=10 * NOMINAL_RATE_PPM,
+            rate_ppm in 1..=10 * NOMINAL_RATE_PPM,
             offset in 0..DAY,
             rate_set_at in 0..DAY,
             time_since_rate_change in 0..DAY,
@@ -145,7 +146,7 @@ mod tests {
         ) {
             let (now, delay) = (rate_set_at + time_since_rate_change, delay >> delay_shift_bits);
             let mut clock = Clock { reading_at_rate_change: offset, ..Clock::default() };
-            clock.set_rate(Some(rate), rate_set_at);
+            clock.set_rate(Some(rate_ppm), rate_set_at);
             let elapsed = clock.read(now + clock.to_virtual_duration(delay)) - clock.read(now);
             prop_assert!(elapsed >= delay, "{elapsed}");
             let elapsed_just_before = clock.read(rate_set_at + clock.to_virtual_duration(delay).saturating_sub(1)) - clock.read(rate_set_at);

@@ -46,21 +46,21 @@ pub(crate) enum DeferredEffect {
     Write(Box<DeferredWrite>),
     /// Saves a copy of the state machine's state under the given handle.
     CaptureState(StateName),
-    /// A write with a snapshot.
+    /// Writes a snapshot to disk, together with any hard state and entries.
     WriteSnapshot(Box<(Snapshot, DeferredWrite)>),
-    /// The state machine is restored from a snapshot.
+    /// Restores the state machine from a snapshot.
     RestoreSnapshot(Snapshot),
-    /// A sync that blocks the process.
+    /// Starts an fsync that blocks the process.
     Sync,
-    /// A sync that does not block the process.
+    /// Starts a background fsync. Holds the token that identifies its completion to the node.
     SyncAsync(u64),
     /// Sends the message whose envelope is in the given slot.
     Send(u32),
-    /// The election timer is set.
+    /// Resets the election timer.
     SetElectionTimer,
-    /// A timer other than the election timer is set.
+    /// Sets a timer other than the election timer to fire after the given delay.
     SetTimer(TimerId, Nanos),
-    /// A timer is cancelled.
+    /// Cancels a timer.
     CancelTimer(TimerId),
     /// Stages metadata changes, to be written with the next disk record.
     StageMetadata(Box<MetadataUpdate>),
@@ -72,13 +72,13 @@ pub(crate) enum DeferredEffect {
     Reply(Command, Index),
     /// Answers a client's read directly from the state machine.
     AnswerRead(Command),
-    /// A client's request is refused.
+    /// Rejects a client request because the node is not the leader.
     RejectRequest(Command, NotLeader),
-    /// The outcome of a transfer of leadership is reported.
+    /// Reports the outcome of a leadership transfer to the given node.
     ReportTransfer(NodeId, Transferred, ReportedTransferOutcome),
     /// Reports the result of a membership change: the new membership, or `None` if rejected.
     ReportMembership(Option<Membership>),
-    /// The process stops.
+    /// Stops the process at the node's own request.
     Halt,
 }
 
@@ -92,7 +92,7 @@ pub(crate) struct TimerState {
     /// When the timer is due; `NEVER` if it is not set.
     pub deadline: Nanos,
     /// When the timer's event in the event queue is due; `NEVER` if no event is queued.
-    pub queued_deadline: Nanos,
+    pub queued_event_time: Nanos,
     /// The number of the step that last set the timer.
     pub set_in_step: u32,
 }
@@ -101,7 +101,7 @@ const NEVER: Nanos = Nanos::MAX;
 
 impl Default for TimerState {
     fn default() -> Self {
-        Self { deadline: NEVER, queued_deadline: NEVER, set_in_step: 0 }
+        Self { deadline: NEVER, queued_event_time: NEVER, set_in_step: 0 }
     }
 }
 
@@ -122,9 +122,9 @@ impl TimerState {
         (self.deadline, self.set_in_step) = (deadline, step);
         // A later deadline reuses the event that is already queued. Followers reset the election timer on
         // every heartbeat, so reuse avoids most timer events.
-        let is_earlier = deadline < self.queued_deadline;
+        let is_earlier = deadline < self.queued_event_time;
         if is_earlier {
-            self.queued_deadline = deadline;
+            self.queued_event_time = deadline;
         }
         is_earlier
     }
@@ -140,16 +140,16 @@ impl TimerState {
     }
 
     /// Handles one of this timer's events, which was popped from the event queue at time `now`.
-    pub(crate) fn on_queue_event(&mut self, now: Nanos) -> TimerStatus {
+    pub(crate) fn on_event_popped(&mut self, now: Nanos) -> TimerStatus {
         // The popped event is stale if the timer was set to an earlier deadline after the event was queued.
-        if self.queued_deadline != now {
+        if self.queued_event_time != now {
             return TimerStatus::Stale;
         }
-        self.queued_deadline = NEVER;
+        self.queued_event_time = NEVER;
         match self.deadline {
             NEVER => TimerStatus::Stale,
             later_deadline if later_deadline > now => {
-                self.queued_deadline = later_deadline;
+                self.queued_event_time = later_deadline;
                 TimerStatus::Postponed(later_deadline)
             }
             _ => TimerStatus::Expired,
@@ -159,7 +159,7 @@ impl TimerState {
 
 /// How many election timeouts a node has drawn in one term and role.
 #[derive(Clone, Copy, Debug, Default)]
-struct ElectionTimeoutDraws {
+struct ElectionTimeoutCounter {
     term: Term,
     role: Role,
     count: u32,
@@ -197,9 +197,9 @@ pub(crate) struct Process {
     pub effects_until_crash: Option<u32>,
     /// Whether a write or fsync has failed in the current step. If so, the step's remaining effects are
     /// discarded.
-    pub disk_failed: bool,
+    pub disk_failed_in_step: bool,
     /// Whether the current step handles a disk failure event.
-    pub handles_disk_failure: bool,
+    pub is_handling_disk_failure: bool,
     /// Whether the process stops by itself at the end of the step.
     pub is_halting: bool,
     pub clock: Clock,
@@ -207,7 +207,7 @@ pub(crate) struct Process {
     /// The key of the random stream for this node's disk latencies and crash outcomes.
     pub disk_rng_key: Key,
     election_rng_key: Key,
-    election_timeout_draws: ElectionTimeoutDraws,
+    election_timeout_counter: ElectionTimeoutCounter,
 }
 
 /// Bitmask of the nodes whose processes are running.
@@ -233,14 +233,14 @@ impl Process {
             custom_timers: Vec::new(),
             election_timer_requested: false,
             effects_until_crash: None,
-            disk_failed: false,
-            handles_disk_failure: false,
+            disk_failed_in_step: false,
+            is_handling_disk_failure: false,
             is_halting: false,
             clock: Clock::default(),
             disk: Disk::default(),
             disk_rng_key: keys.key(KeyPurpose::Disk, u64::from(node.0)),
             election_rng_key: keys.key(KeyPurpose::ElectionTimeout, u64::from(node.0)),
-            election_timeout_draws: ElectionTimeoutDraws::default(),
+            election_timeout_counter: ElectionTimeoutCounter::default(),
         }
     }
 
@@ -258,7 +258,8 @@ impl Process {
     /// operation has failed, and no crash is planned.
     #[inline]
     pub(crate) fn runs_effects_immediately(&self) -> bool {
-        !(self.is_blocked_on_sync | self.disk_failed | self.is_halting) && self.effects_until_crash.is_none()
+        !(self.is_blocked_on_sync | self.disk_failed_in_step | self.is_halting)
+            && self.effects_until_crash.is_none()
     }
 
     /// Returns the state of `timer`, which may be a built-in or a custom timer.
@@ -288,11 +289,11 @@ impl Process {
     pub(crate) fn draw_election_timeout(&mut self, term: Term, role: Role, timing: &Timing) -> Nanos {
         // Restart the count for each term and role, so that an extra timer reset in one term does not
         // change the timeouts of later terms.
-        if (self.election_timeout_draws.term, self.election_timeout_draws.role) != (term, role) {
-            self.election_timeout_draws = ElectionTimeoutDraws { term, role, count: 0 };
+        if (self.election_timeout_counter.term, self.election_timeout_counter.role) != (term, role) {
+            self.election_timeout_counter = ElectionTimeoutCounter { term, role, count: 0 };
         }
-        self.election_timeout_draws.count += 1;
-        let draw_index = (term << 24 | u64::from(self.election_timeout_draws.count)) << 2 | role as u64;
+        self.election_timeout_counter.count += 1;
+        let draw_index = (term << 24 | u64::from(self.election_timeout_counter.count)) << 2 | role as u64;
         uniform_between(
             self.election_rng_key.draw(draw_index),
             timing.election_timeout_min,
@@ -305,7 +306,7 @@ impl Process {
     pub(crate) fn clear_volatile_state(&mut self) {
         (self.is_up, self.is_paused, self.is_blocked_on_sync, self.sync_done_while_paused) =
             (false, false, false, false);
-        (self.effects_until_crash, self.disk_failed, self.is_halting) = (None, false, false);
+        (self.effects_until_crash, self.disk_failed_in_step, self.is_halting) = (None, false, false);
         self.election_timer_requested = false;
         for timer in self.builtin_timers.iter_mut().chain(&mut self.custom_timers) {
             timer.cancel();
@@ -316,7 +317,7 @@ impl Process {
     /// mid-step crash.
     pub(crate) fn try_begin_effect(&mut self) -> bool {
         // A disk error or a halt discards the remaining effects of the step.
-        if self.disk_failed || self.is_halting {
+        if self.disk_failed_in_step || self.is_halting {
             return false;
         }
         match &mut self.effects_until_crash {
@@ -339,8 +340,8 @@ mod tests {
         let mut timer = TimerState::default();
         assert!(timer.set(100, 1));
         assert!(!timer.set(250, 2));
-        assert_eq!(timer.on_queue_event(100), TimerStatus::Postponed(250));
-        assert_eq!(timer.on_queue_event(250), TimerStatus::Expired);
+        assert_eq!(timer.on_event_popped(100), TimerStatus::Postponed(250));
+        assert_eq!(timer.on_event_popped(250), TimerStatus::Expired);
     }
 
     #[test]
@@ -348,8 +349,8 @@ mod tests {
         let mut timer = TimerState::default();
         timer.set(100, 1);
         assert!(timer.set(50, 2));
-        assert_eq!(timer.on_queue_event(50), TimerStatus::Expired);
-        assert_eq!(timer.on_queue_event(100), TimerStatus::Stale);
+        assert_eq!(timer.on_event_popped(50), TimerStatus::Expired);
+        assert_eq!(timer.on_event_popped(100), TimerStatus::Stale);
     }
 
     #[test]
@@ -357,7 +358,7 @@ mod tests {
         let mut timer = TimerState::default();
         timer.set(100, 1);
         timer.cancel();
-        assert_eq!(timer.on_queue_event(100), TimerStatus::Stale);
+        assert_eq!(timer.on_event_popped(100), TimerStatus::Stale);
         assert!(timer.set(180, 2));
     }
 

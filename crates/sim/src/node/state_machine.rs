@@ -80,7 +80,7 @@ impl StateMachine {
     }
 
     /// The index and result of `command`, if it is the last applied command of its session.
-    pub(crate) fn applied_request(&self, command: Command) -> Option<AppliedRequest> {
+    pub(crate) fn cached_result_of(&self, command: Command) -> Option<AppliedRequest> {
         Some(self.last_request(command.client()))
             .filter(|last_request| last_request.serial == command.serial())
     }
@@ -181,7 +181,7 @@ mod tests {
             (machine.state_hash, machine.read(GET), machine.last_applied),
             (state_hash, stored_value, 3)
         );
-        assert_eq!(machine.applied_request(command(1, 1)).map(|last_request| last_request.index), Some(2));
+        assert_eq!(machine.cached_result_of(command(1, 1)).map(|last_request| last_request.index), Some(2));
         machine.apply_without_dedup(4, command(1, 1), APPEND);
         assert_ne!((machine.state_hash, machine.read(GET)), (state_hash, stored_value));
     }
@@ -195,7 +195,7 @@ mod tests {
         machine.apply(3, Some((command(0, 1), PUT)));
         assert_eq!(machine.read(GET), stored_value);
         assert_eq!(
-            (machine.applied_request(command(0, 1)), machine.applied_request(command(9, 1))),
+            (machine.cached_result_of(command(0, 1)), machine.cached_result_of(command(9, 1))),
             (None, None)
         );
     }

@@ -24,7 +24,7 @@ pub(crate) enum ScheduledEvent {
     ActionFollowUp(u32),
     /// The random fault generator at the given index in the plan's `chaos` list injects a fault.
     InjectRandomFault(u32),
-    /// The fault phase, or a stage of the recovery phase, ends.
+    /// The fault phase ends, or one stage of the fault-free recovery phase that follows it.
     PhaseEnd,
     /// A response reaches its client. Holds the response's slot in `Environment::responses`.
     DeliverResponse(u32),
@@ -95,7 +95,7 @@ mod tests {
             ScheduledEvent::DeliverMessage((1 << 28) - 1),
             ScheduledEvent::Timer(node, TimerId::ELECTION),
             ScheduledEvent::Timer(node, TimerId::INTERVAL),
-            ScheduledEvent::Timer(node, TimerId::custom(u8::MAX)),
+            ScheduledEvent::Timer(node, TimerId::from_custom_id(u8::MAX)),
             ScheduledEvent::SyncCompleted(node, (1 << 22) - 1),
             ScheduledEvent::NextClientRequest(9),
             ScheduledEvent::DeliverRequest(8),

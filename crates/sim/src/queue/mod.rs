@@ -26,9 +26,9 @@ use whitewater_check::types::Nanos;
 /// Each bucket of the timing wheel spans 2^17 ns (131 us).
 const BUCKET_WIDTH_BITS: u32 = 17;
 
-/// The number of buckets in the timing wheel (half a second in total), and the number of 64-bit
-/// words in the bitmap of occupied buckets.
+/// The number of buckets in the timing wheel, which together span half a second.
 const WHEEL_BUCKETS: usize = OCCUPANCY_BITMAP_WORDS * 64;
+/// The number of 64-bit words in the bitmap of non-empty buckets.
 const OCCUPANCY_BITMAP_WORDS: usize = 64;
 
 /// The null index that ends a linked list.
@@ -52,7 +52,7 @@ struct BucketListNode {
 pub(crate) struct EventQueue {
     /// The earliest event in the queue, or [`NO_EVENT`] if the earliest event has not been looked up
     /// yet.
-    prefetched_event: QueuedEvent,
+    cached_earliest_event: QueuedEvent,
     /// The events in the timing wheel's current bucket.
     current_bucket_heap: BinaryHeap<Reverse<QueuedEvent>>,
     /// The number of the timing wheel's current bucket, counted from time 0.
@@ -65,17 +65,17 @@ pub(crate) struct EventQueue {
     occupied_buckets: [u64; OCCUPANCY_BITMAP_WORDS],
     list_nodes: Vec<BucketListNode>,
     free_list_head: u32,
-    /// The events that are due beyond the timing wheel's horizon, and the bucket number of the earliest
-    /// such event.
+    /// The events that are due too far in the future to fit on the timing wheel.
     overflow_heap: BinaryHeap<Reverse<QueuedEvent>>,
+    /// The bucket number of the earliest event in `overflow_heap`.
     first_overflow_bucket: u64,
-    last_sequence: u32,
+    last_push_number: u32,
 }
 
 impl Default for EventQueue {
     fn default() -> Self {
         Self {
-            prefetched_event: NO_EVENT,
+            cached_earliest_event: NO_EVENT,
             current_bucket_heap: BinaryHeap::new(),
             current_bucket: 0,
             bucket_heads: Box::new([END_OF_LIST; WHEEL_BUCKETS]),
@@ -84,7 +84,7 @@ impl Default for EventQueue {
             free_list_head: END_OF_LIST,
             overflow_heap: BinaryHeap::new(),
             first_overflow_bucket: u64::MAX,
-            last_sequence: 0,
+            last_push_number: 0,
         }
     }
 }
@@ -100,9 +100,9 @@ impl EventQueue {
             self.bucket_heads.fill(END_OF_LIST);
             self.occupied_buckets.fill(0);
         }
-        (self.current_bucket, self.first_overflow_bucket, self.free_list_head, self.last_sequence) =
+        (self.current_bucket, self.first_overflow_bucket, self.free_list_head, self.last_push_number) =
             (0, u64::MAX, END_OF_LIST, 0);
-        self.prefetched_event = NO_EVENT;
+        self.cached_earliest_event = NO_EVENT;
     }
 
     /// Schedules a packed event for `time`, which must not be earlier than the last event popped.
@@ -112,8 +112,10 @@ impl EventQueue {
     /// After 2^32 pushes in one run. A run's event limit ends the run long before that.
     #[inline]
     pub(crate) fn push(&mut self, time: Nanos, packed_event: u32) {
-        self.last_sequence = self.last_sequence.checked_add(1).expect("a run ends before 2^32 events");
-        self.insert(u128::from(time) << 64 | u128::from(self.last_sequence) << 32 | u128::from(packed_event));
+        self.last_push_number = self.last_push_number.checked_add(1).expect("a run ends before 2^32 events");
+        self.insert(
+            u128::from(time) << 64 | u128::from(self.last_push_number) << 32 | u128::from(packed_event),
+        );
     }
 
     #[inline(always)]
@@ -131,27 +133,27 @@ impl EventQueue {
     /// Removes the earliest event. Returns the due time and the packed event.
     #[inline(always)]
     pub(crate) fn pop(&mut self) -> Option<(Nanos, u32)> {
-        let event = if self.prefetched_event == NO_EVENT {
-            self.pop_after_prefetched()?
+        let event = if self.cached_earliest_event == NO_EVENT {
+            self.pop_ignoring_cached()?
         } else {
-            self.prefetched_event
+            self.cached_earliest_event
         };
-        self.prefetched_event = self.pop_after_prefetched().unwrap_or(NO_EVENT);
+        self.cached_earliest_event = self.pop_ignoring_cached().unwrap_or(NO_EVENT);
         Some(((event >> 64) as Nanos, event as u32))
     }
 
     /// Removes and returns the earliest event, if that event is due at or before `now`.
     pub(crate) fn pop_due(&mut self, now: Nanos) -> Option<u32> {
-        if self.prefetched_event == NO_EVENT {
-            self.prefetched_event = self.pop_after_prefetched()?;
+        if self.cached_earliest_event == NO_EVENT {
+            self.cached_earliest_event = self.pop_ignoring_cached()?;
         }
-        let is_due = (self.prefetched_event >> 64) as Nanos <= now;
+        let is_due = (self.cached_earliest_event >> 64) as Nanos <= now;
         is_due.then(|| self.pop()).flatten().map(|(_, packed_event)| packed_event)
     }
 
-    /// Removes and returns the earliest event other than `prefetched_event`.
+    /// Removes and returns the earliest event other than `cached_earliest_event`.
     #[inline(always)]
-    fn pop_after_prefetched(&mut self) -> Option<QueuedEvent> {
+    fn pop_ignoring_cached(&mut self) -> Option<QueuedEvent> {
         if self.current_bucket_heap.is_empty() {
             self.advance_bucket()
         } else {
@@ -164,9 +166,9 @@ impl EventQueue {
         let remaining_events: Vec<QueuedEvent> =
             self.queued_events().filter(|event| !is_cancelled(*event as u32)).collect();
         // Keep the sequence counter, so that later events still sort after the remaining ones.
-        let (current_bucket, last_sequence) = (self.current_bucket, self.last_sequence);
+        let (current_bucket, last_push_number) = (self.current_bucket, self.last_push_number);
         self.reset();
-        (self.current_bucket, self.last_sequence) = (current_bucket, last_sequence);
+        (self.current_bucket, self.last_push_number) = (current_bucket, last_push_number);
         remaining_events.into_iter().for_each(|event| self.insert(event));
     }
 
@@ -183,9 +185,9 @@ impl EventQueue {
         });
         let heap_events =
             self.current_bucket_heap.iter().chain(&self.overflow_heap).map(|Reverse(event)| *event);
-        let prefetched_event =
-            Some(self.prefetched_event).filter(|&prefetched_event| prefetched_event != NO_EVENT);
-        heap_events.chain(wheel_events).chain(prefetched_event)
+        let cached_earliest_event = Some(self.cached_earliest_event)
+            .filter(|&cached_earliest_event| cached_earliest_event != NO_EVENT);
+        heap_events.chain(wheel_events).chain(cached_earliest_event)
     }
 
     #[inline]
@@ -206,9 +208,9 @@ impl EventQueue {
     #[inline(never)]
     fn insert_into_heap(&mut self, mut event: QueuedEvent) {
         if bucket_of(event) <= self.current_bucket {
-            // Keep the invariant that `prefetched_event` is the earliest event in the queue.
-            if event < self.prefetched_event && self.prefetched_event != NO_EVENT {
-                std::mem::swap(&mut event, &mut self.prefetched_event);
+            // Keep the invariant that `cached_earliest_event` is the earliest event in the queue.
+            if event < self.cached_earliest_event && self.cached_earliest_event != NO_EVENT {
+                std::mem::swap(&mut event, &mut self.cached_earliest_event);
             }
             self.current_bucket_heap.push(Reverse(event));
         } else {
@@ -285,9 +287,9 @@ impl EventQueue {
     fn next_occupied_bucket(&self) -> u64 {
         let start_bucket = (self.current_bucket + 1) as usize % WHEEL_BUCKETS;
         let (word_index, bit) = (start_bucket / 64, start_bucket % 64);
-        let bits_ahead = self.occupied_buckets[word_index] >> bit;
-        if bits_ahead != 0 {
-            return self.current_bucket + 1 + u64::from(bits_ahead.trailing_zeros());
+        let later_bucket_bits = self.occupied_buckets[word_index] >> bit;
+        if later_bucket_bits != 0 {
+            return self.current_bucket + 1 + u64::from(later_bucket_bits.trailing_zeros());
         }
         self.scan_occupied_buckets(start_bucket)
     }

@@ -81,31 +81,31 @@ impl ActionLog {
         outcome: SendOutcome,
         is_intercepted: bool,
     ) {
-        let message_ordinal = self.sent_message_counts.entry((info.kind, from, to, info.term)).or_insert(0);
-        *message_ordinal += 1;
+        let message_number = self.sent_message_counts.entry((info.kind, from, to, info.term)).or_insert(0);
+        *message_number += 1;
         let filter = MessageFilter {
             kind: Some(info.kind),
             from: from.bit(),
             to: to.bit(),
             term: Some(info.term),
-            nth: Some(*message_ordinal),
+            nth: Some(*message_number),
         };
         // Skip a message that a scenario action intercepted, because that action is already logged. Also
         // skip messages that a scenario cannot select: those of `Kind::Other` or term 0.
         if is_intercepted || info.kind == Kind::Other || info.term == 0 {
             return;
         }
-        let mut add_interception =
+        let mut log_message_fault =
             |interference| self.messages.push(timeline_entry_at(0, Action::Intercept(filter, interference)));
         match outcome {
             // No action is needed: the logged partition that cut the link reproduces the loss.
             SendOutcome::Cut => {}
-            SendOutcome::Lost => add_interception(Interference::Drop),
+            SendOutcome::Lost => log_message_fault(Interference::Drop),
             SendOutcome::Arrives { delay, duplicate_delay } => {
-                add_interception(Interference::Delay(delay));
+                log_message_fault(Interference::Delay(delay));
                 duplicate_delay
                     .into_iter()
-                    .for_each(|duplicate_delay| add_interception(Interference::Duplicate(duplicate_delay)));
+                    .for_each(|duplicate_delay| log_message_fault(Interference::Duplicate(duplicate_delay)));
             }
         }
     }

@@ -137,7 +137,7 @@ impl AdminCounts {
         } += 1;
     }
 
-    /// Adds the counts of other runs.
+    /// Adds the counts in `other`, from other runs, to these counts.
     pub fn merge(&mut self, other: &Self) {
         self.transfers.merge(&other.transfers);
         self.changes.merge(&other.changes);

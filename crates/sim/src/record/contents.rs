@@ -25,12 +25,13 @@ pub struct RecordContent {
     pub carries: Option<Vec<Entry>>,
 }
 
-/// The full data behind the trace records so far; `None` unless a run observer requested the data.
+/// The written entries, votes and message contents attached to trace records. `None` unless a run
+/// observer requested them.
 #[derive(Debug, Default)]
-pub(crate) struct RecordContentStore(Option<Vec<RecordContent>>);
+pub(crate) struct TraceAttachments(Option<Vec<RecordContent>>);
 
-impl RecordContentStore {
-    /// Clears the contents, and enables or disables recording.
+impl TraceAttachments {
+    /// Removes all attachments, and sets whether the next run keeps any.
     pub(crate) fn reset(&mut self, enabled: bool) {
         self.0 = enabled.then(Vec::new);
     }
@@ -50,8 +51,8 @@ impl RecordContentStore {
     /// Stores a message's log entries in the most recently added `RecordContent`.
     #[cold]
     pub(crate) fn attach_entries(&mut self, entries: Option<Vec<Entry>>) {
-        if let Some(latest_content) = self.0.as_mut().and_then(|contents| contents.last_mut()) {
-            latest_content.carries = entries;
+        if let Some(last_attachment) = self.0.as_mut().and_then(|contents| contents.last_mut()) {
+            last_attachment.carries = entries;
         }
     }
 

@@ -105,13 +105,19 @@ impl RunMetrics {
             self.failover = Some(FailoverProgress { crashed_at, term, nodes_aware_of_leader: 0 });
         }
         if self.failover.is_some() {
-            self.mark_leader_known(info.term, from.bit() | to.bit(), now, running_nodes);
+            self.record_nodes_know_leader(info.term, from.bit() | to.bit(), now, running_nodes);
         }
     }
 
     /// Records that the nodes in bitmask `nodes` know the leader of `term`. The bitmask includes that
     /// leader.
-    fn mark_leader_known(&mut self, term: Term, nodes: u64, now: Nanos, running_nodes: impl FnOnce() -> u64) {
+    fn record_nodes_know_leader(
+        &mut self,
+        term: Term,
+        nodes: u64,
+        now: Nanos,
+        running_nodes: impl FnOnce() -> u64,
+    ) {
         let Some(failover) = self.failover.as_mut().filter(|failover| term >= failover.term) else { return };
         // A leader of an even later term has taken over, so start over: no node has heard from it yet.
         if term > failover.term {

@@ -14,7 +14,7 @@ const MAX_LINES_PER_STEP: usize = 200;
 /// If a run logs more bytes than this, the run's oldest lines are discarded.
 const MAX_LOG_BYTES_PER_RUN: usize = 32 << 20;
 
-/// The bytes that each line counts toward [`MAX_LOG_BYTES_PER_RUN`], in addition to the length of the text.
+/// The estimated memory use of a line besides its text. Counts toward [`MAX_LOG_BYTES_PER_RUN`].
 const LINE_OVERHEAD_BYTES: usize = 64;
 
 /// The prefix added to the first line that remains after discarded lines.
@@ -54,7 +54,7 @@ impl NodeLog {
     /// Adds each non-blank line of `text`.
     #[cold]
     pub(crate) fn add_lines(&mut self, at: At, record_position: usize, text: &str) {
-        for text in text.lines().map(str::trim_end).filter(|line| !line.is_empty()).map(sanitize) {
+        for text in text.lines().map(str::trim_end).filter(|line| !line.is_empty()).map(sanitize_line) {
             self.total_bytes += text.len() + LINE_OVERHEAD_BYTES;
             self.lines.push_back(LogLine { at, record: record_position, text });
             // If this step has exceeded its line limit, discard the step's oldest line and keep the lines of
@@ -83,7 +83,7 @@ impl NodeLog {
 }
 
 /// Truncates a line to the maximum length and replaces terminal control characters.
-fn sanitize(line: &str) -> String {
+fn sanitize_line(line: &str) -> String {
     let mut chars = line.chars().map(|c| match c {
         '\t' => ' ',
         c if is_terminal_control(c) => char::REPLACEMENT_CHARACTER,

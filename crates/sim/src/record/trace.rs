@@ -24,9 +24,9 @@ pub enum RecordKind {
     Interval,
     /// A message of the given kind arrived from `peer`.
     Received(Kind),
-    /// Request `b` of client `a` arrived.
+    /// A client request arrived. `a` is the client and `b` is the request's serial number.
     Requested,
-    /// An asynchronous sync finished.
+    /// A background (non-blocking) fsync finished.
     Durable,
     /// A message of the given kind was sent to `peer`, and the network scheduled its delivery.
     Sent(Kind),
@@ -80,11 +80,11 @@ pub enum RecordKind {
     /// The `b`th active partition (counted from 1) ended, or all partitions ended if `b` is 0. `a` is
     /// the number of partitions that remain active.
     Healed,
-    /// `a` held messages were released.
+    /// Messages that a fault was holding back were released. `a` is their number.
     Released,
     /// Timeline action `a`, counted from 1, was executed.
     Act,
-    /// The recovery phase began. `a` partitions remain active.
+    /// Fault injection ended and the recovery phase began. `a` permanent partitions remain active.
     Settling,
     /// A crash left a disk record of `b` entries incomplete. The first `a` entries are readable, the
     /// last of them only in part.
@@ -131,7 +131,7 @@ impl RecordKind {
     }
 }
 
-/// The state of a disk.
+/// The condition of a node's disk, as the trace records it when a disk fault begins or ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DiskState {
     /// The disk is healthy.
@@ -148,7 +148,7 @@ pub enum DiskState {
     Wiped,
 }
 
-/// The shape of a partition.
+/// The topology of a network partition. "Listed" nodes are those in the trace record's bitmask.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PartitionShape {
     /// Each listed node is cut off from all other nodes.
@@ -177,9 +177,9 @@ pub struct Record {
     pub cause: u32,
     /// The term of the message or of the node, unless [`RecordKind`] says otherwise.
     pub term: u32,
-    /// The first operand. Each variant of [`RecordKind`] documents what the operand means.
+    /// The first kind-specific value. Each variant of [`RecordKind`] documents its meaning.
     pub a: u32,
-    /// The second operand. Each variant of [`RecordKind`] documents what the operand means.
+    /// The second kind-specific value. Each variant of [`RecordKind`] documents its meaning.
     pub b: u32,
     /// The node at which the event happened.
     pub node: NodeId,

@@ -73,13 +73,13 @@ impl<'w, R: Replica> Effects<'w, R> {
     ///
     /// If the entries would leave a gap in the log.
     pub fn write(&mut self, hard_state: Option<HardState>, suffix: Option<(Index, &[Entry])>) {
-        match self.effect_timing() {
-            EffectTiming::Now => self.environment.write(self.node, hard_state, suffix),
-            EffectTiming::Later => {
+        match self.effect_handling() {
+            EffectHandling::Execute => self.environment.write(self.node, hard_state, suffix),
+            EffectHandling::Defer => {
                 let suffix = suffix.map(|(from, entries)| (from, entries.to_vec()));
-                self.defer(DeferredEffect::Write(Box::new((hard_state, suffix))));
+                self.defer_effect(DeferredEffect::Write(Box::new((hard_state, suffix))));
             }
-            EffectTiming::Never => {}
+            EffectHandling::Discard => {}
         }
     }
 
@@ -100,7 +100,7 @@ impl<'w, R: Replica> Effects<'w, R> {
     /// `Snapshot::state` is a default handle, which may refer to a state that another node captured.
     #[must_use]
     pub fn attached(&self, state: StateName) -> &[u8] {
-        self.environment.state_machines.attached_bytes(state)
+        self.environment.state_machines.snapshot_metadata(state)
     }
 
     /// Captures the state machine and returns a handle that any node can [`restore`](Self::restore).
@@ -110,10 +110,10 @@ impl<'w, R: Replica> Effects<'w, R> {
         // Allocate the handle immediately, because the caller needs a handle even if the capture is
         // deferred or a crash prevents it.
         let handle = self.environment.state_machines.new_handle();
-        match self.effect_timing() {
-            EffectTiming::Now => self.environment.capture_state(self.node, handle),
-            EffectTiming::Later => self.defer(DeferredEffect::CaptureState(handle)),
-            EffectTiming::Never => {}
+        match self.effect_handling() {
+            EffectHandling::Execute => self.environment.capture_state(self.node, handle),
+            EffectHandling::Defer => self.defer_effect(DeferredEffect::CaptureState(handle)),
+            EffectHandling::Discard => {}
         }
         handle
     }
@@ -144,13 +144,15 @@ impl<'w, R: Replica> Effects<'w, R> {
         snapshot: Snapshot,
         suffix: Option<(Index, &[Entry])>,
     ) {
-        match self.effect_timing() {
-            EffectTiming::Now => self.environment.write_snapshot(self.node, hard_state, snapshot, suffix),
-            EffectTiming::Later => {
-                let suffix = suffix.map(|(first_index, entries)| (first_index, entries.to_vec()));
-                self.defer(DeferredEffect::WriteSnapshot(Box::new((snapshot, (hard_state, suffix)))));
+        match self.effect_handling() {
+            EffectHandling::Execute => {
+                self.environment.write_snapshot(self.node, hard_state, snapshot, suffix)
             }
-            EffectTiming::Never => {}
+            EffectHandling::Defer => {
+                let suffix = suffix.map(|(first_index, entries)| (first_index, entries.to_vec()));
+                self.defer_effect(DeferredEffect::WriteSnapshot(Box::new((snapshot, (hard_state, suffix)))));
+            }
+            EffectHandling::Discard => {}
         }
     }
 
@@ -163,10 +165,10 @@ impl<'w, R: Replica> Effects<'w, R> {
     ///
     /// If the snapshot's state was never captured.
     pub fn restore(&mut self, snapshot: Snapshot) {
-        match self.effect_timing() {
-            EffectTiming::Now => self.environment.restore_snapshot(self.node, snapshot),
-            EffectTiming::Later => self.defer(DeferredEffect::RestoreSnapshot(snapshot)),
-            EffectTiming::Never => {}
+        match self.effect_handling() {
+            EffectHandling::Execute => self.environment.restore_snapshot(self.node, snapshot),
+            EffectHandling::Defer => self.defer_effect(DeferredEffect::RestoreSnapshot(snapshot)),
+            EffectHandling::Discard => {}
         }
     }
 
@@ -175,10 +177,10 @@ impl<'w, R: Replica> Effects<'w, R> {
     /// The call itself returns immediately. The simulator defers the node's remaining effects and queues
     /// incoming events until the fsync completes.
     pub fn sync(&mut self) {
-        match self.effect_timing() {
-            EffectTiming::Now => self.environment.sync(self.node, None),
-            EffectTiming::Later => self.defer(DeferredEffect::Sync),
-            EffectTiming::Never => {}
+        match self.effect_handling() {
+            EffectHandling::Execute => self.environment.sync(self.node, None),
+            EffectHandling::Defer => self.defer_effect(DeferredEffect::Sync),
+            EffectHandling::Discard => {}
         }
     }
 
@@ -188,10 +190,10 @@ impl<'w, R: Replica> Effects<'w, R> {
     /// Later effects do not wait for the fsync, so do not send votes or acknowledgements until the
     /// event arrives. Writes issued after this call are not covered.
     pub fn sync_async(&mut self, token: u64) {
-        match self.effect_timing() {
-            EffectTiming::Now => self.environment.sync(self.node, Some(token)),
-            EffectTiming::Later => self.defer(DeferredEffect::SyncAsync(token)),
-            EffectTiming::Never => {}
+        match self.effect_handling() {
+            EffectHandling::Execute => self.environment.sync(self.node, Some(token)),
+            EffectHandling::Defer => self.defer_effect(DeferredEffect::SyncAsync(token)),
+            EffectHandling::Discard => {}
         }
     }
 
@@ -226,8 +228,8 @@ impl<'w, R: Replica> Effects<'w, R> {
         if to.slot() >= node_count || to == self.node {
             raise_contract_violation(format_args!("cannot send to {to}: not one of its peers"));
         }
-        match self.effect_timing() {
-            EffectTiming::Now => {
+        match self.effect_handling() {
+            EffectHandling::Execute => {
                 if let Some(sent_slots) = self.environment.send(self.node, to, info, None) {
                     self.payloads.store(sent_slots, fill_message);
                     if self.environment.trace_contents.is_enabled() {
@@ -237,61 +239,65 @@ impl<'w, R: Replica> Effects<'w, R> {
                     }
                 }
             }
-            EffectTiming::Later => {
+            EffectHandling::Defer => {
                 // Store the payload now, because the replica may change before the sync finishes.
                 let message_slot = self.environment.create_envelope(self.node, to, info);
                 self.payloads.store(SentSlots { slot: message_slot, duplicate_slot: None }, fill_message);
-                self.defer(DeferredEffect::Send(message_slot));
+                self.defer_effect(DeferredEffect::Send(message_slot));
             }
-            EffectTiming::Never => {}
+            EffectHandling::Discard => {}
         }
     }
 
     /// Starts or resets the election timer. The simulator picks a random timeout at the end of the step,
     /// based on the node's role and term at that point.
     pub fn set_election_timer(&mut self) {
-        match self.effect_timing() {
-            EffectTiming::Now => self.environment.request_election_timer(self.node),
-            EffectTiming::Later => self.defer(DeferredEffect::SetElectionTimer),
-            EffectTiming::Never => {}
+        match self.effect_handling() {
+            EffectHandling::Execute => self.environment.request_election_timer(self.node),
+            EffectHandling::Defer => self.defer_effect(DeferredEffect::SetElectionTimer),
+            EffectHandling::Discard => {}
         }
     }
 
     /// Starts or resets the interval timer, used for heartbeats or ticks. It fires once, after `delay`
     /// nanoseconds on the node's clock.
     pub fn set_interval_timer(&mut self, delay: Nanos) {
-        match self.effect_timing() {
-            EffectTiming::Now => self.environment.set_timer(self.node, TimerId::INTERVAL, delay),
-            EffectTiming::Later => self.defer(DeferredEffect::SetTimer(TimerId::INTERVAL, delay)),
-            EffectTiming::Never => {}
+        match self.effect_handling() {
+            EffectHandling::Execute => self.environment.set_timer(self.node, TimerId::INTERVAL, delay),
+            EffectHandling::Defer => self.defer_effect(DeferredEffect::SetTimer(TimerId::INTERVAL, delay)),
+            EffectHandling::Discard => {}
         }
     }
 
     /// Starts or resets the additional timer `timer_id`. It fires once, after `delay` nanoseconds on the node's
     /// clock, and calls [`Replica::timer`].
     pub fn set_timer(&mut self, timer_id: u8, delay: Nanos) {
-        match self.effect_timing() {
-            EffectTiming::Now => self.environment.set_timer(self.node, TimerId::custom(timer_id), delay),
-            EffectTiming::Later => self.defer(DeferredEffect::SetTimer(TimerId::custom(timer_id), delay)),
-            EffectTiming::Never => {}
+        match self.effect_handling() {
+            EffectHandling::Execute => {
+                self.environment.set_timer(self.node, TimerId::from_custom_id(timer_id), delay)
+            }
+            EffectHandling::Defer => {
+                self.defer_effect(DeferredEffect::SetTimer(TimerId::from_custom_id(timer_id), delay))
+            }
+            EffectHandling::Discard => {}
         }
     }
 
     /// Cancels a timer that was set with [`Effects::set_timer`].
     pub fn stop_timer(&mut self, timer_id: u8) {
-        self.cancel(TimerId::custom(timer_id));
+        self.cancel_timer_by_id(TimerId::from_custom_id(timer_id));
     }
 
     /// Cancels the election timer or the interval timer.
     pub fn cancel_timer(&mut self, timer: Timer) {
-        self.cancel(timer.into());
+        self.cancel_timer_by_id(timer.into());
     }
 
-    fn cancel(&mut self, timer: TimerId) {
-        match self.effect_timing() {
-            EffectTiming::Now => self.environment.cancel_timer(self.node, timer),
-            EffectTiming::Later => self.defer(DeferredEffect::CancelTimer(timer)),
-            EffectTiming::Never => {}
+    fn cancel_timer_by_id(&mut self, timer: TimerId) {
+        match self.effect_handling() {
+            EffectHandling::Execute => self.environment.cancel_timer(self.node, timer),
+            EffectHandling::Defer => self.defer_effect(DeferredEffect::CancelTimer(timer)),
+            EffectHandling::Discard => {}
         }
     }
 
@@ -301,10 +307,10 @@ impl<'w, R: Replica> Effects<'w, R> {
     /// gaps. The state machine is volatile, so entries after the snapshot must be applied again after a
     /// restart.
     pub fn apply(&mut self, index: Index, command: Option<Command>) {
-        match self.effect_timing() {
-            EffectTiming::Now => self.environment.apply(self.node, iter::once((index, command))),
-            EffectTiming::Later => self.defer(DeferredEffect::Apply(index, command)),
-            EffectTiming::Never => {}
+        match self.effect_handling() {
+            EffectHandling::Execute => self.environment.apply(self.node, iter::once((index, command))),
+            EffectHandling::Defer => self.defer_effect(DeferredEffect::Apply(index, command)),
+            EffectHandling::Discard => {}
         }
     }
 
@@ -324,20 +330,20 @@ impl<'w, R: Replica> Effects<'w, R> {
     /// Only for systems that track client sessions themselves. Not usable with snapshots, which do not store
     /// a system's own sessions.
     pub fn apply_always(&mut self, index: Index, command: Command) {
-        match self.effect_timing() {
-            EffectTiming::Now => self.environment.apply_without_dedup(self.node, index, command),
-            EffectTiming::Later => self.defer(DeferredEffect::ApplyWithoutDedup(index, command)),
-            EffectTiming::Never => {}
+        match self.effect_handling() {
+            EffectHandling::Execute => self.environment.apply_without_dedup(self.node, index, command),
+            EffectHandling::Defer => self.defer_effect(DeferredEffect::ApplyWithoutDedup(index, command)),
+            EffectHandling::Discard => {}
         }
     }
 
     /// Reports success to the client that sent `command`. Entry `index` must already be committed (durable on
     /// a quorum) and applied on this node.
     pub fn reply(&mut self, command: Command, index: Index) {
-        match self.effect_timing() {
-            EffectTiming::Now => self.environment.reply(self.node, command, index),
-            EffectTiming::Later => self.defer(DeferredEffect::Reply(command, index)),
-            EffectTiming::Never => {}
+        match self.effect_handling() {
+            EffectHandling::Execute => self.environment.reply(self.node, command, index),
+            EffectHandling::Defer => self.defer_effect(DeferredEffect::Reply(command, index)),
+            EffectHandling::Discard => {}
         }
     }
 
@@ -350,20 +356,20 @@ impl<'w, R: Replica> Effects<'w, R> {
     ///
     /// If the command is not read-only.
     pub fn answer(&mut self, command: Command) {
-        match self.effect_timing() {
-            EffectTiming::Now => self.environment.answer_read(self.node, command),
-            EffectTiming::Later => self.defer(DeferredEffect::AnswerRead(command)),
-            EffectTiming::Never => {}
+        match self.effect_handling() {
+            EffectHandling::Execute => self.environment.answer_read(self.node, command),
+            EffectHandling::Defer => self.defer_effect(DeferredEffect::AnswerRead(command)),
+            EffectHandling::Discard => {}
         }
     }
 
     /// Stops the node until the simulator restarts it. Its memory and the remaining effects of this step are
     /// lost. Does not sync.
     pub fn halt(&mut self) {
-        match self.effect_timing() {
-            EffectTiming::Now => self.environment.halt(self.node),
-            EffectTiming::Later => self.defer(DeferredEffect::Halt),
-            EffectTiming::Never => {}
+        match self.effect_handling() {
+            EffectHandling::Execute => self.environment.halt(self.node),
+            EffectHandling::Defer => self.defer_effect(DeferredEffect::Halt),
+            EffectHandling::Discard => {}
         }
     }
 
@@ -406,38 +412,39 @@ impl<'w, R: Replica> Effects<'w, R> {
 
     /// Rejects `command` because this node is not the leader, optionally with a leader hint.
     pub fn refuse(&mut self, command: Command, reason: NotLeader) {
-        match self.effect_timing() {
-            EffectTiming::Now => self.environment.reject_request(self.node, command, reason.hint),
-            EffectTiming::Later => self.defer(DeferredEffect::RejectRequest(command, reason)),
-            EffectTiming::Never => {}
+        match self.effect_handling() {
+            EffectHandling::Execute => self.environment.reject_request(self.node, command, reason.hint),
+            EffectHandling::Defer => self.defer_effect(DeferredEffect::RejectRequest(command, reason)),
+            EffectHandling::Discard => {}
         }
     }
 
-    fn effect_timing(&mut self) -> EffectTiming {
+    fn effect_handling(&mut self) -> EffectHandling {
         let process = &mut self.environment.processes[self.node.slot()];
         if process.runs_effects_immediately() {
-            EffectTiming::Now
+            EffectHandling::Execute
         } else if process.is_blocked_on_sync {
             // A planned crash happens after a given number of effects. A deferred effect is counted
             // when it is executed, not when it is queued.
-            EffectTiming::Later
+            EffectHandling::Defer
         } else if process.try_begin_effect() {
-            EffectTiming::Now
+            EffectHandling::Execute
         } else {
-            EffectTiming::Never
+            EffectHandling::Discard
         }
     }
 
-    fn defer(&mut self, effect: DeferredEffect) {
+    fn defer_effect(&mut self, effect: DeferredEffect) {
         let deferred_effects = &mut self.environment.processes[self.node.slot()].deferred_effects;
         if deferred_effects.len() >= MAX_DEFERRED_EFFECTS {
-            reject_too_many_effects();
+            fail_too_many_effects();
         }
         deferred_effects.push(effect);
     }
 }
 
-/// The message kind for a custom name; `Kind::Other` if the process has interned too many names.
+/// Returns the `Kind` for a system-defined message name, or `Kind::Other` if the process-wide table
+/// of names is full.
 fn kind_for_name(name: &str) -> Kind {
     MessageName::new(name).map_or_else(
         || {
@@ -453,20 +460,20 @@ fn kind_for_name(name: &str) -> Kind {
     )
 }
 
-/// Fails a runaway step that keeps queueing effects.
+/// Fails the step because it has queued too many effects while waiting for an fsync.
 #[cold]
-fn reject_too_many_effects() -> ! {
+fn fail_too_many_effects() -> ! {
     raise_contract_violation(format_args!(
         "one step queued more than {MAX_DEFERRED_EFFECTS} effects behind a sync"
     ))
 }
 
-/// When the simulator executes an effect that a node requests.
-enum EffectTiming {
+/// What the simulator does with an effect that a node requests.
+enum EffectHandling {
     /// The effect is executed immediately.
-    Now,
+    Execute,
     /// The effect is deferred until the process's blocking sync completes.
-    Later,
+    Defer,
     /// The effect is discarded, because the process has crashed, halted, or hit a disk error.
-    Never,
+    Discard,
 }

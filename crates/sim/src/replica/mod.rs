@@ -118,7 +118,7 @@ pub trait System: Sized {
     }
 }
 
-/// How a system times its elections.
+/// Who tracks a node's election deadline, which decides whether a scenario can force a timeout.
 #[non_exhaustive]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ElectionTimer {

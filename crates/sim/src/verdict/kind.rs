@@ -41,8 +41,8 @@ pub enum ExpectationKind<'a> {
     /// The liveness check was skipped because an injected fault prevents recovery. The expectation
     /// counts as met.
     RecoverySkipped,
-    /// A liveness probe (a retry of an unfinished request) could not run. The expectation counts as
-    /// met.
+    /// Part of the liveness check, such as retrying an unfinished request, could not run. The
+    /// expectation counts as met.
     ProbeOmitted,
     /// The linearizability search finishes.
     SearchFinishes,
@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn near_miss_of_a_known_expectation_key_decodes_as_unknown() {
+    fn text_that_only_resembles_an_expectation_key_parses_as_other() {
         for key in
             ["", "violates", "nevertheless", "probe omitted twice", "election time", "election_time p50"]
         {

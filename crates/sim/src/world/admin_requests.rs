@@ -65,7 +65,7 @@ impl<S: System> World<S> {
             AdminRequest::ReplaceDisk => self.replace_disks(nodes)?,
             AdminRequest::SwapDisk => self.for_each_node(nodes, |world, node| {
                 // Wiping a node whose vote may still count would break even a correct Raft.
-                if world.reason_wipe_is_unsafe(node).is_none() {
+                if world.reason_to_delay_wipe(node).is_none() {
                     world.restart_with_empty_disk(node);
                 }
             }),
@@ -82,11 +82,11 @@ impl<S: System> World<S> {
 
     /// Asks each of `nodes` to transfer leadership to a random node matching `target_selector`.
     fn start_transfers(&mut self, nodes: u64, target_selector: Target, key: Key) -> Option<()> {
-        let (candidate_nodes, _) = self.matching_nodes_and_count(target_selector);
+        let (eligible_targets, _) = self.matching_nodes_and_count(target_selector);
         self.for_each_node(nodes, |world, node| {
             // A node is never its own transfer target.
             let target_mask =
-                pick_random_nodes(candidate_nodes & !node.bit(), 1, key.subkey(u64::from(node.0)));
+                pick_random_nodes(eligible_targets & !node.bit(), 1, key.subkey(u64::from(node.0)));
             if target_mask != 0 && world.environment.processes[node.slot()].is_up {
                 let target = NodeId(target_mask.trailing_zeros() as u8);
                 // Match earlier responses to their requests first, so that none is counted for this one.
@@ -94,7 +94,7 @@ impl<S: System> World<S> {
                 world.admin_requests.add_transfer(node, target, world.environment.now);
                 // Only a transfer from a leader to a live voter can succeed. Remember such a transfer, so
                 // that the liveness check can retry it if it does not complete.
-                if let Some(term) = world.term_led_by(node)
+                if let Some(term) = world.term_if_leader(node)
                     && target_mask & world.live_nodes() & world.membership.committed_configs.members().voters
                         != 0
                 {
@@ -104,7 +104,7 @@ impl<S: System> World<S> {
                 world.record_admin_responses();
             }
         });
-        (candidate_nodes != 0).then_some(())
+        (eligible_targets != 0).then_some(())
     }
 
     pub(crate) fn request_transfer(&mut self, node: NodeId, target: NodeId) {
@@ -115,7 +115,7 @@ impl<S: System> World<S> {
         self.receive(node, InboxEvent::TransferLeadership(target));
     }
 
-    fn term_led_by(&self, node: NodeId) -> Option<Term> {
+    fn term_if_leader(&self, node: NodeId) -> Option<Term> {
         let observation = &self.environment.observations[node.slot()];
         (observation.role == Role::Leader).then_some(observation.term)
     }
@@ -127,7 +127,7 @@ impl<S: System> World<S> {
         let is_in_effect = change.apply_to(committed_members) == committed_members;
         self.admin_requests.membership_changes.push(MembershipChangeRequest {
             change,
-            is_retried,
+            retries_until_commit: is_retried,
             last_leader_term: None,
             completed: is_in_effect,
             nodes_yet_to_refuse: 0,
@@ -139,7 +139,7 @@ impl<S: System> World<S> {
     fn send_membership_change(&mut self, node: NodeId, change_id: u32) {
         self.record_admin_responses();
         self.admin_requests.record_change_sent(node, change_id as usize);
-        let term = self.term_led_by(node);
+        let term = self.term_if_leader(node);
         let request = &mut self.admin_requests.membership_changes[change_id as usize];
         request.last_leader_term = term.or(request.last_leader_term);
         let change = request.change;
@@ -215,7 +215,7 @@ impl<S: System> World<S> {
     }
 
     /// What the disk replacement must wait for before `node` can be wiped. `None` if the wipe is safe.
-    fn reason_wipe_is_unsafe(&self, node: NodeId) -> Option<DiskReplacementWait> {
+    fn reason_to_delay_wipe(&self, node: NodeId) -> Option<DiskReplacementWait> {
         let committed_configs = &self.membership.committed_configs;
         let includes_node = |members: Membership| members.all_nodes() & node.bit() != 0;
         let has_not_applied_removal = |member: &NodeId| {
@@ -242,10 +242,10 @@ impl<S: System> World<S> {
         }
     }
 
-    /// Updates the stage of a disk replacement. Returns true if the disk can be swapped now.
+    /// Records what a disk replacement is waiting for. Returns true if the disk can be swapped now.
     fn prepare_disk_swap(&mut self, replacement_index: usize) -> bool {
         let node = self.admin_requests.disk_replacements[replacement_index].node;
-        let Some(stage) = self.reason_wipe_is_unsafe(node) else { return true };
+        let Some(stage) = self.reason_to_delay_wipe(node) else { return true };
         self.admin_requests.disk_replacements[replacement_index].stage = stage;
         // Crash the node, so that it stops sending and its in-flight messages can drain.
         if stage == DiskReplacementWait::InFlightMessages && self.environment.processes[node.slot()].is_up {
@@ -343,7 +343,7 @@ impl<S: System> World<S> {
             Some(replacement_index) => self.recovery.is_none() && self.prepare_disk_swap(replacement_index),
             None => pending_change.is_reflected_in(self.environment.committed_membership),
         };
-        // Retries stop when the recovery phase begins. A liveness probe retries unfinished changes later.
+        // Retries stop when the recovery phase begins. The liveness check retries unfinished changes later.
         if is_complete || self.recovery.is_some() {
             self.membership.pending_changes.remove(pending_index);
             if let Some(replacement_index) =

@@ -22,7 +22,7 @@ impl<S: System> World<S> {
     /// skipped if the cluster stalled.
     pub(crate) fn evaluate_expectations(&self, ended_normally: bool) -> Vec<ExpectationResult> {
         let violated_property = self.violated_safety_property();
-        let stall = self.stall_finding();
+        let stall = self.liveness_violation();
         let is_applicable = |expectation: &&WatchedExpectation| match expectation.quantifier {
             Quantifier::Finally => stall.is_none() && ended_normally,
             Quantifier::BeforeRecovery => expectation.result_before_recovery.is_some(),
@@ -46,8 +46,8 @@ impl<S: System> World<S> {
             held: true,
             ..unmet_expectation(ExpectationKind::RecoverySkipped, reason)
         }));
-        let omitted_reason = self.probes.first_skipped_check.map(str::to_owned);
-        results.extend(omitted_reason.map(|reason| ExpectationResult {
+        let skipped_check_text = self.probes.first_skipped_check.map(str::to_owned);
+        results.extend(skipped_check_text.map(|reason| ExpectationResult {
             held: true,
             ..unmet_expectation(ExpectationKind::ProbeOmitted, reason)
         }));
@@ -55,7 +55,7 @@ impl<S: System> World<S> {
         if violated_property.is_some() || expects_violation(&self.plan) {
             return results;
         }
-        let unexecuted_actions = self.timeline.describe_unexecuted(&self.plan);
+        let unexecuted_actions = self.timeline.describe_actions_not_run(&self.plan);
         // If the run hit a resource limit, report only the limit, not the actions that never ran.
         if ended_normally && !unexecuted_actions.is_empty() {
             results.push(unmet_expectation(ExpectationKind::TimelineRuns, unexecuted_actions.join("; ")));
@@ -92,8 +92,12 @@ impl<S: System> World<S> {
             .invariant_violations()
             .iter()
             .map(|violation| violation.finding.property);
-        let stall_property = self.stall_finding().map(|stall| stall.property);
-        self.violated_safety_property().into_iter().chain(stall_property).chain(violated_invariants).collect()
+        let liveness_property = self.liveness_violation().map(|stall| stall.property);
+        self.violated_safety_property()
+            .into_iter()
+            .chain(liveness_property)
+            .chain(violated_invariants)
+            .collect()
     }
 
     /// Evaluates an expectation on a violation, a counter or a metric. Returns `None` for an
@@ -181,14 +185,14 @@ impl<S: System> World<S> {
     }
 
     fn evaluate_condition(&self, expectation: &WatchedExpectation) -> ExpectationResult {
-        let WatchedExpectation { quantifier, condition, first_true_at: first_seen, .. } = expectation;
+        let WatchedExpectation { quantifier, condition, first_true_at: first_true_time, .. } = expectation;
         let describe_first_true_time = |prefix: &str| {
-            first_seen.map_or("never".to_owned(), |time| format!("{prefix} {}", format_duration(time)))
+            first_true_time.map_or("never".to_owned(), |time| format!("{prefix} {}", format_duration(time)))
         };
         let (passed, measured) = if *quantifier == Quantifier::Sometimes {
-            (first_seen.is_some(), describe_first_true_time("first at"))
+            (first_true_time.is_some(), describe_first_true_time("first at"))
         } else if *quantifier == Quantifier::Never {
-            (first_seen.is_none(), describe_first_true_time("at"))
+            (first_true_time.is_none(), describe_first_true_time("at"))
         } else if condition.holds(&self.cluster_view()) {
             (true, "yes".to_owned())
         } else if condition.as_predicate().is_some() {

@@ -16,7 +16,7 @@ use whitewater_scenario::plan::{Expect, Plan, Quantifier};
 /// The failures of a run that remain after waived properties and known failures are removed.
 pub(crate) struct ReportableFailures {
     pub(crate) violation: Option<Finding>,
-    pub(crate) stall_violation: Option<Finding>,
+    pub(crate) liveness_violation: Option<Finding>,
     pub(crate) expectations: Vec<ExpectationResult>,
     /// The causes of all failures, including the known ones.
     pub(crate) causes: Vec<Cause>,
@@ -53,7 +53,7 @@ impl<S: System> World<S> {
         let violation = panic_finding
             .filter(|finding| record_cause(panic_cause(finding)))
             .or_else(|| safety_violation.cloned());
-        let stall = self.stall_finding().filter(|_| !exemptions.waives(Property::Progress));
+        let stall = self.liveness_violation().filter(|_| !exemptions.waives(Property::Progress));
         let stopped_by_failure = findings.safety_violation().is_some() || stall.is_some();
         let reported_stall = stall.filter(|_| {
             // Use `fold` rather than `any`, which would short-circuit before every cause is recorded.
@@ -91,19 +91,19 @@ impl<S: System> World<S> {
         }
         causes.sort();
         causes.dedup();
-        ReportableFailures { violation, stall_violation: reported_stall, expectations, causes }
+        ReportableFailures { violation, liveness_violation: reported_stall, expectations, causes }
     }
 
     fn reportable_stall_causes(&self, exemptions: &Exemptions) -> Vec<Cause> {
         let mut causes =
             Vec::from_iter(self.stall_causes().iter().map(|text| Cause::new(Property::Progress, text)));
-        let legacy_causes =
+        let old_format_causes =
             self.legacy_stall_symptoms().into_iter().map(|symptom| self.scenario_specific_cause(symptom));
-        let listed_legacy_cause = legacy_causes.into_iter().find(|cause| exemptions.is_listed(cause));
-        // Earlier releases listed a known stall by symptom and scenario name. Such a legacy entry covers
-        // every cause that has no entry of its own. While known failures are being recorded, report the
-        // legacy entry and the causes together, so that the causes can replace the entry.
-        if let Some(cause) = listed_legacy_cause.filter(|_| {
+        let listed_old_format_cause = old_format_causes.into_iter().find(|cause| exemptions.is_listed(cause));
+        // Earlier releases identified a known liveness failure by symptom and scenario name. An entry in that
+        // old format covers every cause that has no entry of its own. While the known-failure list is being
+        // written, report both the old entry and the causes, so that the causes can replace the entry.
+        if let Some(cause) = listed_old_format_cause.filter(|_| {
             exemptions.accepts_all_causes() || !causes.iter().all(|cause| exemptions.is_listed(cause))
         }) {
             causes.retain(|cause| exemptions.is_known(cause));

@@ -49,12 +49,12 @@ fn search_outcome_to_result(
             key,
             stored: stored_value,
             before: linearized_operations,
-            stuck: stuck_operations,
+            stuck: unorderable_operations,
         } => {
             let operations: Vec<_> = history.operations().collect();
-            let describe_at = |index: &usize| describe_operation(&operations[*index]);
+            let describe_by_index = |index: &usize| describe_operation(&operations[*index]);
             let mut details: Vec<Evidence> =
-                linearized_operations.iter().chain(&stuck_operations).map(describe_at).collect();
+                linearized_operations.iter().chain(&unorderable_operations).map(describe_by_index).collect();
             // Sort the operations chronologically for the failure report.
             details.sort_by_key(|detail| detail.at.step);
             let at = details.last().expect("an illegal history has an answer that does not fit").at;

@@ -66,7 +66,7 @@ pub(crate) struct World<S: System> {
     pub expectation_watcher: ExpectationWatcher,
     pub step_down_monitor: StepDownMonitor,
     pub recovery: Option<RecoveryState>,
-    /// The state of the `UnderLoad` and `Idle` recovery stages, in which the simulator sends no write.
+    /// The state of the first two recovery stages, in which the simulator only watches the cluster recover.
     pub passive_stages: PassiveStageState,
     pub delivery_times: DeliveryTimes,
     /// The state of the liveness probes, which retry unfinished requests on the recovered cluster.
@@ -76,7 +76,7 @@ pub(crate) struct World<S: System> {
     pub livelock_detector: LivelockDetector,
     /// Whether the fault phase is over. Set only in a run without a recovery phase, where that ends the
     /// run.
-    pub faults_ended: bool,
+    pub has_fault_phase_ended: bool,
     /// Whether code of the system under test is executing, so that a panic is attributed to the node.
     pub is_in_system_code: bool,
     /// The node that handles the current step.
@@ -118,14 +118,14 @@ impl<S: System> World<S> {
             admin_requests: AdminRequestLog::default(),
             membership: MembershipTracker::new(&plan, quorum_sizes),
             livelock_detector: LivelockDetector::default(),
-            faults_ended: false,
+            has_fault_phase_ended: false,
             is_in_system_code: false,
             current_node: NodeId(0),
             step_digests: None,
             observer: None,
             stop_requested: false,
-            // Strip the plan's annotations (action IDs, extended trigger conditions and timeline
-            // expectations) last, because the initializers above read them.
+            // Strip the plan's action IDs, extended trigger conditions and timeline expectations last, because
+            // the initializers above read them.
             plan: plan.without_annotations(),
             environment,
             payloads,
@@ -158,7 +158,7 @@ impl<S: System> World<S> {
             ScheduledEvent::DeliverRequest(request_slot) => self.on_request(request_slot),
             ScheduledEvent::TimelineAction(action_index) => self.run_timeline_action(action_index),
             ScheduledEvent::ActionFollowUp(follow_up_index) => self.run_follow_up(follow_up_index),
-            ScheduledEvent::InjectRandomFault(rule_index) => self.inject_chaos(rule_index),
+            ScheduledEvent::InjectRandomFault(rule_index) => self.inject_random_fault(rule_index),
             ScheduledEvent::PhaseEnd => self.on_phase_timer(),
             ScheduledEvent::DeliverResponse(response_slot) => self.on_response(response_slot),
             ScheduledEvent::ClientTimeout(session) => self.environment.handle_client_timeout(session),
@@ -168,23 +168,25 @@ impl<S: System> World<S> {
 
     fn deliver_unless_clogged(&mut self, message_slot: u32) {
         // A clog (a fault that holds back a link's messages) also holds messages already in flight.
-        if self.environment.interceptor.has_no_clogs() || !self.environment.hold_if_link_clogged(message_slot)
+        if self.environment.interceptor.has_no_link_stalls()
+            || !self.environment.hold_if_link_clogged(message_slot)
         {
-            self.deliver_now(message_slot);
+            self.deliver_ignoring_clog(message_slot);
         }
     }
 
     /// Delivers a message, even if a clog is holding back the other messages on its link.
     #[inline(always)]
-    pub(crate) fn deliver_now(&mut self, message_slot: u32) {
+    pub(crate) fn deliver_ignoring_clog(&mut self, message_slot: u32) {
         let environment = &mut self.environment;
         let Envelope { from, to, is_duplicate, sequence, .. } = environment.messages[message_slot];
         // Check the link again on arrival, because a partition or crash may have happened since the send.
         if environment.is_undeliverable(message_slot) || !environment.processes[to.slot()].is_up {
             return environment.drop_undeliverable(message_slot);
         }
-        // On an in-order connection, `arrives_in_order` has requeued or held a message that came too early.
-        if environment.connections.are_enabled() && !environment.arrives_in_order(message_slot) {
+        // On a TCP-like connection, a message must not overtake earlier ones. `accept_or_postpone` requeues or
+        // holds such a message.
+        if environment.connections.are_enabled() && !environment.accept_or_postpone(message_slot) {
             return;
         }
         if environment.network.record_arrival(from, to, sequence) {
@@ -198,7 +200,7 @@ impl<S: System> World<S> {
 
     fn on_timer(&mut self, node: NodeId, timer: TimerId) {
         let now = self.environment.now;
-        match self.environment.processes[node.slot()].timer_state_mut(timer).on_queue_event(now) {
+        match self.environment.processes[node.slot()].timer_state_mut(timer).on_event_popped(now) {
             TimerStatus::Expired => self.receive(node, InboxEvent::Timer(timer, now)),
             TimerStatus::Postponed(time) => {
                 // Resetting a timer to a later deadline does not queue a new event, so queue one now.
@@ -232,7 +234,7 @@ impl<S: System> World<S> {
             cause_step: completed_sync.requested_in_step,
             ..RecordDetail::default()
         };
-        self.environment.record(node, RecordKind::Synced, detail);
+        self.environment.trace_node_event(node, RecordKind::Synced, detail);
         self.environment.make_durable(node, completed_sync.record_count);
         // An asynchronous sync completes with a `Durable` event. A blocking sync resumes the blocked step.
         match completed_sync.sync_token {
@@ -297,12 +299,12 @@ impl<S: System> World<S> {
     #[inline(always)]
     pub(crate) fn drain_inbox(&mut self, node: NodeId) {
         if !self.environment.processes[node.slot()].inbox.is_empty() {
-            self.drain_inbox_slow(node);
+            self.drain_nonempty_inbox(node);
         }
     }
 
     #[inline(never)]
-    fn drain_inbox_slow(&mut self, node: NodeId) {
+    fn drain_nonempty_inbox(&mut self, node: NodeId) {
         // Check readiness before every event, because any step may block, halt or crash the process.
         while self.environment.processes[node.slot()].is_ready() {
             let Some(input) = self.environment.processes[node.slot()].inbox.pop() else { return };
@@ -319,7 +321,7 @@ impl<S: System> World<S> {
             return;
         }
         process.is_blocked_on_sync = false;
-        self.environment.changed_predicate_inputs |= StateDependencies::TERMS_AND_LOGS;
+        self.environment.changed_condition_inputs |= StateDependencies::TERMS_AND_LOGS;
         self.current_node = node;
         loop {
             let process = &mut self.environment.processes[node.slot()];
@@ -391,7 +393,7 @@ impl<S: System> World<S> {
                 Event::Message { from, message: &**message }
             }
             InboxEvent::Timer(timer, _) => {
-                environment.record_timer(at, timer);
+                environment.record_timer_fired(at, timer);
                 if self.step_down_monitor.is_tracking(at.node) {
                     self.step_down_monitor.on_timer(at);
                 }
@@ -407,12 +409,12 @@ impl<S: System> World<S> {
                     }
                 }
             }
-            InboxEvent::Connected(peer) => return self.call_reconnected(at, peer),
-            InboxEvent::TransferLeadership(to) => return self.call_transfer(at, to),
-            InboxEvent::ChangeMembership(command) => return self.call_change_members(at, command),
-            InboxEvent::TakeSnapshot => return self.call_take_snapshot(at),
+            InboxEvent::Connected(peer) => return self.notify_reconnected(at, peer),
+            InboxEvent::TransferLeadership(to) => return self.deliver_transfer_request(at, to),
+            InboxEvent::ChangeMembership(command) => return self.deliver_membership_request(at, command),
+            InboxEvent::TakeSnapshot => return self.deliver_snapshot_request(at),
             InboxEvent::Request(Request { command, read_only, .. }) => {
-                environment.record_request(at, command);
+                environment.record_client_request(at, command);
                 let observation = &environment.observations[at.node.slot()];
                 // Track the read, so that the recovery phase can retry at a node that never responds.
                 if read_only {
@@ -454,7 +456,7 @@ impl<S: System> World<S> {
         self.call_replica(node, |replica, effects| replica.handle(request, effects));
         // If the node forwards or rejects any request, the liveness check expects it to handle reads too.
         if count_in_flight(&self.environment) > in_flight_before {
-            self.environment.clients.read_tracker.mark_follower_responds(node);
+            self.environment.clients.read_tracker.expect_read_responses(node);
         }
     }
 
@@ -487,7 +489,7 @@ impl<S: System> World<S> {
         if should_crash {
             self.crash(node);
             self.after_event();
-        } else if process.disk_failed && !process.handles_disk_failure {
+        } else if process.disk_failed_in_step && !process.is_handling_disk_failure {
             // Deliver the disk failure, unless the node was already handling one, which could loop forever.
             self.deliver_disk_failure(node);
         } else if !process.is_blocked_on_sync {
@@ -508,7 +510,7 @@ impl<S: System> World<S> {
         let environment = &mut self.environment;
         let process = &mut environment.processes[node.slot()];
         let at = At { time: environment.now, step: process.current_step, node };
-        process.disk_failed = false;
+        process.disk_failed_in_step = false;
         let is_first_step = std::mem::take(&mut process.is_starting);
         // Start the election timer only after the step, because the random timeout depends on the node's
         // final term and role.
@@ -526,7 +528,7 @@ impl<S: System> World<S> {
         // Without membership changes, there is no need to scan committed entries for configurations.
         if self.membership.initial_members.is_some() {
             self.membership.record_reported_config(node, replica.membership());
-            if self.membership.committed_configs.read_newly_committed(
+            if self.membership.committed_configs.scan_committed_entries(
                 replica,
                 &observation,
                 &environment.processes,
@@ -534,7 +536,7 @@ impl<S: System> World<S> {
                 self.admin_requests.on_config_committed(self.membership.committed_configs.members());
             }
         }
-        let role_or_term_changed = environment.record_observation(node, &observation);
+        let role_or_term_changed = environment.record_node_state(node, &observation);
         // Most steps skip this block. The non-short-circuiting `|` makes that a single branch.
         if role_or_term_changed | self.step_down_monitor.is_tracking(node) {
             if role_or_term_changed && observation.role == Role::Leader {

@@ -98,7 +98,7 @@ fn truncate_and_indent(message: &str) -> String {
 impl<S: System> World<S> {
     /// Converts a node's panic into a violation. A panic that no node caused is propagated.
     #[cold]
-    pub(crate) fn panic_finding(&mut self, payload: Box<dyn Any + Send>) -> Finding {
+    pub(crate) fn panic_to_violation(&mut self, payload: Box<dyn Any + Send>) -> Finding {
         // Describe the panic first, because reading the replicas below may cause another panic.
         let description =
             match (payload.downcast_ref::<ExternalSystemFailure>(), payload.downcast_ref::<String>()) {

@@ -23,25 +23,25 @@ impl<S: System> World<S> {
     }
 
     /// Notifies the node that its connection to `peer` is re-established.
-    pub(crate) fn call_reconnected(&mut self, at: At, peer: NodeId) {
-        self.environment.record_connected(at, peer);
+    pub(crate) fn notify_reconnected(&mut self, at: At, peer: NodeId) {
+        self.environment.record_reconnection(at, peer);
         self.call_replica(at.node, |replica, effects| replica.reconnected(peer, effects));
     }
 
     /// Delivers a leadership transfer request.
-    pub(crate) fn call_transfer(&mut self, at: At, to: NodeId) {
+    pub(crate) fn deliver_transfer_request(&mut self, at: At, to: NodeId) {
         self.environment.record_transfer_request(at, to);
         self.call_replica(at.node, |replica, effects| replica.transfer(to, effects));
     }
 
     /// Delivers a snapshot request.
-    pub(crate) fn call_take_snapshot(&mut self, at: At) {
+    pub(crate) fn deliver_snapshot_request(&mut self, at: At) {
         self.environment.record_snapshot_request(at);
         self.call_replica(at.node, |replica, effects| replica.take_snapshot(effects));
     }
 
     /// Delivers a membership change request, with the target membership encoded in `command`.
-    pub(crate) fn call_change_members(&mut self, at: At, command: Command) {
+    pub(crate) fn deliver_membership_request(&mut self, at: At, command: Command) {
         self.environment.record_membership_request(at, command);
         let target_members = Membership::from_command(command).unwrap_or_default();
         self.call_replica(at.node, |replica, effects| replica.change_members(target_members, effects));

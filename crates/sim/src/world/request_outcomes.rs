@@ -1,5 +1,5 @@
-//! Tracks the outcome of each admin request. Success is determined from elections and the committed
-//! log, not from what nodes report. Only refusals and aborts are taken from the nodes' reports.
+//! Tracks the outcome of each leadership transfer, membership change and disk replacement. Success is
+//! determined from elections and the committed log. Only refusals and aborts come from nodes' reports.
 
 use crate::record::admin_requests::AdminCounts;
 use whitewater_check::membership::Membership;
@@ -21,7 +21,7 @@ pub(crate) struct TransferRequest {
 pub(crate) struct MembershipChangeRequest {
     pub change: MembershipChange,
     /// Whether the simulator resends the request until the membership change commits.
-    pub is_retried: bool,
+    pub retries_until_commit: bool,
     /// The term of the last leader that received the request.
     pub last_leader_term: Option<Term>,
     /// A bitmask of the nodes that received the request's first attempt and have not refused the
@@ -81,8 +81,8 @@ impl DiskReplacement {
     }
 }
 
-/// The scenario's admin requests, in the order in which they were first sent. Retries and liveness
-/// probes are not recorded.
+/// The scenario's admin requests, in the order in which they were first sent. Retries, including those
+/// that the liveness check sends, are not recorded.
 #[derive(Debug, Default)]
 pub(crate) struct AdminRequestLog {
     pub transfers: Vec<TransferRequest>,
@@ -96,9 +96,9 @@ pub(crate) struct AdminRequestLog {
     /// The target and term of the last leadership transfer from a leader to a live voter. `None` if
     /// that transfer has completed.
     pub unfinished_transfer: Option<(NodeId, Term)>,
-    /// Whether a liveness probe has already retried a membership change in this run.
+    /// Whether the liveness check has already retried an unfinished membership change in this run.
     pub has_probed_membership_change: bool,
-    /// The response counters as of the last time that responses were matched to requests.
+    /// The run's counts of refused and aborted requests when `match_responses_to_requests` last ran.
     last_seen_counts: AdminCounts,
 }
 
@@ -118,7 +118,7 @@ impl AdminRequestLog {
     /// because a node may refuse a retry while the change is in progress.
     pub(crate) fn record_change_sent(&mut self, node: NodeId, change_id: usize) {
         let request = &mut self.membership_changes[change_id];
-        if request.is_retried && request.last_leader_term.is_some() {
+        if request.retries_until_commit && request.last_leader_term.is_some() {
             // The node's next refusal answers this retry, so it must not count against any first attempt.
             self.membership_changes.iter_mut().for_each(|request| request.nodes_yet_to_refuse &= !node.bit());
         } else {
@@ -175,7 +175,7 @@ impl AdminRequestLog {
         self.finalize_transfers();
     }
 
-    /// Finalizes the transfers requested so far, so that later elections do not complete them.
+    /// Stops waiting for the transfers requested so far, so that later elections do not complete them.
     pub(crate) fn finalize_transfers(&mut self) {
         self.finalized_transfer_count = self.transfers.len();
     }
@@ -211,7 +211,8 @@ impl AdminRequestLog {
         self.membership_changes.iter().rev().enumerate().filter_map(move |(newer_request_count, request)| {
             // A request that is sent only once may be superseded by a later one, so it counts only if it is
             // last.
-            let needs_retry = !request.completed && (request.is_retried || newer_request_count == 0);
+            let needs_retry =
+                !request.completed && (request.retries_until_commit || newer_request_count == 0);
             (needs_retry && request.last_leader_term >= Some(min_term) && !self.has_probed_membership_change)
                 .then_some(request)
         })

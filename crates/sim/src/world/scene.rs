@@ -76,7 +76,7 @@ pub trait ClusterState {
     /// Virtual time in nanoseconds.
     fn time(&self) -> Nanos;
 
-    /// How many nodes there are.
+    /// The number of nodes in the cluster, including those that are down.
     fn nodes(&self) -> u8;
 
     /// A node's Raft state (role, term and log indexes) after its last step. Returns the default value
@@ -127,7 +127,7 @@ pub trait ClusterState {
     /// Returns true if messages from one node reach another now.
     fn reaches(&self, from: NodeId, to: NodeId) -> bool;
 
-    /// Returns true if a predicate holds now.
+    /// Returns true if a condition on the cluster's state, such as `term == 1`, is true now.
     fn holds(&self, predicate: &Predicate) -> bool;
 
     /// Like [`ClusterState::holds`], but accepts any scenario condition. The default implementation
@@ -321,12 +321,11 @@ impl<R: Replica> ClusterState for LiveClusterView<'_, R> {
 
     fn snapshot_metadata(&self, node: NodeId) -> &[u8] {
         let snapshot = self.environment.processes[node.slot()].disk.snapshot();
-        // Without a snapshot, the state handle has its default value, which may refer to another node's
-        // snapshot.
+        // Without a snapshot, `snapshot.state` is a default ID that may refer to another node's snapshot.
         if snapshot.last_index == 0 {
             &[]
         } else {
-            self.environment.state_machines.attached_bytes(snapshot.state)
+            self.environment.state_machines.snapshot_metadata(snapshot.state)
         }
     }
 
@@ -373,8 +372,8 @@ impl<R: Replica> LiveClusterView<'_, R> {
     /// checks disabled, the bound is based on the log on disk.
     fn max_plausible_last_index(&self, node: NodeId, snapshot_index: Index) -> Index {
         let Environment { checks_enabled, checks, processes, .. } = self.environment;
-        let Process { is_blocked_on_sync: blocked, disk, .. } = &processes[node.slot()];
-        match (checks_enabled, blocked) {
+        let Process { is_blocked_on_sync, disk, .. } = &processes[node.slot()];
+        match (checks_enabled, is_blocked_on_sync) {
             (true, false) => checks.tracked_last_index(node),
             (true, true) => checks.tracked_last_index(node).saturating_add(MAX_ENTRIES_PER_STEP),
             (false, _) => snapshot_index.saturating_add(disk.log().len() as u64 + MAX_ENTRIES_PER_STEP),

@@ -15,7 +15,7 @@ use whitewater_scenario::predicate::StateDependencies;
 impl<S: System> World<S> {
     /// Starts every node, and schedules the plan's timeline actions, random faults and client requests.
     pub(crate) fn start(&mut self) {
-        self.preload_disks();
+        self.write_initial_states();
         // Mark all processes as up before starting any, so that no first step sees other nodes as down.
         self.environment.processes.iter_mut().for_each(|process| process.is_up = true);
         for node in self.nodes() {
@@ -24,7 +24,7 @@ impl<S: System> World<S> {
         for (action_index, time) in self.timeline.fixed_time_actions(&self.plan) {
             self.environment.schedule(time, ScheduledEvent::TimelineAction(action_index));
         }
-        self.schedule_chaos();
+        self.schedule_random_faults();
         for client in 0..self.environment.clients.count() {
             let first_request_delay = self.environment.clients.first_request_delay(client);
             self.environment.schedule(first_request_delay, ScheduledEvent::NextClientRequest(client));
@@ -34,14 +34,15 @@ impl<S: System> World<S> {
     }
 
     /// Writes the scenario's initial term and log to the disk of each node that has an initial state.
-    fn preload_disks(&mut self) {
+    fn write_initial_states(&mut self) {
         for node in self.nodes() {
             let applies_to_node = |initial_state: &&InitialState| initial_state.nodes & node.bit() != 0;
             // If several initial states name the node, the last one wins.
             let Some(initial_state) = self.plan.stored.iter().rfind(applies_to_node) else { continue };
             let at = self.environment.current_step_of(node);
-            let entries =
-                self.environment.processes[node.slot()].disk.preload(initial_state.term, &initial_state.log);
+            let entries = self.environment.processes[node.slot()]
+                .disk
+                .set_initial_state(initial_state.term, &initial_state.log);
             // Tell the checker that the initial state is durable, since no step wrote or synced that state.
             if self.environment.checks_enabled {
                 let suffix = (!entries.is_empty()).then_some((1, entries));
@@ -56,7 +57,7 @@ impl<S: System> World<S> {
         // Do not start a node with a corrupt disk, which may have lost a vote or an acknowledged entry.
         if process.disk.is_corrupted {
             process.is_up = false;
-            return self.environment.record(node, RecordKind::DidNotStart, RecordDetail::default());
+            return self.environment.trace_node_event(node, RecordKind::DidNotStart, RecordDetail::default());
         }
         (process.is_up, process.is_starting) = (true, true);
         process.incarnation += 1;
@@ -86,16 +87,16 @@ impl<S: System> World<S> {
         self.environment.digest.add_words(start_state.hard_state.term, last_index);
         let (term, snapshot_index) = (start_state.hard_state.term, start_state.snapshot.last_index);
         let detail = RecordDetail { term, a: last_index, b: snapshot_index, ..RecordDetail::default() };
-        self.environment.record(node, RecordKind::Started, detail);
+        self.environment.trace_node_event(node, RecordKind::Started, detail);
         if self.environment.trace_contents.is_enabled() {
-            self.environment.record_written_content(Some(start_state.hard_state), None);
+            self.environment.trace_written_data(Some(start_state.hard_state), None);
         }
         self.environment.log_recovered_metadata(node);
         self.is_in_system_code = true;
         let effects = &mut Effects::new(&mut self.environment, &mut self.payloads, node);
         let replica = self.systems.for_node(node).start(start_state, effects);
         self.is_in_system_code = false;
-        self.environment.changed_predicate_inputs = StateDependencies::ALL;
+        self.environment.changed_condition_inputs = StateDependencies::ALL;
         self.environment.processes[node.slot()].disk.return_log(log);
         // A system with CheckQuorum may ignore candidates while it hears from a leader (thesis §4.2.3).
         if replica.leads_unheard().is_some() {

@@ -76,7 +76,7 @@ impl<S: System> NodeSystems<S> {
             && let Some(timeout_action) = timeline_actions(plan)
                 .find(|timeline_entry| matches!(timeline_entry.action, Action::Timeout(_)))
         {
-            return Err(unforceable_timer_error(
+            return Err(cannot_force_timeout_error(
                 plan,
                 &format!("timeline action {}", timeout_action.index + 1),
             ));
@@ -103,7 +103,7 @@ impl<S: System> NodeSystems<S> {
 
 /// Builds the error for a system whose election timeout cannot be forced. `required_by` names the
 /// action or command that needs a forced timeout.
-pub(crate) fn unforceable_timer_error(plan: &Plan, required_by: &str) -> Unsupported {
+pub(crate) fn cannot_force_timeout_error(plan: &Plan, required_by: &str) -> Unsupported {
     Unsupported(format!(
         "`timeout` has no effect on {}, whose election timer is unforceable (required by {required_by}); handle the \
          election timer event and declare the timer as `own`",

@@ -121,7 +121,7 @@ fn plan_with_actions(actions: &[(u64, Action)]) -> Plan {
 }
 
 const TRANSFER_DONE: AdminEvent = AdminEvent::TransferEnded(Transferred::Done);
-const TRANSFER_GAVE_UP: AdminEvent = AdminEvent::TransferEnded(Transferred::GaveUp);
+const TRANSFER_ABORTED: AdminEvent = AdminEvent::TransferEnded(Transferred::GaveUp);
 const TRANSFER_REFUSED: AdminEvent = AdminEvent::TransferEnded(Transferred::Refused);
 
 #[test]
@@ -148,7 +148,7 @@ fn transfer_request_is_handled_only_while_its_node_is_running() {
         (45, transfer_action(NODE_2, NODE_3)),
     ];
     let (_, transfer_counts, admin_events) = run_transfers(plan_with_actions(&actions));
-    assert_eq!(admin_events, [(40, 0, 1, AdminEvent::TransferAsked), (90, 0, 1, TRANSFER_GAVE_UP)]);
+    assert_eq!(admin_events, [(40, 0, 1, AdminEvent::TransferAsked), (90, 0, 1, TRANSFER_ABORTED)]);
     assert_eq!(transfer_counts, AdminOutcomes { asked: 1, done: 0, gave_up: 1, refused: 0 });
 }
 
@@ -177,10 +177,10 @@ fn leadership_transfer_waits_until_a_node_matches_its_target_role() {
     let transfer_to_crashed = transfer_action(NODE_1, Target::Crashed);
     let (_, _, admin_events) =
         run_transfers(plan_with_actions(&[(50, transfer_to_crashed), (70, Action::Crash(NODE_3))]));
-    assert_eq!(admin_events, [(70, 0, 2, AdminEvent::TransferAsked), (120, 0, 2, TRANSFER_GAVE_UP)]);
+    assert_eq!(admin_events, [(70, 0, 2, AdminEvent::TransferAsked), (120, 0, 2, TRANSFER_ABORTED)]);
 }
 
-fn chaos_plan() -> Plan {
+fn random_transfers_plan() -> Plan {
     let transfer_choice =
         FaultChoice { weight: 1, act: transfer_action(Target::Random, Target::Random), lasts: None };
     let trigger = ChaosTrigger::Every(Distribution::constant(30 * MS));
@@ -189,13 +189,13 @@ fn chaos_plan() -> Plan {
 
 #[test]
 fn random_leadership_transfers_replay_identically_from_recorded_actions() {
-    let (verdict, transfer_counts, admin_events) = run_transfers(chaos_plan());
+    let (verdict, transfer_counts, admin_events) = run_transfers(random_transfers_plan());
     assert!(transfer_counts.asked >= 10 && transfer_counts.refused > 5, "{transfer_counts:?}");
     let request_count =
         admin_events.iter().filter(|(.., event)| *event == AdminEvent::TransferAsked).count() as u64;
     assert_eq!((transfer_counts.asked, verdict.faults), (request_count, 0));
     let action_log = verdict.story.expect("it was asked for");
-    let replay_plan = Plan { timeline: action_log.acts, chaos: Vec::new(), ..chaos_plan() };
+    let replay_plan = Plan { timeline: action_log.acts, chaos: Vec::new(), ..random_transfers_plan() };
     assert_eq!(run_transfers(replay_plan).2, admin_events);
 }
 
@@ -219,7 +219,7 @@ fn plan_with_an_unsupported_admin_request_is_rejected() {
         |required_by| Some(format!("probe does not support leadership transfer (required by {required_by})"));
     let actions = [(1, Action::Heal), (2, transfer_action(NODE_1, NODE_2))];
     assert_eq!(rejection_reason(&plan_with_actions(&actions)), expected_error("timeline action 2"));
-    assert_eq!(rejection_reason(&chaos_plan()), expected_error("`chaos`"));
+    assert_eq!(rejection_reason(&random_transfers_plan()), expected_error("`chaos`"));
     assert_eq!(rejection_reason(&plan_with_actions(&actions[..1])), None);
     let snapshot_plan = plan_with_actions(&[(1, Action::Administer(NODE_1, AdminRequest::Snapshot))]);
     let reason = "probe does not support on-demand snapshots (required by timeline action 1)";

@@ -1,6 +1,6 @@
 //! Tests of the effects that apply log entries to the state machine.
 
-use crate::{MS, NODE_1, NodeScript, ScriptedNode, record_times, run_script};
+use crate::{MS, NODE_1, NodeScript, ScriptedNode, run_script, trace_times_ms};
 use whitewater_check::property::Property;
 use whitewater_check::types::{Command, Index, NodeId};
 use whitewater_scenario::plan::{Action, Target};
@@ -11,7 +11,7 @@ use whitewater_sim::trace::RecordKind;
 /// The number of log entries that each node writes and then applies.
 const ENTRIES_TO_APPLY: Index = 5;
 
-/// A faulty script: applies log index 2 without first applying log index 1.
+/// A deliberately buggy node: applies log index 2 without first applying log index 1.
 pub(super) fn applies_with_gap(
     node: &mut ScriptedNode,
     event: Option<Event<'_, u64>>,
@@ -30,7 +30,7 @@ fn skipping_a_log_index_when_applying_violates_state_machine_safety() {
 
 /// Writes and syncs the node's log at startup, which takes 5 ms. Returns true when the node should
 /// apply the log: 20 ms later on n1, 40 ms later on n2, and on n3 after 60 ms and another 5 ms sync.
-fn prepare_log_for_apply(
+fn write_log_then_wait(
     node: &mut ScriptedNode,
     event: Option<&Event<'_, u64>>,
     effects: &mut Effects<'_, ScriptedNode>,
@@ -58,7 +58,7 @@ pub(super) fn applies_entries_one_by_one(
     event: Option<Event<'_, u64>>,
     effects: &mut Effects<'_, ScriptedNode>,
 ) {
-    if prepare_log_for_apply(node, event.as_ref(), effects) {
+    if write_log_then_wait(node, event.as_ref(), effects) {
         (1..=ENTRIES_TO_APPLY).for_each(|index| effects.apply(index, None));
     }
 }
@@ -68,7 +68,7 @@ pub(super) fn applies_entries_in_one_batch(
     event: Option<Event<'_, u64>>,
     effects: &mut Effects<'_, ScriptedNode>,
 ) {
-    if prepare_log_for_apply(node, event.as_ref(), effects) {
+    if write_log_then_wait(node, event.as_ref(), effects) {
         effects.apply_all(1, (1..=ENTRIES_TO_APPLY).map(|_| None));
     }
 }
@@ -91,12 +91,12 @@ fn applying_entries_in_a_batch_equals_applying_them_one_by_one() {
         assert_eq!(one_by_one_run.digest, batched_run.digest, "{actions:?}");
         for (node, applied_count) in (0..3).zip(applied_counts) {
             assert_eq!(
-                record_times(&batched_run, node, RecordKind::Applied).len(),
+                trace_times_ms(&batched_run, node, RecordKind::Applied).len(),
                 applied_count,
                 "n{} of {actions:?}",
                 node + 1
             );
         }
-        assert_eq!(record_times(&batched_run, 1, RecordKind::Applied).first(), Some(&45));
+        assert_eq!(trace_times_ms(&batched_run, 1, RecordKind::Applied).first(), Some(&45));
     }
 }

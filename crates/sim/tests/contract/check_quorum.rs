@@ -24,7 +24,7 @@ const NEVER_STEPS_DOWN_AND_SYNCS: u64 = 1_001;
 /// n1 is leader, and n2 sends n1 a message every 20 ms. n1 checks its clock every 20 ms, and steps
 /// down after receiving nothing for as many milliseconds as the "case" option specifies.
 #[inline(never)]
-pub(super) fn leads_until_timeout(
+pub(super) fn steps_down_after_silence(
     node: &mut ScriptedNode,
     event: Option<Event<'_, u64>>,
     effects: &mut Effects<'_, ScriptedNode>,
@@ -60,8 +60,10 @@ pub(super) fn leads_until_timeout(
 fn run_isolated_leader(step_down_after_ms: u64, actions: &[(u64, Action)]) -> Verdict {
     let isolate_leader = (55, Action::Isolate(NODE_1, Direction::Both), None);
     let actions = actions.iter().map(|(time_ms, action)| (*time_ms, action.clone(), None));
-    let mut plan =
-        script_plan(leads_until_timeout, &[isolate_leader].into_iter().chain(actions).collect::<Vec<_>>());
+    let mut plan = script_plan(
+        steps_down_after_silence,
+        &[isolate_leader].into_iter().chain(actions).collect::<Vec<_>>(),
+    );
     plan.system.options.insert("case".to_owned(), step_down_after_ms);
     plan.clients.clear();
     Simulation::<ScriptedSystem>::new()

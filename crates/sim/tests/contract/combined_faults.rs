@@ -2,7 +2,7 @@
 //! `cut_quorum` (cut a node off from a quorum) and `quiet` (suspend random faults).
 
 use crate::traffic::leads_and_sends;
-use crate::{MS, RECEIVED_RECORD, ScriptedSystem, record_times, script_plan};
+use crate::{MS, RECEIVED_RECORD, ScriptedSystem, script_plan, trace_times_ms};
 use whitewater_check::observe::Kind;
 use whitewater_scenario::plan::{Action, Plan, TrafficAction};
 use whitewater_scenario::scenario::Scenario;
@@ -30,8 +30,8 @@ fn late_message_fault_delays_one_message_and_drops_its_retries() {
     let verdict = run_with_action_log(plan_from_json_fields(
         r#""timeline": [{"at": "50ms", "do": {"straggle": {"to": "n2", "takes": "75ms"}}, "for": "100ms"}]"#,
     ));
-    assert_eq!(record_times(&verdict, 1, RECEIVED_RECORD)[..4], [30, 50, 135, 170]);
-    assert_eq!(record_times(&verdict, 0, RecordKind::Dropped(Kind::Other)), [80, 100, 120, 140]);
+    assert_eq!(trace_times_ms(&verdict, 1, RECEIVED_RECORD)[..4], [30, 50, 135, 170]);
+    assert_eq!(trace_times_ms(&verdict, 0, RecordKind::Dropped(Kind::Other)), [80, 100, 120, 140]);
 }
 
 #[test]
@@ -52,7 +52,7 @@ fn cutting_the_leader_off_from_a_quorum_is_recorded_as_a_partition() {
     let verdict = run_with_action_log(plan_from_json_fields(
         r#""timeline": [{"at": "55ms", "do": {"cut_quorum": {"node": "leader"}}, "for": "100ms"}]"#,
     ));
-    assert_eq!(record_times(&verdict, 1, RECEIVED_RECORD)[..3], [30, 50, 170]);
+    assert_eq!(trace_times_ms(&verdict, 1, RECEIVED_RECORD)[..3], [30, 50, 170]);
     assert_eq!(verdict.story.unwrap().acts[0].act, Action::Partition(vec![0b110]));
 }
 
@@ -63,6 +63,6 @@ fn quiet_period_suspends_random_faults_but_not_client_requests() {
             {"every": "90ms", "pick": [{"do": {"crash": {"node": "n3"}}, "for": "1ms"}]},
             {"every": "90ms", "pick": [{"do": {"request": {"node": "n2"}}}]}]"#,
     ));
-    assert_eq!(record_times(&verdict, 2, RecordKind::Crashed), [90, 360]);
-    assert_eq!(record_times(&verdict, 1, RecordKind::Requested), [90, 180, 270, 360]);
+    assert_eq!(trace_times_ms(&verdict, 2, RecordKind::Crashed), [90, 360]);
+    assert_eq!(trace_times_ms(&verdict, 1, RecordKind::Requested), [90, 180, 270, 360]);
 }

@@ -44,14 +44,14 @@ const EXPLORATION_BOUNDS: Bounds =
 
 /// Counts the cluster states that the explorer can reach, by depth-first search.
 fn count_reachable_states(explorer: &mut dyn Explorer) -> Result<usize, String> {
-    let (mut visited_states, mut pending_paths) =
+    let (mut visited_states, mut paths_to_explore) =
         (BTreeSet::from([explorer.fingerprint()]), vec![Vec::<Choice>::new()]);
-    while let Some(path) = pending_paths.pop() {
+    while let Some(path) = paths_to_explore.pop() {
         explorer.go(0, &path);
         explorer.judge().map_err(|explore_error| explore_error.0)?;
         let mut visit_successor = |choice, fingerprint| {
             if visited_states.insert(fingerprint) {
-                pending_paths.push([&path[..], &[choice]].concat());
+                paths_to_explore.push([&path[..], &[choice]].concat());
             }
         };
         explorer.look_ahead(&mut visit_successor).map_err(|explore_error| explore_error.0)?;
@@ -86,10 +86,10 @@ fn reference_state_count() -> usize {
             .iter()
             .enumerate()
             .map(|(position, (to, message_text))| (*to, format!("({message_text})"), Some(position)));
-        for (node, event, delivered_position) in timeout_events.chain(arrival_events) {
+        for (node, event, delivered_message_index) in timeout_events.chain(arrival_events) {
             let (mut node_histories, mut in_flight) = (node_histories.clone(), in_flight.clone());
             node_histories[node] += &event;
-            delivered_position.map(|position| in_flight.remove(position));
+            delivered_message_index.map(|position| in_flight.remove(position));
             let payload = if event == "t" { Some(1) } else { event.ends_with("1)").then_some(2) };
             in_flight.extend(payload.map(|payload| {
                 ((node + 1) % 3, format!("{node}{}{payload}", node_histories[node].replace('t', "T")))

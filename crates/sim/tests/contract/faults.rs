@@ -3,7 +3,7 @@
 
 use crate::{
     MS, NODE_1, NodeScript, RECEIVED_RECORD, SENT_RECORD, ScriptedNode, ScriptedSystem, does_nothing,
-    node_records, record_times, run_script, run_with_durations, script_plan, sync_then_send,
+    node_records, run_script, run_with_durations, script_plan, sync_then_send, trace_times_ms,
 };
 use whitewater_check::property::Property;
 use whitewater_check::types::{Entry, NodeId};
@@ -53,36 +53,36 @@ pub(super) fn ignores_disk_failures(
 #[test]
 fn node_halted_by_a_disk_failure_restarts_when_the_disk_recovers() {
     let verdict = run_with_fault(syncs_and_sends, 50, Action::FailDisk(NODE_1), 100);
-    assert_eq!(record_times(&verdict, 0, SENT_RECORD)[..2], [25, 45]);
+    assert_eq!(trace_times_ms(&verdict, 0, SENT_RECORD)[..2], [25, 45]);
     assert_eq!(
-        (record_times(&verdict, 0, RecordKind::Failed), record_times(&verdict, 0, RecordKind::Halted)),
+        (trace_times_ms(&verdict, 0, RecordKind::Failed), trace_times_ms(&verdict, 0, RecordKind::Halted)),
         (vec![60], vec![60])
     );
     assert_eq!(
-        record_times(&verdict, 0, RecordKind::Started),
+        trace_times_ms(&verdict, 0, RecordKind::Started),
         [0, 150],
         "it is started when its disk works again"
     );
-    assert_eq!(record_times(&verdict, 0, SENT_RECORD)[2], 175);
+    assert_eq!(trace_times_ms(&verdict, 0, SENT_RECORD)[2], 175);
 }
 
 #[test]
-fn effects_after_a_failed_write_are_dropped() {
+fn rest_of_a_step_is_dropped_after_a_failed_write() {
     let verdict = run_with_fault(ignores_disk_failures, 50, Action::FailDisk(NODE_1), 100);
-    assert_eq!(record_times(&verdict, 0, SENT_RECORD)[..3], [25, 45, 165]);
+    assert_eq!(trace_times_ms(&verdict, 0, SENT_RECORD)[..3], [25, 45, 165]);
     // n1 sees the first disk failure at 60 ms and sets no timer in response. The timer that n1 set
     // before the failed write still fires, so n1 keeps retrying every 20 ms.
-    assert_eq!(record_times(&verdict, 0, RecordKind::Failed), [60, 80, 100, 120, 140]);
+    assert_eq!(trace_times_ms(&verdict, 0, RecordKind::Failed), [60, 80, 100, 120, 140]);
 }
 
 #[test]
 fn in_flight_sync_fails_when_the_disk_fails() {
     let verdict = run_with_fault(syncs_and_sends, 42, Action::FailDisk(NODE_1), 100);
     assert_eq!(
-        (record_times(&verdict, 0, SENT_RECORD)[0], record_times(&verdict, 0, RecordKind::Failed)),
+        (trace_times_ms(&verdict, 0, SENT_RECORD)[0], trace_times_ms(&verdict, 0, RecordKind::Failed)),
         (25, vec![45])
     );
-    assert!(record_times(&verdict, 0, RecordKind::Synced).iter().all(|&time_ms| time_ms != 45));
+    assert!(trace_times_ms(&verdict, 0, RecordKind::Synced).iter().all(|&time_ms| time_ms != 45));
 }
 
 #[test]
@@ -95,14 +95,14 @@ fn each_restart_on_a_failed_disk_gets_its_own_error() {
         (100, Action::Restart(NODE_1), None),
     ];
     let verdict = run_with_durations(&mut Simulation::new(), sync_then_send, &actions);
-    assert_eq!(record_times(&verdict, 0, RecordKind::Failed), [80, 100]);
+    assert_eq!(trace_times_ms(&verdict, 0, RecordKind::Failed), [80, 100]);
 }
 
 #[test]
 fn full_disk_rejects_writes_but_completes_pending_syncs() {
     let verdict = run_with_fault(syncs_and_sends, 42, Action::FillDisk(NODE_1), 100);
-    assert_eq!(record_times(&verdict, 0, SENT_RECORD)[..2], [25, 45]);
-    assert_eq!(record_times(&verdict, 0, RecordKind::Failed), [60]);
+    assert_eq!(trace_times_ms(&verdict, 0, SENT_RECORD)[..2], [25, 45]);
+    assert_eq!(trace_times_ms(&verdict, 0, RecordKind::Failed), [60]);
 }
 
 #[test]
@@ -110,9 +110,9 @@ fn stalled_disk_delays_syncs_until_it_recovers() {
     let verdict = run_with_fault(syncs_and_sends, 42, Action::StallDisk(NODE_1), 100);
     // n1 was blocked on the stalled sync, so its timer event waited in its inbox. n1 handles the event
     // when the disk recovers at 142 ms, and completes another write and sync at 147 ms.
-    assert_eq!(record_times(&verdict, 0, SENT_RECORD)[..3], [25, 142, 147]);
+    assert_eq!(trace_times_ms(&verdict, 0, SENT_RECORD)[..3], [25, 142, 147]);
     let state_change_times = [DiskState::Stalled, DiskState::Works]
-        .map(|disk_state| record_times(&verdict, 0, RecordKind::Disk(disk_state)));
+        .map(|disk_state| trace_times_ms(&verdict, 0, RecordKind::Disk(disk_state)));
     assert_eq!(state_change_times, [vec![42], vec![142]]);
 }
 
@@ -125,7 +125,7 @@ fn crash_discards_syncs_pending_on_a_stalled_disk() {
     ];
     let verdict = run_with_durations(&mut Simulation::new(), syncs_and_sends, &actions);
     assert_eq!(
-        record_times(&verdict, 0, SENT_RECORD)[..3],
+        trace_times_ms(&verdict, 0, SENT_RECORD)[..3],
         [25, 142, 147],
         "one sync of the second life, and no older one"
     );
@@ -139,9 +139,16 @@ fn node_with_corrupted_disk_records_does_not_restart() {
         (70, Action::Restart(NODE_1), None),
     ];
     let verdict = run_with_durations(&mut Simulation::new(), syncs_and_sends, &actions);
-    assert_eq!(record_times(&verdict, 0, SENT_RECORD), [25, 45], "damage is found at a start and not before");
     assert_eq!(
-        (record_times(&verdict, 0, RecordKind::DidNotStart), record_times(&verdict, 0, RecordKind::Started)),
+        trace_times_ms(&verdict, 0, SENT_RECORD),
+        [25, 45],
+        "damage is found at a start and not before"
+    );
+    assert_eq!(
+        (
+            trace_times_ms(&verdict, 0, RecordKind::DidNotStart),
+            trace_times_ms(&verdict, 0, RecordKind::Started)
+        ),
         (vec![70], vec![0])
     );
     assert!(
@@ -184,8 +191,8 @@ fn timers_run_on_the_clock_of_their_node() {
     let verdict = run_with_fault(sends_on_every_tick, 50, Action::Drift(NODE_1, 500_000), 100);
     // The timer that fires at 60 ms was set before the clock slowed to half speed. Each later 20 ms
     // timer takes 40 ms of simulated time, until the clock drift ends.
-    assert_eq!(record_times(&verdict, 0, SENT_RECORD)[..7], [0, 20, 40, 60, 100, 140, 180]);
-    assert_eq!(record_times(&verdict, 0, RecordKind::ClockRate), [50, 150]);
+    assert_eq!(trace_times_ms(&verdict, 0, SENT_RECORD)[..7], [0, 20, 40, 60, 100, 140, 180]);
+    assert_eq!(trace_times_ms(&verdict, 0, RecordKind::ClockRate), [50, 150]);
 }
 
 /// Every 20 ms n1 sends its clock reading in milliseconds.
@@ -207,15 +214,15 @@ fn clock_jump_changes_the_time_but_not_the_timers() {
         sends_clock_reading,
         &[(50, Action::Jump(NODE_1, 600_000 * MS), None)],
     );
-    let record_payloads = |kind| {
+    let traced_clock_values = |kind| {
         node_records(&verdict, 0)
             .filter(|record| record.what == kind)
             .map(|record| record.b)
             .collect::<Vec<_>>()
     };
-    assert_eq!(record_times(&verdict, 0, SENT_RECORD)[..5], [0, 20, 40, 60, 80]);
-    assert_eq!(record_payloads(SENT_RECORD)[..5], [0, 20, 40, 600_060, 600_080]);
-    assert_eq!(record_payloads(RecordKind::ClockRate), [600_000]);
+    assert_eq!(trace_times_ms(&verdict, 0, SENT_RECORD)[..5], [0, 20, 40, 60, 80]);
+    assert_eq!(traced_clock_values(SENT_RECORD)[..5], [0, 20, 40, 600_060, 600_080]);
+    assert_eq!(traced_clock_values(RecordKind::ClockRate), [600_000]);
 }
 
 #[test]
@@ -227,7 +234,7 @@ fn messages_held_on_a_clogged_link_arrive_when_it_unclogs() {
             Action::Clog(Target::node(NodeId(clogged_node)), direction),
             100,
         );
-        record_times(&verdict, 1, RECEIVED_RECORD)
+        trace_times_ms(&verdict, 1, RECEIVED_RECORD)
     };
     // The message sent at 40 ms is still in flight when the clog (a blocked link that holds messages)
     // starts at 45 ms, so it arrives when the clog ends at 145 ms. Messages sent from 60 to 140 ms
@@ -269,7 +276,7 @@ fn flapping_node_alternates_between_isolated_and_connected() {
     let verdict = run_with_fault(sends_on_every_tick, 45, Action::Flap(NODE_1, 40 * MS), 110);
     // The link is cut from 45 to 85 and from 125 to 155 ms. Messages sent at 60, 80 and 140 are lost,
     // and those sent at 40 and 120 arrive during a cut.
-    assert_eq!(record_times(&verdict, 1, RECEIVED_RECORD)[..6], [10, 30, 110, 170, 190, 210]);
+    assert_eq!(trace_times_ms(&verdict, 1, RECEIVED_RECORD)[..6], [10, 30, 110, 170, 190, 210]);
 }
 
 /// n1 sends a message whose declared number of log entries exceeds the simulator's memory limit.
@@ -446,7 +453,7 @@ fn client_read_may_be_answered_without_a_log_entry() {
     assert!(node_records(&verdict, answer.at.node.0).any(|record| record.what == RecordKind::Answered));
 }
 
-/// A faulty script: answers every client request without using the log, including writes.
+/// A deliberately buggy node: answers every client request, including writes, without using the log.
 pub(super) fn answers_writes_at_once(
     _: &mut ScriptedNode,
     event: Option<Event<'_, u64>>,
@@ -480,7 +487,7 @@ fn recovery_phase_lasts_as_long_as_the_configured_timeout() {
 }
 
 #[test]
-fn stalled_cluster_is_a_liveness_failure_timestamped_when_faults_end() {
+fn liveness_failure_is_reported_at_the_time_when_faults_ended() {
     let run_expecting = |expectations| {
         let plan = Plan { expect: expectations, ..script_plan(does_nothing, &[]) };
         Simulation::<ScriptedSystem>::new()

@@ -301,7 +301,7 @@ fn verdict_reports_an_unfinished_request_that_could_not_be_retried() {
 }
 
 #[test]
-fn some_membership_change_must_commit_on_a_healthy_cluster() {
+fn healthy_cluster_must_commit_at_least_one_membership_change() {
     assert_stalls(&run_primary_backup("loses-requests", &[DEMOTE_N2], ""), Stall::Change, "(0 refused)");
     assert_stalls(
         &run_primary_backup("refuses-changes", &[DEMOTE_N2], ""),

@@ -58,7 +58,7 @@ impl RunObserver for LogCollector {
 fn debug_log_lines_are_formatted_only_when_an_observer_collects_them() {
     let (mut runner, collected_log) = (Simulation::<ScriptedSystem>::new(), Rc::default());
     let settings = Settings { keep: TraceRetention::All, ..Settings::default() };
-    let logged_run = runner
+    let run_with_collector = runner
         .watched(
             script_plan(logs_then_panics, &[]),
             &settings,
@@ -68,9 +68,9 @@ fn debug_log_lines_are_formatted_only_when_an_observer_collects_them() {
     let log_lines: Vec<_> =
         collected_log.take().lines().map(|line| format!("{} {}", line.at.node, line.text)).collect();
     assert_eq!(log_lines, ["n1 line 1", "n2 line 2"]);
-    let unlogged_run = runner.run(script_plan(logs_then_panics, &[]), &settings).unwrap();
+    let run_without_collector = runner.run(script_plan(logs_then_panics, &[]), &settings).unwrap();
     assert_eq!(
-        (unlogged_run.digest, unlogged_run.trace, FORMAT_CALL_COUNT.get()),
-        (logged_run.digest, logged_run.trace, 2)
+        (run_without_collector.digest, run_without_collector.trace, FORMAT_CALL_COUNT.get()),
+        (run_with_collector.digest, run_with_collector.trace, 2)
     );
 }

@@ -235,7 +235,7 @@ fn script_plan(script: NodeScript, actions: &[(u64, Action, Option<u64>)]) -> Pl
 
 /// The times, in milliseconds, of a node's trace records of the given kind during the first 400 ms
 /// (before the simulator's final recovery phase).
-fn record_times(verdict: &Verdict, node: u8, kind: RecordKind) -> Vec<u64> {
+fn trace_times_ms(verdict: &Verdict, node: u8, kind: RecordKind) -> Vec<u64> {
     node_records(verdict, node).filter(|record| record.what == kind).map(|record| record.time / MS).collect()
 }
 
@@ -270,7 +270,7 @@ fn sync_then_send(
 #[test]
 fn effects_after_a_sync_wait_for_it_to_complete() {
     let verdict = run_script(sync_then_send, &[]);
-    assert_eq!(record_times(&verdict, 0, SENT_RECORD), [0, 5]);
+    assert_eq!(trace_times_ms(&verdict, 0, SENT_RECORD), [0, 5]);
 }
 
 #[test]
@@ -278,8 +278,8 @@ fn events_that_arrive_during_a_sync_wait_in_the_inbox() {
     let verdict = run_script(sync_then_send, &[]);
     // Messages reach n2 at 10 and 15 ms. The second one arrives just as n2's sync ends, and is handled
     // right after the sync.
-    assert_eq!(record_times(&verdict, 1, RECEIVED_RECORD), [10, 15]);
-    assert_eq!(record_times(&verdict, 1, SENT_RECORD), [10, 15, 15, 20]);
+    assert_eq!(trace_times_ms(&verdict, 1, RECEIVED_RECORD), [10, 15]);
+    assert_eq!(trace_times_ms(&verdict, 1, SENT_RECORD), [10, 15, 15, 20]);
 }
 
 /// n1 twice writes an entry and starts an asynchronous sync. When a sync completes, n1 sends that
@@ -305,7 +305,7 @@ fn starts_two_async_syncs(
 #[test]
 fn async_syncs_do_not_block_and_complete_in_order() {
     let verdict = run_script(starts_two_async_syncs, &[]);
-    assert_eq!(record_times(&verdict, 0, SENT_RECORD), [0, 0, 5, 10]);
+    assert_eq!(trace_times_ms(&verdict, 0, SENT_RECORD), [0, 0, 5, 10]);
     let sync_tokens: Vec<u32> = node_records(&verdict, 0)
         .filter(|record| record.what == RecordKind::Durable)
         .map(|record| record.a)
@@ -347,8 +347,12 @@ fn crash_keeps_synced_writes_and_a_prefix_of_unsynced_ones() {
 #[test]
 fn crash_during_a_sync_drops_the_pending_effects() {
     let verdict = run_script(sync_then_send, &[(3, Action::Crash(Target::node(NodeId(0))))]);
-    assert_eq!(record_times(&verdict, 0, SENT_RECORD), [0], "what was sent stays sent, what was not is gone");
-    assert_eq!(record_times(&verdict, 1, RECEIVED_RECORD), [10]);
+    assert_eq!(
+        trace_times_ms(&verdict, 0, SENT_RECORD),
+        [0],
+        "what was sent stays sent, what was not is gone"
+    );
+    assert_eq!(trace_times_ms(&verdict, 1, RECEIVED_RECORD), [10]);
 }
 
 /// n1 becomes leader, and then blocks on a sync.
@@ -368,7 +372,7 @@ fn leads_after_sync(
 #[test]
 fn role_change_is_observed_only_after_the_pending_sync_completes() {
     let verdict = run_script(leads_after_sync, &[]);
-    assert_eq!(record_times(&verdict, 0, RecordKind::Became(Role::Leader)), [5]);
+    assert_eq!(trace_times_ms(&verdict, 0, RecordKind::Became(Role::Leader)), [5]);
 }
 
 /// n1 sends three messages on every timer event.
@@ -397,17 +401,17 @@ fn run_three_message_sender(actions: &[(u64, Action)]) -> Verdict {
 fn crash_in_the_middle_of_a_handler_executes_only_its_first_effects() {
     let crash_action = Action::CrashAfterEffects(Target::node(NodeId(0)), 2);
     let verdict = run_three_message_sender(&[(60, crash_action)]);
-    assert_eq!(record_times(&verdict, 0, SENT_RECORD), [50, 50, 50, 100, 100]);
-    assert_eq!(record_times(&verdict, 0, RecordKind::Crashed), [100]);
-    assert_eq!(record_times(&verdict, 1, RECEIVED_RECORD), [60, 60, 60, 110, 110]);
+    assert_eq!(trace_times_ms(&verdict, 0, SENT_RECORD), [50, 50, 50, 100, 100]);
+    assert_eq!(trace_times_ms(&verdict, 0, RecordKind::Crashed), [100]);
+    assert_eq!(trace_times_ms(&verdict, 1, RECEIVED_RECORD), [60, 60, 60, 110, 110]);
 }
 
 #[test]
-fn crash_point_beyond_the_last_effect_crashes_the_node_at_the_end_of_the_step() {
+fn crash_scheduled_after_the_last_effect_happens_at_the_end_of_the_step() {
     let crash_action = Action::CrashAfterEffects(Target::node(NodeId(0)), 30);
     let verdict = run_three_message_sender(&[(60, crash_action)]);
-    assert_eq!(record_times(&verdict, 0, SENT_RECORD), [50, 50, 50, 100, 100, 100]);
-    assert_eq!(record_times(&verdict, 0, RecordKind::Crashed), [100]);
+    assert_eq!(trace_times_ms(&verdict, 0, SENT_RECORD), [50, 50, 50, 100, 100, 100]);
+    assert_eq!(trace_times_ms(&verdict, 0, RecordKind::Crashed), [100]);
 }
 
 #[test]
@@ -415,7 +419,7 @@ fn paused_node_receives_queued_messages_on_resume() {
     let n2 = Target::node(NodeId(1));
     let verdict = run_three_message_sender(&[(55, Action::Pause(n2)), (215, Action::Resume(n2))]);
     assert_eq!(
-        record_times(&verdict, 1, RECEIVED_RECORD)[..9],
+        trace_times_ms(&verdict, 1, RECEIVED_RECORD)[..9],
         [215; 9],
         "three of 60, 110 and 160, and then three of 210"
     );
@@ -425,7 +429,7 @@ fn paused_node_receives_queued_messages_on_resume() {
 fn messages_to_a_crashed_node_are_lost() {
     let n2 = Target::node(NodeId(1));
     let verdict = run_three_message_sender(&[(55, Action::Crash(n2)), (90, Action::Restart(n2))]);
-    assert_eq!(record_times(&verdict, 1, RECEIVED_RECORD)[..3], [110; 3]);
+    assert_eq!(trace_times_ms(&verdict, 1, RECEIVED_RECORD)[..3], [110; 3]);
 }
 
 fn panics_on_n2(

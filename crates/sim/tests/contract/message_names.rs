@@ -1,6 +1,6 @@
 //! Custom names for message kinds that are not in the Raft paper.
 
-use crate::{MS, RECEIVED_RECORD, SENT_RECORD, ScriptedNode, record_times, script_plan};
+use crate::{MS, RECEIVED_RECORD, SENT_RECORD, ScriptedNode, script_plan, trace_times_ms};
 use whitewater_check::observe::{Kind, MessageName};
 use whitewater_check::property::Property;
 use whitewater_check::types::NodeId;
@@ -11,7 +11,7 @@ use whitewater_sim::run::{Runner, Settings, Simulation};
 use whitewater_sim::trace::{RecordKind, TraceRetention};
 use whitewater_sim::verdict::Verdict;
 
-/// The message value whose name is the first in `MESSAGE_NAMES`. Higher values take the next names.
+/// Test messages are numbers. Message `FIRST_NAMED_MESSAGE + i` is reported as `MESSAGE_NAMES[i]`.
 pub(super) const FIRST_NAMED_MESSAGE: u64 = 4_000_000_000;
 
 /// Custom names of message kinds. `not a name` is deliberately invalid.
@@ -48,20 +48,23 @@ fn message_kind_named(name: &str) -> Kind {
 fn custom_message_name_appears_in_the_trace_without_changing_the_run_digest() {
     let (named_run, unnamed_run) =
         (run_sending_message(FIRST_NAMED_MESSAGE, None), run_sending_message(0, None));
-    assert_eq!(record_times(&named_run, 0, RecordKind::Sent(message_kind_named("Ping"))), [0, 100, 200, 300]);
     assert_eq!(
-        record_times(&named_run, 1, RecordKind::Received(message_kind_named("Ping"))),
+        trace_times_ms(&named_run, 0, RecordKind::Sent(message_kind_named("Ping"))),
+        [0, 100, 200, 300]
+    );
+    assert_eq!(
+        trace_times_ms(&named_run, 1, RecordKind::Received(message_kind_named("Ping"))),
         [10, 110, 210, 310]
     );
-    assert_eq!(record_times(&unnamed_run, 0, SENT_RECORD), [0, 100, 200, 300]);
-    assert_eq!(record_times(&unnamed_run, 1, RECEIVED_RECORD), [10, 110, 210, 310]);
+    assert_eq!(trace_times_ms(&unnamed_run, 0, SENT_RECORD), [0, 100, 200, 300]);
+    assert_eq!(trace_times_ms(&unnamed_run, 1, RECEIVED_RECORD), [10, 110, 210, 310]);
     assert_eq!(named_run.digest, unnamed_run.digest);
 }
 
 #[test]
 fn drop_fault_selects_messages_by_custom_name() {
     let arrival_times = |dropped_name| {
-        record_times(
+        trace_times_ms(
             &run_sending_message(FIRST_NAMED_MESSAGE + 1, Some(message_kind_named(dropped_name))),
             1,
             RecordKind::Received(message_kind_named("Pong")),

@@ -1,6 +1,6 @@
 //! Tests of system options that apply to a single node, such as `n2.case`.
 
-use crate::{SENT_RECORD, ScriptedNode, ScriptedSystem, record_times, script_plan};
+use crate::{SENT_RECORD, ScriptedNode, ScriptedSystem, script_plan, trace_times_ms};
 use std::cell::Cell;
 use whitewater_check::types::NodeId;
 use whitewater_scenario::plan::{Plan, SystemConfig};
@@ -55,7 +55,7 @@ fn count_sends_and_configures(options: &[(&str, u64)]) -> ([usize; 3], u32) {
     let settings = Settings { keep: TraceRetention::All, ..Settings::default() };
     let verdict = Simulation::<ConfigureCountingSystem>::new().run(plan_with_options(options), &settings);
     let verdict = verdict.expect("a probe has what is asked for");
-    ([0, 1, 2].map(|node| record_times(&verdict, node, SENT_RECORD).len()), CONFIGURE_CALLS.get())
+    ([0, 1, 2].map(|node| trace_times_ms(&verdict, node, SENT_RECORD).len()), CONFIGURE_CALLS.get())
 }
 
 #[test]

@@ -9,7 +9,7 @@ use whitewater_sim::effects::Effects;
 use whitewater_sim::replica::Event;
 use whitewater_sim::run::{Runner, Settings, Simulation};
 
-/// The message value whose custom name is `PreVote`.
+/// The test message (a number) that the scripted nodes report to the checker as a PreVote request.
 const PRE_VOTE_REQUEST: u64 = message_names::FIRST_NAMED_MESSAGE + 3;
 
 /// n1 sends a PreVote request to n2. Depending on the "case" option, n2 replies (0), rewrites its

@@ -1,6 +1,6 @@
 //! Tests of scenario timeline actions that never run, and of how the run's verdict reports them.
 
-use crate::{MS, ScriptedSystem, does_nothing, leads_after_sync, record_times, run_script, script_plan};
+use crate::{MS, ScriptedSystem, does_nothing, leads_after_sync, run_script, script_plan, trace_times_ms};
 use whitewater_check::types::NodeId;
 use whitewater_scenario::plan::{Action, Expect, Plan, Target, TimelineEntry, Trigger};
 use whitewater_scenario::predicate::Predicate;
@@ -15,7 +15,7 @@ fn crash_and_pause_faults_are_skipped_on_an_already_crashed_node() {
         does_nothing,
         &[(10, Action::Crash(n1)), (20, Action::Crash(n1)), (30, Action::Pause(n1))],
     );
-    assert_eq!((verdict.faults, record_times(&verdict, 0, RecordKind::Crashed)), (1, vec![10]));
+    assert_eq!((verdict.faults, trace_times_ms(&verdict, 0, RecordKind::Crashed)), (1, vec![10]));
     let unmet_expectation = verdict.expected.iter().find(|expectation| expectation.what.contains("timeline"));
     let skipped_actions = unmet_expectation
         .map(|result| result.measured.replace(" never ran: no node or message matched its target", ""));
@@ -45,7 +45,7 @@ fn verdict_explains_why_a_timeline_action_never_ran() {
         conditional_action("leader elected", 0, Some("Somebody leads.")),
         conditional_action("term == 1", 0, None),
     ];
-    let unmet_message = |timeline: Vec<TimelineEntry>| {
+    let failure_message = |timeline: Vec<TimelineEntry>| {
         let plan = Plan { timeline, ..script_plan(does_nothing, &[]) };
         let verdict = Simulation::<ScriptedSystem>::new().run(plan, &Settings::default()).unwrap();
         let unmet_expectation =
@@ -54,8 +54,8 @@ fn verdict_explains_why_a_timeline_action_never_ran() {
     };
     let expected_message = "timeline action 2 (\"Somebody leads.\") never ran: it was still waiting for `leader elected` \
          at the end of `run_for`; timeline action 3 never ran: it was waiting for action 2";
-    assert_eq!(unmet_message(timeline), expected_message);
-    let too_late_message = unmet_message(vec![conditional_action("term == 1", 500 * MS, None)]);
+    assert_eq!(failure_message(timeline), expected_message);
+    let too_late_message = failure_message(vec![conditional_action("term == 1", 500 * MS, None)]);
     assert_eq!(
         too_late_message,
         "timeline action 1 never ran: it was due 500.0ms after `term == 1`, past the end of `run_for`"
@@ -83,7 +83,7 @@ fn independently_triggered_action_does_not_wait_for_the_previous_action() {
         let verdict = Simulation::<ScriptedSystem>::new()
             .run(plan, &Settings { keep: TraceRetention::All, ..Settings::default() })
             .unwrap();
-        [1, 2].map(|node| record_times(&verdict, node, RecordKind::Crashed))
+        [1, 2].map(|node| trace_times_ms(&verdict, node, RecordKind::Crashed))
     };
     assert!(crash_times(Trigger::When).concat().is_empty(), "nobody leads, so no other act comes due");
     assert_eq!(crash_times(Trigger::Whenever), [vec![0], vec![0]], "the act after it waits for it alone");
@@ -103,7 +103,7 @@ fn timeline_action_without_a_matching_node_is_reported_as_never_run() {
 }
 
 #[test]
-fn every_unmet_expectation_has_a_readable_sentence() {
+fn every_failed_expectation_is_described_in_a_sentence() {
     let parse_predicate = |text| Predicate::parse(text, &[]).expect("the predicate is valid");
     let expectation_sentences = |expectations, checks_recovery| {
         let mut plan = script_plan(does_nothing, &[]);

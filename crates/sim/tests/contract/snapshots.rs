@@ -2,8 +2,8 @@
 //! snapshot on the same or another node.
 
 use crate::{
-    MS, NODE_1, NodeScript, ScriptedNode, ScriptedSystem, node_records, record_times, run_script,
-    run_script_in_simulation, script_plan, sync_then_send,
+    MS, NODE_1, NodeScript, ScriptedNode, ScriptedSystem, node_records, run_script, run_script_in_simulation,
+    script_plan, sync_then_send, trace_times_ms,
 };
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -46,7 +46,7 @@ fn full_trace_settings() -> Settings {
 
 /// Settings with the safety checks off, for tests whose snapshot state does not match the snapshot's
 /// last index.
-fn unchecked_settings() -> Settings {
+fn settings_without_checks() -> Settings {
     Settings { checks: false, ..full_trace_settings() }
 }
 
@@ -64,7 +64,7 @@ fn snapshot_at(last_index: Index, state: StateName) -> Snapshot {
 }
 
 /// At its first start n1 writes and syncs five entries. Returns true on n1's timer event, 20 ms later.
-fn prepare_log_until_timer(
+fn write_log_then_wait(
     node: &mut ScriptedNode,
     event: Option<&Event<'_, u64>>,
     effects: &mut Effects<'_, ScriptedNode>,
@@ -85,7 +85,7 @@ pub(super) fn captures_and_restores(
     event: Option<Event<'_, u64>>,
     effects: &mut Effects<'_, ScriptedNode>,
 ) {
-    if !prepare_log_until_timer(node, event.as_ref(), effects) {
+    if !write_log_then_wait(node, event.as_ref(), effects) {
         return;
     }
     effects.apply_all(1, [None, None]);
@@ -123,7 +123,7 @@ fn snapshot_state_contains_exactly_the_entries_applied_before_capture() {
         .filter(|record| record.what == RecordKind::Restored)
         .map(|record| (record.time / MS, record.a));
     assert_eq!(restore_records.collect::<Vec<_>>(), [(25, 2), (25, 4), (25, 2)]);
-    assert_eq!(record_times(&verdict, 0, RecordKind::Applied), [20, 20, 20, 25, 25, 25, 25, 25]);
+    assert_eq!(trace_times_ms(&verdict, 0, RecordKind::Applied), [20, 20, 20, 25, 25, 25, 25, 25]);
 }
 
 #[test]
@@ -158,7 +158,7 @@ pub(super) fn writes_unsynced_snapshot(
         effects.apply_all(node.snapshot.last_index + 1, node.log.iter().map(|entry| entry.command));
         node.last_applied = node.last_index();
     }
-    if prepare_log_until_timer(node, event.as_ref(), effects) {
+    if write_log_then_wait(node, event.as_ref(), effects) {
         effects.apply_all(1, [None; 3]);
         let new_snapshot = snapshot_at(3, effects.capture());
         effects.apply_all(4, [None; 2]);
@@ -172,13 +172,13 @@ pub(super) fn writes_unsynced_snapshot(
 #[test]
 fn unsynced_snapshot_is_lost_or_kept_atomically_in_a_crash() {
     let actions = [(30, Action::Crash(NODE_1)), (40, Action::Restart(NODE_1))];
-    let mut distinct_recoveries = BTreeSet::new();
+    let mut recovered_index_pairs = BTreeSet::new();
     for seed in 0..40 {
         let verdict =
             run_script_case(writes_unsynced_snapshot, seed % 2, seed, &actions, &full_trace_settings());
         assert_eq!(verdict.violation, None);
         let recovered_index_pair = recovered_indexes(&verdict, 0)[1];
-        let applied_count = record_times(&verdict, 0, RecordKind::Applied).len() as u32;
+        let applied_count = trace_times_ms(&verdict, 0, RecordKind::Applied).len() as u32;
         assert_eq!(
             applied_count,
             5 + recovered_index_pair.0 - recovered_index_pair.1,
@@ -187,10 +187,10 @@ fn unsynced_snapshot_is_lost_or_kept_atomically_in_a_crash() {
         let snapshot_counts = [Marker::SnapshotTaken, Marker::SnapshotInstalled]
             .map(|coverage_marker| verdict.markers.count(coverage_marker));
         assert_eq!(snapshot_counts, [1, 0], "a start installs nothing");
-        distinct_recoveries.insert(recovered_index_pair);
+        recovered_index_pairs.insert(recovered_index_pair);
     }
     assert_eq!(
-        distinct_recoveries.into_iter().collect::<Vec<_>>(),
+        recovered_index_pairs.into_iter().collect::<Vec<_>>(),
         [(5, 0), (5, 3), (6, 3)],
         "a prefix of two records"
     );
@@ -222,7 +222,7 @@ pub(super) fn writes_snapshots(
     event: Option<Event<'_, u64>>,
     effects: &mut Effects<'_, ScriptedNode>,
 ) {
-    if !prepare_log_until_timer(node, event.as_ref(), effects) {
+    if !write_log_then_wait(node, event.as_ref(), effects) {
         return;
     }
     if node.script_case % 2 == 1 {
@@ -248,10 +248,10 @@ fn snapshot_replaces_covered_entries_and_keeps_the_log_suffix() {
                 script_case as u64 * 2 + sync_first,
                 1,
                 &actions,
-                &unchecked_settings(),
+                &settings_without_checks(),
             );
             assert_eq!(recovered_indexes(&verdict, 0), [(0, 0), *expected_indexes], "case {script_case}");
-            let write_times = record_times(&verdict, 0, RecordKind::WroteSnapshot);
+            let write_times = trace_times_ms(&verdict, 0, RecordKind::WroteSnapshot);
             assert!(write_times.iter().all(|&time_ms| time_ms == 20 + 5 * sync_first), "{write_times:?}");
             digests.insert(verdict.digest);
         }
@@ -305,10 +305,10 @@ fn snapshot_can_be_restored_on_other_nodes_and_after_a_restart() {
         "{:?}",
         verdict.early
     );
-    let applied_at_ms = record_times(&verdict, 0, RecordKind::Applied)[0];
-    assert!(record_times(&verdict, 1, RecordKind::Applied).is_empty());
-    assert_eq!(record_times(&verdict, 1, RecordKind::Restored), [applied_at_ms + 15, 260]);
-    assert_eq!(record_times(&verdict, 2, RecordKind::Restored), [applied_at_ms + 15]);
+    let applied_at_ms = trace_times_ms(&verdict, 0, RecordKind::Applied)[0];
+    assert!(trace_times_ms(&verdict, 1, RecordKind::Applied).is_empty());
+    assert_eq!(trace_times_ms(&verdict, 1, RecordKind::Restored), [applied_at_ms + 15, 260]);
+    assert_eq!(trace_times_ms(&verdict, 2, RecordKind::Restored), [applied_at_ms + 15]);
     assert_eq!(recovered_indexes(&verdict, 1), [(0, 0), (1, 1)]);
     let snapshot_counts = [Marker::SnapshotTaken, Marker::SnapshotInstalled]
         .map(|coverage_marker| verdict.markers.count(coverage_marker));
@@ -358,7 +358,7 @@ fn entries_covered_by_a_snapshot_stay_visible_to_observers() {
 }
 
 #[test]
-fn snapshot_run_digest_is_independent_of_checks_and_tracing() {
+fn checks_and_tracing_do_not_change_the_digest_of_a_run_with_snapshots() {
     let actions = [(250, Action::Crash(NODE_2)), (260, Action::Restart(NODE_2))];
     let n1_restart = [(30, Action::Crash(NODE_1)), (40, Action::Restart(NODE_1))];
     for (script, actions) in
@@ -402,7 +402,7 @@ pub(super) fn uses_invalid_snapshot(
     event: Option<Event<'_, u64>>,
     effects: &mut Effects<'_, ScriptedNode>,
 ) {
-    if !prepare_log_until_timer(node, event.as_ref(), effects) {
+    if !write_log_then_wait(node, event.as_ref(), effects) {
         return;
     }
     if node.script_case % 2 == 1 {
@@ -445,19 +445,19 @@ fn huge_snapshot_index_is_a_violation_not_a_simulator_crash() {
             run_script_case(uses_invalid_snapshot, script_case, 1, &actions, &full_trace_settings());
         let violated_property = verdict.violation.map(|violation| violation.property);
         assert_eq!(violated_property, Some(Property::StateMachineSafety), "{script_case}");
-        let unchecked_run =
-            run_script_case(uses_invalid_snapshot, script_case, 1, &actions, &unchecked_settings());
+        let run_without_checks =
+            run_script_case(uses_invalid_snapshot, script_case, 1, &actions, &settings_without_checks());
         let has_panicked =
-            unchecked_run.violations().any(|violation| violation.property == Property::Panicked);
+            run_without_checks.violations().any(|violation| violation.property == Property::Panicked);
         assert!(
-            has_panicked || recovered_indexes(&unchecked_run, 0).len() == 2,
+            has_panicked || recovered_indexes(&run_without_checks, 0).len() == 2,
             "{script_case}: the runner goes on"
         );
     }
 }
 
 #[test]
-fn log_equality_predicate_holds_for_a_lone_node_with_a_huge_snapshot_index() {
+fn logs_count_as_equal_if_the_only_live_node_has_a_huge_snapshot_index() {
     let other_nodes = Target::Nodes(0b110);
     for script_case in [2, 4, 6] {
         let actions =
@@ -465,7 +465,7 @@ fn log_equality_predicate_holds_for_a_lone_node_with_a_huge_snapshot_index() {
         let mut plan =
             script_plan(uses_invalid_snapshot, &actions.map(|(time_ms, action)| (time_ms, action, None)));
         plan.system.options.insert("case".to_owned(), script_case);
-        let condition_per_step = collect_from_each_state(plan, &unchecked_settings(), |cluster| {
+        let condition_per_step = collect_from_each_state(plan, &settings_without_checks(), |cluster| {
             let logs_equal = cluster.holds(&Predicate::parse("logs equal", &[]).expect("it is a predicate"));
             logs_equal && cluster.covered(NodeId(0)) > 5 && !cluster.server(NodeId(1)).up
         });
@@ -482,7 +482,7 @@ pub(super) fn writes_snapshot_then_sends(
     if matches!(event, Some(Event::DiskFailed)) {
         effects.halt();
     }
-    if prepare_log_until_timer(node, event.as_ref(), effects) {
+    if write_log_then_wait(node, event.as_ref(), effects) {
         effects.write_snapshot(None, snapshot_at(3, StateName(0)), None);
         effects.sync();
         effects.send(NodeId(1), &0);
@@ -494,10 +494,13 @@ fn snapshot_write_fails_on_a_full_or_failed_disk() {
     for action in [Action::FillDisk(NODE_1), Action::FailDisk(NODE_1)] {
         let verdict = run_script(writes_snapshot_then_sends, &[(15, action)]);
         assert_eq!(
-            (record_times(&verdict, 0, RecordKind::Failed), record_times(&verdict, 0, RecordKind::Halted)),
+            (
+                trace_times_ms(&verdict, 0, RecordKind::Failed),
+                trace_times_ms(&verdict, 0, RecordKind::Halted)
+            ),
             (vec![20], vec![20])
         );
-        assert!(record_times(&verdict, 0, RecordKind::WroteSnapshot).is_empty());
-        assert!(record_times(&verdict, 0, crate::SENT_RECORD).is_empty(), "what follows does not happen");
+        assert!(trace_times_ms(&verdict, 0, RecordKind::WroteSnapshot).is_empty());
+        assert!(trace_times_ms(&verdict, 0, crate::SENT_RECORD).is_empty(), "what follows does not happen");
     }
 }

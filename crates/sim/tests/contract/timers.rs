@@ -1,7 +1,7 @@
 //! Tests of timers, and of the random seed and election timeout range that the simulator passes to
 //! systems that count ticks themselves.
 
-use crate::{MS, SENT_RECORD, ScriptedNode, node_records, record_times, run_script};
+use crate::{MS, SENT_RECORD, ScriptedNode, node_records, run_script, trace_times_ms};
 use whitewater_check::observe::Role;
 use whitewater_check::types::NodeId;
 use whitewater_scenario::draws::uniform_between;
@@ -34,14 +34,14 @@ pub(super) fn sets_and_cancels_timers(
 #[test]
 fn replaced_or_cancelled_timer_does_not_fire() {
     let verdict = run_script(sets_and_cancels_timers, &[]);
-    assert_eq!(record_times(&verdict, 0, RecordKind::Interval), [70]);
-    assert!(record_times(&verdict, 1, RecordKind::Interval).is_empty());
+    assert_eq!(trace_times_ms(&verdict, 0, RecordKind::Interval), [70]);
+    assert!(trace_times_ms(&verdict, 1, RecordKind::Interval).is_empty());
 }
 
 #[test]
 fn simulator_draws_the_election_timeout_from_its_range() {
     let verdict = run_script(sets_and_cancels_timers, &[]);
-    let timeout_times = record_times(&verdict, 2, RecordKind::ElectionTimeout);
+    let timeout_times = trace_times_ms(&verdict, 2, RecordKind::ElectionTimeout);
     assert!(matches!(timeout_times[..], [150..=300]), "{timeout_times:?}");
 }
 
@@ -49,7 +49,7 @@ fn simulator_draws_the_election_timeout_from_its_range() {
 fn timers_do_not_outlive_a_crash() {
     let n1 = Target::node(NodeId(0));
     let verdict = run_script(sets_and_cancels_timers, &[(10, Action::Crash(n1)), (60, Action::Restart(n1))]);
-    assert_eq!(record_times(&verdict, 0, RecordKind::Interval), [130], "only the timer of the second life");
+    assert_eq!(trace_times_ms(&verdict, 0, RecordKind::Interval), [130], "only the timer of the second life");
 }
 
 /// Each node draws an election timeout from its own random seed, and uses that timeout as the delay of
@@ -68,12 +68,12 @@ pub(super) fn waits_random_timeout(
 #[test]
 fn each_node_keeps_its_own_random_seed_across_restarts() {
     let verdict = run_script(waits_random_timeout, &[]);
-    let timeouts = [0, 1, 2].map(|node| record_times(&verdict, node, RecordKind::Interval)[0]);
+    let timeouts = [0, 1, 2].map(|node| trace_times_ms(&verdict, node, RecordKind::Interval)[0]);
     assert!(timeouts.iter().all(|timeout| (150..=300).contains(timeout)), "{timeouts:?}");
     assert!(timeouts[0] != timeouts[1] && timeouts[1] != timeouts[2], "{timeouts:?}");
     let n1 = Target::node(NodeId(0));
     let verdict = run_script(waits_random_timeout, &[(20, Action::Crash(n1)), (50, Action::Restart(n1))]);
-    assert_eq!(record_times(&verdict, 0, RecordKind::Interval), [50 + timeouts[0]]);
+    assert_eq!(trace_times_ms(&verdict, 0, RecordKind::Interval), [50 + timeouts[0]]);
 }
 
 /// Every node ticks on its interval timer and never sets its election timer. n2 is leader. A node that
@@ -94,9 +94,9 @@ pub(super) fn ticks_without_election_timer(
 fn forced_timeout_reaches_a_follower_without_an_election_timer() {
     let force_timeout = |node| Action::Timeout(Target::node(NodeId(node)));
     let verdict = run_script(ticks_without_election_timer, &[(25, force_timeout(0)), (25, force_timeout(1))]);
-    assert_eq!(record_times(&verdict, 0, SENT_RECORD), [25]);
-    assert!(record_times(&verdict, 1, SENT_RECORD).is_empty(), "a leader has no election timer");
-    assert!(record_times(&verdict, 0, RecordKind::Interval).starts_with(&[10, 20, 30]));
+    assert_eq!(trace_times_ms(&verdict, 0, SENT_RECORD), [25]);
+    assert!(trace_times_ms(&verdict, 1, SENT_RECORD).is_empty(), "a leader has no election timer");
+    assert!(trace_times_ms(&verdict, 0, RecordKind::Interval).starts_with(&[10, 20, 30]));
 }
 
 /// n1 sets its interval timer and the numbered timers 0, 7 and 255. It then resets timer 0 and cancels

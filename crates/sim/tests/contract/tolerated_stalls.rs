@@ -79,7 +79,7 @@ impl BuggyNode {
 }
 
 impl Replica for BuggyNode {
-    /// The leader's log, or `None` for a vote request.
+    /// A message is either the leader's whole log or, if `None`, a vote request.
     type Message = Option<Vec<Entry>>;
 
     fn handle(&mut self, event: Event<'_, Self::Message>, effects: &mut Effects<'_, Self>) {

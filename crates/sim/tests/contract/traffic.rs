@@ -2,8 +2,8 @@
 //! order of sending, or at random.
 
 use crate::{
-    MS, NODE_1, RECEIVED_RECORD, ScriptedNode, ScriptedSystem, record_times, run_script, run_with_durations,
-    script_plan,
+    MS, NODE_1, RECEIVED_RECORD, ScriptedNode, ScriptedSystem, run_script, run_with_durations, script_plan,
+    trace_times_ms,
 };
 use whitewater_check::observe::{Kind, Role};
 use whitewater_check::types::NodeId;
@@ -53,21 +53,21 @@ fn message_filter_resolves_node_roles_when_the_fault_is_injected() {
         &[(50, drop_action(messages_between(Target::Leader, NODE_2, Nth::Every)))],
     );
     assert_eq!(
-        record_times(&leader_drop_run, 1, RECEIVED_RECORD)[..2],
+        trace_times_ms(&leader_drop_run, 1, RECEIVED_RECORD)[..2],
         [30, 50],
         "those that were sent before still arrive"
     );
     assert_eq!(
         (
-            record_times(&leader_drop_run, 1, RECEIVED_RECORD).len(),
-            record_times(&leader_drop_run, 0, DROPPED_RECORD)[0]
+            trace_times_ms(&leader_drop_run, 1, RECEIVED_RECORD).len(),
+            trace_times_ms(&leader_drop_run, 0, DROPPED_RECORD)[0]
         ),
         (2, 60)
     );
-    assert!(record_times(&leader_drop_run, 2, RECEIVED_RECORD).len() > 10, "the others get all of them");
+    assert!(trace_times_ms(&leader_drop_run, 2, RECEIVED_RECORD).len() > 10, "the others get all of them");
     let follower_drop_run =
         run_script(leads_and_sends, &[(50, drop_action(messages_between(NODE_2, Target::All, Nth::Every)))]);
-    assert!(record_times(&follower_drop_run, 0, DROPPED_RECORD).is_empty(), "n2 sends nothing");
+    assert!(trace_times_ms(&follower_drop_run, 0, DROPPED_RECORD).is_empty(), "n2 sends nothing");
 }
 
 #[test]
@@ -86,16 +86,16 @@ fn delivering_a_copy_of_a_held_message_leaves_the_original_held() {
             (60, Action::Traffic(TrafficAction::Deliver(first_message))),
         ],
     );
-    assert_eq!(record_times(&verdict, 1, RECEIVED_RECORD), [50, 60]);
+    assert_eq!(trace_times_ms(&verdict, 1, RECEIVED_RECORD), [50, 60]);
 }
 
 #[test]
-fn heartbeat_action_fires_a_pending_interval_timer_early() {
+fn forced_heartbeat_fires_the_nodes_interval_timer_early() {
     let early_heartbeat_run =
         run_script(leads_and_sends, &[(7, Action::Traffic(TrafficAction::Heartbeat(NODE_1)))]);
-    assert_eq!(record_times(&early_heartbeat_run, 1, RECEIVED_RECORD)[..2], [17, 37]);
+    assert_eq!(trace_times_ms(&early_heartbeat_run, 1, RECEIVED_RECORD)[..2], [17, 37]);
     let no_timer_run = run_script(leads_and_sends, &[(7, Action::Traffic(TrafficAction::Heartbeat(NODE_2)))]);
-    assert_eq!(record_times(&no_timer_run, 1, RECEIVED_RECORD)[..2], [30, 50]);
+    assert_eq!(trace_times_ms(&no_timer_run, 1, RECEIVED_RECORD)[..2], [30, 50]);
 }
 
 #[test]
@@ -108,8 +108,8 @@ fn message_drop_fault_waits_until_a_node_has_the_selected_role() {
     // after that step, so those first messages are delivered.
     assert_eq!(
         (
-            record_times(&before_election_run, 1, RECEIVED_RECORD),
-            record_times(&before_election_run, 0, DROPPED_RECORD)[0]
+            trace_times_ms(&before_election_run, 1, RECEIVED_RECORD),
+            trace_times_ms(&before_election_run, 0, DROPPED_RECORD)[0]
         ),
         (vec![30], 40)
     );
@@ -130,7 +130,7 @@ fn message_drop_fault_waits_until_a_node_has_the_selected_role() {
 fn message_drop_fault_can_start_at_the_nth_matching_message() {
     let actions = [(0, drop_action(messages_between(Target::All, NODE_2, Nth::From(3))), Some(130))];
     let verdict = run_with_durations(&mut Simulation::<ScriptedSystem>::new(), leads_and_sends, &actions);
-    assert_eq!(record_times(&verdict, 1, RECEIVED_RECORD)[..3], [30, 50, 150]);
+    assert_eq!(trace_times_ms(&verdict, 1, RECEIVED_RECORD)[..3], [30, 50, 150]);
 }
 
 fn deliver_action(to: Target, nth: Nth) -> Action {
@@ -141,7 +141,7 @@ fn deliver_action(to: Target, nth: Nth) -> Action {
 fn receive_times(actions: &[(u64, Action)]) -> [Vec<u64>; 2] {
     let verdict = run_script(leads_and_sends, actions);
     [1, 2].map(|node| {
-        record_times(&verdict, node, RECEIVED_RECORD).into_iter().filter(|time_ms| *time_ms < 130).collect()
+        trace_times_ms(&verdict, node, RECEIVED_RECORD).into_iter().filter(|time_ms| *time_ms < 130).collect()
     })
 }
 
@@ -200,7 +200,7 @@ fn partition_into_random_halves_differs_between_seeds() {
         let partition_side = |node: u32| partition_record.a >> node & 1;
         assert_eq!(partition_record.a.count_ones(), 2, "two of five, and the rest");
         for node in [1, 2] {
-            let was_received = record_times(&verdict, node, RECEIVED_RECORD).contains(&90);
+            let was_received = trace_times_ms(&verdict, node, RECEIVED_RECORD).contains(&90);
             assert_eq!(
                 was_received,
                 partition_side(0) == partition_side(node.into()),
@@ -208,7 +208,7 @@ fn partition_into_random_halves_differs_between_seeds() {
                 partition_record.a
             );
         }
-        assert!(record_times(&verdict, 1, RECEIVED_RECORD).contains(&170), "the partition ends");
+        assert!(trace_times_ms(&verdict, 1, RECEIVED_RECORD).contains(&170), "the partition ends");
         partition_masks.push(partition_record.a);
     }
     partition_masks.sort_unstable();

@@ -53,21 +53,24 @@ fn run_unreplicated_commit<S: System>(expectations: &[Expect]) -> Result<Verdict
 fn waiving_an_invariant_only_suppresses_its_violations() {
     let violated_properties =
         |verdict: &Verdict| verdict.violations().map(|violation| violation.property).collect::<Vec<_>>();
-    let (strict_run, waiving_run) = (
+    let (run_without_waiver, run_with_waiver) = (
         run_unreplicated_commit::<ScriptedSystem>(&[]).unwrap(),
         run_unreplicated_commit::<WaivingSystem<false>>(&[]).unwrap(),
     );
     assert_eq!(
-        (violated_properties(&strict_run), violated_properties(&waiving_run)),
+        (violated_properties(&run_without_waiver), violated_properties(&run_with_waiver)),
         (vec![Property::CommitDurability], vec![])
     );
-    let is_unchecked = |verdict: &Verdict| verdict.not_observed.contains(&Property::CommitDurability);
+    let was_check_skipped = |verdict: &Verdict| verdict.not_observed.contains(&Property::CommitDurability);
     assert_eq!(
-        (is_unchecked(&strict_run), is_unchecked(&waiving_run)),
+        (was_check_skipped(&run_without_waiver), was_check_skipped(&run_with_waiver)),
         (false, true),
         "it did not hold either"
     );
-    assert_eq!((strict_run.digest, strict_run.steps), (waiving_run.digest, waiving_run.steps));
+    assert_eq!(
+        (run_without_waiver.digest, run_without_waiver.steps),
+        (run_with_waiver.digest, run_with_waiver.steps)
+    );
 }
 
 #[test]

@@ -131,7 +131,7 @@ type StorageWrite = (PaxosState, Option<(usize, Vec<Proposal>)>);
 struct StorageState {
     paxos_state: PaxosState,
     log: Vec<Proposal>,
-    /// Records not yet written to the simulated disk.
+    /// Writes that omnipaxos has made and that the adapter has not yet copied to the simulated disk.
     pending_writes: Vec<StorageWrite>,
 }
 
@@ -145,14 +145,14 @@ impl StorageState {
     }
 }
 
-/// A node's in-memory storage, which records every write.
+/// A node's in-memory storage. It queues every write, for the adapter to copy to the simulated disk.
 #[derive(Clone, Debug)]
 struct RecordingStorage(Rc<RefCell<StorageState>>);
 
 impl Storage<Proposal> for RecordingStorage {
     fn write_atomically(&mut self, operations: Vec<StorageOp<Proposal>>) -> StorageResult<()> {
         let state = &mut *self.0.borrow_mut();
-        let old_state_and_len = (state.paxos_state, state.log.len());
+        let old_state_and_log_len = (state.paxos_state, state.log.len());
         let mut first_changed_offset: Option<usize> = None;
         for operation in operations {
             let first_offset = match operation {
@@ -189,7 +189,7 @@ impl Storage<Proposal> for RecordingStorage {
         let suffix = first_changed_offset.map(|from| (from, state.log[from..].to_vec()));
         // The crate flushes its batch of entries on every tick, and the batch is often empty.
         let has_new_entries = suffix.as_ref().is_some_and(|(_, entries)| !entries.is_empty());
-        if has_new_entries || (state.paxos_state, state.log.len()) != old_state_and_len {
+        if has_new_entries || (state.paxos_state, state.log.len()) != old_state_and_log_len {
             state.pending_writes.push((state.paxos_state, suffix));
         }
         Ok(())

@@ -67,7 +67,7 @@ impl System for RaftConsensus {
     }
 }
 
-/// An operation requested by the crate.
+/// An I/O operation that raft-consensus has requested, queued for the adapter to execute in order.
 #[derive(Debug)]
 enum IoRequest {
     WriteHardState(HardState),

@@ -330,7 +330,7 @@ impl Replica for Server {
                 }
             }
             Event::Durable(_) => {
-                self.report_durable();
+                self.notify_writes_durable();
                 self.endpoint.handle_storage(now, &mut self.log, &mut self.hard_state_store);
             }
             Event::DiskFailed => return effects.halt(),
@@ -420,7 +420,7 @@ impl Server {
     }
 
     /// Notifies sailing that the writes covered by the oldest outstanding fsync are durable.
-    fn report_durable(&mut self) {
+    fn notify_writes_durable(&mut self) {
         let Some(WriteBatch { append_op_ids, hard_states }) = self.pending_syncs.pop_front() else { return };
         for (id, hard_state) in hard_states {
             self.hard_state_store.hard_state = hard_state;

@@ -1,4 +1,5 @@
-//! Validates the waived invariants and the quorum sizes in a program's `hello` response.
+//! Validates what an external program declares in its `hello` (handshake) response: the invariant
+//! checks that it opts out of, and its quorum sizes.
 
 use crate::program::errors::sanitize_line;
 use crate::program::protocol::Hello;
@@ -7,7 +8,7 @@ use whitewater_check::membership::QuorumSizes;
 use whitewater_check::property::{Property, PropertyClass};
 use whitewater_scenario::predicate::closest_match;
 
-/// The invariants that the program waives, or an error if a waiver is not allowed.
+/// The invariants whose checks the program opts out of, or an error if it may not opt out of one.
 pub(super) fn waived_properties(hello: &Hello) -> Result<Vec<Property>, String> {
     let properties: Result<_, String> =
         hello.waives.keys().map(|name| parse_invariant(&sanitize_line(name))).collect();

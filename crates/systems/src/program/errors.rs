@@ -1,4 +1,5 @@
-//! Error messages for invalid responses: the location, what was expected, and a suggested fix.
+//! Error messages for an external program's invalid responses: the location, what was expected, and a
+//! suggested fix.
 
 use crate::program::protocol::{Answer, is_json_object};
 use serde::Deserialize;

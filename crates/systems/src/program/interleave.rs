@@ -5,7 +5,8 @@
 //! also has an event to send.
 
 use crate::program::link::{
-    Peer, ProcessLink, replace_link, run_with_peer, take_link, unexpected_output_error, without_link,
+    Peer, ProcessConnection, replace_connection, run_with_peer, take_connection, unexpected_output_error,
+    without_connection,
 };
 use generator::{Generator, Gn};
 use std::cell::{Cell, RefCell};
@@ -58,12 +59,12 @@ impl Interleaver for MaxConcurrentRuns {
 struct InterleavedSession {
     /// The connection to the process, held while runs are in progress. A non-interleaved run on this
     /// thread meanwhile starts a separate process.
-    process_link: Option<Box<ProcessLink>>,
+    process_link: Option<Box<ProcessConnection>>,
     /// One coroutine for each run ID used so far. A coroutine executes one run after another.
     coroutines: Vec<Generator<'static, (), ()>>,
     event_batch: Rc<RefCell<SharedEventBatch>>,
     /// The runs that had an event in the last batch sent. `responses` has one line per run.
-    sent_run_ids: Vec<usize>,
+    last_batch_run_ids: Vec<usize>,
     responses: String,
 }
 
@@ -83,7 +84,7 @@ impl Session for InterleavedSession {
             let responses_matched = run_with_peer(Box::new(InterleavedPeer::new(run_id, &event_batch)), task);
             event_batch.borrow_mut().end_task(run_id, responses_matched);
         })));
-        without_link(|| self.coroutines[run_id].resume());
+        without_connection(|| self.coroutines[run_id].resume());
     }
 
     fn wait(&mut self) -> Result<usize, SessionFailure> {
@@ -94,13 +95,13 @@ impl Session for InterleavedSession {
                 return Err(self.abort_runs());
             }
             if event_batch.waiting_run_ids.is_empty() {
-                self.process_link = self.process_link.take().and_then(replace_link);
+                self.process_link = self.process_link.take().and_then(replace_connection);
             }
             if let Some(run_id) = event_batch.finished_run_ids.pop_front() {
                 return Ok(run_id);
             }
             self.responses.clear();
-            let process = self.process_link.take().map_or_else(take_link, Ok);
+            let process = self.process_link.take().map_or_else(take_connection, Ok);
             let result = process.and_then(|link| {
                 event_batch.send(self.process_link.insert(link).peer(), &mut self.responses)
             });
@@ -114,10 +115,10 @@ impl Session for InterleavedSession {
 impl InterleavedSession {
     /// Resumes each waiting run with its response.
     fn deliver_responses(&mut self) {
-        std::mem::swap(&mut self.event_batch.borrow_mut().waiting_run_ids, &mut self.sent_run_ids);
+        std::mem::swap(&mut self.event_batch.borrow_mut().waiting_run_ids, &mut self.last_batch_run_ids);
         let mut lines = self.responses.split_inclusive('\n');
-        without_link(|| {
-            for run_id in self.sent_run_ids.drain(..) {
+        without_connection(|| {
+            for run_id in self.last_batch_run_ids.drain(..) {
                 lines.next().unwrap_or_default().clone_into(&mut self.event_batch.borrow_mut().response);
                 self.coroutines[run_id].resume();
             }
@@ -125,7 +126,7 @@ impl InterleavedSession {
     }
 
     fn abort_runs(&mut self) -> SessionFailure {
-        self.drain_coroutines();
+        self.finish_all_coroutines();
         if self.process_link.take().is_some_and(|mut link| link.peer().has_timed_out()) {
             PRINT_TIMEOUT_NOTICE_ONCE.call_once(|| _ = writeln!(std::io::stderr(), "{BATCH_TIMEOUT_NOTICE}"));
             return SessionFailure::TimedOut;
@@ -135,11 +136,11 @@ impl InterleavedSession {
 
     /// Fails the runs in progress, and resumes every coroutine until it returns. A coroutine cannot be
     /// cancelled instead, because cancellation unwinds the stack and the simulator catches unwinding.
-    fn drain_coroutines(&mut self) {
+    fn finish_all_coroutines(&mut self) {
         self.event_batch.borrow_mut().process_error.get_or_insert_default();
         for coroutine in &mut self.coroutines {
             while !coroutine.is_done() {
-                without_link(|| coroutine.resume());
+                without_connection(|| coroutine.resume());
             }
         }
     }
@@ -147,7 +148,7 @@ impl InterleavedSession {
 
 impl Drop for InterleavedSession {
     fn drop(&mut self) {
-        self.drain_coroutines();
+        self.finish_all_coroutines();
     }
 }
 
@@ -164,7 +165,7 @@ struct SharedEventBatch {
     waiting_run_ids: Vec<usize>,
     /// The byte offset in `serialized_events` of the last event's `more` value.
     last_more_flag_offset: usize,
-    /// The response for the run that is being resumed.
+    /// The program's response to the event of the run whose coroutine is about to resume.
     response: String,
     /// The runs that have ended and that the session has not reported yet.
     finished_run_ids: VecDeque<usize>,

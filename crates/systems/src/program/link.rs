@@ -86,7 +86,7 @@ pub fn declared_options() -> &'static [String] {
 }
 
 thread_local! {
-    static THREAD_LINK: RefCell<Option<Box<ProcessLink>>> = const { RefCell::new(None) };
+    static THREAD_CONNECTION: RefCell<Option<Box<ProcessConnection>>> = const { RefCell::new(None) };
     static DEBUGGER_PAUSE_REQUESTED: Cell<bool> = const { Cell::new(false) };
     static CLUSTER_SIZE: Cell<u8> = const { Cell::new(0) };
 }
@@ -102,24 +102,25 @@ pub fn pause_at_next_event() {
 }
 
 /// A connection to a process that hosts nodes, and the state of its current run.
-pub(super) struct ProcessLink {
+pub(super) struct ProcessConnection {
     peer: Box<dyn Peer>,
     request_buffer: Vec<u8>,
     response: String,
     /// Number of events sent in this run. `None` until the run has been announced to the process.
     event_count: Option<u32>,
-    /// The state machine copies captured for snapshots in this run, keyed by the program's names.
+    /// The ID of each state machine copy made for a snapshot in this run, keyed by the name that the
+    /// program gave the copy in its `capture` effect.
     captured_states: BTreeMap<String, StateName>,
     /// The number of nodes in this run.
     node_count: u8,
-    /// Whether [`ProcessLink::responses_match_events`] is called after the run. If so, the check that responses match
+    /// Whether [`ProcessConnection::responses_match_events`] is called after the run. If so, the check that responses match
     /// their events is skipped at the start of the run.
     checks_responses_after_run: bool,
 }
 
 /// Marks the start of a new run on this thread.
 pub(super) fn begin_run() {
-    THREAD_LINK.with_borrow_mut(|link| link.iter_mut().for_each(|link| link.event_count = None));
+    THREAD_CONNECTION.with_borrow_mut(|link| link.iter_mut().for_each(|link| link.event_count = None));
 }
 
 /// Sends an event to this thread's child process, records the process's log output, and passes
@@ -136,7 +137,7 @@ pub(super) fn send_event<R: Replica, T>(
     // An interleaved run is suspended while it waits for the response, so take the link out of the
     // thread-local meanwhile. The link is restored only after a valid response; after a failure,
     // the next run starts a new process.
-    let mut link = take_link().unwrap_or_else(|error| fail_step(error));
+    let mut link = take_connection().unwrap_or_else(|error| fail_step(error));
     let event_count = link.event_count.unwrap_or_else(|| {
         link.captured_states.clear();
         link.announce_run().unwrap_or_else(|error| fail_step(error));
@@ -168,45 +169,50 @@ pub(super) fn send_event<R: Replica, T>(
         fail_step(hang_message);
     }
     CLUSTER_SIZE.set(link.node_count);
-    let ProcessLink { response, captured_states, .. } = &mut *link;
+    let ProcessConnection { response, captured_states, .. } = &mut *link;
     let result = on_response(response, captured_states, effects);
-    THREAD_LINK.set(Some(link));
+    THREAD_CONNECTION.set(Some(link));
     result
 }
 
 /// Takes this thread's connection to the program, or starts a new process if there is none.
-pub(super) fn take_link() -> Result<Box<ProcessLink>, String> {
+pub(super) fn take_connection() -> Result<Box<ProcessConnection>, String> {
     let start_process = || {
         Ok(Box::new(
-            ProcessLink::connect(&REGISTERED_PROGRAM.get().expect("a program was named").start_process)?.0,
+            ProcessConnection::connect(
+                &REGISTERED_PROGRAM.get().expect("a program was named").start_process,
+            )?
+            .0,
         ))
     };
-    THREAD_LINK.take().map_or_else(start_process, Ok)
+    THREAD_CONNECTION.take().map_or_else(start_process, Ok)
 }
 
 /// Stores `link` as this thread's connection to the program, and returns the previous connection.
-pub(super) fn replace_link(link: Box<ProcessLink>) -> Option<Box<ProcessLink>> {
-    THREAD_LINK.replace(Some(link))
+pub(super) fn replace_connection(link: Box<ProcessConnection>) -> Option<Box<ProcessConnection>> {
+    THREAD_CONNECTION.replace(Some(link))
 }
 
 /// Calls `resume_runs` with this thread's connection removed, and restores the connection afterwards.
-pub(super) fn without_link<T>(resume_runs: impl FnOnce() -> T) -> T {
-    let saved_link = THREAD_LINK.take();
+pub(super) fn without_connection<T>(resume_runs: impl FnOnce() -> T) -> T {
+    let saved_connection = THREAD_CONNECTION.take();
     let result = resume_runs();
-    THREAD_LINK.set(saved_link);
+    THREAD_CONNECTION.set(saved_connection);
     result
 }
 
 /// Executes `run` with `peer` as this thread's connection. Returns false if a response was invalid
 /// or belonged to another event.
 pub(super) fn run_with_peer(peer: Box<dyn Peer>, run: impl FnOnce()) -> bool {
-    THREAD_LINK
-        .set(Some(Box::new(ProcessLink { checks_responses_after_run: true, ..ProcessLink::new(peer) })));
+    THREAD_CONNECTION.set(Some(Box::new(ProcessConnection {
+        checks_responses_after_run: true,
+        ..ProcessConnection::new(peer)
+    })));
     run();
-    THREAD_LINK.take().is_some_and(|mut link| link.responses_match_events())
+    THREAD_CONNECTION.take().is_some_and(|mut link| link.responses_match_events())
 }
 
-impl ProcessLink {
+impl ProcessConnection {
     fn new(peer: Box<dyn Peer>) -> Self {
         Self {
             peer,

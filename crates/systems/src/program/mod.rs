@@ -19,7 +19,7 @@ use crate::SystemEntry;
 use crate::program::convert::{encode_entry, encode_node};
 use crate::program::errors::unknown_option_error;
 use crate::program::interleave::MaxConcurrentRuns;
-use crate::program::link::{ProcessLink, REGISTERED_PROGRAM, RegisteredProgram, begin_run};
+use crate::program::link::{ProcessConnection, REGISTERED_PROGRAM, RegisteredProgram, begin_run};
 use crate::program::protocol::{Hello, Line, OwnTimer, Start};
 use crate::program::server::ProgramNode;
 use std::collections::BTreeMap;
@@ -58,7 +58,7 @@ pub const PYTHON: &[(&str, &str)] = whitewater_clients::internal::PYTHON;
 ///
 /// If the program cannot be started or its `hello` response is invalid.
 pub fn register(command_line: &str, start_process: Starter) -> Result<SystemEntry, String> {
-    let (_, hello) = ProcessLink::connect(&start_process)?;
+    let (_, hello) = ProcessConnection::connect(&start_process)?;
     let (waived_properties, quorum_sizes) =
         (declarations::waived_properties(&hello)?, declarations::declared_quorum_sizes(&hello)?);
     let version: &str = format!("{} {}", hello.name, hello.version).trim_end().to_owned().leak();
@@ -142,7 +142,7 @@ impl System for ExternalProgram {
         });
         let mut server = ProgramNode::new(&start_state, members, self.hello);
         let index_offset = Index::from(self.hello.index_offset);
-        // The program's name for the snapshot state was stored with it by the `capture` effect.
+        // The program refers to a snapshot by the name it chose in `capture`, which is stored with the snapshot.
         let state_name = String::from_utf8_lossy(effects.attached(start_state.snapshot.state)).into_owned();
         let extra_durable_state = String::from_utf8_lossy(effects.kept()).into_owned();
         let Snapshot { last_index, last_term, .. } = start_state.snapshot;

@@ -64,7 +64,7 @@ impl NoOpTracker {
             (self.last_applied_by_program, self.last_applied) = (snapshot.last_index, snapshot.last_index);
         }
         let reads_state_machine = matches!(effect, None | Some(Effect::Capture(_) | Effect::Answer(_)));
-        self.skip_no_ops(|index| reads_state_machine && index <= last_applied && log.is_no_op(index))
+        self.advance_over_no_ops(|index| reads_state_machine && index <= last_applied && log.is_no_op(index))
     }
 
     fn no_ops_before_apply(&mut self, apply_batch: &mut Applied<'_>, log: &LogView<'_>) -> Range<Index> {
@@ -80,8 +80,8 @@ impl NoOpTracker {
         // no-ops: the snapshot's sender applied them, so the checkers can detect a skipped command.
         let is_compacted = apply_batch.from
             <= log.snapshot_index.min(self.last_applied.saturating_add(MAX_COMPACTED_NO_OPS));
-        let skipped_indexes =
-            self.skip_no_ops(|index| index < apply_batch.from && (is_compacted || log.is_no_op(index)));
+        let skipped_indexes = self
+            .advance_over_no_ops(|index| index < apply_batch.from && (is_compacted || log.is_no_op(index)));
         if let Some(last_offset) = apply_batch.commands.len().checked_sub(1) {
             self.last_applied_by_program = apply_batch.from.saturating_add(last_offset as Index);
             self.last_applied = self.last_applied_by_program;
@@ -89,7 +89,7 @@ impl NoOpTracker {
         skipped_indexes
     }
 
-    fn skip_no_ops(&mut self, can_skip: impl Fn(Index) -> bool) -> Range<Index> {
+    fn advance_over_no_ops(&mut self, can_skip: impl Fn(Index) -> bool) -> Range<Index> {
         let first_index = self.last_applied.saturating_add(1);
         let no_op_count = (first_index..Index::MAX).take_while(|index| can_skip(*index)).count() as Index;
         self.last_applied += no_op_count;

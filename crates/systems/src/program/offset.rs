@@ -1,4 +1,5 @@
-//! Translates the indexes of a program that declares `index_offset` to those of the simulator.
+//! Translates log indexes for an external program whose log starts at a higher index than the
+//! simulator's. Such a program declares the difference as `index_offset`.
 
 use crate::program::errors::fail_step;
 use crate::program::protocol::{Answer, Effect};

@@ -40,7 +40,8 @@ pub(super) struct ProgramNode {
     written_term: Option<Term>,
     node_count: u8,
     index_offset: IndexOffset,
-    /// Set if the program declares `skips_no_ops`.
+    /// Tracks the no-op entries that the adapter applies on the program's behalf. `None` unless the
+    /// program declares `skips_no_ops`.
     no_op_tracker: Option<NoOpTracker>,
 }
 
@@ -192,11 +193,11 @@ impl ProgramNode {
         effects: &mut Effects<'_, Self>,
     ) {
         let Some(no_op_tracker) = &mut self.no_op_tracker else { return };
-        let tail = state.and_then(|state| state.log.as_ref());
+        let in_memory_suffix = state.and_then(|state| state.log.as_ref());
         let log = LogView {
             snapshot_index: self.snapshot_index_and_term.0,
             written_entries: &self.log,
-            in_memory_suffix: tail,
+            in_memory_suffix,
         };
         let last_applied = state.map_or(self.observation.last_applied, |state| state.last_applied);
         no_op_tracker

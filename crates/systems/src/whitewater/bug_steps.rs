@@ -84,7 +84,8 @@ fn with_correct_rules(node: &Node<Command>) -> Node<Command> {
 }
 
 impl Server {
-    /// Marks the planted bug as triggered if the buggy and correct nodes handle `event` differently.
+    /// Reports this step as affected by the planted bug if the buggy and correct nodes handle `event`
+    /// differently.
     #[cold]
     pub(super) fn detect_bug_on_event(&mut self, event: &Event<'_, Wire>, effects: &mut Effects<'_, Self>) {
         let members = received_snapshot(event).and_then(|snapshot| snapshot_members(&snapshot, effects));

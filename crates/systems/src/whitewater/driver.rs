@@ -104,11 +104,11 @@ pub(super) struct FaultyDriverState {
     pub(super) disk_log: Vec<Entry>,
     /// The last log index written to disk, whether or not it has been fsynced.
     pub(super) last_written_index: Index,
-    /// The ID of the state machine copy in the last snapshot that was written or restored.
+    /// The ID of the state machine contents in the last snapshot that this node wrote or restored.
     pub(super) snapshot_state: Option<StateName>,
     /// Whether a write has failed. With a correct driver, the process would have stopped.
     pub(super) has_write_failed: bool,
-    /// Whether startup has completed.
+    /// Whether the node has finished recovering from its disk after a start or restart.
     pub(super) is_startup_complete: bool,
     /// After a restart, the driver ignores the node's requests to apply entries up to this index.
     pub(super) skip_apply_up_to: Index,
@@ -196,7 +196,7 @@ impl FaultyDriverState {
     }
 
     /// Counts a request to node `to`. Returns false if too many requests to `to` went unanswered.
-    pub(super) fn should_send_to(&mut self, to: NodeId) -> bool {
+    pub(super) fn count_and_allow_send(&mut self, to: NodeId) -> bool {
         let count = self.unanswered_counts.entry(to).or_default();
         *count = (*count + 1).min(MAX_UNANSWERED_REQUESTS);
         *count < MAX_UNANSWERED_REQUESTS

@@ -35,7 +35,7 @@ pub(super) struct DriverState {
     pub(super) faulty_driver_state: FaultyDriverState,
     pub(super) options: Options,
     entry_buffer: Vec<Entry>,
-    /// A hard state that a faulty driver has not written yet.
+    /// The term and vote, if a faulty driver has postponed writing them until the end of the step.
     pub(super) delayed_hard_state: Option<HardState>,
     /// Whether a faulty driver has postponed an fsync.
     pub(super) has_delayed_fsync: bool,
@@ -105,14 +105,14 @@ impl DriverState {
 
     /// Returns true if the driver passes each entry to the state machine once and unchanged.
     fn applies_entries_correctly(&self) -> bool {
-        let has_session_bug = matches!(
+        let breaks_deduplication = matches!(
             self.driver,
             Driver::AppliesRetriesTwice
                 | Driver::ForgetsSessions
                 | Driver::ExpiresSessions
                 | Driver::SnapshotsWithoutSessions
         );
-        !has_session_bug && self.faulty_driver_state.skip_apply_up_to == 0
+        !breaks_deduplication && self.faulty_driver_state.skip_apply_up_to == 0
     }
 
     /// Returns true if membership changes are enabled, so the log may contain configuration entries.
@@ -213,7 +213,7 @@ impl NodeEffects<Command> for DriverEffects<'_, '_> {
             self.effects.send_with(NodeId(to.0), &wire::message_info(&message), |wire_message| {
                 wire_message.copy_from(&message)
             });
-        } else if let Some(message) = self.driver_state.filter_outgoing(to, message, self.effects) {
+        } else if let Some(message) = self.driver_state.tamper_with_outgoing(to, message, self.effects) {
             let overwrites_terms = self.driver_state.driver == Driver::RestampsEntries;
             self.effects.send_with(NodeId(to.0), &wire::message_info(&message), |wire_message| {
                 wire_message.copy_from(&message);

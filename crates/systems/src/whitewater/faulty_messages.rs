@@ -12,7 +12,7 @@ use whitewater_sim::effects::Effects;
 impl DriverState {
     /// Applies the driver's bug to an incoming message. `current_term` is the receiver's current term. Returns
     /// `None` if the driver has replied to the message itself, bypassing the node.
-    pub(super) fn filter_incoming<'m>(
+    pub(super) fn tamper_with_incoming<'m>(
         &mut self,
         (from, mut message): (raft::NodeId, Message<'m, Command>),
         current_term: Term,
@@ -56,7 +56,7 @@ impl DriverState {
     }
 
     /// Applies the driver's bug to an outgoing message. Returns `None` if the message is dropped.
-    pub(super) fn filter_outgoing<'m>(
+    pub(super) fn tamper_with_outgoing<'m>(
         &mut self,
         to: raft::NodeId,
         mut message: Message<'m, Command>,
@@ -77,7 +77,7 @@ impl DriverState {
                 *match_index = self.faulty_driver_state.inflated_match_index.take().unwrap_or(*match_index);
             }
             Body::AppendEntries { .. } if self.driver == Driver::GivesUpOnFollowers => {
-                if !self.faulty_driver_state.should_send_to(to) {
+                if !self.faulty_driver_state.count_and_allow_send(to) {
                     effects.mark_bug_triggered();
                     return None;
                 }

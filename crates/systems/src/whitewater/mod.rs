@@ -179,7 +179,7 @@ fn to_stored_state(
             last_term: start_state.snapshot.last_term,
             state: start_state.snapshot.state.0,
         },
-        entries: collect_with_headroom(
+        entries: collect_with_spare_capacity(
             log.iter().map(|entry| raft::Entry { term: entry.term, command: entry.command }),
         ),
     }
@@ -187,7 +187,7 @@ fn to_stored_state(
 
 /// Collects the entries with spare capacity, so that the first append does not reallocate. The
 /// capacity is a power of two, so that the next node to start can reuse the allocation.
-fn collect_with_headroom<E>(entries: impl ExactSizeIterator<Item = E>) -> Vec<E> {
+fn collect_with_spare_capacity<E>(entries: impl ExactSizeIterator<Item = E>) -> Vec<E> {
     let mut log = Vec::with_capacity((entries.len() + 1).next_power_of_two());
     log.extend(entries);
     log
@@ -214,13 +214,14 @@ pub struct Server {
     driver_state: DriverState,
     /// For each client, the log index of its last request that this node accepted as leader.
     last_index_by_client: Vec<Index>,
-    /// Whether the node's clock must be set before each event.
+    /// Whether the adapter must pass the current time to the node before each event, for features that
+    /// measure time, such as leases and leadership transfer.
     needs_clock: bool,
     /// Whether reads use ReadIndex instead of the log.
     uses_read_index: bool,
     /// With CheckQuorum, the maximum time before a leader without a quorum steps down.
     step_down_timeout: Option<Nanos>,
-    /// The membership that the membership change in progress will produce.
+    /// The target configuration of the membership change in progress, if there is one.
     pending_membership: Option<Membership>,
     /// Whether the user replaced the rules with [`Whitewater::with_rules`]. Custom rules may read the
     /// votes and the replication progress in any role, so the fingerprint must then include both.
@@ -365,7 +366,7 @@ impl Server {
         let message = if driver_state.driver == Driver::Honest {
             message
         } else if let Some(message) =
-            driver_state.filter_incoming((from, message), node.current_term(), effects)
+            driver_state.tamper_with_incoming((from, message), node.current_term(), effects)
         {
             message
         } else {

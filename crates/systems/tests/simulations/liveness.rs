@@ -61,7 +61,7 @@ fn skipped_liveness_check_names_the_configuration_without_a_quorum() {
 }
 
 #[test]
-fn requests_made_by_the_recovery_check_do_not_count_as_client_commits() {
+fn writes_sent_by_the_liveness_check_do_not_count_as_client_commits() {
     for (min_commits, expected_outcome) in [(1, Outcome::Held), (2, Outcome::Unmet)] {
         let verdict = run_with_fields(&format!(
             r#""timeline": [{{ "at": "1s", "do": {{ "request": {{ "node": "leader" }} }} }}],
@@ -130,7 +130,7 @@ fn default_recovery_timeout_suffices_when_a_voter_has_an_old_configuration() {
 }
 
 #[test]
-fn pre_recovery_expectation_is_evaluated_before_the_leader_is_crashed() {
+fn pre_recovery_expectation_is_evaluated_before_liveness_check_crashes_leader() {
     let unmet_message = |expectation_kind: &str, node: &str, seed| {
         let scenario_json = format!(
             r#"{{ "version": 1, "name": "a", "about": "A test.", "nodes": 3, "run_for": "1s",

@@ -116,7 +116,7 @@ fn observed_state_agrees_with_trace_and_predicates() {
         Marker::ALL.iter().map(|coverage_marker| coverage_marker.name()).collect();
     let has_leader_predicate =
         Predicate::parse("count(leaders) > 0", &coverage_marker_names).expect("it is one");
-    let (down_counts, verdict) = observe_run(load_plan("campaign/small", 5), move |cluster| {
+    let (down_node_counts, verdict) = observe_run(load_plan("campaign/small", 5), move |cluster| {
         let nodes = (0..cluster.nodes()).map(NodeId);
         let is_leader = |node| cluster.server(node).up && cluster.look(node).role == Role::Leader;
         assert_eq!(nodes.clone().any(is_leader), cluster.holds(&has_leader_predicate));
@@ -131,5 +131,5 @@ fn observed_state_agrees_with_trace_and_predicates() {
         Some(nodes.filter(|node| !cluster.server(*node).up).count())
     });
     let crash_count = verdict.trace.iter().filter(|record| record.what == RecordKind::Crashed).count();
-    assert!(crash_count > 0 && down_counts.iter().any(|down_count| *down_count > 0));
+    assert!(crash_count > 0 && down_node_counts.iter().any(|down_node_count| *down_node_count > 0));
 }

@@ -40,7 +40,7 @@ use Property::{
 
 /// For each planted bug: its name, a seed on which the bug's campaign scenario detects it, and the
 /// failures that the run shows on that seed.
-const DETECTING_SEEDS: &[(&str, u64, &[BugSymptom])] = &[
+const BUG_REPRO_SEEDS: &[(&str, u64, &[BugSymptom])] = &[
     ("accepts-torn-record", 8, &[Safety(LogMatching)]),
     ("acknowledges-log-end", 34, &[Safety(LeaderCompleteness), Invariant(CommitDurability)]),
     ("acknowledges-snapshot-before-sync", 1, &[Invariant(PersistBeforeSend)]),
@@ -246,11 +246,11 @@ fn has_symptom(verdict: &Verdict, symptom: BugSymptom) -> bool {
 }
 
 #[test]
-fn every_planted_bug_has_a_recorded_seed_that_detects_it() {
-    let bugs_with_seeds: Vec<&str> = DETECTING_SEEDS.iter().map(|(bug_name, ..)| *bug_name).collect();
+fn every_planted_bug_is_listed_with_a_seed_that_reproduces_it() {
+    let bugs_with_seeds: Vec<&str> = BUG_REPRO_SEEDS.iter().map(|(bug_name, ..)| *bug_name).collect();
     let planted_bug_names: Vec<&str> = BUGS.iter().map(|bug| bug.name).collect();
     assert_eq!(bugs_with_seeds, planted_bug_names);
-    for (bug_name, _, symptoms) in DETECTING_SEEDS {
+    for (bug_name, _, symptoms) in BUG_REPRO_SEEDS {
         let listed_properties = find(bug_name).expect("it is planted").properties;
         let is_listed = |symptom: &BugSymptom| match symptom {
             Safety(property) | Invariant(property) => listed_properties.contains(property),
@@ -261,9 +261,9 @@ fn every_planted_bug_has_a_recorded_seed_that_detects_it() {
 }
 
 #[test]
-fn every_planted_bug_causes_its_expected_failures_on_its_recorded_seed() {
+fn every_planted_bug_causes_its_expected_failures_on_its_listed_seed() {
     let (mut runner, mut missing_symptoms) = (CampaignRunner::new(), Vec::new());
-    for (bug_name, seed, symptoms) in DETECTING_SEEDS {
+    for (bug_name, seed, symptoms) in BUG_REPRO_SEEDS {
         let bug = find(bug_name).expect("it is planted");
         // Many bugs first show up as a premature reply, which would end the run. Declaring the safety
         // violation as expected makes the run continue until that violation occurs.
@@ -290,7 +290,7 @@ fn every_planted_bug_causes_its_expected_failures_on_its_recorded_seed() {
 #[test]
 fn checkers_do_not_change_runs_with_planted_bugs() {
     let mut runner = CampaignRunner::new();
-    for (bug_name, seed, _) in DETECTING_SEEDS {
+    for (bug_name, seed, _) in BUG_REPRO_SEEDS {
         let bug = find(bug_name).expect("it is planted");
         let mut step_digests = |checks_enabled| {
             let settings = Settings {
@@ -301,11 +301,12 @@ fn checkers_do_not_change_runs_with_planted_bugs() {
             };
             runner.run_with_settings(bug.campaign(), *seed, Some(bug), &settings).ladder
         };
-        let (checked_digests, unchecked_digests) = (step_digests(true), step_digests(false));
-        let first_difference = checked_digests.iter().zip(&unchecked_digests).position(|(a, b)| a != b);
-        assert_eq!(first_difference, None, "{bug_name}, seed {seed}: of {} rungs", checked_digests.len());
+        let (digests_with_checks, digests_without_checks) = (step_digests(true), step_digests(false));
+        let first_difference =
+            digests_with_checks.iter().zip(&digests_without_checks).position(|(a, b)| a != b);
+        assert_eq!(first_difference, None, "{bug_name}, seed {seed}: of {} rungs", digests_with_checks.len());
         assert!(
-            checked_digests.len() > 10 && checked_digests.len() <= unchecked_digests.len(),
+            digests_with_checks.len() > 10 && digests_with_checks.len() <= digests_without_checks.len(),
             "{bug_name}, seed {seed}"
         );
     }
@@ -314,7 +315,7 @@ fn checkers_do_not_change_runs_with_planted_bugs() {
 #[test]
 fn correct_node_passes_every_seed_that_detects_a_planted_bug() {
     let mut runner = CampaignRunner::new();
-    for (bug_name, seed, symptoms) in DETECTING_SEEDS {
+    for (bug_name, seed, symptoms) in BUG_REPRO_SEEDS {
         let verdict = runner.run(find(bug_name).expect("it is planted").campaign(), *seed, None);
         assert_eq!(
             verdict.violations().count(),
@@ -333,7 +334,7 @@ fn correct_node_passes_every_seed_that_detects_a_planted_bug() {
 fn two_part_planted_bug_violates_safety_only_with_both_parts_enabled() {
     let mut runner = CampaignRunner::new();
     let bug_pairs =
-        DETECTING_SEEDS.iter().filter_map(|(name, seed, _)| Some((name.split_once('+')?, name, seed)));
+        BUG_REPRO_SEEDS.iter().filter_map(|(name, seed, _)| Some((name.split_once('+')?, name, seed)));
     let mut pair_count = 0;
     for ((first_bug, second_bug), pair_name, seed) in bug_pairs {
         let campaign = find(pair_name).expect("it is planted").campaign();

@@ -42,7 +42,7 @@ fn expectations_are_evaluated_immediately_after_a_random_fault() {
     assert_eq!(verdict.outcome(), Outcome::Unmet, "{:?}", verdict.expected);
 }
 
-/// A thousand fsyncs are pending when the node crashes.
+/// The node crashes with a thousand fsyncs pending, which must not delay it after the restart.
 #[test]
 fn restarted_node_does_not_wait_for_pre_crash_fsyncs() {
     for seed in 1..=5 {

@@ -200,15 +200,15 @@ fn digest_is_independent_of_checks_and_tracing() {
     let make_plan = || load_scenario("campaign/default.json").plan(12);
     let traced_run =
         run_plan(make_plan(), &Settings { keep: TraceRetention::All, ladder: true, ..Settings::default() });
-    let unchecked_run = run_plan(
+    let run_without_checks = run_plan(
         make_plan(),
         &Settings { checks: false, keep: TraceRetention::Nothing, ..Settings::default() },
     );
-    assert_eq!((traced_run.digest, traced_run.steps), (unchecked_run.digest, unchecked_run.steps));
+    assert_eq!((traced_run.digest, traced_run.steps), (run_without_checks.digest, run_without_checks.steps));
     assert!(
         traced_run.ladder.len() as u32 <= traced_run.steps
             && traced_run.trace.len() > 10_000
-            && unchecked_run.trace.is_empty()
+            && run_without_checks.trace.is_empty()
     );
     assert_ne!(
         traced_run.digest,

@@ -3,7 +3,7 @@
 //! Runs finish in any order but are recorded in the order in which they started. Runs that started after the
 //! first failing one are discarded.
 
-use crate::runner::worker::locked;
+use crate::runner::worker::lock_ignoring_poison;
 use std::collections::BTreeMap;
 use std::sync::{Condvar, Mutex, PoisonError};
 
@@ -14,7 +14,7 @@ const MAX_UNRECORDED_RUNS: u64 = 4_096;
 /// Buffers finished runs so that they are recorded in start order, up to the first failing run.
 pub(super) struct FailFastBuffer<T> {
     state: Mutex<BufferState<T>>,
-    window_advanced: Condvar,
+    run_may_start: Condvar,
 }
 
 struct BufferState<T> {
@@ -30,30 +30,31 @@ impl<T> FailFastBuffer<T> {
     pub(super) fn new(is_closed: bool) -> Self {
         let state =
             BufferState { started_count: 0, recorded_count: 0, buffered_runs: BTreeMap::new(), is_closed };
-        Self { state: Mutex::new(state), window_advanced: Condvar::new() }
+        Self { state: Mutex::new(state), run_may_start: Condvar::new() }
     }
 
-    /// Obtains the next run from `take_run` and returns it with its sequence number.
+    /// Obtains the next run from `take_next_run` and returns it with its sequence number.
     ///
     /// If [`MAX_UNRECORDED_RUNS`] runs are outstanding, blocks if `may_block` is true and otherwise returns
     /// `None`. A thread with unfinished runs must not block, because it could wait for its own runs.
     pub(super) fn start_run<R>(
         &self,
         may_block: bool,
-        take_run: impl FnOnce() -> Option<R>,
+        take_next_run: impl FnOnce() -> Option<R>,
     ) -> Option<(u64, R)> {
-        let is_window_full = |state: &BufferState<T>| {
+        let too_many_unrecorded = |state: &BufferState<T>| {
             !state.is_closed && state.started_count - state.recorded_count >= MAX_UNRECORDED_RUNS
         };
-        let guard =
-            self.window_advanced.wait_while(locked(&self.state), |state| may_block && is_window_full(state));
+        let guard = self
+            .run_may_start
+            .wait_while(lock_ignoring_poison(&self.state), |state| may_block && too_many_unrecorded(state));
         let mut state = guard.unwrap_or_else(PoisonError::into_inner);
         // If `may_block` is false, the limit on unrecorded runs can still be reached here.
-        if state.is_closed || is_window_full(&state) {
+        if state.is_closed || too_many_unrecorded(&state) {
             return None;
         }
         // Take the run under the lock, so that sequence numbers follow the order of the seed queue.
-        let numbered_run = (state.started_count, take_run()?);
+        let numbered_run = (state.started_count, take_next_run()?);
         state.started_count += 1;
         Some(numbered_run)
     }
@@ -61,7 +62,7 @@ impl<T> FailFastBuffer<T> {
     /// Buffers a finished run, then passes every buffered run whose predecessors are all recorded to
     /// `record_run`, in start order. `record_run` returns true if the run failed.
     pub(super) fn finish_run(&self, sequence_number: u64, run: T, mut record_run: impl FnMut(T) -> bool) {
-        let state = &mut *locked(&self.state);
+        let state = &mut *lock_ignoring_poison(&self.state);
         state.buffered_runs.insert(sequence_number, run);
         while !state.is_closed
             && let Some(run) = state.buffered_runs.remove(&state.recorded_count)
@@ -71,14 +72,14 @@ impl<T> FailFastBuffer<T> {
             state.is_closed = record_run(run);
         }
         // Wake the threads blocked in `start_run`: either more runs may start, or the buffer has closed.
-        self.window_advanced.notify_all();
+        self.run_may_start.notify_all();
     }
 
     /// Closes the buffer, so that no more runs are started or recorded. A thread that abandons a started
     /// run must call this, or other threads would wait for that run forever.
     pub(super) fn close(&self) {
-        locked(&self.state).is_closed = true;
-        self.window_advanced.notify_all();
+        lock_ignoring_poison(&self.state).is_closed = true;
+        self.run_may_start.notify_all();
     }
 }
 

@@ -39,7 +39,7 @@ pub use crate::compat::fuzz::*;
 /// One scenario of a fuzzing campaign, with its seeds and the system to run it on.
 #[derive(Clone, Debug)]
 pub struct Job {
-    /// The scenario.
+    /// The scenario that is run once for each seed.
     pub scenario: Scenario,
     /// The path of the scenario file, as the user gave it.
     pub file: String,
@@ -104,10 +104,10 @@ pub trait FuzzListener: Send + Sync {
 pub struct WorkerStatus {
     /// The index of the run's scenario in the campaign's list of jobs.
     pub job: usize,
-    /// The seed.
+    /// The seed that the thread is running.
     pub seed: u64,
-    /// The heartbeat: the number of runs that the thread has started, and the number of events that
-    /// the current run has handled. If neither changes, the thread is stuck.
+    /// Two progress counters: the runs that the thread has started, and the events that the current run
+    /// has handled. If neither changes for a while, the thread is stuck.
     pub pulse: (u64, u64),
 }
 

@@ -12,7 +12,7 @@ use crate::runner::fuzz::{
     FuzzListener, FuzzOptions, Job, Progress, Results, ResumeState, WorkerStatus, has_failed_run,
 };
 use crate::runner::summary::Summary;
-use crate::runner::worker::locked;
+use crate::runner::worker::lock_ignoring_poison;
 use std::fmt;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
@@ -35,7 +35,7 @@ pub(super) struct SharedState {
     pub(super) failure_groups: Mutex<Vec<FailureGroups>>,
     /// The failure groups of the interrupted campaign, with their job indexes. Workers rerun each group's
     /// example seed to write its saved failure file again.
-    pub(super) resumed_groups: Mutex<Vec<(usize, FailureGroup)>>,
+    pub(super) groups_to_restore: Mutex<Vec<(usize, FailureGroup)>>,
     pub(super) cause_log: CauseLog,
     /// The state of each worker thread, by thread index.
     pub(super) thread_states: Vec<ThreadState>,
@@ -55,7 +55,7 @@ pub(super) struct ThreadState {
     pub(super) summaries: Mutex<Vec<Summary>>,
     /// How many runs the thread has started, and the job and the seed of the current run.
     pub(super) current_run: Mutex<Option<(u64, usize, u64)>>,
-    /// The progress of the current run.
+    /// Lets other threads read the progress of this thread's current run, and cancel the run.
     pub(super) monitor: Arc<RunMonitor>,
     /// The number of finished runs.
     pub(super) runs_done: AtomicU64,
@@ -96,7 +96,7 @@ impl SharedState {
         seed_queue.restore_round_robin();
         let find_job_index =
             |group: &FailureGroup| jobs.iter().position(|candidate| candidate.file == group.scenario);
-        let resumed_groups = resume_state
+        let groups_to_restore = resume_state
             .groups
             .into_iter()
             .filter_map(|group| Some((find_job_index(&group)?, group)))
@@ -108,7 +108,7 @@ impl SharedState {
             fail_fast_buffer: is_fail_fast
                 .then(|| FailFastBuffer::new(has_failed_run(&resume_state.summaries))),
             rejected_seed_counts: Mutex::new(rejected_seed_counts),
-            resumed_groups: Mutex::new(resumed_groups),
+            groups_to_restore: Mutex::new(groups_to_restore),
             failure_groups: Mutex::new(vec![FailureGroups::default(); jobs.len()]),
             jobs,
             options,
@@ -136,10 +136,10 @@ impl SharedState {
     ///
     /// Unlike the live queue, this queue does not depend on how far the threads ran ahead of a failure.
     /// The extra seed makes a job that was cut short show as incomplete.
-    fn queue_up_to_recorded_runs(&self, summaries: &[Summary]) -> SeedQueue {
+    fn rebuild_queue_from_results(&self, summaries: &[Summary]) -> SeedQueue {
         let mut seed_queue = SeedQueue::new(self.jobs.iter().map(|job| job.seeds), self.options.shard);
         for (job_index, (summary, rejected_count)) in
-            summaries.iter().zip(locked(&self.rejected_seed_counts).iter()).enumerate()
+            summaries.iter().zip(lock_ignoring_poison(&self.rejected_seed_counts).iter()).enumerate()
         {
             let finished_seed_count = summary.totals.runs.saturating_add(*rejected_count);
             let has_more_seeds =
@@ -165,14 +165,16 @@ impl SharedState {
 
     /// The progress so far.
     pub(super) fn progress(&self) -> Progress {
-        let mut progress = Progress { total: locked(&self.seed_queue).total(), ..Progress::default() };
-        progress.done = locked(&self.rejected_seed_counts).iter().copied().map(u128::from).sum();
+        let mut progress =
+            Progress { total: lock_ignoring_poison(&self.seed_queue).total(), ..Progress::default() };
+        progress.done =
+            lock_ignoring_poison(&self.rejected_seed_counts).iter().copied().map(u128::from).sum();
         for thread_state in &self.thread_states {
             progress.done += u128::from(thread_state.runs_done.load(Ordering::Relaxed));
             progress.time += thread_state.total_virtual_time.load(Ordering::Relaxed);
             progress.unmet += thread_state.unmet_expectation_runs.load(Ordering::Relaxed);
         }
-        for group in locked(&self.failure_groups).iter().flat_map(FailureGroups::iter) {
+        for group in lock_ignoring_poison(&self.failure_groups).iter().flat_map(FailureGroups::iter) {
             // Unmet expectations are grouped under the `progress` property without violating it, and
             // are already counted in `progress.unmet`.
             if group.is_unmet_expectation() {
@@ -186,7 +188,7 @@ impl SharedState {
     /// The current run of each worker thread.
     pub(super) fn worker_statuses(&self) -> Vec<Option<WorkerStatus>> {
         let worker_status = |thread_state: &ThreadState| {
-            let (runs_started, job_index, seed) = (*locked(&thread_state.current_run))?;
+            let (runs_started, job_index, seed) = (*lock_ignoring_poison(&thread_state.current_run))?;
             Some(WorkerStatus {
                 job: job_index,
                 seed,
@@ -200,40 +202,47 @@ impl SharedState {
     pub(super) fn results(&self) -> Results {
         let mut summaries = empty_summaries(&self.jobs);
         for thread_state in &self.thread_states {
-            for (summary, thread_summary) in summaries.iter_mut().zip(locked(&thread_state.summaries).iter())
+            for (summary, thread_summary) in
+                summaries.iter_mut().zip(lock_ignoring_poison(&thread_state.summaries).iter())
             {
                 summary.merge(thread_summary, self.options.named);
             }
         }
-        for (summary, &rejected_count) in summaries.iter_mut().zip(locked(&self.rejected_seed_counts).iter())
+        for (summary, &rejected_count) in
+            summaries.iter_mut().zip(lock_ignoring_poison(&self.rejected_seed_counts).iter())
         {
             summary.skip_runs(rejected_count.into());
             // Drop the summary's example runs. A fuzzing campaign reports failure groups instead, which
             // have more detail and the same form for any number of seeds.
             (summary.violation, summary.only) = (None, None);
         }
-        // With fail-fast, the live queue includes runs that were started but never recorded.
+        // With fail-fast, the shared seed queue has also handed out runs whose results were discarded, so
+        // derive the seeds that were run from the results instead.
         let seed_queue =
             match self.fail_fast_buffer.is_some() && (has_failed_run(&summaries) || !self.is_finished()) {
-                true => self.queue_up_to_recorded_runs(&summaries),
-                false => locked(&self.seed_queue).clone(),
+                true => self.rebuild_queue_from_results(&summaries),
+                false => lock_ignoring_poison(&self.seed_queue).clone(),
             };
         Results {
             summaries,
-            groups: locked(&self.failure_groups).iter().flat_map(FailureGroups::iter).cloned().collect(),
+            groups: lock_ignoring_poison(&self.failure_groups)
+                .iter()
+                .flat_map(FailureGroups::iter)
+                .cloned()
+                .collect(),
             taken: (0..self.jobs.len()).map(|job_index| seed_queue.taken_seeds(job_index)).collect(),
-            trouble: locked(&self.first_save_error).clone(),
+            trouble: lock_ignoring_poison(&self.first_save_error).clone(),
         }
     }
 }
 
 impl ThreadState {
-    /// Adds the results of the interrupted campaign.
+    /// Adds to this thread's totals the results that one job had before the campaign was interrupted.
     fn add_resumed_summary(&self, job_index: usize, summary: &Summary, max_failing_seeds: usize) {
-        locked(&self.summaries)[job_index].merge(summary, max_failing_seeds);
+        lock_ignoring_poison(&self.summaries)[job_index].merge(summary, max_failing_seeds);
         self.runs_done.fetch_add(summary.totals.runs, Ordering::Relaxed);
         self.total_virtual_time.fetch_add(summary.totals.time, Ordering::Relaxed);
-        let stalled_runs = summary.runs_missing_expectation(ExpectationKind::Recovery);
+        let stalled_runs = summary.runs_failing_expectation(ExpectationKind::Recovery);
         self.unmet_expectation_runs.fetch_add(summary.unmet.saturating_sub(stalled_runs), Ordering::Relaxed);
     }
 }

@@ -41,26 +41,28 @@ impl<'a> Evaluation<'a> {
         Self { summary, has_enough_runs: summary.totals.runs >= min_runs, single_run_can_fail: false }
     }
 
-    /// The `sometimes` expectations that no run met and that therefore fail the scenario.
+    /// The conditions that the scenario expects to hold in at least one run (`sometimes`), but that
+    /// held in none, and that therefore fail the scenario.
     pub fn never_met(self) -> impl Iterator<Item = &'a str> {
         self.summary
             .unmet_sometimes_expectations()
-            .filter(move |_| self.can_evaluate_sometimes() && self.has_enough_runs)
+            .filter(move |_| self.can_conclude_never_met() && self.has_enough_runs)
     }
 
     /// The unmet `sometimes` expectations that are not evaluated, because the campaign is incomplete
     /// or has only one run.
     pub fn unevaluated(self) -> impl Iterator<Item = &'a str> {
-        self.summary.unmet_sometimes_expectations().filter(move |_| !self.can_evaluate_sometimes())
+        self.summary.unmet_sometimes_expectations().filter(move |_| !self.can_conclude_never_met())
     }
 
-    fn can_evaluate_sometimes(self) -> bool {
+    fn can_conclude_never_met(self) -> bool {
         // In an incomplete campaign, a missing run might still meet a `sometimes` expectation. A campaign
         // of one run can fail such an expectation only if the scenario allows that.
         self.summary.is_complete() && (self.summary.wanted > 1 || self.single_run_can_fail)
     }
 
-    /// Like [`Summary::bound_results`], but omits the missed bounds that have too few runs to be conclusive.
+    /// Like [`Summary::bound_results`], but leaves out an unmet quantile bound if there were too few
+    /// runs to be sure.
     pub fn bound_results(self) -> impl Iterator<Item = (usize, ExpectationResult)> {
         self.summary.bound_results().filter(move |(expectation_index, bound_result)| {
             bound_result.held || self.is_miss_conclusive(*expectation_index)
@@ -70,14 +72,15 @@ impl<'a> Evaluation<'a> {
     /// The missed expectations that have too few runs to be conclusive, with their measured values.
     pub fn inconclusive(self) -> impl Iterator<Item = String> {
         let unmet_sometimes = self.summary.never_met().filter(move |_| !self.has_enough_runs);
-        let missed_bounds = self.summary.bound_results().filter(move |(expectation_index, bound_result)| {
-            !bound_result.held && !self.is_miss_conclusive(*expectation_index)
-        });
-        let missed_bounds = missed_bounds
+        let unmet_quantile_bounds =
+            self.summary.bound_results().filter(move |(expectation_index, bound_result)| {
+                !bound_result.held && !self.is_miss_conclusive(*expectation_index)
+            });
+        let unmet_quantile_bounds = unmet_quantile_bounds
             .map(|(_, bound_result)| format!("`{}`, so far {}", bound_result.what, bound_result.measured));
         unmet_sometimes
             .map(|expectation_text| format!("`{expectation_text}`, so far never"))
-            .chain(missed_bounds)
+            .chain(unmet_quantile_bounds)
     }
 
     /// Returns true if missing this quantile bound fails the scenario. That requires enough runs, except

@@ -43,7 +43,7 @@ pub enum ScenarioStatus {
     Unfinished,
 }
 
-/// How often an expectation was met.
+/// The number of runs that met one of the scenario's expectations, and the number that did not.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExpectationCounts {
     /// Whether the expectation applies to all runs together rather than to each run.
@@ -140,7 +140,7 @@ pub struct Summary {
     /// The verdict of an example run with a violation. A safety violation is preferred to a panic, and a
     /// panic to a protocol invariant violation. Ties go to the lowest seed.
     pub violation: Option<Box<Verdict>>,
-    /// The verdict on the lowest seed with an unmet expectation and no violation.
+    /// The result of the lowest seed that failed only by not meeting an expectation of the scenario.
     pub missed: Option<Box<Verdict>>,
     /// For each expectation, keyed by its text, the runs that missed the expectation but had no violation.
     pub missed_by: BTreeMap<String, RunCount>,
@@ -154,7 +154,7 @@ pub struct Summary {
     pub repeated: u64,
     /// The lowest failing seeds, up to the limit passed to [`Summary::add_failing`].
     pub failing: BTreeSet<u64>,
-    /// The verdict, if only one run was requested.
+    /// The full result of the single run, if only one run was requested.
     pub only: Option<Box<Verdict>>,
 }
 
@@ -237,7 +237,7 @@ impl Summary {
             _ => self.digest.wrapping_add(mix(verdict.seed, verdict.digest)),
         };
         for (expectation_index, expectation_result) in verdict.expected.iter().enumerate() {
-            self.record_expectation(expectation_index, expectation_result, verdict.seed);
+            self.count_expectation_result(expectation_index, expectation_result, verdict.seed);
         }
         for (measure, histogram) in &verdict.measures {
             self.measures.entry(*measure).or_default().merge(histogram);
@@ -246,7 +246,7 @@ impl Summary {
         if outcome == Outcome::Unmet {
             self.record_unmet_expectations(&verdict);
         }
-        self.keep_example_verdict(outcome, verdict);
+        self.keep_worst_run(outcome, verdict);
     }
 
     /// Records a determinism failure: two runs with the same seed differed.
@@ -336,8 +336,8 @@ impl Summary {
         if self.refused.is_some() { seeds.count().saturating_sub(self.wanted) } else { 0 }
     }
 
-    /// The number of runs in which a liveness probe (a retry of an unfinished request on the recovered
-    /// cluster) was needed but could not run.
+    /// The number of runs that had to skip a liveness check: retrying an unfinished request after the
+    /// cluster has recovered.
     #[must_use]
     pub fn omitted_probes(&self) -> u64 {
         let skipped_liveness_checks = self.expectations.iter().filter(|((_, expectation_text), _)| {
@@ -347,12 +347,12 @@ impl Summary {
     }
 
     /// The number of runs that did not meet the expectation of this kind.
-    pub(crate) fn runs_missing_expectation(&self, kind: ExpectationKind<'_>) -> u64 {
-        let unmet_entry = self
+    pub(crate) fn runs_failing_expectation(&self, kind: ExpectationKind<'_>) -> u64 {
+        let matching_expectation = self
             .missed_by
             .iter()
             .find(|(expectation_text, _)| ExpectationKind::from_key(expectation_text) == kind);
-        unmet_entry.map_or(0, |(_, count)| count.runs)
+        matching_expectation.map_or(0, |(_, count)| count.runs)
     }
 
     /// Returns true if all requested runs are done, and there was at least one.
@@ -364,8 +364,8 @@ impl Summary {
     /// The `sometimes` expectations that no run met. They are evaluated only when all runs are done,
     /// and never for a single seed.
     pub fn never_met(&self) -> impl Iterator<Item = &str> {
-        let is_evaluated = self.is_complete() && self.wanted > 1;
-        self.unmet_sometimes_expectations().filter(move |_| is_evaluated)
+        let can_evaluate = self.is_complete() && self.wanted > 1;
+        self.unmet_sometimes_expectations().filter(move |_| can_evaluate)
     }
 
     /// The `sometimes` expectations that no run has met so far.
@@ -386,11 +386,11 @@ impl Summary {
     /// bound's expectation and the result. Yields nothing until all runs are done.
     pub fn bound_results(&self) -> impl Iterator<Item = (usize, ExpectationResult)> {
         let empty_histogram = Histogram::default();
-        let evaluate_bound = move |(&expectation_index, bound): (&usize, &QuantileBound)| {
+        let check_quantile_bound = move |(&expectation_index, bound): (&usize, &QuantileBound)| {
             let histogram = self.measures.get(&bound.measure).unwrap_or(&empty_histogram);
             (expectation_index, check_bound(bound.measure, bound.percent, bound.bound, histogram, true))
         };
-        self.bounds.iter().filter(|_| self.is_complete()).map(evaluate_bound)
+        self.bounds.iter().filter(|_| self.is_complete()).map(check_quantile_bound)
     }
 
     /// The status of the scenario, regardless of whether there are enough runs for its statistical
@@ -400,7 +400,7 @@ impl Summary {
         Evaluation::new(self, 0).status()
     }
 
-    fn record_expectation(
+    fn count_expectation_result(
         &mut self,
         expectation_index: usize,
         expectation_result: &ExpectationResult,
@@ -450,7 +450,7 @@ impl Summary {
 
     /// Stores the verdict as the example of a failed run if it is the most severe one with its outcome.
     /// If only one run was requested, also stores the verdict in `only`.
-    fn keep_example_verdict(&mut self, outcome: Outcome, verdict: Verdict) {
+    fn keep_worst_run(&mut self, outcome: Outcome, verdict: Verdict) {
         let example_verdict = match outcome {
             Outcome::Held => None,
             Outcome::Unmet => Some(&mut self.missed),

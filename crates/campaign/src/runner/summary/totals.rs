@@ -22,7 +22,7 @@ pub struct Totals {
     pub families: [u64; Family::COUNT],
     /// Client commands that were applied.
     pub commits: u64,
-    /// The coverage markers (named situations in the protocol) that the runs reached.
+    /// The named protocol situations, tracked as test coverage, that at least one run reached.
     pub markers: Markers,
     /// The number of runs in which the cluster did not recover after the faults ended, although progress
     /// was possible.

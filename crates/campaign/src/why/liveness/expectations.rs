@@ -4,7 +4,7 @@
 //! An expectation is not a Raft rule, so these explanation lines blame no step.
 
 use crate::recording::ConditionHistory;
-use crate::why::explainer::{Explainer, Topic};
+use crate::why::explainer::{Explainer, LineTopic};
 use crate::why::format::{format_admin_request, format_log_end, format_millis, format_ordinal};
 use crate::why::network::describe_partition;
 use crate::why::priority::Priority;
@@ -27,15 +27,15 @@ type TraceRange = (usize, usize);
 /// Makes expectations that are normally evaluated across all seeds, such as percentile bounds,
 /// apply to this run alone, as in `whitewater run` with one seed. A `sometimes` expectation applies
 /// only if `enforce_sometimes` is set.
-pub(crate) fn evaluate_single_run(verdict: &mut Verdict, enforce_sometimes: bool) {
+pub(crate) fn apply_expectations_to_run(verdict: &mut Verdict, enforce_sometimes: bool) {
     for expectation in &mut verdict.expected {
-        expectation.over_seeds &= !enforce_sometimes && bounded_metric(expectation.kind()).is_none();
+        expectation.over_seeds &= !enforce_sometimes && percentile_metric(expectation.kind()).is_none();
     }
 }
 
 /// Returns the metric, such as commit latency, that a percentile expectation bounds. Returns `None`
 /// for other kinds of expectation.
-fn bounded_metric(kind: ExpectationKind<'_>) -> Option<Measure> {
+fn percentile_metric(kind: ExpectationKind<'_>) -> Option<Measure> {
     if let ExpectationKind::Percentile(measure, _) = kind { Some(measure) } else { None }
 }
 
@@ -52,7 +52,7 @@ impl Explainer<'_> {
                 } else if matches!(kind, ExpectationKind::CommittedAtLeast(_)) {
                     self.show_longest_outage()
                 } else {
-                    match bounded_metric(kind) {
+                    match percentile_metric(kind) {
                         Some(Measure::Unavailability | Measure::Throughput) => self.show_longest_outage(),
                         Some(Measure::CommitLatency) => self.show_slowest_request(),
                         Some(Measure::ElectionTime) => self.show_longest_election(false),
@@ -91,19 +91,19 @@ impl Explainer<'_> {
     /// `never` condition true, or the last one that made any other condition false. Returns true if
     /// anything was shown.
     fn show_unmet_condition(&mut self, history: &ConditionHistory) -> bool {
-        let ConditionHistory { quantifier, condition, value_changes } = history;
+        let ConditionHistory { quantifier, condition, truth_changes: value_changes } = history;
         let recovery_start = self.recovery_phase_start();
-        // Only `finally` expectations are evaluated after fault injection has ended.
+        // Only expectations on the final state (`finally`) are evaluated after fault injection has ended.
         let (expects_never, expects_finally) =
             (*quantifier == Quantifier::Never, *quantifier == Quantifier::Finally);
         let end_pos =
             recovery_start.filter(|_| !expects_finally).unwrap_or(self.recording.trace().records().len());
-        let mut failing_changes = value_changes.iter().filter(|(moment, condition_holds)| {
+        let mut changes_to_failing = value_changes.iter().filter(|(moment, condition_holds)| {
             *condition_holds == expects_never
                 && (expects_never || self.recording.trace_len(*moment) <= end_pos)
         });
         let Some(&(moment, _)) =
-            (if expects_never { failing_changes.next() } else { failing_changes.next_back() })
+            (if expects_never { changes_to_failing.next() } else { changes_to_failing.next_back() })
         else {
             if !expects_never {
                 self.show_run_overview();
@@ -112,7 +112,7 @@ impl Explainer<'_> {
                     Priority::UNMET_EXPECTATION,
                     end_pos.saturating_sub(1),
                     "",
-                    (Topic::FinalState, text),
+                    (LineTopic::FinalState, text),
                 );
             }
             if expects_finally {
@@ -152,7 +152,7 @@ impl Explainer<'_> {
             Priority::UNMET_EXPECTATION,
             event.map_or(to_pos.saturating_sub(1), |(pos, _)| pos),
             "",
-            (Topic::ExpectationOutcome, text),
+            (LineTopic::ExpectationOutcome, text),
         );
         true
     }
@@ -233,11 +233,11 @@ impl Explainer<'_> {
     fn show_longest_election(&mut self, measure_from_crash: bool) -> bool {
         let (mut wait_start_pos, mut elections) = (None, Vec::new());
         for (pos, record) in self.records(0, self.measurement_end_pos()) {
-            let starts_wait = match measure_from_crash {
+            let starts_leader_wait = match measure_from_crash {
                 true => record.what == RecordKind::Crashed && self.was_leader_at_crash(pos),
                 false => record.what == RecordKind::Became(Role::Candidate),
             };
-            if starts_wait {
+            if starts_leader_wait {
                 wait_start_pos = wait_start_pos.or(Some(pos));
             } else if record.what == RecordKind::Became(Role::Leader) {
                 elections.extend(wait_start_pos.take().map(|wait_start_pos| (wait_start_pos, pos)));
@@ -248,7 +248,7 @@ impl Explainer<'_> {
         };
         let duration_text = format_millis(self.range_duration(election));
         let text = format!("the longest wait for a new leader begins here, and takes {duration_text}");
-        self.add_line(Priority::UNMET_EXPECTATION, election.0, "", (Topic::ExpectationOutcome, text));
+        self.add_line(Priority::UNMET_EXPECTATION, election.0, "", (LineTopic::ExpectationOutcome, text));
         self.show_events_in_range(election);
         self.show_candidacies((election.0, election.1 + 1));
         true
@@ -299,14 +299,14 @@ impl Explainer<'_> {
             let is_candidacy =
                 |record: &Record| record.node == node && record.what == RecordKind::Became(Role::Candidate);
             let candidacies = self.records(from_pos, to_pos).filter(|(_, record)| is_candidacy(record));
-            let Some((earlier_count, (pos, record))) = candidacies.enumerate().last() else { continue };
-            let attempt_clause = if earlier_count == 0 {
+            let Some((earlier_attempts, (pos, record))) = candidacies.enumerate().last() else { continue };
+            let attempt_clause = if earlier_attempts == 0 {
                 String::new()
             } else {
-                format!(", its {} attempt", format_ordinal(earlier_count as u32 + 1))
+                format!(", its {} attempt", format_ordinal(earlier_attempts as u32 + 1))
             };
             let text = format!("{node} becomes candidate in term {}{attempt_clause}", record.term);
-            self.add_line(Priority::EVENT_IN_FAILING_PERIOD, pos, "§5.2", (Topic::Vote, text));
+            self.add_line(Priority::EVENT_IN_FAILING_PERIOD, pos, "§5.2", (LineTopic::Vote, text));
         }
     }
 
@@ -320,11 +320,11 @@ impl Explainer<'_> {
                 (RecordKind::Crashed, _) => self.add_crash_line(priority, pos, None),
                 (RecordKind::Paused, _) => self.add_pause_line(pos),
                 (RecordKind::Started, _) if record.time > 0 => {
-                    self.add_line(priority, pos, "", (Topic::StepStart, self.describe_startup(pos)));
+                    self.add_line(priority, pos, "", (LineTopic::StepStart, self.describe_startup(pos)));
                 }
                 (RecordKind::Became(Role::Leader), _) => {
                     let text = format!("{node} becomes leader of term {}", record.term);
-                    self.add_line(priority, pos, "§5.2", (Topic::Election, text));
+                    self.add_line(priority, pos, "§5.2", (LineTopic::Election, text));
                 }
                 (RecordKind::Disk(DiskState::Stalled), _) => {
                     self.add_fault_line(pos, format!("{node}'s disk stalls"))
@@ -346,7 +346,7 @@ impl Explainer<'_> {
                 }
                 (_, TraceEvent::TransferAsked { .. } | TraceEvent::ChangeAsked { .. }) => {
                     let text = format!("{node} is {}", format_admin_request(record).unwrap_or_default());
-                    self.add_line(priority, pos, "", (Topic::StepStart, text));
+                    self.add_line(priority, pos, "", (LineTopic::StepStart, text));
                 }
                 _ => continue,
             }

@@ -4,7 +4,7 @@
 use crate::recording::Moment;
 use crate::recording::indexed_trace::{received_kind, sent_kind};
 use crate::why::elections::VotesByVoterAndTerm;
-use crate::why::explainer::{Explainer, Topic};
+use crate::why::explainer::{Explainer, LineTopic};
 use crate::why::format::{
     candidate_name, format_log_end, format_message, format_ordinal, is_voter_in, role_name,
 };
@@ -34,7 +34,7 @@ struct VoteRefusal {
 /// A valid reason to refuse a vote.
 enum RefusalReason {
     /// The voter's log is more up-to-date (§5.4.1).
-    NewerLog,
+    VoterLogNewer,
     /// The voter has voted for another candidate (§5.2).
     AlreadyVoted(NodeId),
     /// The request was from an older term, or the voter still hears from a leader (thesis §4.2.3).
@@ -72,7 +72,7 @@ impl Explainer<'_> {
                     let no_leader_clause = if has_elected_leader { "" } else { "; still no leader" };
                     let ordinal_text = format_ordinal(candidacy_count as u32);
                     let text = (
-                        Topic::Vote,
+                        LineTopic::Vote,
                         format!(
                             "{node} starts its {ordinal_text} election since {since_text}{no_leader_clause}"
                         ),
@@ -92,7 +92,7 @@ impl Explainer<'_> {
                         .iter()
                         .all(|(_, term)| *term < self.recording.state(node, last_moment).term) =>
                 {
-                    let text = match self.is_final_voter(node) {
+                    let text = match self.is_voter_at_end(node) {
                         true => format!("{node} has started no election since {since_text}"),
                         false => self.describe_non_voter(node, last_moment),
                     };
@@ -101,7 +101,7 @@ impl Explainer<'_> {
                         node,
                         last_moment,
                         "§5.2",
-                        (Topic::FinalState, text),
+                        (LineTopic::FinalState, text),
                     );
                 }
                 None => {}
@@ -134,7 +134,7 @@ impl Explainer<'_> {
 
     /// Returns true if `node` is a voter in the cluster configuration that the node itself uses at the
     /// end of the run.
-    fn is_final_voter(&self, node: NodeId) -> bool {
+    fn is_voter_at_end(&self, node: NodeId) -> bool {
         let last_moment = self.recording.moments().len().saturating_sub(1);
         is_voter_in(self.recording.state(node, last_moment).members, node)
     }
@@ -146,7 +146,7 @@ impl Explainer<'_> {
         let mut config_holders = self.node_ids().filter(|other_node| {
             leaders.is_empty() || leaders.iter().any(|(leader, _)| leader == other_node)
         });
-        let has_voters = self.node_ids().any(|other_node| self.is_final_voter(other_node));
+        let has_voters = self.node_ids().any(|other_node| self.is_voter_at_end(other_node));
         has_voters
             && !config_holders.any(|config_holder| {
                 let latest_config = self.latest_config(config_holder, Index::MAX, last_moment);
@@ -166,7 +166,7 @@ impl Explainer<'_> {
         };
         let state = recording.state(node, last_moment);
         let is_sole_leader = state.role == Role::Leader && self.peers(node, last_moment).next().is_none();
-        if !state.up || is_sole_leader || !has_no_timer(last_moment) || !self.is_final_voter(node) {
+        if !state.up || is_sole_leader || !has_no_timer(last_moment) || !self.is_voter_at_end(node) {
             return;
         }
         let Some(no_timer_moment) = self
@@ -179,13 +179,14 @@ impl Explainer<'_> {
         else {
             return;
         };
-        let timerless_state = recording.state(node, no_timer_moment);
-        let timer_name = if timerless_state.role == Role::Leader { "heartbeat" } else { "election" };
-        let topic = if timerless_state.role == Role::Leader { Topic::Election } else { Topic::Vote };
+        let state_without_timer = recording.state(node, no_timer_moment);
+        let timer_name = if state_without_timer.role == Role::Leader { "heartbeat" } else { "election" };
+        let topic =
+            if state_without_timer.role == Role::Leader { LineTopic::Election } else { LineTopic::Vote };
         let text = format!(
             "{node} never starts its {timer_name} timer as {} in term {}",
-            role_name(timerless_state.role),
-            timerless_state.term
+            role_name(state_without_timer.role),
+            state_without_timer.term
         );
         self.blame_step(node, no_timer_moment, "§5.2", (topic, text));
     }
@@ -284,9 +285,9 @@ impl Explainer<'_> {
                     };
                     let text =
                         format!("{text}, although it has cast no other vote in term {term}; {logs_text}");
-                    self.blame_at(pos, paper_section, text);
+                    self.blame_record(pos, paper_section, text);
                 }
-                Some(RefusalReason::NewerLog) => {
+                Some(RefusalReason::VoterLogNewer) => {
                     self.add_line(Priority::REFUSED_VOTE, pos, "§5.4.1", format!("{text}: {logs_text}"))
                 }
                 Some(RefusalReason::AlreadyVoted(_)) if count == 1 => {}
@@ -304,12 +305,13 @@ impl Explainer<'_> {
     /// candidate's last log entry when the vote was requested.
     fn last_log_ids_at_refusal(&self, refusal_pos: usize) -> ((Index, Term), (Index, Term)) {
         let record = self.recording.trace().records()[refusal_pos];
-        let request_origin = self
+        let candidate_and_moment = self
             .recording
             .trace()
             .step_start(record.step)
             .and_then(|(pos, _)| self.sender_and_send_moment(pos));
-        let moment = request_origin.map_or(self.recording.moment_before(refusal_pos), |(_, moment)| moment);
+        let moment =
+            candidate_and_moment.map_or(self.recording.moment_before(refusal_pos), |(_, moment)| moment);
         (
             self.recording.last_log_id(record.node, self.recording.moment_before(refusal_pos)),
             self.recording.last_log_id(record.peer, moment),
@@ -348,7 +350,7 @@ impl Explainer<'_> {
         let max_log_id = |node, moment| self.last_log_ids_around_step(node, moment).into_iter().max();
         let min_log_id = |node, moment| self.last_log_ids_around_step(node, moment).into_iter().min();
         if max_log_id(voter, reply_moment) > min_log_id(candidate, request_moment) {
-            return Some(RefusalReason::NewerLog);
+            return Some(RefusalReason::VoterLogNewer);
         }
         let is_from_leader = |earlier_record: &Record| {
             let is_recent = record.time - earlier_record.time <= recording.election_timeout_min();

@@ -49,12 +49,12 @@ impl Explainer<'_> {
         let has_halted = step_records().any(|(_, record)| record.what == RecordKind::Halted);
         // A crash from the scenario that is set to fire on a node's next write or message can also occur in
         // the recovery phase. Unlike a crash by the recovery check, such a crash interrupts a running step.
-        let step_ended =
+        let was_step_finished =
             self.recording.moments()[self.recording.step_end(step, node)].ended == Some((step, node));
         let was_step_waiting = step_records()
             .last()
             .is_some_and(|(_, record)| record.time < time || record.what == RecordKind::Syncing);
-        !has_halted && (step_ended || was_step_waiting)
+        !has_halted && (was_step_finished || was_step_waiting)
     }
 
     /// Returns the trace positions of the crashes that the simulator caused to check recovery after

@@ -2,7 +2,7 @@
 //! follower or the leader is at fault.
 
 use crate::recording::indexed_trace::sent_kind;
-use crate::why::explainer::{ExplainTask, Explainer, Topic};
+use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::format::{format_log_end, format_ordinal};
 use crate::why::priority::Priority;
 use std::collections::BTreeMap;
@@ -43,7 +43,7 @@ impl Explainer<'_> {
             let is_follower_blamed = rejected_append.is_some_and(|append| self.check_append_rules(&append));
             let moment = self.recording.step_end(step, node);
             let text = (
-                Topic::Log,
+                LineTopic::Log,
                 format!(
                     "{node} rejects {leader}'s AppendEntries ({} time); it is in term {} and its log {}",
                     format_ordinal(positions.len() as u32),
@@ -53,7 +53,7 @@ impl Explainer<'_> {
             );
             self.add_line(Priority::REPEATED_REJECTION, send_pos, "§5.3", text);
             if !is_follower_blamed {
-                self.check_next_index_backoff(node, leader, &positions);
+                self.check_next_index_lowered(node, leader, &positions);
             }
         }
     }
@@ -68,7 +68,7 @@ impl Explainer<'_> {
 
     /// Blames a leader that does not lower nextIndex after repeated rejections (§5.3). The leader need
     /// not go below an index that the follower has already acknowledged.
-    fn check_next_index_backoff(&mut self, node: NodeId, leader: NodeId, rejections: &[usize]) {
+    fn check_next_index_lowered(&mut self, node: NodeId, leader: NodeId, rejections: &[usize]) {
         let recording = self.recording;
         let records = recording.trace().records();
         let last_moment = recording.moments().len().saturating_sub(1);
@@ -120,23 +120,23 @@ impl Explainer<'_> {
                 && !self.has_blamed_step()
             {
                 let text = format!("{text}; with `recover_wiped` it must resend its log after a rejection");
-                self.blame_at(pos, "§5.3", text);
+                self.blame_record(pos, "§5.3", text);
             } else {
-                self.add_line(Priority::REPEATED_APPEND, pos, "§5.3", text);
+                self.add_line(Priority::RESENT_APPEND_ENTRIES, pos, "§5.3", text);
             }
             let index_appended_moment =
                 recording.history(node).first_moment_where(0, |state| state.last_index >= index);
             return index_appended_moment
                 .into_iter()
-                .for_each(|moment| self.enqueue(ExplainTask::EntryLoss(node, index, moment)));
+                .for_each(|moment| self.queue_explanation(ExplainTask::EntryLoss(node, index, moment)));
         }
         let text = format!(
             "{leader} sends {node} prevLogIndex {prev_index} again after {rejection_count} rejections, \
                  instead of lowering nextIndex"
         );
         match self.check_unacked_match_index(leader, node) {
-            true => self.add_line(Priority::REPEATED_APPEND, retry_pos, "§5.3", text),
-            false => self.blame_at(retry_pos, "§5.3", text),
+            true => self.add_line(Priority::RESENT_APPEND_ENTRIES, retry_pos, "§5.3", text),
+            false => self.blame_record(retry_pos, "§5.3", text),
         }
     }
 }

@@ -4,7 +4,7 @@
 
 use crate::recording::Moment;
 use crate::recording::indexed_trace::is_sent;
-use crate::why::explainer::{Explainer, Topic};
+use crate::why::explainer::{Explainer, LineTopic};
 use crate::why::format::{format_log_end, format_trigger, is_voter_in, join_list};
 use crate::why::priority::Priority;
 use crate::why::quorums::QuorumKind;
@@ -50,7 +50,7 @@ impl Explainer<'_> {
             .last()
             .unwrap_or(last_moment);
         let text = (
-            Topic::Log,
+            LineTopic::Log,
             format!(
                 "{node} appends entry {index} ({configuration}), which removes it; the entry \
                  remains only on {} and is never committed",
@@ -60,7 +60,7 @@ impl Explainer<'_> {
         self.add_step_line(Priority::NODE_REMOVAL_DEADLOCK, node, append_moment, "§6", text);
         self.add_step_down_line(node, append_moment);
         let text = (
-            Topic::FinalState,
+            LineTopic::FinalState,
             format!(
                 "{candidate} still uses {} and cannot win without a vote from a newer log: its \
                  own {}, {node}'s {}",
@@ -155,7 +155,7 @@ impl Explainer<'_> {
         {
             Some((pos, _)) => {
                 let text = format!("{node} times out and starts no election, {reason}");
-                self.blame_at(pos, "thesis §4.2.2", text);
+                self.blame_record(pos, "thesis §4.2.2", text);
             }
             None => {
                 let text = format!("{node} starts no election from here on, {reason}");

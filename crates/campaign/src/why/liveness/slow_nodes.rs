@@ -10,8 +10,8 @@ use whitewater_check::types::{Nanos, NodeId};
 use whitewater_sim::decoded::Payload;
 use whitewater_sim::trace::RecordKind;
 
-/// A slow follower is described as "falling back" only if the leader kept appending. The leader may
-/// have been idle for at most the last 1/`LEADER_IDLE_FRACTION_DIVISOR` of the examined period.
+/// The explanation says that a slow follower is falling further behind only if the leader kept
+/// appending: it may be idle for at most the last 1/`LEADER_IDLE_FRACTION_DIVISOR` of the period.
 const LEADER_IDLE_FRACTION_DIVISOR: u64 = 4;
 
 impl Explainer<'_> {
@@ -126,23 +126,23 @@ impl Explainer<'_> {
             .fold((0, 0), |(batch_count, max_batch_size), batch_size| {
                 (batch_count + 1, batch_size.max(max_batch_size))
             });
-        let entry_lag = last_index(leader, end).saturating_sub(last_index(follower, end));
+        let entries_behind = last_index(leader, end).saturating_sub(last_index(follower, end));
         // Even a healthy follower lags by the entries in flight, so report only a lag of more than two
         // batches.
         if batch_count == 0
             || log_growth(follower) == 0
             || log_growth(follower) >= log_growth(leader)
-            || entry_lag <= 2 * max_batch_size
+            || entries_behind <= 2 * max_batch_size
         {
             return;
         }
         // Once the leader stops appending, even a slow follower catches up, so the follower is no longer
         // "falling back".
-        let idle_since = recording
+        let leader_idle_since = recording
             .history(leader)
             .state_matches_since(end, |state| state.last_index == last_index(leader, end))
             .unwrap_or(end);
-        let trend_clause = if self.time_between(idle_since, end)
+        let trend_clause = if self.time_between(leader_idle_since, end)
             > self.time_between(start, end) / LEADER_IDLE_FRACTION_DIVISOR
         {
             ""
@@ -152,7 +152,7 @@ impl Explainer<'_> {
         let text = format!(
             "{follower} is {} behind {leader}{trend_clause}: in {} it gained {} from {batch_count} AppendEntries \
              of at most {}, while {leader} appended {}",
-            pluralize(entry_lag, "entry", "entries"),
+            pluralize(entries_behind, "entry", "entries"),
             format_millis(self.time_between(start, end)),
             log_growth(follower),
             pluralize(max_batch_size, "entry", "entries"),

@@ -3,7 +3,7 @@
 
 use crate::recording::Moment;
 use crate::recording::indexed_trace::{is_positive_reply, is_receipt_of, is_sent, received_kind, sent_kind};
-use crate::why::explainer::{Explainer, Topic};
+use crate::why::explainer::{Explainer, LineTopic};
 use crate::why::format::{
     format_log_end, format_message, format_millis, format_nodes, format_trigger, join_list, role_name,
 };
@@ -48,7 +48,7 @@ impl Explainer<'_> {
         for (node, term) in self.leaders_at(last_moment) {
             let state = recording.state(node, last_moment);
             let text = (
-                Topic::FinalState,
+                LineTopic::FinalState,
                 format!(
                     "{node} is still leader of term {term}; its log {}, commitIndex is {}",
                     format_log_end(recording.last_log_id(node, last_moment)),
@@ -61,7 +61,7 @@ impl Explainer<'_> {
             self.peers(node, last_moment).for_each(|peer| {
                 self.report_slow_follower(node, peer, recording.moment_before(stall_start_pos), last_moment)
             });
-            self.check_endless_transfer(node);
+            self.check_transfer_timeout(node);
         }
         self.check_stuck_rpcs(since_pos, last_moment);
     }
@@ -81,7 +81,7 @@ impl Explainer<'_> {
 
     /// Checks for a leader that is still rejecting client requests long after starting a leadership
     /// transfer. The leader must abort the transfer after the maximum election timeout (thesis §3.10).
-    fn check_endless_transfer(&mut self, leader: NodeId) {
+    fn check_transfer_timeout(&mut self, leader: NodeId) {
         let is_on_leader = |record: &Record| record.node == leader;
         let refusal = self
             .records(0, usize::MAX)
@@ -110,13 +110,14 @@ impl Explainer<'_> {
         let transfer_requests: Vec<_> =
             self.records(since_pos, pos).filter(|(_, record)| begins_transfer(record)).collect();
         // An accepted request for another target starts a new transfer, with a new deadline.
-        let is_superseded = |(start_pos, request): &(usize, &Record)| {
-            let transfer_span = *start_pos..self.overdue_timer_pos(*start_pos, pos).unwrap_or(pos);
+        let is_replaced_by_later = |(start_pos, request): &(usize, &Record)| {
+            let transfer_span = *start_pos..self.timer_after_deadline_pos(*start_pos, pos).unwrap_or(pos);
             transfer_requests
                 .iter()
                 .any(|(pos, other_record)| transfer_span.contains(pos) && other_record.peer != request.peer)
         };
-        let Some(&(start_pos, request)) = transfer_requests.iter().find(|request| !is_superseded(request))
+        let Some(&(start_pos, request)) =
+            transfer_requests.iter().find(|request| !is_replaced_by_later(request))
         else {
             return;
         };
@@ -127,14 +128,14 @@ impl Explainer<'_> {
                 "{leader} still rejects requests {elapsed_seconds}s into its leadership transfer to {target}"
             );
             self.add_line(Priority::ENDLESS_LEADER_TRANSFER, pos, "thesis §3.10", text);
-            if let Some(timer_pos) = self.overdue_timer_pos(start_pos, pos) {
+            if let Some(timer_pos) = self.timer_after_deadline_pos(start_pos, pos) {
                 let text = format!(
                     "{leader} does not abort the transfer to {target} when its timer fires {} after the request; \
                      the max election timeout is {}",
                     format_millis(self.record_at(timer_pos).time - request.time),
                     format_millis(self.recording.election_timeout_max)
                 );
-                self.blame_at(timer_pos, "thesis §3.10", text);
+                self.blame_record(timer_pos, "thesis §3.10", text);
             }
             self.add_admin_request_line(start_pos);
             self.add_target_removal_line(start_pos);
@@ -144,7 +145,7 @@ impl Explainer<'_> {
     /// Returns the trace position of the leader's first timer that fires more than the maximum election
     /// timeout after position `start_pos`, measured on the leader's own clock. Searches up to position
     /// `end_pos`.
-    fn overdue_timer_pos(&self, start_pos: usize, end_pos: usize) -> Option<usize> {
+    fn timer_after_deadline_pos(&self, start_pos: usize, end_pos: usize) -> Option<usize> {
         let Record { node, step, .. } = *self.record_at(start_pos);
         let deadline = self
             .recording
@@ -204,7 +205,12 @@ impl Explainer<'_> {
         let halt_record = self.records(since_pos, usize::MAX).rfind(|(_, record)| is_halt(record));
         if let Some((pos, _)) = halt_record.filter(|_| !self.recording.state(node, last_moment).up) {
             let crash_pos = self.first_record_pos(node, RecordKind::Crashed, pos, usize::MAX).unwrap_or(pos);
-            self.add_line(Priority::PERMANENT_FAULT, crash_pos, "", (Topic::Crash, format!("{node} halts")));
+            self.add_line(
+                Priority::PERMANENT_FAULT,
+                crash_pos,
+                "",
+                (LineTopic::Crash, format!("{node} halts")),
+            );
         }
     }
 
@@ -316,7 +322,7 @@ impl Explainer<'_> {
                 && !self.may_await_custom_timer(election_moment)
             {
                 let text = format!("{leader} never starts its heartbeat timer as leader in term {term}");
-                self.blame_at(pos, "§5.2", (Topic::Election, text));
+                self.blame_record(pos, "§5.2", (LineTopic::Election, text));
                 is_heartbeat_timer_blamed = true;
             } else if heartbeat_delay > recording.election_timeout_min()
                 && !fires_in_time
@@ -328,7 +334,7 @@ impl Explainer<'_> {
                     format_millis(heartbeat_delay),
                     format_millis(recording.election_timeout_min())
                 );
-                self.blame_at(pos, "§5.6", (Topic::Election, text));
+                self.blame_record(pos, "§5.6", (LineTopic::Election, text));
                 is_heartbeat_timer_blamed = true;
             }
             let start_pos = recording.trace_len(election_moment.saturating_sub(1));
@@ -340,16 +346,16 @@ impl Explainer<'_> {
                 leadership_records().any(is_to_peer)
             };
             let peers = self.peers(leader, self.recording.moment_before(pos));
-            let ignored_peers: Vec<NodeId> = peers.filter(|peer| !sends_to(*peer)).collect();
+            let uncontacted_peers: Vec<NodeId> = peers.filter(|peer| !sends_to(*peer)).collect();
             if time_as_leader > recording.election_timeout_min()
-                && !ignored_peers.is_empty()
+                && !uncontacted_peers.is_empty()
                 && !is_missing_heartbeat_blamed
             {
                 let text = format!(
                     "{leader} sends nothing to {} while leader of term {term}",
-                    join_list(ignored_peers)
+                    join_list(uncontacted_peers)
                 );
-                self.blame_at(pos, "§5.2", text);
+                self.blame_record(pos, "§5.2", text);
                 is_missing_heartbeat_blamed = true;
             }
         }
@@ -368,11 +374,11 @@ impl Explainer<'_> {
         match_indexes.push((leader, recording.history(leader).disk.entries_at(last_moment).len() as Index));
         match_indexes.sort_by_key(|(_, index)| std::cmp::Reverse(*index));
         let mut replica_mask = 0;
-        let quorum_ack = match_indexes.iter().find(|(node, _)| {
+        let quorum_match_index = match_indexes.iter().find(|(node, _)| {
             replica_mask |= node.bit();
             self.is_quorum(QuorumKind::Commit, state.members, replica_mask)
         });
-        let Some((_, index)) = quorum_ack.copied() else { return };
+        let Some((_, index)) = quorum_match_index.copied() else { return };
         let is_current_term = recording.term_at(leader, index, last_moment) == Some(state.term);
         if !is_current_term || index <= state.commit_index {
             return;
@@ -380,10 +386,10 @@ impl Explainer<'_> {
         // Use the first entry that the leader could have committed rather than the latest one, because the
         // first entry shows when the stall began.
         let log = recording.history(leader).memory.entries_at(last_moment);
-        let is_from_term = |entry_index: &Index| {
+        let is_from_leader_term = |entry_index: &Index| {
             log.get(*entry_index as usize - 1).is_some_and(|entry| entry.term == state.term)
         };
-        let index = (state.commit_index + 1..index).find(is_from_term).unwrap_or(index);
+        let index = (state.commit_index + 1..index).find(is_from_leader_term).unwrap_or(index);
         let replica_mask_at = |moment: Moment| {
             let match_indexes = self.acked_indexes(leader, state.term, moment);
             let acked_mask = match_indexes
@@ -392,7 +398,8 @@ impl Explainer<'_> {
                 .fold(0, |node_mask, (node, _)| node_mask | node.bit());
             acked_mask | recording.stored_entry(leader, index, moment).map_or(0, |_| leader.bit())
         };
-        // The set of replicas only grows during a leadership, so a binary search finds the first quorum.
+        // The set of nodes that hold the entry only grows while this node leads, so a binary search finds
+        // the first step at which they form a quorum.
         let config_adopted_at = recording
             .history(leader)
             .state_matches_since(last_moment, |past_state| past_state.members == state.members)
@@ -451,7 +458,7 @@ impl Explainer<'_> {
             // A leader may stop sending to a follower that is down or has a backlog of unread messages, so
             // check only responsive followers.
             if is_up && self.backlogged_since(peer, last_moment).is_none() {
-                self.check_neglected_follower(leader, peer);
+                self.check_leader_skips_follower(leader, peer);
             }
             self.check_last_snapshot_send(leader, peer);
             let last_ack_clause = reply.map_or(String::new(), |(_, reply)| match reply.granted() {
@@ -463,9 +470,9 @@ impl Explainer<'_> {
             });
             let acked_indexes =
                 self.acked_indexes(leader, self.recording.state(leader, last_moment).term, last_moment);
-            let is_explained = self.has_blamed_step();
+            let has_blamed_step = self.has_blamed_step();
             if !is_up
-                || is_explained
+                || has_blamed_step
                 || acked_indexes.contains(&(peer, self.recording.state(leader, last_moment).last_index))
             {
                 continue;
@@ -481,7 +488,7 @@ impl Explainer<'_> {
     /// Checks for a leader that has sent nothing to `peer` for longer than an election timeout, and
     /// blames the first heartbeat round that skipped the peer. A leader must retry until the follower
     /// replies (§5.3).
-    fn check_neglected_follower(&mut self, leader: NodeId, peer: NodeId) {
+    fn check_leader_skips_follower(&mut self, leader: NodeId, peer: NodeId) {
         let recording = self.recording;
         let is_to_peer = |record: &Record| (record.node, record.peer) == (leader, peer) && is_sent(record);
         let Some((last_send_pos, last_send)) =
@@ -515,7 +522,7 @@ impl Explainer<'_> {
             let text = format!(
                 "{leader} stops sending to {peer}{unanswered_clause}, but still sends heartbeats to others"
             );
-            self.blame_at(pos, "§5.3", text);
+            self.blame_record(pos, "§5.3", text);
             self.add_message_loss_lines(
                 self.undelivered_positions(leader.bit(), peer.bit(), pos).into_iter().collect(),
             );
@@ -531,7 +538,7 @@ impl Explainer<'_> {
                 Priority::PERMANENT_CRASH,
                 pos,
                 "",
-                (Topic::Crash, format!("{node} crashes and never restarts")),
+                (LineTopic::Crash, format!("{node} crashes and never restarts")),
             );
         }
     }

@@ -4,7 +4,7 @@
 
 use crate::recording::Moment;
 use crate::recording::indexed_trace::is_receipt_of;
-use crate::why::explainer::{Explainer, Topic};
+use crate::why::explainer::{Explainer, LineTopic};
 use crate::why::format::format_admin_request;
 use crate::why::priority::Priority;
 use whitewater_check::types::{Index, NodeId};
@@ -41,7 +41,7 @@ impl Explainer<'_> {
                 Priority::STUCK_REQUEST,
                 pos,
                 "",
-                (Topic::StepStart, format!("{} is {request_text}", record.node)),
+                (LineTopic::StepStart, format!("{} is {request_text}", record.node)),
             );
         }
     }

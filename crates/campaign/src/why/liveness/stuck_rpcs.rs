@@ -5,7 +5,7 @@
 use crate::recording::Moment;
 use crate::recording::indexed_trace::{is_positive_reply, is_receipt_of, is_send_of, is_sent};
 use crate::recording::node_history::NodeState;
-use crate::why::explainer::{Explainer, Topic};
+use crate::why::explainer::{Explainer, LineTopic};
 use crate::why::format::{format_log_end, format_message, format_nodes, format_trigger, is_voter_in};
 use crate::why::priority::Priority;
 use crate::why::quorums::QuorumKind;
@@ -15,8 +15,8 @@ use whitewater_check::types::{NodeId, Term};
 use whitewater_sim::decoded::{Payload, TraceEvent};
 use whitewater_sim::trace::{DiskState, Record, RecordKind};
 
-/// The number of times that an RPC must fail before a step is blamed. The failures must also span
-/// more than this many election timeouts.
+/// How often an RPC must fail before the explanation blames a step for it. The first and the last
+/// failure must also be more than this many election timeouts apart.
 const MIN_FAILED_ATTEMPTS: usize = 5;
 
 /// The names of the RPC requests to which the receiver must reply.
@@ -24,8 +24,8 @@ const RPC_REQUEST_NAMES: [&str; 5] =
     ["AppendEntries", "InstallSnapshot", "Heartbeat", "RequestVote", "PreVote"];
 
 impl Explainer<'_> {
-    /// Runs each check for fruitlessly repeated RPCs on each healthy node, and stops once a check has
-    /// blamed a step.
+    /// Looks for an RPC that a healthy node keeps repeating or ignoring after trace position
+    /// `since_pos`. Stops as soon as one of the checks has blamed a step.
     pub(in crate::why) fn check_stuck_rpcs(&mut self, since_pos: usize, last_moment: Moment) {
         let stall_checks = [
             Self::check_ignored_requests,
@@ -33,7 +33,7 @@ impl Explainer<'_> {
             Self::check_ignored_vote_quorum,
             Self::check_denied_pre_votes,
             Self::check_missing_vote_requests,
-            Self::check_unreplicated_member,
+            Self::check_member_not_contacted,
             Self::check_rejected_clients,
         ];
         for stall_check in stall_checks {
@@ -91,7 +91,7 @@ impl Explainer<'_> {
                     format_message(request),
                     self.describe_config_at(node, first_pos)
                 );
-                return self.blame_at(first_pos, "figure 2", text);
+                return self.blame_record(first_pos, "figure 2", text);
             }
         }
     }
@@ -102,14 +102,14 @@ impl Explainer<'_> {
     fn check_missing_vote_requests(&mut self, node: NodeId, since_pos: usize) {
         let (recording, last_moment) = (self.recording, self.recording.moments().len() - 1);
         let NodeState { members, last_applied, commit_index, .. } = recording.state(node, last_moment);
-        let Some(config_adopted_at) = recording
+        let Some(config_adopted_moment) = recording
             .history(node)
             .state_matches_since(last_moment, |state| state.up && state.members == members)
         else {
             return;
         };
         let node_records = || {
-            self.records(since_pos.max(recording.trace_len(config_adopted_at)), usize::MAX)
+            self.records(since_pos.max(recording.trace_len(config_adopted_moment)), usize::MAX)
                 .filter(|(_, record)| record.node == node)
         };
         // Some Raft implementations do not campaign until they have applied all committed entries.
@@ -128,13 +128,13 @@ impl Explainer<'_> {
         };
         let sends_nothing = |step| !recording.trace().step_records(step).any(|(_, record)| is_sent(record));
         let timeouts = node_records().rev().filter(|(_, record)| record.what == RecordKind::ElectionTimeout);
-        let mut silent_timeouts: Vec<usize> =
+        let mut timeouts_without_send: Vec<usize> =
             timeouts.take_while(|(_, record)| sends_nothing(record.step)).map(|(pos, _)| pos).collect();
-        silent_timeouts.reverse();
+        timeouts_without_send.reverse();
         for (positions, request_name) in [
             (send_positions_of("PreVote"), "PreVote"),
             (send_positions_of("RequestVote"), "RequestVote"),
-            (silent_timeouts, "PreVote or RequestVote"),
+            (timeouts_without_send, "PreVote or RequestVote"),
         ] {
             let Some(first_pos) = self.first_of_sustained_failures(&positions) else { continue };
             let sent_requests = node_records().filter(|(pos, record)| {
@@ -153,29 +153,31 @@ impl Explainer<'_> {
                     self.describe_config_at(node, first_pos)
                 );
                 let paper_section = if members.is_joint() { "§6" } else { "§5.2" };
-                return self.blame_at(first_pos, paper_section, (Topic::Vote, text));
+                return self.blame_record(first_pos, paper_section, (LineTopic::Vote, text));
             }
         }
     }
 
     /// Blames a leader that sends nothing to a member of its configuration. A leader must replicate to
     /// every member, including learners (thesis §4.2.1).
-    fn check_unreplicated_member(&mut self, leader: NodeId, _since_pos: usize) {
+    fn check_member_not_contacted(&mut self, leader: NodeId, _since_pos: usize) {
         let (recording, last_moment) = (self.recording, self.recording.moments().len() - 1);
         for peer in self.peers(leader, last_moment) {
             let has_peer = |state: &NodeState| {
                 state.up && state.role == Role::Leader && state.members.all_nodes() & peer.bit() != 0
             };
-            let Some(added_moment) = recording.history(leader).state_matches_since(last_moment, has_peer)
+            let Some(peer_added_moment) =
+                recording.history(leader).state_matches_since(last_moment, has_peer)
             else {
                 return;
             };
-            let Some(added_moment) = self.step_end_moments(leader).find(|moment| *moment >= added_moment)
+            let Some(peer_added_moment) =
+                self.step_end_moments(leader).find(|moment| *moment >= peer_added_moment)
             else {
                 return;
             };
             let leader_records = self
-                .records(recording.trace_len(added_moment), usize::MAX)
+                .records(recording.trace_len(peer_added_moment), usize::MAX)
                 .filter(|(_, record)| record.node == leader);
             let leader_positions: Vec<usize> = leader_records.map(|(pos, _)| pos).collect();
             let is_sent_to_peer =
@@ -183,11 +185,14 @@ impl Explainer<'_> {
             if self.first_of_sustained_failures(&leader_positions).is_some()
                 && !leader_positions.iter().any(is_sent_to_peer)
             {
-                let config_text =
-                    self.describe_config(leader, recording.state(leader, added_moment).members, added_moment);
+                let config_text = self.describe_config(
+                    leader,
+                    recording.state(leader, peer_added_moment).members,
+                    peer_added_moment,
+                );
                 let text =
                     format!("{leader} leads with {config_text}, but sends {peer} nothing after this step");
-                return self.blame_step(leader, added_moment, "§6", (Topic::Configuration, text));
+                return self.blame_step(leader, peer_added_moment, "§6", (LineTopic::Configuration, text));
             }
         }
     }
@@ -198,10 +203,11 @@ impl Explainer<'_> {
     fn check_rejected_clients(&mut self, leader: NodeId, since_pos: usize) {
         let (recording, last_moment) = (self.recording, self.recording.moments().len() - 1);
         let state = recording.state(leader, last_moment);
-        let is_idle_leader = |leader_state: &NodeState| {
+        let is_fully_committed = |leader_state: &NodeState| {
             leader_state.role == Role::Leader && leader_state.commit_index == state.last_index
         };
-        let Some(idle_since) = recording.history(leader).state_matches_since(last_moment, is_idle_leader)
+        let Some(committed_since) =
+            recording.history(leader).state_matches_since(last_moment, is_fully_committed)
         else {
             return;
         };
@@ -211,7 +217,7 @@ impl Explainer<'_> {
         let transfer_end = leader_records(0, usize::MAX)
             .rfind(|(_, record)| matches!(record.event(), TraceEvent::TransferEnded { .. }));
         let from_pos =
-            since_pos.max(recording.trace_len(idle_since)).max(transfer_end.map_or(0, |(pos, _)| pos));
+            since_pos.max(recording.trace_len(committed_since)).max(transfer_end.map_or(0, |(pos, _)| pos));
         let refusal_positions: Vec<usize> = leader_records(from_pos, usize::MAX)
             .filter(|(_, record)| record.what == RecordKind::Refused)
             .map(|(pos, _)| pos)
@@ -229,7 +235,7 @@ impl Explainer<'_> {
             "{leader} rejects {} client requests from here on, although it is leader",
             refusal_positions.len()
         );
-        self.blame_at(first_pos, "§8", text);
+        self.blame_record(first_pos, "§8", text);
     }
 
     fn are_writes_synced(&self, node: NodeId, pos: usize) -> bool {
@@ -298,7 +304,7 @@ impl Explainer<'_> {
             format_log_end(self.recording.last_log_id(node, moment)),
             format_log_end(self.recording.last_log_id(candidate, moment))
         );
-        self.blame_at(pos, "thesis §9.6", (Topic::Vote, text));
+        self.blame_record(pos, "thesis §9.6", (LineTopic::Vote, text));
     }
 
     /// Blames a node that repeatedly collects a quorum and ignores it. A quorum of pre-votes must start
@@ -334,20 +340,20 @@ impl Explainer<'_> {
             .first_of_sustained_failures(&positions)
             .filter(|pos| self.is_leaderless(recording.moment_before(*pos)))
         {
-            let (supporter_label, next_action, paper_section) =
+            let (vote_label, next_action, paper_section) =
                 match is_receipt_of(self.record_at(pos), "PreVoteReply") {
                     true => ("pre-votes", "start an election", "thesis §9.6"),
                     false => ("votes", "become leader", "§5.2"),
                 };
-            let (moment, supporter_mask) = (recording.moment_before(pos), ignored_quorums[0].1);
+            let (moment, voter_mask) = (recording.moment_before(pos), ignored_quorums[0].1);
             let tally_text = self.describe_quorum_tally(
                 QuorumKind::Election,
-                supporter_label,
+                vote_label,
                 (node, moment),
-                self.config_for_counting_quorum(QuorumKind::Election, node, moment, supporter_mask),
-                supporter_mask,
+                self.config_for_counting_quorum(QuorumKind::Election, node, moment, voter_mask),
+                voter_mask,
             );
-            self.blame_at(
+            self.blame_record(
                 pos,
                 paper_section,
                 format!("{node} has a quorum {tally_text} but does not {next_action}"),
@@ -361,10 +367,10 @@ impl Explainer<'_> {
         let log_changes = self.recording.history(node).memory.changes.iter().rev();
         let mut log_change_events =
             log_changes.filter_map(|log_change| self.recording.step_event(node, log_change.moment));
-        let append_pos = log_change_events
+        let last_append_pos = log_change_events
             .find(|(_, event)| is_receipt_of(event, "AppendEntries"))
             .map_or(0, |(pos, _)| pos);
-        let later_records = self.records(since_pos.max(append_pos), usize::MAX);
+        let later_records = self.records(since_pos.max(last_append_pos), usize::MAX);
         let chunk_positions: Vec<usize> = later_records
             .filter(|(_, record)| record.node == node && is_receipt_of(record, "InstallSnapshot"))
             .map(|(pos, _)| pos)
@@ -384,17 +390,17 @@ impl Explainer<'_> {
             // Even in a correct snapshot transfer, the first few chunks may make no progress, so blame a later
             // chunk.
             let blamed_chunk_index = (MIN_FAILED_ATTEMPTS - 1..stalled_chunks.len())
-                .find(|i| self.has_reply_since_snapshot(positions[*i]));
+                .find(|i| self.peer_replied_since_snapshot(positions[*i]));
             let (pos, text) =
                 stalled_chunks.swap_remove(blamed_chunk_index.unwrap_or(MIN_FAILED_ATTEMPTS - 1));
-            self.blame_at(pos, "figure 13", text);
+            self.blame_record(pos, "figure 13", text);
         }
     }
 
     /// Returns true if the node of the trace record at `pos` has received an InstallSnapshot reply from
     /// the record's peer since the node last took a snapshot. If so, an unresponsive peer cannot be the
     /// reason for switching to the newer snapshot.
-    fn has_reply_since_snapshot(&self, pos: usize) -> bool {
+    fn peer_replied_since_snapshot(&self, pos: usize) -> bool {
         let Record { node, peer, .. } = *self.record_at(pos);
         let is_reply = |record: &Record| {
             let request = self.recording.trace().step_start(record.cause);

@@ -2,7 +2,7 @@
 //! configuration came from a log entry, a snapshot or the initial setup.
 
 use crate::recording::Moment;
-use crate::why::explainer::{Explainer, Topic};
+use crate::why::explainer::{Explainer, LineTopic};
 use crate::why::format::{format_node_list, format_nodes, format_quorum_shortfall};
 use crate::why::priority::Priority;
 use crate::why::quorums::QuorumKind;
@@ -18,29 +18,29 @@ impl Explainer<'_> {
     pub(in crate::why) fn describe_quorum_tally(
         &self,
         quorum_kind: QuorumKind,
-        supporter_label: &str,
+        tally_label: &str,
         (node, moment): (NodeId, Moment),
         members: Membership,
-        supporter_mask: u64,
+        counted_nodes: u64,
     ) -> String {
-        let all_nodes_vote = members == Membership::with_first_voters(self.recording.nodes().into());
-        let supporter_names = format_node_list(supporter_mask);
+        let all_are_voters = members == Membership::with_first_voters(self.recording.nodes().into());
+        let counted_names = format_node_list(counted_nodes);
         let config_text = || self.describe_config(node, members, moment);
-        match (self.is_quorum(quorum_kind, members, supporter_mask), all_nodes_vote) {
-            (true, true) => format!("({supporter_label}: {supporter_names})"),
-            (true, false) => format!("({supporter_label}: {supporter_names}; {})", config_text()),
-            (false, _) if supporter_mask == 0 => format!("with no {supporter_label}"),
+        match (self.is_quorum(quorum_kind, members, counted_nodes), all_are_voters) {
+            (true, true) => format!("({tally_label}: {counted_names})"),
+            (true, false) => format!("({tally_label}: {counted_names}; {})", config_text()),
+            (false, _) if counted_nodes == 0 => format!("with no {tally_label}"),
             (false, true) => {
                 format!(
-                    "with only {} of {} {supporter_label} ({supporter_names})",
-                    supporter_mask.count_ones(),
+                    "with only {} of {} {tally_label} ({counted_names})",
+                    counted_nodes.count_ones(),
                     self.recording.nodes()
                 )
             }
             (false, false) => {
                 format!(
-                    "without a quorum ({supporter_label}: {supporter_names}; {}; {})",
-                    format_quorum_shortfall(members, supporter_mask),
+                    "without a quorum ({tally_label}: {counted_names}; {}; {})",
+                    format_quorum_shortfall(members, counted_nodes),
                     config_text()
                 )
             }
@@ -49,17 +49,17 @@ impl Explainer<'_> {
 
     /// Returns the cluster configuration under which `node` won an election or committed an entry, in
     /// the step that ended at `moment`. A configuration adopted during that step is returned only if
-    /// the nodes in `supporter_mask` form a quorum in it.
-    pub(in crate::why) fn config_for_quorum_decision(
+    /// the nodes in `counted_nodes` form a quorum in it.
+    pub(in crate::why) fn config_used_for_quorum(
         &self,
         quorum_kind: QuorumKind,
         node: NodeId,
         moment: Moment,
-        supporter_mask: u64,
+        counted_nodes: u64,
     ) -> Membership {
-        let members = self.config_for_counting_quorum(quorum_kind, node, moment, supporter_mask);
+        let members = self.config_for_counting_quorum(quorum_kind, node, moment, counted_nodes);
         self.config_before_step(node, moment)
-            .filter(|_| !self.is_quorum(quorum_kind, members, supporter_mask))
+            .filter(|_| !self.is_quorum(quorum_kind, members, counted_nodes))
             .unwrap_or(members)
     }
 
@@ -83,9 +83,9 @@ impl Explainer<'_> {
             .find(|(entry_index, _)| *entry_index > old_commit_index);
         let commits_config_entry =
             pending_config.is_some_and(|(entry_index, _)| (index..=new_commit_index).contains(&entry_index));
-        self.config_before_step(node, moment).filter(|_| commits_config_entry).unwrap_or_else(|| {
-            self.config_for_quorum_decision(QuorumKind::Commit, node, moment, replica_mask)
-        })
+        self.config_before_step(node, moment)
+            .filter(|_| commits_config_entry)
+            .unwrap_or_else(|| self.config_used_for_quorum(QuorumKind::Commit, node, moment, replica_mask))
     }
 
     /// Returns `node`'s cluster configuration just before the step that ended at `moment`. Returns
@@ -182,7 +182,7 @@ impl Explainer<'_> {
         node: NodeId,
         moment: Moment,
         members: Membership,
-        supporter_mask: u64,
+        counted_nodes: u64,
     ) {
         let previous_moment = moment.saturating_sub(1);
         self.configs_to_check.push((node, previous_moment));
@@ -202,18 +202,18 @@ impl Explainer<'_> {
             state.last_applied
         );
         self.add_step_line(
-            Priority::SUPERSEDED_CONFIGURATION,
+            Priority::OUTDATED_CONFIGURATION,
             node,
             moment,
             "thesis §4.1",
-            (Topic::Configuration, text.clone()),
+            (LineTopic::Configuration, text.clone()),
         );
         // An implementation that adopts a configuration on apply may legally lag one configuration entry
         // behind its log, but not two: a leader appends a configuration entry only after the previous one
         // is committed.
         if let [.., (previous_index, previous_config), _] = configs[..]
-            && !self.is_quorum(quorum_kind, previous_config, supporter_mask)
-            && !self.is_quorum(quorum_kind, newest_config, supporter_mask)
+            && !self.is_quorum(quorum_kind, previous_config, counted_nodes)
+            && !self.is_quorum(quorum_kind, newest_config, counted_nodes)
             && self
                 .config_source_index(node, members, previous_moment)
                 .is_none_or(|source_index| source_index < previous_index)
@@ -221,14 +221,14 @@ impl Explainer<'_> {
             self.add_restart_line(node, self.recording.trace_len(moment));
             let text = format!(
                 "{text}, and neither entry {previous_index} nor entry {index} makes {} a quorum",
-                format_nodes(supporter_mask)
+                format_nodes(counted_nodes)
             );
             self.stale_config_step.get_or_insert((node, moment, text));
         }
     }
 
-    /// Takes the configuration entry at `index` in `log_owner`'s log, and adds an explanation line for the
-    /// step in which a leader originally appended that entry.
+    /// Adds an explanation line for the step in which a leader created the configuration entry that
+    /// `log_owner` holds at `index`.
     pub(in crate::why) fn add_config_append_line(
         &mut self,
         log_owner: NodeId,
@@ -254,9 +254,9 @@ impl Explainer<'_> {
         let commit_index = recording.state(node, moment).commit_index;
         let pending_config =
             self.latest_config(node, index - 1, moment).filter(|(pending_index, old_config)| {
-                let same_change_voter_sets = [(members.outgoing, members.voters), (0, members.outgoing)];
+                let joint_change_phases = [(members.outgoing, members.voters), (0, members.outgoing)];
                 *pending_index > commit_index
-                    && !same_change_voter_sets.contains(&(old_config.outgoing, old_config.voters))
+                    && !joint_change_phases.contains(&(old_config.outgoing, old_config.voters))
             });
         let text = format!("{node} appends entry {index} ({members})");
         match pending_config.filter(|_| !recording.evidence(Property::OneChangeAtATime).is_empty()) {
@@ -265,15 +265,15 @@ impl Explainer<'_> {
                     "{text} before the previous configuration, entry {pending_index} ({old_config}), is committed \
                      (commitIndex {commit_index})"
                 );
-                self.blame_step(node, moment, "thesis §4.1", (Topic::Log, text));
+                self.blame_step(node, moment, "thesis §4.1", (LineTopic::Log, text));
                 self.add_config_append_line(node, pending_index, moment);
             }
             None => self.add_step_line(
-                Priority::CONFIGURATION_ENTRY,
+                Priority::CONFIG_ENTRY_APPENDED,
                 node,
                 moment,
                 "§6",
-                (Topic::Log, text + " as leader"),
+                (LineTopic::Log, text + " as leader"),
             ),
         }
     }

@@ -1,4 +1,4 @@
-//! Explains a membership change that does not complete on a healthy cluster.
+//! Explains why a membership change never completes, although fault injection has ended.
 
 use crate::recording::Moment;
 use crate::why::explainer::{ExplainTask, Explainer};
@@ -17,7 +17,7 @@ impl Explainer<'_> {
             return;
         };
         self.add_config_append_line(leader, index, last_moment);
-        self.enqueue(ExplainTask::Election(leader, term));
+        self.queue_explanation(ExplainTask::Election(leader, term));
         let joint_commit_moment = self.step_end_moments(leader).find(|moment| {
             let state = recording.state(leader, *moment);
             let commit_index = state.commit_index;
@@ -43,7 +43,7 @@ impl Explainer<'_> {
         let (recording, request) = (self.recording, self.record_at(pos));
         let (leader, requested_config) = (request.node, AdminEvent::members(request));
         let state = recording.state(leader, last_moment);
-        self.enqueue(ExplainTask::Election(leader, state.term));
+        self.queue_explanation(ExplainTask::Election(leader, state.term));
         let config_index = self.latest_config(leader, Index::MAX, last_moment).map_or(0, |(index, _)| index);
         if state.members.is_joint() {
             return self.check_stuck_joint_consensus(leader, last_moment);
@@ -60,7 +60,7 @@ impl Explainer<'_> {
             let text = format!(
                 "{leader} rejects the membership change and stays at {config_text}, which is committed"
             );
-            self.blame_at(pos, "§6", text);
+            self.blame_record(pos, "§6", text);
         } else if state.members != requested_config {
             let text = format!(
                 "{leader} could continue the change to {requested_config} from here on, but stays at {config_text}"
@@ -70,7 +70,11 @@ impl Explainer<'_> {
                 .state_matches_since(last_moment, |state| state.commit_index >= config_index);
             let commit_pos =
                 commit_moment.and_then(|moment| recording.step_event(leader, moment)).map(|(pos, _)| pos);
-            self.blame_at(catch_up_positions.into_iter().chain(commit_pos).fold(pos, usize::max), "§6", text);
+            self.blame_record(
+                catch_up_positions.into_iter().chain(commit_pos).fold(pos, usize::max),
+                "§6",
+                text,
+            );
         }
     }
 }

@@ -3,7 +3,7 @@
 
 use crate::recording::Moment;
 use crate::recording::node_history::NodeState;
-use crate::why::explainer::{Explainer, Topic};
+use crate::why::explainer::{Explainer, LineTopic};
 use crate::why::priority::Priority;
 use whitewater_check::membership::Membership;
 use whitewater_check::observe::{Kind, Role};
@@ -19,7 +19,7 @@ impl Explainer<'_> {
         }
         if let Some((node, moment, text)) = self.stale_config_step.take().filter(|_| !self.has_blamed_step())
         {
-            self.blame_step(node, moment, "§6", (Topic::Configuration, text));
+            self.blame_step(node, moment, "§6", (LineTopic::Configuration, text));
         }
     }
 
@@ -42,7 +42,7 @@ impl Explainer<'_> {
                     && config_index() > new_state.commit_index
             })
         };
-        *self.cached_config_adoption_on_append.get_or_init(|| self.node_ids().any(has_adopted_on_append))
+        *self.cached_adopts_on_append.get_or_init(|| self.node_ids().any(has_adopted_on_append))
     }
 
     /// Returns true if `node`'s cluster configuration at `moment` contradicts the node's log and
@@ -63,16 +63,17 @@ impl Explainer<'_> {
                 && state.members.all_nodes() != 0
                 && self.adopts_config_on_append();
         };
-        // A sole voter can append, commit and compact a configuration entry within one step. The recording
-        // then never sees the entry, so the configuration cannot be checked.
+        // A sole voter can append, commit and compact a configuration entry within one step. Logs are
+        // recorded only between steps, so that entry is unknown and the configuration cannot be checked.
         if newest_config.voters.count_ones() == 1 && latest_index < state.covered && state.members.is_joint()
         {
             return false;
         }
-        let last_compacted_config = configs.iter().rposition(|(index, _)| *index <= state.covered);
-        let predates_snapshot = |i| configs[i..].iter().all(|(_, members)| *members != state.members);
+        let snapshot_config_position = configs.iter().rposition(|(index, _)| *index <= state.covered);
+        let config_predates_snapshot = |i| configs[i..].iter().all(|(_, members)| *members != state.members);
         newest_config != state.members
-            && (self.adopts_config_on_append() || last_compacted_config.is_some_and(predates_snapshot))
+            && (self.adopts_config_on_append()
+                || snapshot_config_position.is_some_and(config_predates_snapshot))
     }
 
     /// If `node`'s cluster configuration at `moment` is wrong, returns the end of the step in which
@@ -114,15 +115,15 @@ impl Explainer<'_> {
         let origin_pos = self.snapshot_origin_pos(node, state.covered, self.recording.trace_len(wrong_since));
         match origin_pos.filter(|_| self.is_config_from_snapshot(node, wrong_since)) {
             Some(origin_pos) => {
-                self.add_line(Priority::WRONG_CONFIGURATION, pos, "§7", (Topic::Configuration, text));
+                self.add_line(Priority::WRONG_CONFIGURATION, pos, "§7", (LineTopic::Configuration, text));
                 let text = format!(
                     "{} takes a snapshot at index {} that yields {config_name}{expected_config_clause}",
                     self.record_at(origin_pos).node,
                     state.covered
                 );
-                self.blame_at(origin_pos, "§7", (Topic::Snapshot, text));
+                self.blame_record(origin_pos, "§7", (LineTopic::Snapshot, text));
             }
-            None => self.blame_at(pos, "§6", (Topic::Configuration, text)),
+            None => self.blame_record(pos, "§6", (LineTopic::Configuration, text)),
         }
         true
     }

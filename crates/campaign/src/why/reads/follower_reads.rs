@@ -2,7 +2,7 @@
 //! index, and may serve the read only after applying the log up to that index.
 
 use crate::recording::indexed_trace::{is_sent, received_kind};
-use crate::why::explainer::{ExplainTask, Explainer, Topic};
+use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::format::{format_trigger, message_name, role_name};
 use crate::why::priority::Priority;
 use whitewater_check::observe::{Kind, Role};
@@ -19,39 +19,39 @@ impl Explainer<'_> {
         let (recording, read_record) = (self.recording, self.record_at(pos));
         let (node, index) = (read_record.node, read_record.event().log_index());
         let read_index_positions = self
-            .forwarded_read_pos(read_pos, pos)
+            .read_index_request_pos(read_pos, pos)
             .and_then(|request_pos| Some((request_pos, self.read_index_reply_pos(request_pos, pos)?)));
         let Some((request_pos, reply_pos)) = read_index_positions else {
             let text = format!("{text}{}", self.describe_missing_read_index(read_pos, pos));
-            return self.blame_at(pos, self.read_rule_section(), (Topic::Read, text));
+            return self.blame_record(pos, self.read_rule_citation(), (LineTopic::Read, text));
         };
         let leader = self.record_at(request_pos).node;
         let line_text =
-            (Topic::Read, format!("{text} after {leader}'s {}", message_name(self.record_at(reply_pos))));
+            (LineTopic::Read, format!("{text} after {leader}'s {}", message_name(self.record_at(reply_pos))));
         self.add_line(Priority::SERVED_READ, pos, READ_INDEX_THESIS_SECTION, line_text);
         if self.node_ids().all(|other_node| self.highest_commit_index(other_node, read_pos) <= index) {
-            let checker_flagged_read = self.verdict.violations().any(|finding| {
+            let is_reported_stale = self.verdict.violations().any(|finding| {
                 finding.property == Property::FreshReads && finding.at.step == read_record.step
             });
-            if checker_flagged_read
+            if is_reported_stale
                 && !self.is_leadership_confirmed(request_pos, reply_pos)
-                && !self.has_earlier_pending_request(request_pos, reply_pos)
+                && !self.may_answer_older_request(request_pos, reply_pos)
             {
                 let text = format!(
                     "{leader} sends {node} a read index without confirming its leadership with a quorum"
                 );
-                self.blame_at(reply_pos, READ_INDEX_THESIS_SECTION, (Topic::Read, text));
+                self.blame_record(reply_pos, READ_INDEX_THESIS_SECTION, (LineTopic::Read, text));
             }
             return;
         }
         let state = recording.state(leader, recording.moment_before(request_pos));
         let commit_index = state.commit_index;
-        self.enqueue(ExplainTask::Election(leader, state.term));
+        self.queue_explanation(ExplainTask::Election(leader, state.term));
         let request_text = format!(
             "{leader} receives {node}'s {} (commitIndex {commit_index})",
             message_name(self.record_at(request_pos))
         );
-        self.add_line(Priority::READ_SAFETY_MESSAGE, request_pos, "", (Topic::StepStart, request_text));
+        self.add_line(Priority::READ_SAFETY_MESSAGE, request_pos, "", (LineTopic::StepStart, request_text));
         // Few systems expose the read index in the leader's reply. If the index is missing, assume the
         // leader's commitIndex at the time of the request.
         let required_index = Some(self.record_at(reply_pos).event().log_index())
@@ -61,13 +61,13 @@ impl Explainer<'_> {
             let text = format!(
                 "{text} without waiting to apply index {required_index}, which {leader} had committed"
             );
-            return self.blame_at(pos, READ_INDEX_THESIS_SECTION, (Topic::Read, text));
+            return self.blame_record(pos, READ_INDEX_THESIS_SECTION, (LineTopic::Read, text));
         }
         let text = format!(
             "{leader} sends {node} a stale read index{}",
             self.describe_stale_read_index(request_pos, reply_pos, commit_index)
         );
-        self.blame_at(reply_pos, READ_INDEX_THESIS_SECTION, (Topic::Read, text));
+        self.blame_record(reply_pos, READ_INDEX_THESIS_SECTION, (LineTopic::Read, text));
     }
 
     /// Returns true if the explanation already blames a node other than `follower` for a read. In that
@@ -75,7 +75,7 @@ impl Explainer<'_> {
     pub(in crate::why) fn is_read_blamed_on_other_node(&self, follower: NodeId) -> bool {
         self.lines.iter().any(|ranked_line| {
             ranked_line.line.broken
-                && ranked_line.topic == Topic::Read
+                && ranked_line.topic == LineTopic::Read
                 && ranked_line.line.at.node != follower
         })
     }
@@ -83,8 +83,8 @@ impl Explainer<'_> {
     /// Returns true if the leader's reply at trace position `reply_pos` may belong to an earlier read
     /// index request than the one at `request_pos`, because the leader had received more requests than
     /// it had answered.
-    fn has_earlier_pending_request(&self, request_pos: usize, reply_pos: usize) -> bool {
-        let count_same_messages = |pos| {
+    fn may_answer_older_request(&self, request_pos: usize, reply_pos: usize) -> bool {
+        let count_similar_before = |pos| {
             let message_key = |other_record: &Record| {
                 (
                     other_record.node,
@@ -98,7 +98,7 @@ impl Explainer<'_> {
                 .filter(|(_, other_record)| message_key(other_record) == message_key(self.record_at(pos)))
                 .count()
         };
-        count_same_messages(request_pos) > count_same_messages(reply_pos)
+        count_similar_before(request_pos) > count_similar_before(reply_pos)
     }
 
     /// Returns a clause, such as ` locally, as a follower`, that describes how a follower served a read
@@ -113,12 +113,13 @@ impl Explainer<'_> {
         else {
             return format!(" locally, as a {role_text}");
         };
-        let is_before_request = |send_pos| {
-            self.forwarded_read_pos(read_pos, usize::MAX).is_some_and(|request_pos| request_pos > send_pos)
+        let sent_before_request = |send_pos| {
+            self.read_index_request_pos(read_pos, usize::MAX)
+                .is_some_and(|request_pos| request_pos > send_pos)
         };
         let staleness_clause = match trace.send_pos(arrival_pos) {
             Some(send_pos) if send_pos < read_pos => ", which was sent before the read arrived",
-            Some(send_pos) if is_before_request(send_pos) => {
+            Some(send_pos) if sent_before_request(send_pos) => {
                 ", which was sent before its request for this read was delivered"
             }
             _ => "",
@@ -144,7 +145,7 @@ impl Explainer<'_> {
 
     /// Given a client read that reached a follower at trace position `read_pos`, returns the position
     /// at which the follower's read index request reached another node.
-    pub(super) fn forwarded_read_pos(&self, read_pos: usize, end_pos: usize) -> Option<usize> {
+    pub(super) fn read_index_request_pos(&self, read_pos: usize, end_pos: usize) -> Option<usize> {
         let read_record = self.record_at(read_pos);
         let request_arrival = self.records(read_pos, end_pos).find(|(_, record)| {
             let is_for_read = record.cause == read_record.step
@@ -161,8 +162,8 @@ impl Explainer<'_> {
     /// received at position `request_pos`.
     pub(super) fn read_index_reply_pos(&self, request_pos: usize, end_pos: usize) -> Option<usize> {
         let request = self.record_at(request_pos);
-        // The leader's custom messages may be quorum checks or read index replies. Distinguish them by the
-        // follower's reaction: a follower answers a quorum check, but not a read index reply.
+        // An implementation-specific message from the leader is either a request to confirm its leadership
+        // or the read index reply. The follower answers the former, but not the latter.
         let is_quorum_check = |record: &Record| {
             let mut step_sends = self
                 .recording

@@ -4,7 +4,7 @@
 //! drifted.
 
 use crate::recording::indexed_trace::is_send_of;
-use crate::why::explainer::{ExplainTask, Explainer, Topic};
+use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::format::{candidate_name, format_millis};
 use crate::why::priority::Priority;
 use whitewater_check::observe::Role;
@@ -27,11 +27,11 @@ impl Explainer<'_> {
         renewal_pos: Option<usize>,
         text: &str,
     ) {
-        let line_text_with_reason = |reason: &str| (Topic::Read, format!("{text} {reason}"));
+        let line_text_with_reason = |reason: &str| (LineTopic::Read, format!("{text} {reason}"));
         if self.recording.leases() == LeaseStatus::Off {
-            return self.blame_at(
+            return self.blame_record(
                 pos,
-                self.read_rule_section(),
+                self.read_rule_citation(),
                 line_text_with_reason("without confirming its leadership with a quorum"),
             );
         }
@@ -53,12 +53,12 @@ impl Explainer<'_> {
             self.add_aborted_transfer_line(send_pos, pos);
         }
         let Some((next_leader, next_term)) = self.first_leader_after_term(term, pos) else { return };
-        self.enqueue(ExplainTask::Election(next_leader, next_term));
+        self.queue_explanation(ExplainTask::Election(next_leader, next_term));
         if timeout_now_send.is_some() {
             let reason = "with no quorum check, although its TimeoutNow allows an election during its lease";
-            return self.blame_at(pos, LEASE_THESIS_SECTION, line_text_with_reason(reason));
+            return self.blame_record(pos, LEASE_THESIS_SECTION, line_text_with_reason(reason));
         }
-        self.add_vote_ending_lease_line(term, next_leader, next_term);
+        self.explain_vote_ending_lease(term, next_leader, next_term);
         let election_pos = self.election_start_pos(next_leader, next_term);
         let lease_age = renewal_pos.map(|send_pos| read_record.time - self.record_at(send_pos).time);
         let is_lease_expired =
@@ -79,16 +79,16 @@ impl Explainer<'_> {
             );
         }
         let timeout_text = format_millis(self.recording.election_timeout_min());
-        let deadline_clause =
+        let timeout_clause =
             if is_lease_expired { "before" } else { "early enough to allow for clock drift within" };
         let reason = lease_age.map_or(format!("although no quorum has confirmed it in term {term}"), |lease_age| {
             format!(
-                "{} after sending the last message that a quorum answered; a lease must end {deadline_clause} the min \
+                "{} after sending the last message that a quorum answered; a lease must end {timeout_clause} the min \
                  election timeout ({timeout_text})",
                 format_millis(lease_age)
             )
         });
-        self.blame_at(
+        self.blame_record(
             pos,
             LEASE_THESIS_SECTION,
             line_text_with_reason(&format!("with no quorum check, {reason}")),
@@ -123,15 +123,15 @@ impl Explainer<'_> {
 
     /// Among the nodes that voted for `next_leader`, finds the one that had heard from the old leader of
     /// `term` most recently, and adds an explanation line for that node's vote.
-    fn add_vote_ending_lease_line(&mut self, term: Term, next_leader: NodeId, next_term: Term) {
+    fn explain_vote_ending_lease(&mut self, term: Term, next_leader: NodeId, next_term: Term) {
         let votes = self
             .node_ids()
             .flat_map(|voter| self.votes_cast(voter, next_term))
             .filter(|(candidate, _)| *candidate == next_leader);
-        let contact_before_vote = |(_, vote_pos)| {
+        let last_contact_before_vote = |(_, vote_pos)| {
             Some((self.last_leader_contact_pos(self.record_at(vote_pos).node, term, vote_pos)?, vote_pos))
         };
-        let Some((contact_pos, vote_pos)) = votes.filter_map(contact_before_vote).max() else { return };
+        let Some((contact_pos, vote_pos)) = votes.filter_map(last_contact_before_vote).max() else { return };
         let Some((_, event)) = self.recording.trace().step_start(self.record_at(vote_pos).step) else {
             return;
         };
@@ -142,6 +142,6 @@ impl Explainer<'_> {
             format_millis(event.time.saturating_sub(contact_record.time)),
             contact_record.peer
         );
-        self.add_line(Priority::ELECTION, vote_pos, "", (Topic::Vote, text));
+        self.add_line(Priority::ELECTION, vote_pos, "", (LineTopic::Vote, text));
     }
 }

@@ -1,12 +1,13 @@
 //! Explains a read that a node served from its local state machine (§8, thesis §6.4). Checks
-//! whether the node could know, from a quorum check or a lease, that its state was up to date.
+//! whether the node could know that its state was up to date, from a lease or from a *quorum
+//! check*: a round of messages in which a quorum confirms the leader.
 
 mod follower_reads;
 mod leases;
 mod stuck_read;
 
 use crate::recording::indexed_trace::received_kind;
-use crate::why::explainer::{ExplainTask, Explainer, Topic};
+use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::format::{
     format_message, format_millis, format_nodes, format_ordinal, format_quorum_shortfall, format_trigger,
     is_voter_in, message_name,
@@ -46,7 +47,7 @@ impl Explainer<'_> {
                     == Some(state.term)
             });
         if state.role == Role::Leader {
-            self.enqueue(ExplainTask::Election(node, state.term));
+            self.queue_explanation(ExplainTask::Election(node, state.term));
         }
         if state.role != Role::Leader {
             self.explain_follower_read(read_pos, pos, &text);
@@ -56,18 +57,19 @@ impl Explainer<'_> {
             let quorum_clause =
                 if self.is_leadership_confirmed(read_pos, pos) { "" } else { ", with no quorum check and" };
             let text = format!("{text}{quorum_clause} before committing any entry in term {}", state.term);
-            self.blame_at(pos, self.read_rule_section(), (Topic::Read, text));
+            self.blame_record(pos, self.read_rule_citation(), (LineTopic::Read, text));
         }
         let newer_leaders = self
             .leaders_at(pre_read_moment)
             .into_iter()
             .filter(|(other_node, term)| *other_node != node && *term > state.term);
-        newer_leaders.for_each(|(other_node, term)| self.enqueue(ExplainTask::Election(other_node, term)));
+        newer_leaders
+            .for_each(|(other_node, term)| self.queue_explanation(ExplainTask::Election(other_node, term)));
     }
 
     /// Returns the section to cite for a broken read rule. Both the Raft paper (§8) and the thesis
     /// state these rules, so this picks the source that the heading of the failure report cites.
-    pub(super) fn read_rule_section(&self) -> &'static str {
+    pub(super) fn read_rule_citation(&self) -> &'static str {
         let first_violation = self
             .verdict
             .violations()
@@ -91,13 +93,13 @@ impl Explainer<'_> {
         if index < arrival_commit_index {
             let text =
                 format!("{text}, although its commitIndex was {arrival_commit_index} when the read arrived");
-            return self.blame_at(pos, "thesis §6.4", (Topic::Read, text));
+            return self.blame_record(pos, "thesis §6.4", (LineTopic::Read, text));
         }
         if self.recording.term_at(node, index, pre_read_moment).unwrap_or(0) < term
             && index < self.recording.state(node, self.recording.step_end(step, node)).commit_index
         {
             let text = format!("{text}, which precedes its first entry of term {term}");
-            return self.blame_at(pos, "thesis §6.4", (Topic::Read, text));
+            return self.blame_record(pos, "thesis §6.4", (LineTopic::Read, text));
         }
         if !self.is_leadership_confirmed(read_pos, pos) {
             let lease_renewal_pos = self.report_last_quorum_contact(pos, read_pos);
@@ -116,15 +118,15 @@ impl Explainer<'_> {
                     "{text}{}, before a quorum has answered any message sent after the read arrived",
                     format_trigger(reply)
                 );
-                return self.blame_at(pos, "thesis §6.4", (Topic::Read, text));
+                return self.blame_record(pos, "thesis §6.4", (LineTopic::Read, text));
             }
             if self.check_acks_from_later_term(lease_renewal_pos.unwrap_or(read_pos), pos, term) {
-                return self.add_line(Priority::SERVED_READ, pos, "", (Topic::Read, text));
+                return self.add_line(Priority::SERVED_READ, pos, "", (LineTopic::Read, text));
             }
             return self.explain_unconfirmed_read(pos, lease_renewal_pos, &text);
         }
         self.check_acks_from_later_term(read_pos, pos, term);
-        self.add_line(Priority::SERVED_READ, pos, "§8", (Topic::Read, text + " after a quorum check"));
+        self.add_line(Priority::SERVED_READ, pos, "§8", (LineTopic::Read, text + " after a quorum check"));
     }
 
     /// If a follower that was already in a later term confirmed the leader of `term`, blames the
@@ -142,7 +144,7 @@ impl Explainer<'_> {
                     "{peer} confirms {node} as leader with a {}, although it is in term {peer_term}",
                     format_message(self.record_at(send_pos))
                 );
-                self.blame_at(send_pos, "§5.1", text);
+                self.blame_record(send_pos, "§5.1", text);
                 return true;
             }
         }
@@ -165,7 +167,7 @@ impl Explainer<'_> {
     /// confirm the read or renew the lease.
     fn report_partial_quorum(&mut self, read_pos: usize, lease_renewal_pos: Option<usize>, pos: usize) {
         let (node, moment) = (self.record_at(pos).node, self.recording.moment_before(pos));
-        let (first_counted_step, period_text) = match (self.recording.leases(), lease_renewal_pos) {
+        let (min_request_step, since_when_text) = match (self.recording.leases(), lease_renewal_pos) {
             (LeaseStatus::Off, _) => (self.record_at(read_pos).step, "since the read arrived".to_owned()),
             (_, Some(send_pos)) => {
                 (self.record_at(send_pos).step + 1, format!("after step {}", self.record_at(send_pos).step))
@@ -174,7 +176,7 @@ impl Explainer<'_> {
         };
         let mut replies = self.leadership_acks(lease_renewal_pos.unwrap_or(0), pos);
         replies.retain(|reply| {
-            reply.request_pos.is_some_and(|send_pos| self.record_at(send_pos).step >= first_counted_step)
+            reply.request_pos.is_some_and(|send_pos| self.record_at(send_pos).step >= min_request_step)
         });
         let responder_mask = replies.iter().fold(node.bit(), |node_mask, reply| node_mask | reply.peer.bit());
         let members = self.config_for_counting_quorum(QuorumKind::Read, node, moment, responder_mask);
@@ -202,7 +204,7 @@ impl Explainer<'_> {
             ),
         };
         let text = format!(
-            "{node} hears from {}{duplicate_clause}, but only {} answered messages sent {period_text}: no quorum \
+            "{node} hears from {}{duplicate_clause}, but only {} answered messages sent {since_when_text}: no quorum \
              (with {node}, {}; {})",
             last_reply.peer,
             format_nodes(responder_mask & !node.bit()),
@@ -213,7 +215,7 @@ impl Explainer<'_> {
             Priority::PARTIAL_READ_QUORUM,
             last_reply.arrival_pos,
             "",
-            (Topic::Configuration, text),
+            (LineTopic::Configuration, text),
         );
     }
 
@@ -233,7 +235,7 @@ impl Explainer<'_> {
                 "{node} receives {peer}'s reply to a message sent in step {}, before the read arrived",
                 self.record_at(send_pos).step
             );
-            self.add_line(Priority::READ_SAFETY_MESSAGE, arrival_pos, "", (Topic::StepStart, text));
+            self.add_line(Priority::READ_SAFETY_MESSAGE, arrival_pos, "", (LineTopic::StepStart, text));
         }
         replies.sort_by_key(|reply| reply.request_pos.unwrap_or(reply.arrival_pos));
         let mut counted_replies = Vec::new();
@@ -263,7 +265,7 @@ impl Explainer<'_> {
         {
             text += &format!("; {} answered one sent {} earlier", oldest_reply.peer, format_age(send_pos));
         }
-        self.add_line(Priority::LAST_QUORUM_CONTACT, arrival_pos, "", (Topic::StepStart, text));
+        self.add_line(Priority::LAST_QUORUM_CONTACT, arrival_pos, "", (LineTopic::StepStart, text));
         Some(oldest_reply.request_pos.unwrap_or(oldest_reply.arrival_pos))
     }
 

@@ -1,7 +1,7 @@
-//! Explains a read that is never answered on a healthy cluster.
+//! Explains why a client's read is never answered, although fault injection has ended.
 
 use crate::recording::indexed_trace::{is_receipt_of, is_send_of, is_sent};
-use crate::why::explainer::{Explainer, Topic};
+use crate::why::explainer::{Explainer, LineTopic};
 use crate::why::format::{format_trigger, message_name};
 use crate::why::priority::Priority;
 use crate::why::quorums::QuorumKind;
@@ -31,12 +31,12 @@ impl Explainer<'_> {
             Priority::STUCK_REQUEST,
             pos,
             "",
-            (Topic::StepStart, format!("{node} receives read {read_request}")),
+            (LineTopic::StepStart, format!("{node} receives read {read_request}")),
         );
         let is_leader = self.recording.state(node, self.recording.moment_before(pos)).role == Role::Leader;
-        let arrival_pos = if is_leader { Some(pos) } else { self.forwarded_read_pos(pos, usize::MAX) };
+        let arrival_pos = if is_leader { Some(pos) } else { self.read_index_request_pos(pos, usize::MAX) };
         let Some(arrival_pos) = arrival_pos else {
-            return self.blame_at(
+            return self.blame_record(
                 pos,
                 READ_INDEX_THESIS_SECTION,
                 format!("{node} neither serves nor forwards read {read_request}"),
@@ -52,7 +52,7 @@ impl Explainer<'_> {
                 "{node} does not serve read {read_request}{} or later",
                 format_trigger(self.record_at(reply_arrival_pos))
             );
-            return self.blame_at(reply_arrival_pos, READ_INDEX_THESIS_SECTION, text);
+            return self.blame_record(reply_arrival_pos, READ_INDEX_THESIS_SECTION, text);
         }
         let read_text = if is_leader {
             format!("read {read_request}")
@@ -63,8 +63,8 @@ impl Explainer<'_> {
     }
 
     /// Finds the step at fault when a leader never answers the read that arrived at trace position
-    /// `arrival_pos`. The leader must start a quorum check for the read, and must reply once a quorum
-    /// has answered.
+    /// `arrival_pos`. The leader must ask a quorum to confirm its leadership, and must reply once the
+    /// quorum has done so.
     fn check_unanswered_read(&mut self, arrival_pos: usize, read_text: &str) {
         let Record { node, step, .. } = *self.record_at(arrival_pos);
         let mut replies = self.records(arrival_pos, usize::MAX).filter(|(_, reply)| {
@@ -75,7 +75,7 @@ impl Explainer<'_> {
                 && request_step() == Some(step)
         });
         if let Some((pos, _)) = replies.find(|(pos, _)| self.is_leadership_confirmed(arrival_pos, *pos)) {
-            self.blame_at(
+            self.blame_record(
                 pos,
                 READ_INDEX_THESIS_SECTION,
                 format!("{node} has heard from a quorum but never answers {read_text}"),
@@ -89,7 +89,7 @@ impl Explainer<'_> {
             if let Some(quorum_check_pos) = self.pending_quorum_check_pos(arrival_pos) {
                 return self.check_quorum_check_retry(quorum_check_pos, arrival_pos, read_text);
             }
-            self.blame_at(
+            self.blame_record(
                 arrival_pos,
                 READ_INDEX_THESIS_SECTION,
                 format!("{node} starts no quorum check for {read_text} and never answers it"),
@@ -120,8 +120,8 @@ impl Explainer<'_> {
         (!self.is_quorum(QuorumKind::Commit, state.members, responder_mask)).then_some(quorum_check_pos)
     }
 
-    /// Blames a leader that never retries an unanswered quorum check for which a read is waiting. The
-    /// retry is required because messages can be lost.
+    /// Blames a leader that never repeats its unanswered request to confirm its leadership, while a
+    /// read waits for that confirmation. The leader must retry, because messages can be lost.
     fn check_quorum_check_retry(&mut self, quorum_check_pos: usize, arrival_pos: usize, read_text: &str) {
         let (trace, Record { node, step, .. }) = (self.recording.trace(), *self.record_at(quorum_check_pos));
         let text = format!("{node} sends a Heartbeat that no quorum has answered when {read_text} arrives");
@@ -147,7 +147,7 @@ impl Explainer<'_> {
                 "{node} does not repeat the Heartbeat of step {step} on this or any later timer, and never \
                  answers {read_text}"
             );
-            self.blame_at(timer_pos, READ_INDEX_THESIS_SECTION, text);
+            self.blame_record(timer_pos, READ_INDEX_THESIS_SECTION, text);
         }
     }
 }

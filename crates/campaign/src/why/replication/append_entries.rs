@@ -7,7 +7,7 @@
 //! unknown, no violation is reported.
 
 use crate::recording::Moment;
-use crate::why::explainer::{Explainer, Topic};
+use crate::why::explainer::{Explainer, LineTopic};
 use crate::why::format::{format_entry, format_entry_with_command, format_message, format_optional_entry};
 use crate::why::priority::Priority;
 use whitewater_check::observe::{Kind, Role};
@@ -26,11 +26,11 @@ pub(in crate::why) struct ReceivedAppend {
     pub(in crate::why) prev_index: Index,
     /// The index of the last entry in the message.
     pub(in crate::why) last_index: Index,
-    /// The moment at which the leader finished the step that sent the message.
+    /// When the leader finished the step that sent the message, as an index into the recorded states.
     pub(in crate::why) send_moment: Moment,
     /// The moment at which the receiver finished handling the message.
     pub(in crate::why) step_end_moment: Moment,
-    /// The last recorded moment before the message arrived.
+    /// The index of the last cluster state that was recorded before the message arrived.
     pub(in crate::why) pre_arrival_moment: Moment,
     /// The trace position at which the message was sent.
     send_pos: usize,
@@ -44,13 +44,13 @@ pub(in crate::why) struct ReceivedAppend {
 /// A broken AppendEntries rule: who broke the rule, the section of the Raft paper that states it,
 /// and a description.
 pub(in crate::why) struct RuleViolation {
-    violator: Violator,
+    faulty_party: FaultyParty,
     paper_section: &'static str,
     description: String,
 }
 
 /// Which party to a message broke a rule.
-enum Violator {
+enum FaultyParty {
     Sender,
     Receiver,
     /// Either the sender or the receiver broke the rule, but the trace does not show which.
@@ -59,7 +59,7 @@ enum Violator {
 
 impl RuleViolation {
     fn by_receiver(paper_section: &'static str, text: String) -> Self {
-        Self { violator: Violator::Receiver, paper_section, description: text }
+        Self { faulty_party: FaultyParty::Receiver, paper_section, description: text }
     }
 }
 
@@ -98,22 +98,22 @@ impl Explainer<'_> {
     /// Checks how a node handled an AppendEntries. If a Raft rule was broken, adds the violation to the
     /// explanation and returns true.
     pub(in crate::why) fn check_append_rules(&mut self, append: &ReceivedAppend) -> bool {
-        let Some(RuleViolation { violator, paper_section, description: text }) =
+        let Some(RuleViolation { faulty_party, paper_section, description: text }) =
             self.find_append_violation(append)
         else {
             return false;
         };
-        match violator {
-            Violator::Sender => self.blame_at(append.send_pos, paper_section, text),
-            Violator::Receiver => {
-                self.blame_step(append.node, append.step_end_moment, paper_section, (Topic::Log, text))
+        match faulty_party {
+            FaultyParty::Sender => self.blame_record(append.send_pos, paper_section, text),
+            FaultyParty::Receiver => {
+                self.blame_step(append.node, append.step_end_moment, paper_section, (LineTopic::Log, text))
             }
-            Violator::SenderOrReceiver => self.add_step_line(
+            FaultyParty::SenderOrReceiver => self.add_step_line(
                 Priority::UNATTRIBUTED_VIOLATION,
                 append.node,
                 append.step_end_moment,
                 paper_section,
-                (Topic::Log, text),
+                (LineTopic::Log, text),
             ),
         }
         true
@@ -145,12 +145,12 @@ impl Explainer<'_> {
     /// Checks an AppendEntries whose handling was cut short by the end of the run. If the receiver
     /// accepted entries although its entry at prevLogIndex differs from the leader's, blames the step
     /// and returns true.
-    pub(in crate::why) fn check_unfinished_append(&mut self, append: &ReceivedAppend) -> bool {
+    pub(in crate::why) fn check_interrupted_append(&mut self, append: &ReceivedAppend) -> bool {
         let Some(RuleViolation { paper_section, description: text, .. }) = self.check_prev_entry(append)
         else {
             return false;
         };
-        self.blame_at(append.arrival_pos, paper_section, (Topic::Log, text));
+        self.blame_record(append.arrival_pos, paper_section, (LineTopic::Log, text));
         true
     }
 
@@ -188,7 +188,7 @@ impl Explainer<'_> {
             return None;
         }
         match append.reply {
-            Some((false, _)) if !changed_log_or_commit => self.check_rejection(append),
+            Some((false, _)) if !changed_log_or_commit => self.check_wrong_rejection(append),
             _ if is_accepted || changed_log_or_commit => self
                 .check_prev_entry(append)
                 .or_else(|| self.check_resulting_log(append))
@@ -204,7 +204,7 @@ impl Explainer<'_> {
     }
 
     /// Returns a violation if the node rejected entries that it should have accepted.
-    fn check_rejection(&self, append: &ReceivedAppend) -> Option<RuleViolation> {
+    fn check_wrong_rejection(&self, append: &ReceivedAppend) -> Option<RuleViolation> {
         let ReceivedAppend {
             node,
             leader,
@@ -284,7 +284,7 @@ impl Explainer<'_> {
                 && !self.is_entry_unrecorded(node, *index, after_step)
         };
         if let Some(index) = (prev_index + 1..=last_index).find(differs_from_leader) {
-            return self.check_differing_entry(
+            return self.diagnose_entry_mismatch(
                 append,
                 index,
                 (local_entry(index, before_step), local_entry(index, after_step)),
@@ -315,9 +315,9 @@ impl Explainer<'_> {
             );
             return Some(RuleViolation::by_receiver("§5.3", text));
         }
-        let added_index = (next_index..=new_last_index)
+        let extra_entry_index = (next_index..=new_last_index)
             .find(|index| local_entry(*index, after_step) != local_entry(*index, before_step))?;
-        self.check_misplaced_entry(append, added_index, local_entry(added_index, after_step)?)
+        self.check_misplaced_entry(append, extra_entry_index, local_entry(extra_entry_index, after_step)?)
     }
 
     /// Returns a violation if the receiver acknowledged an index beyond the last entry in the message,
@@ -344,8 +344,9 @@ impl Explainer<'_> {
         Some(RuleViolation::by_receiver("figure 2", text))
     }
 
-    /// Returns true if `node`'s log extends to `index` but the recording lacks the entry there. This
-    /// happens when one step both appends an entry and compacts it into a snapshot.
+    /// Returns true if `node`'s log extends to `index`, but the contents of that entry are unknown.
+    /// Logs are recorded between steps, so this happens when one step both appends and compacts the
+    /// entry.
     pub(in crate::why) fn is_entry_unrecorded(&self, node: NodeId, index: Index, moment: Moment) -> bool {
         index <= self.recording.state(node, moment).last_index
             && self.recording.entry(node, index, moment).is_none()
@@ -353,7 +354,7 @@ impl Explainer<'_> {
 
     /// Finds the broken rule, if any, when the receiver's entry at `index` after the step differs from
     /// the leader's entry.
-    fn check_differing_entry(
+    fn diagnose_entry_mismatch(
         &self,
         append: &ReceivedAppend,
         index: Index,
@@ -414,15 +415,15 @@ impl Explainer<'_> {
             .find_map(|record_pos| self.recording.content(record_pos)?.carries.as_ref());
         let (stored_text, leader_entry_text) =
             (format_entry_with_command(index, stored_entry), format_entry_with_command(index, leader_entry));
-        let (violator, text) = match message_entries
+        let (faulty_party, text) = match message_entries
             .and_then(|entries| entries.get((index - prev_index - 1) as usize))
         {
             Some(sent_entry) if *sent_entry == stored_entry => (
-                Violator::Sender,
+                FaultyParty::Sender,
                 format!("{leader} sends {stored_text} to {node}, but its own log has {leader_entry_text}"),
             ),
             Some(sent_entry) => (
-                Violator::Receiver,
+                FaultyParty::Receiver,
                 format!(
                     "{node} stores {stored_text}, but {leader} sent {}",
                     format_entry_with_command(index, *sent_entry)
@@ -434,10 +435,10 @@ impl Explainer<'_> {
                      which of the two the message contained",
                     self.describe_append(append)
                 );
-                (Violator::SenderOrReceiver, text)
+                (FaultyParty::SenderOrReceiver, text)
             }
         };
-        RuleViolation { violator, paper_section: "§5.3", description: text }
+        RuleViolation { faulty_party, paper_section: "§5.3", description: text }
     }
 
     /// Returns a violation if the node appended one of the message's entries at the wrong index.
@@ -448,13 +449,13 @@ impl Explainer<'_> {
         stored_entry: Entry,
     ) -> Option<RuleViolation> {
         let ReceivedAppend { node, leader, prev_index, last_index, send_moment, .. } = *append;
-        let original_index = (prev_index + 1..=last_index)
+        let leader_index = (prev_index + 1..=last_index)
             .find(|i| self.recording.entry(leader, *i, send_moment) == Some(stored_entry))?;
         let already_had_entry =
-            self.recording.entry(node, original_index, append.pre_arrival_moment) == Some(stored_entry);
+            self.recording.entry(node, leader_index, append.pre_arrival_moment) == Some(stored_entry);
         let snapshot_index = self.recording.state(node, append.pre_arrival_moment).covered;
         let duplicate_entry_text = match already_had_entry {
-            _ if original_index <= snapshot_index => {
+            _ if leader_index <= snapshot_index => {
                 format!(", although its snapshot at index {snapshot_index} covers it")
             }
             true => ", although it already has it".to_owned(),
@@ -462,8 +463,8 @@ impl Explainer<'_> {
         };
         let text = format!(
             "{node} appends {leader}'s {} at index {index}{duplicate_entry_text}",
-            format_entry_with_command(original_index, stored_entry)
+            format_entry_with_command(leader_index, stored_entry)
         );
-        (original_index != index).then(|| RuleViolation::by_receiver("§5.3", text))
+        (leader_index != index).then(|| RuleViolation::by_receiver("§5.3", text))
     }
 }

@@ -2,7 +2,7 @@
 //! appended the entry as leader, or recovered the entry from disk at startup.
 
 use crate::recording::Moment;
-use crate::why::explainer::{ExplainTask, Explainer, Topic};
+use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::format::{format_entry, format_entry_with_command, format_trigger};
 use crate::why::priority::Priority;
 use crate::why::replication::append_entries::ReceivedAppend;
@@ -35,8 +35,8 @@ impl Explainer<'_> {
             }
             _ => self.explain_local_append(node, index, entry, moment),
         }
-        // Also check the AppendEntries handled since then: the node should have replaced the entry if a
-        // leader sent a conflicting one.
+        // Also check the AppendEntries that the node handled after it got the entry: the node should have
+        // replaced the entry if a leader sent a conflicting one.
         self.check_appends_between(node, index, (moment + 1, until_moment));
     }
 
@@ -45,7 +45,7 @@ impl Explainer<'_> {
         let state = self.recording.state(node, moment);
         if state.role != Role::Leader {
             let text = (
-                Topic::Log,
+                LineTopic::Log,
                 format!(
                     "{node} adds {} to its log{}",
                     format_entry_with_command(index, entry),
@@ -55,7 +55,7 @@ impl Explainer<'_> {
             return self.add_step_line(Priority::NON_LEADER_LOCAL_APPEND, node, moment, "", text);
         }
         let text =
-            (Topic::Log, format!("{node} appends {} as leader", format_entry_with_command(index, entry)));
+            (LineTopic::Log, format!("{node} appends {} as leader", format_entry_with_command(index, entry)));
         // Omit the no-op that a leader appends on being elected, because the explanation already shows the
         // election.
         if entry.command.is_some()
@@ -63,7 +63,7 @@ impl Explainer<'_> {
         {
             self.add_step_line(Priority::LEADER_APPEND, node, moment, "§5.3", text);
         }
-        self.enqueue(ExplainTask::Election(node, state.term));
+        self.queue_explanation(ExplainTask::Election(node, state.term));
     }
 
     /// Explains an entry that the node recovered from its disk.
@@ -83,11 +83,11 @@ impl Explainer<'_> {
                 format!("{} with {}", self.describe_startup(pos), format_entry_with_command(index, entry))
             }
         };
-        let mut previous_incarnation_records = self
+        let mut records_before_restart = self
             .records(0, pos)
             .rev()
             .take_while(|(_, record)| !(record.node == node && record.what == RecordKind::Started));
-        let crash_record = previous_incarnation_records
+        let crash_record = records_before_restart
             .find(|(_, record)| record.node == node && record.what == RecordKind::Crashed);
         let records_around_crash = self.records(
             crash_record.map_or(pos, |(crash_pos, _)| crash_pos.saturating_sub(TORN_WRITE_LOOKBACK_RECORDS)),
@@ -99,34 +99,42 @@ impl Explainer<'_> {
         if recording.stored_entry(node, index, moment) != Some(entry) {
             let reason =
                 if has_torn_write { "recovered from the torn record" } else { "which is not on its disk" };
-            let text = (Topic::StepStart, format!("{text}, {reason}"));
+            let text = (LineTopic::StepStart, format!("{text}, {reason}"));
             return self.blame_step(node, moment, "figure 2", text);
         }
         let Some((crash_pos, _)) = crash_record else {
-            return self.add_step_line(Priority::RECOVERED_ENTRY, node, moment, "", (Topic::StepStart, text));
+            return self.add_step_line(
+                Priority::RECOVERED_ENTRY,
+                node,
+                moment,
+                "",
+                (LineTopic::StepStart, text),
+            );
         };
         let pre_crash_moment = recording.moment_before(crash_pos);
         let text = text + &self.describe_preceding_entry(node, index, (crash_pos, moment));
         if index <= snapshot_index {
-            self.add_step_line(Priority::RECOVERED_ENTRY, node, moment, "§7", (Topic::StepStart, text));
-            self.enqueue(ExplainTask::SnapshotWrite(node, snapshot_index, pre_crash_moment));
+            self.add_step_line(Priority::RECOVERED_ENTRY, node, moment, "§7", (LineTopic::StepStart, text));
+            self.queue_explanation(ExplainTask::SnapshotWrite(node, snapshot_index, pre_crash_moment));
         } else {
             if let Some(truncation_moment) =
                 self.find_unpersisted_truncation(node, index, entry, pre_crash_moment)
             {
                 let entry_text = format_entry(index, entry);
-                let text =
-                    (Topic::Log, format!("{node} truncates {entry_text} in memory but leaves it on disk"));
+                let text = (
+                    LineTopic::Log,
+                    format!("{node} truncates {entry_text} in memory but leaves it on disk"),
+                );
                 self.blame_step(node, truncation_moment, "§5.3", text);
             }
-            self.add_step_line(Priority::RECOVERED_ENTRY, node, moment, "", (Topic::StepStart, text));
+            self.add_step_line(Priority::RECOVERED_ENTRY, node, moment, "", (LineTopic::StepStart, text));
         }
         let write_moment = self.last_entry_write_moment(node, index, entry, pre_crash_moment);
-        let held_until_crash = recording.entry(node, index, pre_crash_moment) == Some(entry);
-        let last_held_moment = if held_until_crash { Some(pre_crash_moment) } else { write_moment };
-        last_held_moment
+        let in_log_at_crash = recording.entry(node, index, pre_crash_moment) == Some(entry);
+        let last_in_log_moment = if in_log_at_crash { Some(pre_crash_moment) } else { write_moment };
+        last_in_log_moment
             .into_iter()
-            .for_each(|moment| self.enqueue(ExplainTask::EntryOrigin(node, index, moment)));
+            .for_each(|moment| self.queue_explanation(ExplainTask::EntryOrigin(node, index, moment)));
     }
 
     /// Adds detail for a Log Matching violation. Returns a clause that names the entry just before the
@@ -157,7 +165,7 @@ impl Explainer<'_> {
                 Priority::INTERRUPTED_WRITE,
                 pos,
                 "",
-                (Topic::Log, format!("{node} starts a log write{}", format_trigger(event))),
+                (LineTopic::Log, format!("{node} starts a log write{}", format_trigger(event))),
             );
         }
         recording.entry(node, index - 1, moment).map_or_else(String::new, |previous_entry| {
@@ -227,13 +235,13 @@ impl Explainer<'_> {
         let old_entry = self.recording.entry(node, index, previous_moment);
         if index > last_index {
             return if old_entry == Some(entry) {
-                self.enqueue(ExplainTask::EntryOrigin(node, index, previous_moment))
+                self.queue_explanation(ExplainTask::EntryOrigin(node, index, previous_moment))
             };
         }
         match old_entry.filter(|old_entry| *old_entry != entry) {
             Some(old_entry) => {
                 let text = (
-                    Topic::Log,
+                    LineTopic::Log,
                     format!(
                         "{node} replaces {} with {leader}'s entry from term {}",
                         format_entry(index, old_entry),
@@ -248,12 +256,12 @@ impl Explainer<'_> {
                 moment,
                 "§5.3",
                 (
-                    Topic::Log,
+                    LineTopic::Log,
                     format!("{node} appends {} from {leader}", format_entry_with_command(index, entry)),
                 ),
             ),
         }
-        self.enqueue(ExplainTask::Election(leader, term));
-        self.enqueue(ExplainTask::EntryOrigin(leader, index, send_moment));
+        self.queue_explanation(ExplainTask::Election(leader, term));
+        self.queue_explanation(ExplainTask::EntryOrigin(leader, index, send_moment));
     }
 }

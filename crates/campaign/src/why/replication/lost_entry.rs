@@ -3,7 +3,7 @@
 //! the entry was not yet durable.
 
 use crate::recording::Moment;
-use crate::why::explainer::{ExplainTask, Explainer, Topic};
+use crate::why::explainer::{ExplainTask, Explainer, LineTopic};
 use crate::why::format::{format_entry, format_optional_entry};
 use crate::why::priority::Priority;
 use crate::why::replication::append_entries::ReceivedAppend;
@@ -12,14 +12,13 @@ use whitewater_check::types::{Entry, Index, NodeId};
 use whitewater_sim::trace::{DiskState, RecordKind};
 
 impl Explainer<'_> {
-    /// Explains how `node` lost an entry at `index`. The lost entry is the entry under investigation if
-    /// that entry has the same index. Otherwise it is whichever entry the node held at `index` at
-    /// `start_moment`.
+    /// Explains how `node` lost an entry at `index`. If the violation is about an entry at that index,
+    /// follows that entry. Otherwise follows the entry that the node held there at `start_moment`.
     #[expect(clippy::wildcard_enum_match_arm, reason = "only these events may remove entries")]
     pub(in crate::why) fn explain_lost_entry(&mut self, node: NodeId, index: Index, start_moment: Moment) {
         let recording = self.recording;
         let investigated_entry = self
-            .investigated_entry
+            .disputed_entry
             .filter(|(investigated_index, _)| *investigated_index == index)
             .map(|(_, entry)| entry);
         let entry = recording.entry(node, index, start_moment);
@@ -41,7 +40,7 @@ impl Explainer<'_> {
                 self.explain_snapshot_truncation(node, index, entry, moment, pos)
             }
             RecordKind::Started => self.explain_entry_lost_in_crash(node, index, entry, moment),
-            _ => self.blame_unprompted_truncation(node, index, entry, moment),
+            _ => self.blame_unrequested_truncation(node, index, entry, moment),
         }
     }
 
@@ -73,7 +72,7 @@ impl Explainer<'_> {
         let state_before = self.recording.state(node, moment.saturating_sub(1));
         if state_before.role == Role::Leader && state_before.term == term {
             let text = (
-                Topic::Log,
+                LineTopic::Log,
                 format!(
                     "{node} deletes {} from its own log while leader of term {term}",
                     format_entry(index, entry)
@@ -96,9 +95,9 @@ impl Explainer<'_> {
                 self.describe_trigger(node, moment)
             ),
         };
-        self.add_step_line(Priority::LOST_ENTRY, node, moment, "§5.3", (Topic::Log, text));
-        self.enqueue(ExplainTask::Election(leader, term));
-        self.enqueue(ExplainTask::EntryOrigin(leader, index, send_moment));
+        self.add_step_line(Priority::LOST_ENTRY, node, moment, "§5.3", (LineTopic::Log, text));
+        self.queue_explanation(ExplainTask::Election(leader, term));
+        self.queue_explanation(ExplainTask::EntryOrigin(leader, index, send_moment));
     }
 
     /// Explains an entry lost in a crash. After a restart, a node has only what was on its disk.
@@ -114,7 +113,7 @@ impl Explainer<'_> {
         if restart_moment
             .is_some_and(|start_moment| recording.entry(node, index, start_moment) == Some(entry))
         {
-            return self.enqueue(ExplainTask::EntryLoss(node, index, recovery_moment));
+            return self.queue_explanation(ExplainTask::EntryLoss(node, index, recovery_moment));
         }
         let entry_text = format_entry(index, entry);
         let wipe_kind = RecordKind::Disk(DiskState::Wiped);
@@ -135,7 +134,7 @@ impl Explainer<'_> {
                     start_moment,
                     "figure 2",
                     (
-                        Topic::StepStart,
+                        LineTopic::StepStart,
                         format!("{node} restarts with {recovered_text}, although {entry_text} is on disk"),
                     ),
                 );
@@ -148,7 +147,7 @@ impl Explainer<'_> {
                     "{node} crashes{}; {entry_text} was durable but is no longer on disk",
                     self.describe_lost_writes(crash_pos)
                 );
-                self.blame_at(crash_pos, "figure 2", (Topic::Crash, text));
+                self.blame_record(crash_pos, "figure 2", (LineTopic::Crash, text));
             } else {
                 self.add_crash_line(
                     Priority::LOST_ENTRY,
@@ -161,11 +160,11 @@ impl Explainer<'_> {
 
     /// Blames a node that deleted a log entry without an AppendEntries or InstallSnapshot telling it
     /// to.
-    fn blame_unprompted_truncation(&mut self, node: NodeId, index: Index, entry: Entry, moment: Moment) {
+    fn blame_unrequested_truncation(&mut self, node: NodeId, index: Index, entry: Entry, moment: Moment) {
         let state = self.recording.state(node, moment.saturating_sub(1));
         let role_clause = if state.role == Role::Leader { " while leader" } else { "" };
         let text = (
-            Topic::Log,
+            LineTopic::Log,
             format!(
                 "{node} deletes {} from its own log{role_clause}{}",
                 format_entry(index, entry),

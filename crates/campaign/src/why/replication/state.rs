@@ -2,7 +2,7 @@
 
 use crate::recording::Moment;
 use crate::recording::indexed_trace::{is_positive_reply, is_receipt_of, is_sent};
-use crate::why::explainer::{Explainer, Topic};
+use crate::why::explainer::{Explainer, LineTopic};
 use crate::why::format::format_message;
 use crate::why::priority::Priority;
 use whitewater_check::membership::Membership;
@@ -17,11 +17,9 @@ impl Explainer<'_> {
         let recording = self.recording;
         let Some((moment, index)) = recording.last_match_index(leader, peer) else { return false };
         let Some((pos, event)) = recording.step_event(leader, moment) else { return false };
-        let peer_reached_index =
+        let peer_held_index =
             recording.history(peer).first_moment_where(0, |state| state.last_index >= index).is_some();
-        if peer_reached_index
-            || !self.are_acks_observable()
-            || self.last_ack_pos(leader, peer, index).is_some()
+        if peer_held_index || !self.are_acks_observable() || self.last_ack_pos(leader, peer, index).is_some()
         {
             return false;
         }
@@ -29,12 +27,12 @@ impl Explainer<'_> {
             "{leader} advances matchIndex for {peer} to {index}{}, although {peer} has not acked that index",
             self.describe_trigger(leader, moment)
         );
-        self.blame_at(pos, "§5.3", text);
-        let peer_send_records = recording
+        self.blame_record(pos, "§5.3", text);
+        let sends_to_peer = recording
             .trace()
             .step_records(event.step)
             .filter(|(_, record)| is_sent(record) && record.peer == peer);
-        self.add_message_loss_lines(peer_send_records.map(|(pos, _)| pos).collect());
+        self.add_message_loss_lines(sends_to_peer.map(|(pos, _)| pos).collect());
         true
     }
 
@@ -52,7 +50,7 @@ impl Explainer<'_> {
 
     /// If a committed configuration entry had removed `node` from the cluster before the node's disk
     /// was wiped, returns another node that holds the entry, and the entry's index.
-    fn removal_before_wipe(&self, node: NodeId, wipe_pos: usize) -> Option<(NodeId, Index)> {
+    fn find_removal_before_wipe(&self, node: NodeId, wipe_pos: usize) -> Option<(NodeId, Index)> {
         let moment = self.recording.moment_before(wipe_pos);
         let commit_index_of = |log_owner| self.recording.state(log_owner, moment).commit_index;
         let log_owner = self.node_ids().max_by_key(|log_owner| commit_index_of(*log_owner))?;
@@ -65,10 +63,12 @@ impl Explainer<'_> {
     /// as replacing the disk. If so, adds explanation lines for the removal, the wipe, and the
     /// configuration entry that added the node back.
     pub(in crate::why) fn report_replaced_disk(&mut self, node: NodeId, wipe_pos: usize) -> bool {
-        let Some((log_owner, removal_index)) = self.removal_before_wipe(node, wipe_pos) else { return false };
+        let Some((log_owner, removal_index)) = self.find_removal_before_wipe(node, wipe_pos) else {
+            return false;
+        };
         self.add_config_append_line(log_owner, removal_index, self.recording.moment_before(wipe_pos));
         let text = format!("{node}'s disk is replaced with an empty one while it is not a member");
-        self.add_line(Priority::DISK_LOSS, wipe_pos, "", (Topic::Crash, text));
+        self.add_line(Priority::LOST_NODE_STATE, wipe_pos, "", (LineTopic::Crash, text));
         let last_moment = self.recording.moments().len() - 1;
         let rejoin_entry = self.node_ids().find_map(|log_owner| {
             let mut configs = self.config_entries(log_owner, last_moment).into_iter();
@@ -117,7 +117,7 @@ impl Explainer<'_> {
                 "{leader} receives {peer}'s {}, sent before its disk was replaced",
                 format_message(self.record_at(ack_pos))
             );
-            self.add_line(Priority::DISK_LOSS, ack_pos, "", (Topic::StepStart, text));
+            self.add_line(Priority::LOST_NODE_STATE, ack_pos, "", (LineTopic::StepStart, text));
         }
     }
 }

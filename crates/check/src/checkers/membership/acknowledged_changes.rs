@@ -1,4 +1,5 @@
-//! An acknowledged membership change is committed, and stays durable on a quorum (thesis §4.1).
+//! Checks that a membership change which a node reported as complete is committed, and stays
+//! durable on a quorum (thesis §4.1).
 
 use crate::checkers::commit_durability::nodes_with_durable_prefix;
 use crate::checkers::membership::configuration_use::ConfigHistory;

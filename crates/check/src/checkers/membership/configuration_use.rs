@@ -62,14 +62,15 @@ impl ConfigHistory<'_> {
     }
 
     /// Returns true if a node that has applied or compacted its log up to `index` may use `members`.
-    pub(crate) fn allows_config(&self, at: At, index: Index, members: Membership) -> bool {
-        let (base_index, base_config) = self.config_at(index);
+    pub(crate) fn may_use_config(&self, at: At, index: Index, members: Membership) -> bool {
+        let (applied_config_index, applied_config) = self.config_at(index);
         // A joining node cannot learn the initial configuration from the log.
-        let is_joining =
-            || base_index == 0 && (index == 0 || self.initial_config.all_nodes() & at.node.bit() == 0);
+        let is_joining = || {
+            applied_config_index == 0 && (index == 0 || self.initial_config.all_nodes() & at.node.bit() == 0)
+        };
         // A removed node may discard its configuration.
-        let is_removed = || members.all_nodes() == 0 && base_config.all_nodes() & at.node.bit() == 0;
-        base_config == members
+        let is_removed = || members.all_nodes() == 0 && applied_config.all_nodes() & at.node.bit() == 0;
+        applied_config == members
             || self.configurations.configs_after(self.log, index).any(|later_config| later_config.1 == members)
             || is_joining()
             || is_removed()
@@ -80,7 +81,7 @@ impl ConfigHistory<'_> {
 
     /// Checks that a node which switched configurations without truncating its log did not revert to an
     /// earlier configuration. `last_applied` is the lower of its lastApplied before and after the switch.
-    pub(crate) fn check_no_revert(
+    pub(crate) fn check_config_not_reverted(
         &self,
         at: At,
         last_applied: Index,
@@ -95,7 +96,7 @@ impl ConfigHistory<'_> {
         };
         let is_later_config =
             self.configurations.configs_after(self.log, index).any(|config| config.1 == members);
-        // Using a configuration that is not in the log at all is a separate violation; see `Self::allows_config`.
+        // Using a configuration that is not in the log at all is a separate violation; see `Self::may_use_config`.
         if !is_later_config && self.configs_since(last_applied).any(|config| config.1 == members) {
             findings.report(Property::MembersFromLog, at, || {
                 vec![Evidence::new(at, Statement::ReturnsToMembers { members, from: previous_config, index })]
@@ -160,15 +161,15 @@ fn voter_sets(members: Membership) -> impl Iterator<Item = u64> {
 /// quorum of the other set.
 fn quorums_overlap(sizes: &QuorumSizes, a: u64, b: u64) -> bool {
     let shared_voters = a & b;
-    let min_shared_quorum_members =
+    let min_needed_from_overlap =
         |voters: u64, quorum_size: u32| quorum_size.saturating_sub((voters & !shared_voters).count_ones());
     [(a, b), (b, a)].into_iter().all(|(electing_voters, other_voters)| {
         let min_quorum_size =
             sizes.election(other_voters.count_ones()).min(sizes.commit(other_voters.count_ones()));
         // Two quorums must intersect if, together, they need more nodes from the intersection of the two
         // voter sets than it contains.
-        min_shared_quorum_members(electing_voters, sizes.election(electing_voters.count_ones()))
-            + min_shared_quorum_members(other_voters, min_quorum_size)
+        min_needed_from_overlap(electing_voters, sizes.election(electing_voters.count_ones()))
+            + min_needed_from_overlap(other_voters, min_quorum_size)
             > shared_voters.count_ones()
     })
 }

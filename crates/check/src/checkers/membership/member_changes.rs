@@ -65,13 +65,13 @@ impl MembershipChangeChecker {
         // the truncated configuration.
         let has_appended =
             step.log_change.is_some_and(|log_change| log_change.from_index <= step.after.last_index);
-        let is_complete = has_appended || step.after.role != Role::Follower;
-        self.truncating_nodes = if is_complete {
+        let truncation_done = has_appended || step.after.role != Role::Follower;
+        self.truncating_nodes = if truncation_done {
             self.truncating_nodes & !node.bit()
         } else {
             self.truncating_nodes | node.bit()
         };
-        is_complete
+        truncation_done
     }
 
     /// Checks one step of a node, given its configurations before and after the step and its min
@@ -87,7 +87,7 @@ impl MembershipChangeChecker {
     ) {
         // In some implementations a node resumes as leader after a restart. Skip its first step, because
         // its commit index from before the restart is unknown.
-        let is_running_leader = step.is_leader() && step.before.term > 0;
+        let is_leader_after_startup = step.is_leader() && step.before.term > 0;
         let is_single_node_change = !current_config.is_joint()
             && !previous_config.is_joint()
             && current_config.voters != previous_config.voters;
@@ -95,7 +95,7 @@ impl MembershipChangeChecker {
         for config_entry in config_entries(changed_from, step.after.last_index, replica) {
             quorums.record_config(config_entry.index, config_entry.members);
             // Check only configuration entries that this leader created, not those from earlier terms.
-            if is_running_leader && config_entry.term == step.after.term {
+            if is_leader_after_startup && config_entry.term == step.after.term {
                 check_one_change_at_a_time(step, &config_entry, replica, findings);
                 // A single-node membership change is safe only after the leader has committed an entry in its
                 // own term. Joint consensus does not need that.
@@ -105,7 +105,8 @@ impl MembershipChangeChecker {
             }
         }
         let truncation_ended = self.update_truncation_state(step);
-        // Compacted logs are checked in `configuration_use.rs` instead.
+        // This check reads the log itself. `configuration_use.rs` checks nodes that have compacted their
+        // log.
         if replica.snapshot().0 == 0 && !self.is_truncating(step.at.node) {
             let initial_config = quorums.initial_config;
             if truncation_ended {
@@ -114,7 +115,7 @@ impl MembershipChangeChecker {
             } else if ![current_config, initial_config].contains(&previous_config)
                 && step.before.last_index > 0
             {
-                check_no_revert(step, (previous_config, current_config), replica, findings);
+                check_config_not_reverted(step, (previous_config, current_config), replica, findings);
             }
         }
         let started_election = step.after.role == Role::Candidate && step.after.term > step.before.term;
@@ -140,11 +141,12 @@ impl MembershipChangeChecker {
         } else {
             current_config.voters | current_config.outgoing
         };
-        let is_eligible = eligible_nodes & step.at.node.bit() != 0;
+        let may_hold_role = eligible_nodes & step.at.node.bit() != 0;
         // Use the commit index from before the step, because the node may have learned of its removal only
         // during this step.
         let first_uncommitted = step.before.commit_index.saturating_add(1);
-        if is_eligible || config_entries(first_uncommitted, step.after.last_index, replica).next().is_some() {
+        if may_hold_role || config_entries(first_uncommitted, step.after.last_index, replica).next().is_some()
+        {
             *non_voter_since = Default::default();
             return;
         }
@@ -208,7 +210,7 @@ fn check_config_in_log(
 }
 
 /// Checks that a node which truncated nothing has not reverted to an earlier configuration.
-fn check_no_revert(
+fn check_config_not_reverted(
     step: &ObservedStep,
     (previous_config, current_config): (Membership, Membership),
     replica: &(impl Observe + ?Sized),

@@ -21,7 +21,7 @@ pub(crate) struct PreVoteGrantChecker {
     requesting_nodes: u64,
     /// The pre-votes granted in steps that have not ended yet, each with the candidate that it was sent
     /// to.
-    pending_grants: Vec<(At, NodeId)>,
+    unchecked_grants: Vec<(At, NodeId)>,
     /// For each node, a bitmask of the candidates that were eligible for its pre-vote when it handled
     /// their request.
     eligible_candidates: Vec<u64>,
@@ -33,21 +33,22 @@ pub(crate) struct PreVoteGrantChecker {
 impl PreVoteGrantChecker {
     pub(crate) fn reset(&mut self, node_count: usize) {
         self.requesting_nodes = 0;
-        self.pending_grants.clear();
+        self.unchecked_grants.clear();
         self.eligible_candidates.clear();
         self.eligible_candidates.resize(node_count, 0);
         self.requester_log_ends.clear();
         self.requester_log_ends.resize(node_count, None);
     }
 
-    /// Records an outgoing non-standard message. Returns true if it requests or grants a pre-vote.
+    /// Records an outgoing message that is not one of Raft's basic RPCs. Returns true if it requests or
+    /// grants a pre-vote.
     pub(crate) fn on_send(&mut self, at: At, to: NodeId, info: &MessageInfo) -> bool {
         let is_request = info.kind.standard_name() == "PreVote";
         let is_grant = info.kind.standard_name() == "PreVoteReply" && info.granted == Some(true);
         if is_request {
             self.requesting_nodes |= at.node.bit();
         } else if is_grant {
-            self.pending_grants.push((at, to));
+            self.unchecked_grants.push((at, to));
         }
         is_request || is_grant
     }
@@ -78,9 +79,9 @@ impl PreVoteGrantChecker {
         let eligible_bit = requester.filter(|from| violation_for(*from).is_none()).map_or(0, NodeId::bit);
         self.eligible_candidates[at.node.slot()] |= eligible_bit;
         while let Some(position) =
-            self.pending_grants.iter().position(|(granted_at, _)| granted_at.node == at.node)
+            self.unchecked_grants.iter().position(|(granted_at, _)| granted_at.node == at.node)
         {
-            let (sent_at, to) = self.pending_grants.swap_remove(position);
+            let (sent_at, to) = self.unchecked_grants.swap_remove(position);
             findings.mark_exercised(OptionalCheck::PreVoteGrants);
             findings.mark_checked(Property::PreVoteByTheRule);
             // A grant that is sent in a later step than its request was delayed by an fsync. The node decided
@@ -121,7 +122,7 @@ impl PreVoteGrantChecker {
         }
         // If the requester is the leader itself, it has stepped down, and no leader can be disrupted.
         let (contact_at, leader, term) = leader_contacts
-            .confirmed_active_leader(at, state.term, state.role)
+            .acknowledged_leader(at, state.term, state.role)
             .filter(|(_, leader, _)| *leader != candidate)?;
         let grant_statement = Statement::PreVotedSoon { candidate, after: at.time - contact_at.time };
         Some([
@@ -138,6 +139,6 @@ impl PreVoteGrantChecker {
             self.requester_log_ends[at.node.slot()] = Some((at, (Term::MAX, Index::MAX)));
         }
         self.eligible_candidates[at.node.slot()] = 0;
-        self.pending_grants.retain(|(granted_at, _)| granted_at.node != at.node);
+        self.unchecked_grants.retain(|(granted_at, _)| granted_at.node != at.node);
     }
 }

@@ -19,13 +19,13 @@ use crate::state::logs::TrackedLog;
 use crate::state::prefix_hashes::PrefixHash;
 use crate::types::{At, Index, NodeId};
 
-/// The standard name of a pre-vote request.
+/// The name by which the checker recognises a pre-vote request, in any Raft implementation.
 const PRE_VOTE_MESSAGE_NAME: &str = "PreVote";
 
 /// Checks that handling a pre-vote request leaves the receiver's state unchanged.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PreVoteSideEffectChecker {
-    pending_steps: Vec<PreVoteStep>,
+    unfinished_steps: Vec<PreVoteStep>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -48,11 +48,11 @@ fn log_end(log: &TrackedLog) -> LogEnd {
 
 impl PreVoteSideEffectChecker {
     pub(crate) fn reset(&mut self) {
-        self.pending_steps.clear();
+        self.unfinished_steps.clear();
     }
 
-    /// Records a non-standard message that a node is about to handle. Returns true if the message is a
-    /// pre-vote request.
+    /// Records that a node is about to handle a message that is not one of Raft's basic RPCs. Returns
+    /// true if the message is a pre-vote request.
     pub(crate) fn on_receive(
         &mut self,
         at: At,
@@ -64,8 +64,8 @@ impl PreVoteSideEffectChecker {
         let is_request = kind.standard_name() == PRE_VOTE_MESSAGE_NAME;
         if is_request {
             // Discard an earlier step of this node that never finished.
-            self.take_pending_step(at.node);
-            self.pending_steps.push(PreVoteStep {
+            self.take_unfinished_step(at.node);
+            self.unfinished_steps.push(PreVoteStep {
                 at,
                 from,
                 state_before: *state_before,
@@ -79,7 +79,7 @@ impl PreVoteSideEffectChecker {
     /// Records a hard-state write or timer reset that happened while the node handled a pre-vote
     /// request.
     pub(crate) fn record_side_effect(&mut self, node: NodeId, side_effect: Changed) {
-        if let Some(step) = self.pending_steps.iter_mut().find(|step| step.at.node == node) {
+        if let Some(step) = self.unfinished_steps.iter_mut().find(|step| step.at.node == node) {
             // A write of the unchanged term without a vote may only flush an earlier step's change, so ignore
             // it here. `one_vote_a_term.rs` checks whether the write erases a vote.
             if side_effect != (Changed::HardState { term: step.state_before.term, vote: None }) {
@@ -97,7 +97,7 @@ impl PreVoteSideEffectChecker {
         log: &TrackedLog,
         findings: &mut Findings,
     ) -> Option<NodeId> {
-        let step = self.take_pending_step(at.node).filter(|step| step.at.step == at.step)?;
+        let step = self.take_unfinished_step(at.node).filter(|step| step.at.step == at.step)?;
         findings.mark_checked(Property::PreVoteChangesNothing);
         if let Some(state_change) = step.state_change(state_after, log_end(log)) {
             findings.report(Property::PreVoteChangesNothing, at, || {
@@ -113,12 +113,12 @@ impl PreVoteSideEffectChecker {
 
     /// Discards the crashed node's unfinished step.
     pub(crate) fn on_crash(&mut self, node: NodeId) {
-        self.take_pending_step(node);
+        self.take_unfinished_step(node);
     }
 
-    fn take_pending_step(&mut self, node: NodeId) -> Option<PreVoteStep> {
-        let position = self.pending_steps.iter().position(|step| step.at.node == node)?;
-        Some(self.pending_steps.swap_remove(position))
+    fn take_unfinished_step(&mut self, node: NodeId) -> Option<PreVoteStep> {
+        let position = self.unfinished_steps.iter().position(|step| step.at.node == node)?;
+        Some(self.unfinished_steps.swap_remove(position))
     }
 }
 

@@ -30,7 +30,7 @@ pub(crate) struct PreVoteQuorumChecker {
     /// A bitmask of the leadership transfer targets that have not started an election yet.
     transfer_targets: u64,
     /// Whether the system under test exposes if a pre-vote reply is a grant.
-    exposes_grants: bool,
+    exposes_pre_vote_grants: bool,
 }
 
 /// The pre-vote requests that a node has sent, and the replies it has received, in its current
@@ -54,7 +54,7 @@ impl PreVoteQuorumChecker {
             self.nodes_using_pre_vote,
             self.nodes_with_background_fsync,
             self.transfer_targets,
-            self.exposes_grants,
+            self.exposes_pre_vote_grants,
         ) = (0, 0, 0, false);
     }
 
@@ -88,7 +88,7 @@ impl PreVoteQuorumChecker {
 
     /// Records a PreVote reply that a node in `term` is about to handle.
     pub(crate) fn on_reply(&mut self, at: At, from: NodeId, reply: &MessageInfo, term: Term) {
-        self.exposes_grants |= reply.granted.is_some();
+        self.exposes_pre_vote_grants |= reply.granted.is_some();
         let round = &mut self.rounds[at.node.slot()];
         // A reply whose result is not exposed may be a grant, so count it to avoid a false violation.
         let may_be_grant = reply.granted != Some(false);
@@ -117,10 +117,12 @@ impl PreVoteQuorumChecker {
         if observed_step.after.role == Role::Follower {
             return;
         }
-        let replier = last_reply.filter(|last_reply| last_reply.0 == at.step).map(|last_reply| last_reply.1);
+        let reply_sender =
+            last_reply.filter(|last_reply| last_reply.0 == at.step).map(|last_reply| last_reply.1);
         // A node may adopt a message's term and request pre-votes, either in the same step or while it
         // persists the term. Such a node is still a pre-candidate and has not started an election.
-        let is_requesting_pre_votes = request_step.is_some_and(|step| step == at.step || replier.is_none());
+        let is_requesting_pre_votes =
+            request_step.is_some_and(|step| step == at.step || reply_sender.is_none());
         if is_requesting_pre_votes
             && !observed_step.is_leader()
             && term <= self.highest_received_term[at.node.slot()]
@@ -132,11 +134,11 @@ impl PreVoteQuorumChecker {
         self.transfer_targets &= !node_bit;
         // An election triggered by a message other than a pre-vote reply needs no pre-votes, because that
         // message may be the system's own form of TimeoutNow.
-        let is_exempt = replier.is_none() && (handled_message.is_some() || is_transfer_target);
+        let needs_no_pre_votes = reply_sender.is_none() && (handled_message.is_some() || is_transfer_target);
         // Also skip the check if grants are not visible, the node does not use PreVote, or its own vote
         // is a quorum.
-        if is_exempt
-            || !self.exposes_grants
+        if needs_no_pre_votes
+            || !self.exposes_pre_vote_grants
             || self.nodes_using_pre_vote & node_bit == 0
             || quorums.is_election_quorum(at.node, node_bit)
         {
@@ -152,15 +154,16 @@ impl PreVoteQuorumChecker {
         } else if !quorums.is_election_quorum(at.node, grant_mask | node_bit) {
             election_evidence(Statement::PreVotesFrom {
                 nodes: grant_mask | node_bit,
-                members: quorums.config_of(at.node),
+                members: quorums.active_config(at.node),
             })
-        } else if let (Some(replier), Some((contact_at, leader, leader_term))) = (replier, leader_contact)
+        } else if let (Some(reply_sender), Some((contact_at, leader, leader_term))) =
+            (reply_sender, leader_contact)
             && request_step.is_some_and(|step| step < contact_at.step)
         {
             // The node heard from a leader after requesting pre-votes, which should have ended the round.
             [
                 Evidence::new(contact_at, Statement::Heard { leader, term: leader_term }),
-                Evidence::new(at, Statement::StoodOnStalePreVote { term, from: replier }),
+                Evidence::new(at, Statement::StoodOnStalePreVote { term, from: reply_sender }),
             ]
         } else {
             return;

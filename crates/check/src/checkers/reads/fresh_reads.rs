@@ -25,7 +25,7 @@ use crate::types::{At, Command, Index, NodeId, Term};
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ReadFreshnessChecker {
     highest_commit: HighestCommit,
-    /// The term in which the cluster's highest commit index last advanced.
+    /// The term of the commit that last raised the highest commit index in the cluster.
     commit_term: Term,
     /// The highest index that was committed in an earlier term.
     earlier_terms_commit_index: Index,
@@ -101,7 +101,8 @@ impl ReadFreshnessChecker {
             return;
         };
         findings.mark_checked(Property::FreshReads);
-        // A leader that applies in the background may read behind its commit index; see the module docs.
+        // A leader that applies entries in the background may serve a read below its commit index, once it
+        // has applied everything that was committed in earlier terms.
         let is_allowed_leader_read = leader_min_read_index
             .is_some_and(|(node, min_index)| node == response.at.node && read_index >= min_index);
         if read_index < highest_commit.index && !is_allowed_leader_read {

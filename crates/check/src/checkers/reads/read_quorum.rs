@@ -17,14 +17,15 @@ use crate::property::Property;
 use crate::state::quorums::QuorumTracker;
 use crate::types::{At, Nanos, NodeId};
 
-/// The message history between all pairs of nodes, for checking read confirmations and leases.
+/// Checks that a quorum confirmed the leader before a read was served. Tracks which nodes have
+/// heard from each other, and when.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ReadQuorumChecker {
     nodes: Vec<NodeLeaseState>,
     /// A matrix with one row per receiver and one column per sender. Empty unless reads are checked.
     links: Vec<PeerLink>,
     /// The configurations that nodes have stopped using, in time order.
-    past_configs: Vec<(At, Membership)>,
+    replaced_configs: Vec<(At, Membership)>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -41,9 +42,10 @@ struct NodeLeaseState {
 struct PeerLink {
     /// The latest step in which the sender sent a message that the receiver has handled.
     last_send_step: u32,
-    /// The time until which the receiver backs the sender's lease.
+    /// The time until which the receiver honours the sender's lease by refusing to vote for another
+    /// node.
     lease_granted_until: Nanos,
-    /// The time until which the receiver may assume that the sender backs the receiver's lease.
+    /// The time until which the receiver may count the sender towards its own lease.
     lease_held_until: Nanos,
 }
 
@@ -52,7 +54,7 @@ impl ReadQuorumChecker {
         self.nodes.clear();
         self.nodes.resize(node_count, NodeLeaseState::default());
         self.links.clear();
-        self.past_configs.clear();
+        self.replaced_configs.clear();
     }
 
     pub(crate) fn enable(&mut self) {
@@ -87,9 +89,9 @@ impl ReadQuorumChecker {
         self.nodes[at.node.slot()].first_timeout_now.get_or_insert((at, to));
     }
 
-    pub(crate) fn record_past_config(&mut self, at: At, members: Membership) {
+    pub(crate) fn record_replaced_config(&mut self, at: At, members: Membership) {
         if self.is_enabled() {
-            self.past_configs.push((at, members));
+            self.replaced_configs.push((at, members));
         }
     }
 
@@ -113,8 +115,8 @@ impl ReadQuorumChecker {
         };
     }
 
-    /// Stops the node from backing the lease of `leader`, because the node has voted for another
-    /// candidate.
+    /// Records that the node no longer counts towards the lease of `leader`, because it has voted for
+    /// another candidate.
     pub(crate) fn revoke_lease_grant(&mut self, at: At, leader: NodeId) {
         let (node_count, node, leader) = (self.nodes.len(), at.node.slot(), leader.slot());
         let expire_now = |expiry: &mut Nanos| *expiry = at.time.min(*expiry);
@@ -132,13 +134,18 @@ impl ReadQuorumChecker {
     ) {
         let OperationRecord { command, operation, invoked: invoked_at, .. } = *read;
         findings.mark_exercised(OptionalCheck::ReadConfirmation);
-        let confirmers = self.confirming_nodes(at.node, invoked_at.step);
-        let has_confirmed = |node: &NodeId| confirmers & node.bit() != 0;
-        let current_configs =
-            (0..self.nodes.len() as u8).map(NodeId).filter(has_confirmed).map(|node| quorums.config_of(node));
+        let confirming_mask = self.confirming_nodes(at.node, invoked_at.step);
+        let has_confirmed = |node: &NodeId| confirming_mask & node.bit() != 0;
+        let current_configs = (0..self.nodes.len() as u8)
+            .map(NodeId)
+            .filter(has_confirmed)
+            .map(|node| quorums.active_config(node));
         // A configuration also counts if a confirming node used it at any time since the read began.
-        let earlier_configs =
-            self.past_configs.iter().rev().take_while(|(replaced_at, _)| replaced_at.time >= invoked_at.time);
+        let earlier_configs = self
+            .replaced_configs
+            .iter()
+            .rev()
+            .take_while(|(replaced_at, _)| replaced_at.time >= invoked_at.time);
         let earlier_configs = earlier_configs
             .filter(|(replaced_at, _)| has_confirmed(&replaced_at.node))
             .map(|(_, members)| *members);
@@ -146,13 +153,13 @@ impl ReadQuorumChecker {
         let members = configs.clone().next().unwrap_or(quorums.initial_config);
         // Any confirming node may be the one that counted the quorum. That node may have left joint
         // consensus in a step that has not been observed yet, so the old voters are not required.
-        if configs
-            .any(|members| quorums.sizes.blocks_elections(Membership { outgoing: 0, ..members }, confirmers))
-        {
+        if configs.any(|members| {
+            quorums.sizes.blocks_elections(Membership { outgoing: 0, ..members }, confirming_mask)
+        }) {
             return;
         }
         findings.report(Property::FreshReads, at, || {
-            let served_statement = Statement::ServedUnconfirmed { command, nodes: confirmers, members };
+            let served_statement = Statement::ServedUnconfirmed { command, nodes: confirming_mask, members };
             vec![
                 Evidence::new(invoked_at, Statement::Asked { command, operation }),
                 Evidence::new(at, served_statement),
@@ -194,7 +201,7 @@ impl ReadQuorumChecker {
         } else {
             OptionalCheck::ReadConfirmation
         });
-        let members = quorums.config_of(at.node);
+        let members = quorums.active_config(at.node);
         // Sending TimeoutNow voids the lease, because voters grant the transfer target their vote even
         // while they have an active leader.
         let lease_voiding_transfer =
@@ -206,23 +213,26 @@ impl ReadQuorumChecker {
                 || has_valid_lease && link.lease_held_until >= invoked_at.time
         };
         let peer_links = &self.links[at.node.slot() * self.nodes.len()..][..self.nodes.len()];
-        let confirmers = peer_links
+        let confirming_mask = peer_links
             .iter()
             .enumerate()
             .fold(at.node.bit(), |mask, (peer, link)| mask | u64::from(confirms_leadership(link)) << peer);
         // A lease outlives the configuration that granted it, so also accept recent configurations. Look
         // back two election timeouts, to allow for a change of the clock rate.
-        let window_start = invoked_at.time.saturating_sub(if has_valid_lease {
+        let config_cutoff_time = invoked_at.time.saturating_sub(if has_valid_lease {
             election_timeout.saturating_mul(2)
         } else {
             0
         });
-        let mut earlier_configs =
-            self.past_configs.iter().rev().take_while(|(replaced_at, _)| replaced_at.time >= window_start);
+        let mut earlier_configs = self
+            .replaced_configs
+            .iter()
+            .rev()
+            .take_while(|(replaced_at, _)| replaced_at.time >= config_cutoff_time);
         // The read is safe if every election quorum includes at least one confirming node.
-        if quorums.sizes.blocks_elections(members, confirmers)
+        if quorums.sizes.blocks_elections(members, confirming_mask)
             || earlier_configs.any(|(replaced_at, old_config)| {
-                replaced_at.node == at.node && quorums.sizes.blocks_elections(*old_config, confirmers)
+                replaced_at.node == at.node && quorums.sizes.blocks_elections(*old_config, confirming_mask)
             })
         {
             return;
@@ -234,9 +244,9 @@ impl ReadQuorumChecker {
                 Statement::ServedAfterTimeoutNow { command },
             ),
             None if has_lease => {
-                (invocation, Statement::ServedWithoutLease { command, nodes: confirmers, members })
+                (invocation, Statement::ServedWithoutLease { command, nodes: confirming_mask, members })
             }
-            None => (invocation, Statement::ServedUnconfirmed { command, nodes: confirmers, members }),
+            None => (invocation, Statement::ServedUnconfirmed { command, nodes: confirming_mask, members }),
         };
         findings
             .report(Property::FreshReads, at, || vec![first_evidence, Evidence::new(at, served_statement)]);

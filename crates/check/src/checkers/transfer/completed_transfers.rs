@@ -38,7 +38,7 @@ impl TransferOutcomeChecker {
         self.last_leader_terms.resize(node_count, None);
     }
 
-    pub(crate) fn has_pending(&self) -> bool {
+    pub(crate) fn has_pending_transfers(&self) -> bool {
         !self.pending_transfers.is_empty()
     }
 

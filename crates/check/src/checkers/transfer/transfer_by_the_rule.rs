@@ -37,7 +37,8 @@ impl TimeoutNowChecker {
         self.stale_timeout_nows.clear();
     }
 
-    /// Records an outgoing non-standard message. Returns true if the message is a TimeoutNow.
+    /// Records an outgoing message that is not one of Raft's basic RPCs. Returns true if it is a
+    /// TimeoutNow.
     pub(crate) fn on_send(&mut self, at: At, to: NodeId, kind: Kind) -> bool {
         let is_timeout_now = kind.standard_name() == "TimeoutNow";
         if is_timeout_now {
@@ -116,7 +117,7 @@ impl TimeoutNowChecker {
         }
     }
 
-    /// Discards the crashed node's unfinished step.
+    /// Forgets the TimeoutNow messages that the node sent or received in the step in which it crashed.
     pub(crate) fn on_crash(&mut self, node: NodeId) {
         self.sent_timeout_nows.retain(|(from, _)| *from != node);
         self.stale_timeout_nows.retain(|timeout_now| timeout_now.node != node);

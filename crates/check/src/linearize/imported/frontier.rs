@@ -76,7 +76,8 @@ impl ConstraintSet {
     }
 }
 
-/// What happens when a state has too many partial linearizations.
+/// What the search does when it holds more candidate orders for one value of the key than its limit
+/// allows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum OverflowPolicy {
     /// Replaces two partial linearizations by the intersection of their constraints. No valid
@@ -88,7 +89,7 @@ pub(super) enum OverflowPolicy {
 }
 
 /// The memory and work limits of one search pass over a history.
-pub(super) struct SweepLimits<'a> {
+pub(super) struct SearchPassLimits<'a> {
     /// The max number of partial linearizations per state.
     pub(super) max_per_state: usize,
     pub(super) overflow_policy: OverflowPolicy,
@@ -112,7 +113,7 @@ impl Frontier {
         &mut self,
         state: ValueClass,
         new_constraints: &ConstraintSet,
-        limits: &mut SweepLimits<'_>,
+        limits: &mut SearchPassLimits<'_>,
     ) -> Result<Option<&ConstraintSet>, BudgetExhausted> {
         let stored_sets = self.constraints_by_state.entry(state).or_default();
         limits.budget.spend(
@@ -131,13 +132,13 @@ impl Frontier {
             match limits.overflow_policy {
                 OverflowPolicy::Merge => {
                     // Merge with the most similar constraint set, which discards the fewest constraints.
-                    let nearest_position = positions
+                    let most_similar_position = positions
                         .min_by_key(|&position| stored_sets[position].hamming_distance(&new_constraints))
                         .expect("width > 0");
                     new_constraints
                         .0
                         .iter_mut()
-                        .zip(&stored_sets[nearest_position].0)
+                        .zip(&stored_sets[most_similar_position].0)
                         .for_each(|(a, b)| *a &= b);
                     stored_sets.retain(|stored_constraints| !new_constraints.is_subset(stored_constraints));
                 }
@@ -155,7 +156,7 @@ impl Frontier {
             }
         }
         self.total_words += new_constraints.0.len();
-        // Give up rather than exhaust memory.
+        // Report the check as undecided rather than run out of memory.
         if self.total_words > MAX_FRONTIER_WORDS {
             return Err(BudgetExhausted);
         }

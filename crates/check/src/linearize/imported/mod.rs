@@ -98,7 +98,7 @@ impl<'a> TimedOp<'a> {
     }
 }
 
-/// The search ran out of steps.
+/// The error returned when the linearizability search reaches its step limit without a verdict.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct BudgetExhausted;
@@ -151,7 +151,7 @@ pub fn find_violation_in_calls(
     step_budget: u64,
 ) -> Result<Option<Vec<usize>>, BudgetExhausted> {
     // An append without a response can write any value, which the frontier search cannot model.
-    if calls.iter().any(registers::is_pending_append) {
+    if calls.iter().any(registers::is_unanswered_append) {
         let failing_op = find_failing_call(calls, step_budget)?;
         return Ok(failing_op.map(|failing_op| shrink::shrink_calls(calls, failing_op, step_budget)));
     }

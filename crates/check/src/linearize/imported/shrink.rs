@@ -61,7 +61,7 @@ pub(super) fn minimal_required_ops(
         let mut attempt_budget = WorkBudget::new(attempt_steps);
         let result = sweep::find_failing_op(
             initial_value,
-            &with_only_required_ops(ops, kept_ops),
+            &make_other_ops_optional(ops, kept_ops),
             &mut attempt_budget,
         );
         remaining_steps -= attempt_steps - attempt_budget.remaining_steps();
@@ -105,7 +105,7 @@ fn ops_from_first_write(ops: &[TimedOp<'_>], positions: &[usize]) -> Option<Vec<
 }
 
 /// The history with all operations optional except `kept_ops`.
-pub(super) fn with_only_required_ops<'a>(ops: &[TimedOp<'a>], kept_ops: &[usize]) -> Vec<TimedOp<'a>> {
+pub(super) fn make_other_ops_optional<'a>(ops: &[TimedOp<'a>], kept_ops: &[usize]) -> Vec<TimedOp<'a>> {
     let mut ops: Vec<TimedOp<'a>> = ops.iter().map(|&op| TimedOp { is_required: false, ..op }).collect();
     kept_ops.iter().for_each(|&position| ops[position].is_required = true);
     ops

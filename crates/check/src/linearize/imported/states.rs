@@ -24,7 +24,7 @@ pub(super) enum ValueClass {
         prefix_len: usize,
     },
     /// A value that no operation can observe, even after appends.
-    Unobserved,
+    Unobservable,
 }
 
 /// A read, write, swap or append whose values are replaced by their equivalence classes.
@@ -35,7 +35,7 @@ pub(super) struct ValueClasses<'a> {
     /// The observed values in sorted order, each with the last time at which it can be observed.
     observed_values: Vec<(&'a [u8], u64)>,
     /// The last time at which each suffix can be appended.
-    append_deadlines: BTreeMap<&'a [u8], u64>,
+    last_append_times: BTreeMap<&'a [u8], u64>,
     suffix_lengths: BTreeSet<usize>,
     /// Caches, for each value class, the last time at which an append can extend it towards an observed
     /// value.
@@ -44,20 +44,20 @@ pub(super) struct ValueClasses<'a> {
 
 impl<'a> ValueClasses<'a> {
     pub(super) fn new(ops: impl Iterator<Item = TimedOp<'a>>) -> Self {
-        let (mut observed_values, mut append_deadlines) = (BTreeMap::new(), BTreeMap::new());
+        let (mut observed_values, mut last_append_times) = (BTreeMap::new(), BTreeMap::new());
         for op in ops {
             let extend_deadline = |deadline: &mut u64| *deadline = op.deadline().max(*deadline);
             if let Some(Some(value)) = op.action.observed_value() {
                 extend_deadline(observed_values.entry(value.as_bytes()).or_default());
             }
             if let RegisterAction::Append(suffix, _) = op.action {
-                extend_deadline(append_deadlines.entry(suffix.as_bytes()).or_default());
+                extend_deadline(last_append_times.entry(suffix.as_bytes()).or_default());
             }
         }
-        let suffix_lengths = append_deadlines.keys().map(|suffix| suffix.len()).collect();
+        let suffix_lengths = last_append_times.keys().map(|suffix| suffix.len()).collect();
         Self {
             observed_values: observed_values.into_iter().collect(),
-            append_deadlines,
+            last_append_times,
             suffix_lengths,
             extendable_until_by_class: BTreeMap::new(),
         }
@@ -95,14 +95,14 @@ impl<'a> ValueClasses<'a> {
         }
     }
 
-    /// Returns `state`, or `Unobserved` if no operation can observe or usefully extend its value from
-    /// `time` on.
+    /// Returns `state`, or `Unobservable` if from `time` on no operation can read its value, or append to
+    /// it to produce a value that is read.
     pub(super) fn class_at_time(&mut self, state: ValueClass, time: u64) -> ValueClass {
         let ValueClass::Prefix { range_start, range_end, prefix_len } = state else { return state };
         let values = &self.observed_values[range_start..range_end];
         let mut observable_until = if values[0].0.len() == prefix_len { values[0].1 } else { 0 };
         // The value itself can no longer be observed, but an append may extend it to one that can.
-        if observable_until < time && !self.append_deadlines.is_empty() {
+        if observable_until < time && !self.last_append_times.is_empty() {
             observable_until = *self.extendable_until_by_class.entry(state).or_insert_with(|| {
                 // Too many suffixes to look up. Assuming that the value stays observable forever is always sound.
                 if values.len() * self.suffix_lengths.len() > MAX_SUFFIX_LOOKUPS {
@@ -114,19 +114,19 @@ impl<'a> ValueClasses<'a> {
                         .filter_map(move |suffix_len| value.get(prefix_len..prefix_len + suffix_len))
                 });
                 possible_suffixes
-                    .filter_map(|suffix| self.append_deadlines.get(suffix).copied())
+                    .filter_map(|suffix| self.last_append_times.get(suffix).copied())
                     .max()
                     .unwrap_or(0)
             });
         }
-        if observable_until < time { ValueClass::Unobserved } else { state }
+        if observable_until < time { ValueClass::Unobservable } else { state }
     }
 
     fn append(&self, state: ValueClass, suffix: &str) -> ValueClass {
         let (range_start, range_end, prefix_len) = match state {
             ValueClass::Nil => (0, self.observed_values.len(), 0),
             ValueClass::Prefix { range_start, range_end, prefix_len } => (range_start, range_end, prefix_len),
-            ValueClass::Unobserved => return state,
+            ValueClass::Unobservable => return state,
         };
         let suffix = suffix.as_bytes();
         // The observed values are sorted, so those with the longer prefix form a subrange.
@@ -137,7 +137,7 @@ impl<'a> ValueClasses<'a> {
             + self.observed_values[range_start..range_end]
                 .partition_point(|(value, _)| value[prefix_len..].starts_with(suffix));
         if range_start == range_end {
-            ValueClass::Unobserved
+            ValueClass::Unobservable
         } else {
             ValueClass::Prefix { range_start, range_end, prefix_len: prefix_len + suffix.len() }
         }

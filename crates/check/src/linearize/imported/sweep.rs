@@ -11,7 +11,7 @@
 //! - Of equal operations, the one that completes first is linearized first.
 
 use super::frontier::{
-    ConstraintSet, Frontier, OverflowPolicy, SweepLimits, WORK_UNITS_PER_STEP, WORK_UNITS_PER_VISIT,
+    ConstraintSet, Frontier, OverflowPolicy, SearchPassLimits, WORK_UNITS_PER_STEP, WORK_UNITS_PER_VISIT,
     WorkBudget,
 };
 use super::states::{Transition, ValueClass, ValueClasses, relevant_ops};
@@ -31,11 +31,12 @@ pub(super) fn find_failing_op(
     budget: &mut WorkBudget,
 ) -> Result<Option<usize>, BudgetExhausted> {
     budget.spend(ops.len() * WORK_UNITS_PER_STEP)?;
-    let mut sweep = HistorySweep::new(initial_value, ops);
+    let mut sweep = FrontierSearch::new(initial_value, ops);
     let mut max_per_state = 1;
     loop {
         for overflow_policy in [OverflowPolicy::Merge, OverflowPolicy::Drop] {
-            let mut limits = SweepLimits { max_per_state, overflow_policy, has_overflowed: false, budget };
+            let mut limits =
+                SearchPassLimits { max_per_state, overflow_policy, has_overflowed: false, budget };
             let failing_op = sweep.run(&mut limits)?;
             // Merging partial linearizations can only make the check more lenient, and dropping them can only
             // make it stricter. So a violation under `Merge`, or a pass under `Drop`, is conclusive.
@@ -92,7 +93,7 @@ impl<'a> EquivalentOps<'a> {
 }
 
 /// A history of one key, prepared for an event-by-event search for a linearization.
-pub(super) struct HistorySweep<'a> {
+pub(super) struct FrontierSearch<'a> {
     value_classes: ValueClasses<'a>,
     initial_linearization: (ValueClass, ConstraintSet),
     /// Each invocation (`false`) and completion (`true`), in order.
@@ -103,7 +104,7 @@ pub(super) struct HistorySweep<'a> {
     ops_by_transition: BTreeMap<Transition<'a>, EquivalentOps<'a>>,
 }
 
-impl<'a> HistorySweep<'a> {
+impl<'a> FrontierSearch<'a> {
     pub(super) fn new(initial_value: RegisterValue<'_>, ops: &[TimedOp<'a>]) -> Self {
         let relevant_positions = relevant_ops(ops);
         let value_classes = ValueClasses::new(relevant_positions.iter().map(|&position| ops[position]));
@@ -151,7 +152,10 @@ impl<'a> HistorySweep<'a> {
 
     /// Makes one pass over the history. Returns the position of the first operation at whose completion
     /// no partial linearization remains.
-    pub(super) fn run(&mut self, limits: &mut SweepLimits<'_>) -> Result<Option<usize>, BudgetExhausted> {
+    pub(super) fn run(
+        &mut self,
+        limits: &mut SearchPassLimits<'_>,
+    ) -> Result<Option<usize>, BudgetExhausted> {
         self.completing_ops.clear();
         self.ops_by_transition.clear();
         let mut frontier = vec![self.initial_linearization.clone()];
@@ -200,7 +204,7 @@ impl<'a> HistorySweep<'a> {
         self.ops_by_transition.retain(|transition, group| {
             group.completing_ops.retain(|other_op| other_op.position != op.position);
             let is_observable =
-                |state| self.value_classes.class_at_time(state, time) != ValueClass::Unobserved;
+                |state| self.value_classes.class_at_time(state, time) != ValueClass::Unobservable;
             !group.completing_ops.is_empty()
                 || !group.timed_out_ops.is_empty() && transition.written_value().is_none_or(is_observable)
         });
@@ -212,7 +216,7 @@ impl<'a> HistorySweep<'a> {
         completing_op: &TrackedOp<'a>,
         time: u64,
         frontier: Vec<(ValueClass, ConstraintSet)>,
-        limits: &mut SweepLimits<'_>,
+        limits: &mut SearchPassLimits<'_>,
     ) -> Result<Vec<(ValueClass, ConstraintSet)>, BudgetExhausted> {
         let mut search = CompletionSearch::default();
         for (state, constraints) in frontier {
@@ -225,9 +229,9 @@ impl<'a> HistorySweep<'a> {
             )?;
         }
         while let Some((state, old_constraints)) = search.queue.pop_front() {
-            let target_must_apply = old_constraints.contains(completing_op.must_apply_bit());
+            let completing_must_apply = old_constraints.contains(completing_op.must_apply_bit());
             // Skip a queued partial linearization that has since been replaced by a less constrained one.
-            if !search.visited[usize::from(target_must_apply)].contains(state, &old_constraints) {
+            if !search.visited[usize::from(completing_must_apply)].contains(state, &old_constraints) {
                 continue;
             }
             limits.budget.spend(2 * self.ops_by_transition.len() + self.completing_ops.len())?;
@@ -237,15 +241,16 @@ impl<'a> HistorySweep<'a> {
                 let (required_op, optional_op) = group.next_candidates(&old_constraints);
                 // An optional operation whose result is never observed cannot help, so skip it.
                 for op in
-                    required_op.into_iter().chain(optional_op.filter(|_| state != ValueClass::Unobserved))
+                    required_op.into_iter().chain(optional_op.filter(|_| state != ValueClass::Unobservable))
                 {
                     limits.budget.spend(WORK_UNITS_PER_VISIT + self.completing_ops.len() / 2)?;
-                    let cannot_postpone = target_must_apply || op.position == completing_op.position;
+                    let must_precede_completion =
+                        completing_must_apply || op.position == completing_op.position;
                     search.visit(
                         completing_op,
                         state,
                         self.constraints_after(op, state, &old_constraints),
-                        cannot_postpone,
+                        must_precede_completion,
                         limits,
                     )?;
                 }
@@ -266,14 +271,14 @@ impl<'a> HistorySweep<'a> {
         // Another write in flight may have taken effect just before this operation and been overwritten
         // unobserved, so that write no longer has to take effect.
         let hides_earlier_writes =
-            state == ValueClass::Unobserved || matches!(op.transition, RegisterAction::Write(_));
+            state == ValueClass::Unobservable || matches!(op.transition, RegisterAction::Write(_));
         for other_op in &self.completing_ops {
-            let is_satisfied = match other_op.transition {
+            let need_not_apply = match other_op.transition {
                 RegisterAction::Read(read_state) => read_state == state,
                 RegisterAction::Write(_) | RegisterAction::Append(_, None) => hides_earlier_writes,
                 RegisterAction::Swap(..) | RegisterAction::Append(_, Some(_)) => false,
             };
-            if is_satisfied || other_op.position == op.position {
+            if need_not_apply || other_op.position == op.position {
                 new_constraints.remove(other_op.must_apply_bit());
             }
         }
@@ -293,14 +298,14 @@ struct CompletionSearch {
 
 impl CompletionSearch {
     /// Queues a partial linearization, and adds it to the next frontier if it lets `completing_op` complete.
-    /// `cannot_postpone` is false if its last operation could equally be linearized after `completing_op` completes.
+    /// `must_precede_completion` is false if its last operation could equally be linearized after `completing_op` completes.
     fn visit(
         &mut self,
         completing_op: &TrackedOp<'_>,
         state: ValueClass,
         mut constraints: ConstraintSet,
-        cannot_postpone: bool,
-        limits: &mut SweepLimits<'_>,
+        must_precede_completion: bool,
+        limits: &mut SearchPassLimits<'_>,
     ) -> Result<(), BudgetExhausted> {
         let must_apply = constraints.contains(completing_op.must_apply_bit());
         let may_write = !matches!(completing_op.transition, RegisterAction::Read(_))
@@ -312,7 +317,7 @@ impl CompletionSearch {
         {
             self.queue.push_back((state, stored_constraints.clone()));
         }
-        if cannot_postpone && !must_apply {
+        if must_precede_completion && !must_apply {
             // Later operations reuse the completing operation's constraint bits, so clear them.
             constraints.remove(completing_op.applied_bit);
             self.next_frontier.insert(state, &constraints, limits)?;

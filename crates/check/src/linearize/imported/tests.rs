@@ -1,8 +1,8 @@
 //! Compares the search with brute force, on seeded random histories.
 
-use super::frontier::{OverflowPolicy, SweepLimits, WorkBudget};
-use super::shrink::{minimal_required_ops, with_only_required_ops};
-use super::sweep::{HistorySweep, find_failing_op};
+use super::frontier::{OverflowPolicy, SearchPassLimits, WorkBudget};
+use super::shrink::{make_other_ops_optional, minimal_required_ops};
+use super::sweep::{FrontierSearch, find_failing_op};
 use super::{BudgetExhausted, RegisterAction, RegisterValue, TimedOp, find_violation};
 
 const STEP_BUDGET: u64 = 1 << 22;
@@ -47,10 +47,10 @@ fn is_linearizable(stored_value: RegisterValue<'_>, ops: &[TimedOp<'_>]) -> bool
     let can_go_first = |position: usize| {
         let mut remaining_ops = ops.to_vec();
         let op = remaining_ops.remove(position);
-        let skips_required =
+        let skips_required_op =
             remaining_ops.iter().any(|other| other.is_required && other.deadline() < op.invoked_at);
         remaining_ops.retain(|other| other.deadline() > op.invoked_at);
-        !skips_required
+        !skips_required_op
             && apply_action(stored_value, op.action)
                 .is_some_and(|new_value| is_linearizable(new_value.as_deref(), &remaining_ops))
     };
@@ -130,13 +130,13 @@ fn linearizability_verdict_matches_brute_force_on_random_histories() {
         );
         for max_per_state in [1, 2, usize::MAX] {
             for overflow_policy in [OverflowPolicy::Merge, OverflowPolicy::Drop] {
-                let mut limits = SweepLimits {
+                let mut limits = SearchPassLimits {
                     max_per_state,
                     overflow_policy,
                     has_overflowed: false,
                     budget: &mut WorkBudget::new(STEP_BUDGET),
                 };
-                let passed = HistorySweep::new(initial_value, &ops).run(&mut limits).unwrap().is_none();
+                let passed = FrontierSearch::new(initial_value, &ops).run(&mut limits).unwrap().is_none();
                 let may_be_wrong =
                     limits.has_overflowed && passed == (overflow_policy == OverflowPolicy::Merge);
                 assert!(
@@ -161,10 +161,10 @@ fn shrunk_history_is_minimal_and_still_not_linearizable() {
             continue;
         };
         let kept_ops = minimal_required_ops(initial_value, &ops, failing_op, STEP_BUDGET);
-        assert!(!is_linearizable(initial_value, &with_only_required_ops(&ops, &kept_ops)), "seed {seed}");
+        assert!(!is_linearizable(initial_value, &make_other_ops_optional(&ops, &kept_ops)), "seed {seed}");
         for omitted_position in 0..kept_ops.len() {
             let subset = [&kept_ops[..omitted_position], &kept_ops[omitted_position + 1..]].concat();
-            assert!(is_linearizable(initial_value, &with_only_required_ops(&ops, &subset)), "seed {seed}");
+            assert!(is_linearizable(initial_value, &make_other_ops_optional(&ops, &subset)), "seed {seed}");
         }
     }
 }
@@ -179,7 +179,7 @@ fn small_search_budget_never_gives_wrong_linearizability_verdict() {
             Ok(Some(mut kept_ops)) => {
                 kept_ops.retain(|&position| ops[position].is_required);
                 assert!(
-                    !is_linearizable(initial_value, &with_only_required_ops(&ops, &kept_ops)),
+                    !is_linearizable(initial_value, &make_other_ops_optional(&ops, &kept_ops)),
                     "seed {seed}"
                 );
             }

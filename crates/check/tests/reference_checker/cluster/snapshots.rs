@@ -19,12 +19,12 @@ impl ModelCluster {
         &self,
         n: usize,
         leader_log: &[Entry],
-        sent_len: usize,
+        last_sent_index: usize,
         snapshot: Snapshot,
     ) -> Option<Snapshot> {
         let state = &self.nodes[n].state;
         let needs_compacted_entries =
-            common_prefix_len(&state.log, leader_log).min(sent_len) < snapshot.last_index;
+            common_prefix_len(&state.log, leader_log).min(last_sent_index) < snapshot.last_index;
         Some(snapshot).filter(|_| needs_compacted_entries && snapshot.last_index > state.snapshot_index)
     }
 

@@ -60,19 +60,19 @@ pub(crate) struct ModelCluster {
     committed_log: Vec<Entry>,
 }
 
-fn has_node(node_bitmask: u64, n: usize) -> bool {
+fn mask_contains(node_bitmask: u64, n: usize) -> bool {
     node_bitmask >> n & 1 == 1
 }
 
 fn is_voter(members: Membership, n: usize) -> bool {
-    has_node(members.voters | members.outgoing, n)
+    mask_contains(members.voters | members.outgoing, n)
 }
 
 impl ModelCluster {
     pub(crate) fn new(node_count: usize, cluster_config: Membership, bug: Option<InjectedBug>) -> Self {
         let new_node = |n: usize| {
             let initial_config =
-                if has_node(cluster_config.voters, n) { cluster_config } else { Membership::default() };
+                if mask_contains(cluster_config.voters, n) { cluster_config } else { Membership::default() };
             let state = NodeState {
                 role: Role::Follower,
                 term: 0,
@@ -100,8 +100,8 @@ impl ModelCluster {
         Self { history, nodes, bug, committed_log: vec![] }
     }
 
-    pub(crate) fn run_operation(&mut self, [action, node_choice, peer_bits, option_choice]: RandomOperation) {
-        let n = usize::from(node_choice) % self.nodes.len();
+    pub(crate) fn run_operation(&mut self, [action, random_node, peer_mask, random_option]: RandomOperation) {
+        let n = usize::from(random_node) % self.nodes.len();
         if !self.nodes[n].is_up {
             if action % 4 == 0 && !self.nodes[n].is_decommissioned {
                 self.restart(n);
@@ -110,15 +110,15 @@ impl ModelCluster {
         }
         let is_leader = |&n: &usize| self.nodes[n].is_up && self.nodes[n].state.role == Role::Leader;
         let leaders: Vec<_> = (0..self.nodes.len()).filter(is_leader).collect();
-        let leader = leaders.get(usize::from(node_choice) % leaders.len().max(1)).copied();
+        let leader = leaders.get(usize::from(random_node) % leaders.len().max(1)).copied();
         match (action % 32, leader) {
-            (0..3, Some(leader)) if option_choice % 4 < 3 => self.replicate(leader, peer_bits, 0),
-            (0..3, _) | (_, None) => self.start_election(n, peer_bits, option_choice % 4 > 0),
+            (0..3, Some(leader)) if random_option % 4 < 3 => self.replicate(leader, peer_mask, 0),
+            (0..3, _) | (_, None) => self.start_election(n, peer_mask, random_option % 4 > 0),
             (3..5, _) => self.count_votes(n),
             (5..7, Some(leader)) => self.append_entry(leader, None),
-            (7..13, Some(leader)) => self.propose_config_change(leader, peer_bits, option_choice),
-            (13..21, Some(leader)) => self.replicate(leader, peer_bits, option_choice),
-            (21..28, Some(leader)) => self.advance_commit_index(leader, peer_bits, option_choice % 8 == 0),
+            (7..13, Some(leader)) => self.propose_config_change(leader, peer_mask, random_option),
+            (13..21, Some(leader)) => self.replicate(leader, peer_mask, random_option),
+            (21..28, Some(leader)) => self.advance_commit_index(leader, peer_mask, random_option % 8 == 0),
             (28, _) => self.crash(n),
             (29, _) => self.decommission_node(n),
             (30, _) => self.lose_last_entry(n),
@@ -214,7 +214,7 @@ impl ModelCluster {
         self.persist_hard_state(n);
         self.record_step(n);
         for voter in
-            (0..self.nodes.len()).filter(|&voter| has_node(u64::from(voter_mask), voter) && voter != n)
+            (0..self.nodes.len()).filter(|&voter| mask_contains(u64::from(voter_mask), voter) && voter != n)
         {
             if self.nodes[voter].is_up && self.nodes[voter].state.term <= term {
                 self.handle_vote_request(voter, n, term);
@@ -301,18 +301,20 @@ impl ModelCluster {
             _ => return,
         };
         for (n, progress) in self.nodes[leader].state.peer_progress.iter_mut().enumerate() {
-            if has_node(new_config.all_nodes(), n) && !has_node(old_config.all_nodes(), n) {
+            if mask_contains(new_config.all_nodes(), n) && !mask_contains(old_config.all_nodes(), n) {
                 *progress = (0, 1);
             }
         }
         self.append_entry(leader, new_config.to_command());
     }
 
-    /// Replicates all or a prefix of the leader's log to the nodes in `follower_mask`, and delivers
-    /// their replies. The mask may include nodes that were removed from the cluster.
+    /// Sends the leader's log to the nodes in `follower_mask`, which may include removed nodes, and
+    /// delivers their replies. The random byte `omit_choice` decides how many entries at the end of
+    /// the log are left out.
     fn replicate(&mut self, leader: usize, follower_mask: u8, omit_choice: u8) {
         self.persist_log(leader);
-        for n in (0..self.nodes.len()).filter(|&n| has_node(u64::from(follower_mask), n) && n != leader) {
+        for n in (0..self.nodes.len()).filter(|&n| mask_contains(u64::from(follower_mask), n) && n != leader)
+        {
             let NodeState { role, term, log, commit_index: commit, .. } = self.nodes[leader].state.clone();
             let node = &self.nodes[n];
             if role != Role::Leader || !node.is_up {
@@ -325,21 +327,23 @@ impl ModelCluster {
             }
             self.become_follower(n, term);
             let omitted_count = if omit_choice.is_multiple_of(4) { usize::from(omit_choice / 8) } else { 0 };
-            let sent_len = log.len() - omitted_count % (log.len() + 1);
+            let last_sent_index = log.len() - omitted_count % (log.len() + 1);
             let state = &mut self.nodes[n].state;
-            let prefix_len = state.log.iter().zip(&log[..sent_len]).take_while(|(a, b)| a == b).count();
-            if prefix_len < sent_len {
+            let prefix_len =
+                state.log.iter().zip(&log[..last_sent_index]).take_while(|(a, b)| a == b).count();
+            if prefix_len < last_sent_index {
                 state.log.truncate(prefix_len);
-                state.log.extend_from_slice(&log[prefix_len..sent_len]);
+                state.log.extend_from_slice(&log[prefix_len..last_sent_index]);
                 state.first_changed_index = Some(prefix_len + 1);
             }
-            state.commit_index = state.commit_index.max(commit.min(sent_len));
+            state.commit_index = state.commit_index.max(commit.min(last_sent_index));
             self.persist_log(n);
             self.record_step(n);
             let message = MessageInfo { kind: Kind::AppendEntriesReply, term, ..MessageInfo::default() };
             self.history.push(Event::Received { node: leader, from: n, message });
             let (match_index, next_index) = &mut self.nodes[leader].state.peer_progress[n];
-            (*match_index, *next_index) = ((*match_index).max(sent_len), (*next_index).max(sent_len + 1));
+            (*match_index, *next_index) =
+                ((*match_index).max(last_sent_index), (*next_index).max(last_sent_index + 1));
             self.record_step(leader);
         }
     }
@@ -349,24 +353,28 @@ impl ModelCluster {
     /// `follower_mask`, and crashes before its own commit appears in the history.
     fn advance_commit_index(&mut self, leader: usize, follower_mask: u8, leader_crashes: bool) {
         let ModelNode { state, disk_log, .. } = &self.nodes[leader];
-        let nodes_with_prefix = |commit_len: usize| {
+        let nodes_with_prefix = |candidate_index: usize| {
             let has_prefix = |n: usize| match n == leader {
-                true => disk_log.starts_with(&state.log[..commit_len]),
-                false => state.peer_progress[n].0 >= commit_len,
+                true => disk_log.starts_with(&state.log[..candidate_index]),
+                false => state.peer_progress[n].0 >= candidate_index,
             };
             (0..self.nodes.len()).filter(|&n| has_prefix(n)).collect()
         };
-        let can_commit = |&commit_len: &usize| {
-            state.log[commit_len - 1].term == state.term
-                && self.has_quorum(leader, &nodes_with_prefix(commit_len))
+        let can_commit = |&candidate_index: &usize| {
+            state.log[candidate_index - 1].term == state.term
+                && self.has_quorum(leader, &nodes_with_prefix(candidate_index))
         };
-        let Some(commit_len) = (state.commit_index + 1..=state.log.len()).rfind(can_commit) else { return };
+        let Some(candidate_index) = (state.commit_index + 1..=state.log.len()).rfind(can_commit) else {
+            return;
+        };
         if leader_crashes {
             let (term, progress) = (state.term, state.peer_progress.clone());
-            for n in (0..self.nodes.len()).filter(|&n| has_node(u64::from(follower_mask), n) && n != leader) {
+            for n in
+                (0..self.nodes.len()).filter(|&n| mask_contains(u64::from(follower_mask), n) && n != leader)
+            {
                 let ModelNode { is_up, state, .. } = &mut self.nodes[n];
                 if *is_up && state.term == term {
-                    state.commit_index = state.commit_index.max(commit_len.min(progress[n].0));
+                    state.commit_index = state.commit_index.max(candidate_index.min(progress[n].0));
                     self.record_step(n);
                 }
             }
@@ -374,8 +382,8 @@ impl ModelCluster {
         }
         let (config_index, members) = self.active_config(leader);
         let state = &mut self.nodes[leader].state;
-        state.commit_index = commit_len;
-        if config_index <= commit_len && !is_voter(members, leader) {
+        state.commit_index = candidate_index;
+        if config_index <= candidate_index && !is_voter(members, leader) {
             state.role = Role::Follower;
         }
         self.record_step(leader);
@@ -400,15 +408,15 @@ impl ModelCluster {
     fn decommission_node(&mut self, n: usize) {
         let configs = self.configurations(0, &self.committed_log);
         let (config_index, members) = configs.last().expect("it began with one");
-        let adds_node = |log: &Vec<Entry>| {
+        let has_pending_add = |log: &Vec<Entry>| {
             log.iter()
                 .skip(*config_index)
                 .filter_map(config_in_entry)
-                .any(|members| has_node(members.all_nodes(), n))
+                .any(|members| mask_contains(members.all_nodes(), n))
         };
         let is_being_added =
-            self.nodes.iter().any(|node| adds_node(&node.disk_log) || adds_node(&node.state.log));
-        if !has_node(members.all_nodes(), n) && !is_being_added {
+            self.nodes.iter().any(|node| has_pending_add(&node.disk_log) || has_pending_add(&node.state.log));
+        if !mask_contains(members.all_nodes(), n) && !is_being_added {
             self.crash(n);
             self.nodes[n].is_decommissioned = true;
             self.nodes[n].disk_log.clear();

@@ -89,7 +89,7 @@ struct ReferenceChecker {
     committed_log: Vec<Entry>,
     /// The latest prefix that was durable on a quorum when it was first reported as committed.
     durable_prefix: Vec<Entry>,
-    /// The configuration whose quorum made the latest commit durable.
+    /// The configuration in which the most recently committed entry was durable on a quorum.
     last_quorum_config: Membership,
     /// The latest committed configuration.
     committed_config: Membership,
@@ -124,15 +124,15 @@ impl ReferenceChecker {
                 let overwrites_committed = *from <= disk_log.len() && *from <= self.durable_prefix.len();
                 disk_log.truncate(from - 1);
                 disk_log.extend_from_slice(entries);
-                let replicas = self.replicas_of(&self.durable_prefix);
+                let replicas = self.nodes_storing(&self.durable_prefix);
                 // A removed node never votes again, so count it as if it still stored the entries.
                 let removed_nodes =
                     (0..self.nodes.len()).filter(|n| self.committed_config.all_nodes() >> n & 1 == 0);
                 let replica_or_removed_nodes = replicas.iter().copied().chain(removed_nodes).collect();
                 let is_still_on_quorum = is_quorum(self.last_quorum_config, &replica_or_removed_nodes)
                     || is_quorum(self.committed_config, &replicas);
-                let is_lost = overwrites_committed && !is_still_on_quorum;
-                is_lost.then_some(Property::CommitDurability).into_iter().collect()
+                let is_commit_lost = overwrites_committed && !is_still_on_quorum;
+                is_commit_lost.then_some(Property::CommitDurability).into_iter().collect()
             }
             Event::Received { .. } | Event::HardStatePersisted { .. } => vec![],
             Event::SnapshotPersisted { .. } | Event::EntryApplied { .. } | Event::SnapshotRestored { .. } => {
@@ -142,7 +142,7 @@ impl ReferenceChecker {
     }
 
     /// The nodes whose durable logs start with `log`.
-    fn replicas_of(&self, log: &[Entry]) -> BTreeSet<usize> {
+    fn nodes_storing(&self, log: &[Entry]) -> BTreeSet<usize> {
         (0..self.nodes.len()).filter(|&n| self.nodes[n].disk_log.starts_with(log)).collect()
     }
 
@@ -195,7 +195,7 @@ impl ReferenceChecker {
             }
             // A new configuration may follow an uncommitted configuration only if it still requires a
             // majority of the uncommitted configuration's voters.
-            let must_wait_for = |pending_config: Membership| {
+            let needs_commit_of = |pending_config: Membership| {
                 let has_same_voters =
                     (pending_config.voters, pending_config.outgoing) == (members.voters, members.outgoing);
                 let enters_joint_from_pending =
@@ -207,7 +207,7 @@ impl ReferenceChecker {
                 .skip(state.commit_index)
                 .filter_map(config_in_entry)
                 .next_back()
-                .is_some_and(must_wait_for)
+                .is_some_and(needs_commit_of)
             {
                 violated_properties.push(Property::OneChangeAtATime);
             }
@@ -260,7 +260,7 @@ impl ReferenceChecker {
                     .retain(|(known_index, _)| *known_index >= self.committed_config_indexes[1]);
             }
         }
-        let replicas = self.replicas_of(log);
+        let replicas = self.nodes_storing(log);
         let known_configs = self.known_configs.iter().rev().map(|(_, members)| members);
         let active_configs = self.nodes.iter().flat_map(|node| &node.recent_configs);
         let other_configs = known_configs.chain(active_configs).filter(|_| !committed_as_leader);

@@ -59,7 +59,8 @@ pub(crate) enum RetryOutcome {
     Interrupted,
 }
 
-/// A saved failure, with the run plans that retry it on the system under test.
+/// A failure loaded from a file, with the plans (complete run settings) that retry it on the system
+/// under test.
 pub(crate) struct SavedFailure {
     /// The recorded violation. `None` if the file is a plain scenario, such as one saved for a hung
     /// run.
@@ -73,19 +74,19 @@ pub(crate) struct SavedFailure {
 
 /// The results of all retries of one saved failure.
 #[derive(Default)]
-pub(crate) struct AttemptResults {
+pub(crate) struct RetryResults {
     pub(crate) outcome: RetryOutcome,
     /// For each strategy that was tried: the strategy, its number of runs and its number of steps.
-    costs_by_strategy: Vec<(RetryStrategy, u64, u64)>,
+    runs_and_steps: Vec<(RetryStrategy, u64, u64)>,
     /// The causes of the failures seen during the retries, including accepted known failures.
     causes: Vec<Cause>,
     /// The accepted known failures that ended a run before the saved failure could occur.
     masking_known_failures: BTreeSet<Cause>,
     /// The number of runs that an accepted known failure ended early.
-    masked_run_count: u64,
+    ended_early_count: u64,
 }
 
-impl AttemptResults {
+impl RetryResults {
     /// Returns the causes of all failures seen during the retries, including the known failures that
     /// ended a run early.
     pub(crate) fn into_causes(self) -> Vec<Cause> {
@@ -98,22 +99,22 @@ impl AttemptResults {
         let cause = self.masking_known_failures.first()?;
         let suffix = if self.masking_known_failures.len() > 1 { ", and others" } else { "" };
         let (masked_count, runs) =
-            (self.masked_run_count.min(self.total_runs()), pluralize(self.total_runs(), "run"));
+            (self.ended_early_count.min(self.total_runs()), pluralize(self.total_runs(), "run"));
         Some(format!("inconclusive: a known failure ended {masked_count} of {runs} ({cause}{suffix})"))
     }
 
     pub(crate) fn total_runs(&self) -> u64 {
-        self.costs_by_strategy.iter().map(|(_, runs, _)| runs).sum()
+        self.runs_and_steps.iter().map(|(_, runs, _)| runs).sum()
     }
 
-    /// Returns how many runs fit into a budget of `step_budget`, clamped to `min..=max`. The length of a run
-    /// is taken from `strategy`, or from the first strategy tried if `strategy` did not run.
+    /// Returns how many runs fit into `step_budget` simulated steps, clamped to `min..=max`. The steps
+    /// per run are estimated from `strategy`, or from the first strategy tried if that did not run.
     fn runs_within_budget(&self, strategy: RetryStrategy, step_budget: u64, (min, max): (u64, u64)) -> u64 {
         let steps_per_run = self
-            .costs_by_strategy
+            .runs_and_steps
             .iter()
             .find(|cost| cost.0 == strategy)
-            .or(self.costs_by_strategy.first())
+            .or(self.runs_and_steps.first())
             .map_or(0, |cost| cost.2);
         (step_budget / steps_per_run.max(1)).clamp(min, max)
     }
@@ -125,7 +126,7 @@ pub(crate) fn retry_failures(
     strategies: &[RetryStrategy],
     options: FuzzOptions,
     stop_flag: &AtomicBool,
-) -> Vec<AttemptResults> {
+) -> Vec<RetryResults> {
     // Failure causes are counted over all runs of a batch. With known failures configured, retry one
     // saved failure at a time, so that no cause is attributed to the wrong one.
     if failures.len() > 1
@@ -136,7 +137,7 @@ pub(crate) fn retry_failures(
             .flat_map(|single_failure| retry_failures(single_failure, strategies, options, stop_flag))
             .collect();
     }
-    let mut results: Vec<AttemptResults> = failures.iter().map(|_| AttemptResults::default()).collect();
+    let mut results: Vec<RetryResults> = failures.iter().map(|_| RetryResults::default()).collect();
     for &strategy in strategies {
         let (mut jobs, mut job_counts) = (Vec::new(), Vec::new());
         for (saved_failure, result) in failures.iter().zip(&mut results) {
@@ -148,7 +149,7 @@ pub(crate) fn retry_failures(
             jobs.extend(new_jobs);
         }
         jobs.iter_mut().enumerate().for_each(|(index, job)| job.file = index.to_string());
-        // Each thread starts its own copy of an external program, so avoid idle threads.
+        // Each thread starts its own process of an external system, so start no more threads than needed.
         let threads = if strategy == RetryStrategy::NearbySchedules {
             options.threads
         } else {
@@ -191,7 +192,7 @@ impl SavedFailure {
                 .is_some_and(|plan| single_run_plan(plan) != single_run_plan(&self.recorded_plan))
     }
 
-    /// Returns true if the recorded run equals the run that first found the failure.
+    /// Returns true if the saved run was not shrunk, so it is the run that first found the failure.
     fn is_unshrunk_run(&self) -> bool {
         self.unshrunk_plan
             .as_ref()
@@ -200,11 +201,7 @@ impl SavedFailure {
 
     /// Builds the jobs for one retry strategy. Returns no jobs if the strategy does not apply, or if
     /// an earlier strategy did not pass.
-    fn jobs_for_strategy(
-        &self,
-        strategy: RetryStrategy,
-        results: &AttemptResults,
-    ) -> Result<Vec<Job>, String> {
+    fn jobs_for_strategy(&self, strategy: RetryStrategy, results: &RetryResults) -> Result<Vec<Job>, String> {
         let plan = &self.recorded_plan;
         let can_vary_schedule = !self.tests_expectations() && is_within_fault_model(plan);
         let plan = match strategy {
@@ -221,7 +218,7 @@ impl SavedFailure {
         plan.iter().map(|plan| self.job_for_plan(&single_run_plan(plan))).collect()
     }
 
-    fn nearby_schedule_jobs(&self, results: &AttemptResults) -> Vec<Job> {
+    fn nearby_schedule_jobs(&self, results: &RetryResults) -> Vec<Job> {
         // The recovery deadline of a liveness failure may hold only for the exact recorded schedule. Such
         // a failure gets no timing variations, and other seeds only if its scenario is valid for any
         // seed.
@@ -300,10 +297,10 @@ impl SavedFailure {
         strategy: RetryStrategy,
         runs: Vec<(Job, RerunResult)>,
         causes: &CauseCounts,
-        result: &mut AttemptResults,
+        result: &mut RetryResults,
     ) {
         let run_totals = || runs.iter().map(|(_, run)| &run.summary.totals);
-        result.costs_by_strategy.push((
+        result.runs_and_steps.push((
             strategy,
             run_totals().map(|total| total.runs).sum(),
             run_totals().map(|total| total.steps).sum(),
@@ -314,7 +311,7 @@ impl SavedFailure {
         let failed_run = failed_runs.min_by_key(|(_, run)| !self.shows_same_failure(run));
         for (cause, count) in causes.known.iter().filter(|(cause, _)| self.can_be_masked_by(cause)) {
             result.masking_known_failures.insert(cause.clone());
-            result.masked_run_count += count.runs;
+            result.ended_early_count += count.runs;
         }
         for cause in causes.known.keys().chain(causes.new.keys()) {
             let is_relevant = self.property().is_none_or(|property| property == cause.property())
@@ -349,7 +346,7 @@ impl SavedFailure {
 
     /// Returns why passing retries do not prove the bug fixed, if the property is waived or the
     /// failure is accepted as a known failure.
-    pub(crate) fn exemption_reason(&self, result: &AttemptResults) -> Option<String> {
+    pub(crate) fn exemption_reason(&self, result: &RetryResults) -> Option<String> {
         let is_waived = |property: &Property| {
             self.job_for_plan(&self.recorded_plan).is_ok_and(|job| job.batch().exemptions().waives(*property))
         };
@@ -387,7 +384,7 @@ impl SavedFailure {
     }
 
     /// Describes the retries that passed, for the report.
-    pub(crate) fn describe_passed_retries(&self, result: &AttemptResults) -> String {
+    pub(crate) fn describe_passed_retries(&self, result: &RetryResults) -> String {
         let seed = self.original_seed();
         if self.has_outdated_scenario() {
             return format!("its scenario has changed, and seed {seed} passes now");
@@ -398,11 +395,11 @@ impl SavedFailure {
             RetryStrategy::OriginalSeed => format!("with its original seed {seed}"),
             RetryStrategy::NearbySchedules => format!("in {runs} nearby schedules"),
         };
-        let descriptions = match &result.costs_by_strategy.iter().map(describe).collect::<Vec<_>>()[..] {
+        let descriptions = match &result.runs_and_steps.iter().map(describe).collect::<Vec<_>>()[..] {
             [all_but_last @ .., last] if all_but_last.len() > 1 => {
                 format!("{}, and {last}", all_but_last.join(", "))
             }
-            short_list => short_list.join(" and "),
+            one_or_two => one_or_two.join(" and "),
         };
         format!("no longer reproduces (run {descriptions})")
     }
@@ -435,12 +432,12 @@ pub(crate) fn default_plan(scenario: &Scenario) -> Plan {
     }
 }
 
-/// Returns the plan that runs the current scenario of `origin_job` with the seed that first found the
+/// Returns the plan that runs the current scenario of `scenario_job` with the seed that first found the
 /// failure saved in `capsule`.
-pub(crate) fn plan_for_original_seed(capsule: &Scenario, origin_job: &Job) -> Plan {
-    origin_job.batch().plan(
+pub(crate) fn plan_for_original_seed(capsule: &Scenario, scenario_job: &Job) -> Plan {
+    scenario_job.batch().plan(
         match (
-            origin_job.scenario.seeds(),
+            scenario_job.scenario.seeds(),
             capsule.recorded_failure().and_then(|failure| failure.shrunk_from.as_ref()),
         ) {
             (Seeds::Fixed(seed), _) => seed,

@@ -1,4 +1,4 @@
-//! Runs a few seeds outside a campaign, under the same watchdog, without writing any file.
+//! Runs a few seeds outside a campaign. Detects hung runs as a campaign does, but writes no file.
 
 use crate::campaign::watchdog::supervise;
 use crate::output::progress::CampaignProgress;
@@ -64,7 +64,7 @@ pub(crate) fn rerun_with_causes(
     let causes = campaign.causes();
     let (results, hung_workers) = supervise(campaign, stop_flag, None, CampaignProgress::silent(), &mut ());
     let capsule_texts = capsule_store.0.lock().unwrap_or_else(PoisonError::into_inner);
-    let capsule_text_of = |job: &Job| {
+    let find_capsule_text = |job: &Job| {
         let groups = results.groups.iter().filter(|group| group.scenario == job.file);
         let group = groups
             .min_by_key(|group| (group.property == Property::Progress, group.is_unmet_expectation()))?;
@@ -78,7 +78,7 @@ pub(crate) fn rerun_with_causes(
             .filter(|worker| worker.job == job_index)
             .map(|worker| worker.seed)
             .min(),
-        capsule_text: capsule_text_of(&jobs[job_index]),
+        capsule_text: find_capsule_text(&jobs[job_index]),
     };
     (results.summaries.into_iter().enumerate().map(build_result).collect(), causes.counts())
 }

@@ -2,7 +2,7 @@
 //! scenarios, system and planted bugs.
 
 use crate::campaign::retry::attempts::{
-    AttemptResults, RetryOutcome, RetryStrategy, SavedFailure, default_plan, plan_for_original_seed,
+    RetryOutcome, RetryResults, RetryStrategy, SavedFailure, default_plan, plan_for_original_seed,
     retry_failures,
 };
 use crate::error::CliError;
@@ -91,7 +91,7 @@ impl StoredCapsule {
                 Self {
                     path: path.display().to_string(),
                     failure,
-                    size: CapsuleSortKey::of_capsule_text(scenario.text()),
+                    size: CapsuleSortKey::from_capsule_text(scenario.text()),
                 },
                 saved_failure,
             )
@@ -101,11 +101,11 @@ impl StoredCapsule {
     fn retry_result(
         &self,
         saved_failure: &SavedFailure,
-        results: AttemptResults,
+        results: RetryResults,
         folder: &ReportFolder,
     ) -> RetriedCapsule {
         let (mut path, mut property) = (self.path.clone(), self.failure.property);
-        let (status, retry_description, is_protected) = match &results.outcome {
+        let (status, retry_description, must_keep_file) = match &results.outcome {
             RetryOutcome::Passed => {
                 match saved_failure.exemption_reason(&results).or_else(|| results.inconclusive_reason()) {
                     Some(reason) => (RetryResult::Refused(reason), None, false),
@@ -131,16 +131,16 @@ impl StoredCapsule {
                 {
                     (path, property) = path_and_property;
                 }
-                let is_protected = failed_retry_property.is_none()
+                let must_keep_file = failed_retry_property.is_none()
                     || saved_failure.shows_same_failure(run) && *strategy != RetryStrategy::OriginalSeed;
                 (
                     RetryResult::Fails,
                     Some(saved_failure.describe_failed_retry(*strategy, run, failed_retry_property)),
-                    is_protected,
+                    must_keep_file,
                 )
             }
         };
-        let overwrite_protection = is_protected.then(|| ProtectedCapsule {
+        let overwrite_protection = must_keep_file.then(|| ProtectedCapsule {
             size: self.size,
             path: path.clone(),
             compare_after_shrinking: false,
@@ -157,14 +157,14 @@ impl StoredCapsule {
         text: &str,
         folder: &ReportFolder,
     ) -> Option<(String, Property)> {
-        let run_key = |failure: &RecordedFailure| (failure.property, failure.step, failure.digest);
-        if run_key(failure) == run_key(&self.failure) {
+        let run_identity = |failure: &RecordedFailure| (failure.property, failure.step, failure.digest);
+        if run_identity(failure) == run_identity(&self.failure) {
             return None;
         }
         let name = file_name(&self.path);
         let print_warning =
             |error| eprint(format_args!("warning: cannot save the current run of {name}: {error}"));
-        Some((folder.save_separate_copy(&name, text).map_err(print_warning).ok()?, failure.property))
+        Some((folder.save_as_reproduced(&name, text).map_err(print_warning).ok()?, failure.property))
     }
 }
 

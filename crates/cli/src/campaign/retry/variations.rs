@@ -14,14 +14,14 @@ use whitewater_scenario::plan::{Action, CrashMode, Nth, Plan, TrafficAction, Tri
 
 const MILLION: u64 = 1_000_000;
 
-/// The factors by which the timeline is stretched, in percent.
+/// The percentages by which successive variations scale the times between scripted actions.
 const TIMELINE_STRETCH_PERCENTS: [u64; 6] = [100, 100, 125, 150, 200, 80];
 
 /// Returns false if the plan injects faults that Raft is not designed to tolerate, such as a wiped
 /// disk, or a clock jump while lease reads are enabled.
 pub(crate) fn is_within_fault_model(plan: &Plan) -> bool {
     let random_actions =
-        chaos_actions(plan).filter(|(chaos_choice, _)| chaos_choice.weight > 0).map(|(_, action)| action);
+        chaos_actions(plan).filter(|(random_fault, _)| random_fault.weight > 0).map(|(_, action)| action);
     let actions = timeline_actions(plan).map(|timed_action| timed_action.action).chain(random_actions);
     let option_values = |name: &'static str| {
         plan.system.options.iter().filter(move |(key, _)| key.ends_with(name)).map(|(_, value)| *value)
@@ -49,11 +49,11 @@ pub(crate) fn is_within_fault_model(plan: &Plan) -> bool {
 pub(crate) fn vary_plan(recorded_plan: &Plan, variation_index: u64) -> Plan {
     let mut rng = Rng(mix(recorded_plan.seed, variation_index));
     let mut plan = Plan { seed: rng.next_below(1 << 32), ..recorded_plan.clone() };
-    let (stretch_round, stretch_percent) = (
+    let (cycle_number, stretch_percent) = (
         variation_index / TIMELINE_STRETCH_PERCENTS.len() as u64,
         TIMELINE_STRETCH_PERCENTS[variation_index as usize % TIMELINE_STRETCH_PERCENTS.len()],
     );
-    let jitter_percent = if stretch_round % 2 == 1 { 30 } else { 0 };
+    let jitter_percent = if cycle_number % 2 == 1 { 30 } else { 0 };
     rescale_timeline(&mut plan, |time| {
         scale_by_percent(
             scale_by_percent(time, stretch_percent),
@@ -65,10 +65,10 @@ pub(crate) fn vary_plan(recorded_plan: &Plan, variation_index: u64) -> Plan {
     if let Distribution::Constant(fsync_latency) = &mut plan.disk.sync {
         *fsync_latency /= [1, 1, 2, 10][rng.next_below(4) as usize];
     }
-    if stretch_round % 4 >= 2 {
+    if cycle_number % 4 >= 2 {
         plan.timeline
             .iter_mut()
-            .for_each(|timeline_entry| shift_trigger_count(&mut timeline_entry.act, &mut rng));
+            .for_each(|timeline_entry| vary_trigger_count(&mut timeline_entry.act, &mut rng));
         if let Distribution::Constant(latency) = plan.network.all.latency {
             plan.network.all.latency =
                 Distribution::uniform(scale_by_percent(latency, 75), scale_by_percent(latency, 125));
@@ -98,7 +98,7 @@ fn rescale_timeline(plan: &mut Plan, mut rescale: impl FnMut(Nanos) -> Nanos) {
 
 /// For an action that triggers on the nth output effect or message, changes n by a small random
 /// amount.
-fn shift_trigger_count(action: &mut Action, rng: &mut Rng) {
+fn vary_trigger_count(action: &mut Action, rng: &mut Rng) {
     let shift = [0, 0, 1, 1, 2, -1][rng.next_below(6) as usize];
     if let Action::CrashAfterEffects(_, effect_count) = action {
         *effect_count = effect_count.saturating_add_signed(shift);

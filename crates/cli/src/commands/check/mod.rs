@@ -50,10 +50,10 @@ pub(crate) fn check(
     {
         Ok(line) => output.write_text(&escape_ci_commands(&line.unwrap_or_default())),
         // Finish the output anyway, so that the lines printed before the error reach the output file.
-        Err(error) => return output.finish_with(print_error(error)),
+        Err(error) => return output.finish_with_exit(print_error(error)),
     }
     if paths.is_empty() && args.results.format == OutputFormat::Human {
-        return output.finish_with(Exit::Held);
+        return output.finish_with_exit(Exit::Held);
     }
     let is_interrupted = || stop_flag.load(Ordering::Relaxed);
     let load_request = LoadRequest { paths, overrides: Some(&overrides), name_filters: &[] };
@@ -89,7 +89,7 @@ pub(crate) fn check(
             output.write_text(&json_summary_line(&files, exit.code()));
         }
     }
-    output.finish_with(exit)
+    output.finish_with_exit(exit)
 }
 
 /// Checks that the available systems support the features that the scenario needs.

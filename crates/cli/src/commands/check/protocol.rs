@@ -88,8 +88,8 @@ pub(crate) fn check_protocol(
 }
 
 fn run_plan(runner: &mut dyn Runner, plan: &Plan) -> Result<Verdict, Unsupported> {
-    // Keep running after a violation: the property checkers run only to see which of them get any
-    // input.
+    // Keep running after a violation. Violations are ignored here: the property checkers run only to
+    // show which properties the program reports enough events for.
     let settings = Settings { goes_on: true, ..Settings::default() };
     runner.run(plan.clone(), &settings)
 }

@@ -18,7 +18,7 @@ use crate::input::load::{LoadedScenario, load_file, load_text};
 use crate::input::overrides::ScenarioOverrides;
 use crate::input::single_run;
 use crate::input::systems::unsupported_message;
-use crate::output::campaign::run_env;
+use crate::output::campaign::report_environment;
 use crate::output::progress::{ProgressDisplay, ProgressKind};
 use crate::output::report_folder::ReportFolder;
 use crate::output::{Output, print_error, write_error};
@@ -94,7 +94,7 @@ pub(crate) fn explore(
         Ok(()) if outcome.passed() => Exit::Held,
         Ok(()) => Exit::Unmet,
     };
-    let env = run_env(args.threads.count(), start_time);
+    let env = report_environment(args.threads.count(), start_time);
     let (plan, bounds) = (&search.plan, search.bounds);
     let report = Report {
         plan,
@@ -180,8 +180,8 @@ impl SearchSession<'_> {
         Ok((self.run(search, None, checkpoint, u64::MAX)?, false))
     }
 
-    /// If the first search found a violation, searches again for the shortest counterexample. Returns
-    /// the outcome to report, and the event granularity of the search that produced it.
+    /// If the main search found a violation, searches again for the shortest counterexample. Returns
+    /// which events the reported search counted as steps, and that search's outcome.
     fn shorten_counterexample(&self, search: &Search, first_outcome: Outcome) -> (Granularity, Outcome) {
         if first_outcome.explored.end == EndReason::Violated
             && first_outcome.explored.repeats

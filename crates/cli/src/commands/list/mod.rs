@@ -39,7 +39,7 @@ pub(crate) fn list(
         }
         Some(ListTopic::Faults) => ("faults", fault_docs().into_iter().map(fault_item).collect()),
         Some(ListTopic::Bugs) => ("bugs", planted_in(systems).iter().map(bug_item).collect()),
-        Some(ListTopic::Markers) => ("markers", Marker::ALL.into_iter().map(coverage_marker_item).collect()),
+        Some(ListTopic::Markers) => ("markers", Marker::ALL.into_iter().map(coverage_counter_item).collect()),
         Some(ListTopic::Measures) => ("measures", Measure::ALL.into_iter().map(metric_item).collect()),
     };
     if args.topic == Some(ListTopic::Bugs) && items.is_empty() && !global_args.quiet {
@@ -51,7 +51,7 @@ pub(crate) fn list(
         OutputFormat::Json => output.write_text(&document(topic, &items)),
         OutputFormat::Ndjson => output.write_text(&json_lines(&items)),
     }
-    output.finish_with(Exit::Held)
+    output.finish_with_exit(Exit::Held)
 }
 
 fn topic_item(topic: &ListTopic) -> Option<Item> {
@@ -105,14 +105,14 @@ fn bug_item(bug: &Bug) -> Item {
         [only_property] => only_property.to_owned(),
         _ => format!("one of: {}", detecting_properties.join(", ")),
     };
-    let public_reports_text = match bug.seen {
+    let seen_in_text = match bug.seen {
         [] => "No public report found.".to_owned(),
         projects => format!("Seen in {}.", projects.join(", ")),
     };
     let enabled_option_text =
         required_option(bug.name).map_or(String::new(), |(option, _)| format!(" Enables {option}."));
     let description =
-        format!("{}{enabled_option_text} Caught by {detecting_properties}. {public_reports_text}", bug.about);
+        format!("{}{enabled_option_text} Caught by {detecting_properties}. {seen_in_text}", bug.about);
     Item { name: bug.name.to_owned(), remark: bug.section.to_owned(), about: description, ..Item::default() }
 }
 
@@ -134,7 +134,7 @@ fn property_item(property: Property, format: OutputFormat) -> Item {
     }
 }
 
-fn coverage_marker_item(marker: Marker) -> Item {
+fn coverage_counter_item(marker: Marker) -> Item {
     Item { name: marker.name().to_owned(), about: marker.description().to_owned(), ..Item::default() }
 }
 

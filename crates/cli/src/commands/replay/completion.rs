@@ -1,4 +1,5 @@
-//! Tab completion for the debugger prompt: commands, nodes, predicate keywords and file names.
+//! Tab completion for the debugger prompt: commands, nodes, the keywords of breakpoint conditions,
+//! and file names.
 
 use rustyline::completion::{Completer, Pair};
 use rustyline::highlight::Highlighter;

@@ -29,9 +29,8 @@ const PASSING_RUN_HINT: &str = "  Type `s` to step, `g STEP` to jump, `p` to see
 /// The debugger commands from the command line. They are parsed before anything runs.
 pub(crate) struct DebuggerScript {
     /// The debugger commands, derived from `--break` and `--to`, that move to the starting step.
-    setup_commands: Vec<Input>,
-    /// The debugger commands of `--exec`, each with its source text. They run after the setup
-    /// commands.
+    seek_commands: Vec<Input>,
+    /// The debugger commands of `--exec`, each with its source text. They run after `seek_commands`.
     exec_commands: Vec<(String, Input)>,
     /// Whether to read more commands from standard input.
     interactive: bool,
@@ -49,13 +48,13 @@ impl DebuggerScript {
     ///
     /// Returns an error if an argument is not valid.
     pub(crate) fn parse(args: &ReplayArgs, node_count: u8) -> Result<Self, CliError> {
-        let mut setup_commands = Vec::new();
+        let mut seek_commands = Vec::new();
         if let Some(text) = &args.break_at {
             let breakpoint =
                 Input::breakpoint(text, node_count).map_err(|error| usage_error("--break", text, &error))?;
-            setup_commands.extend([breakpoint, Command::Go(GotoTarget::Hit(1)).into()]);
+            seek_commands.extend([breakpoint, Command::Go(GotoTarget::Hit(1)).into()]);
         }
-        setup_commands.extend(args.to.map(|step| Input::from(Command::Go(GotoTarget::Step(step)))));
+        seek_commands.extend(args.to.map(|step| Input::from(Command::Go(GotoTarget::Step(step)))));
         let exec_commands = args.exec.as_deref().unwrap_or("").split(';');
         let exec_commands = exec_commands.filter_map(|text| {
             let text = text.trim();
@@ -66,7 +65,7 @@ impl DebuggerScript {
                 .map(|parse_result| parse_result.map(|command| (text.to_owned(), command)))
         });
         Ok(Self {
-            setup_commands,
+            seek_commands,
             exec_commands: exec_commands.collect::<Result<_, _>>()?,
             interactive: args.interactive,
         })
@@ -96,12 +95,12 @@ impl<'a> DebuggerSession<'a> {
 
     /// Executes the commands of the script, then those from standard input.
     pub(crate) fn run(mut self, script: &DebuggerScript) {
-        for command in &script.setup_commands {
+        for command in &script.seek_commands {
             if let reply @ Response::Cannot(_) = self.debugger.execute(command) {
                 self.output.write_styled(&format_response(&self.debugger, &reply));
             }
         }
-        if !script.setup_commands.is_empty() && script.exec_commands.is_empty() {
+        if !script.seek_commands.is_empty() && script.exec_commands.is_empty() {
             self.print_position(script.interactive);
         }
         for (text, command) in &script.exec_commands {

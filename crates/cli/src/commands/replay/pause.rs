@@ -70,8 +70,8 @@ pub(super) fn run_with_pause(
     let Some(failure) = selection.loaded_scenario.scenario.recorded_failure() else {
         return Ok(exit_code_for_verdict(&verdict));
     };
-    // Compare only the property and the step. Comparing digests would need a second run if the
-    // failure was recorded with `--stop early`.
+    // Match this run to the saved failure by property and step only. Comparing the run digests too
+    // would need a second run if the failure was recorded with `--stop early`.
     if matching_finding(&verdict, failure)
         .is_some_and(|violation| u64::from(violation.at.step.max(1)) == failure.step)
     {

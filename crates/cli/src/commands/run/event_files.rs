@@ -108,7 +108,7 @@ fn require_single_run(option: &str, rows: &[PreparedScenario<'_>]) -> Result<(),
     )))
 }
 
-/// Repeats the run with full recording, and writes all its events.
+/// Repeats the run with every event recorded, and writes those events to the `--events` file.
 fn write_events(
     output: Output,
     row: &PreparedScenario<'_>,

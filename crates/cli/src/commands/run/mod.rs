@@ -12,7 +12,7 @@ use crate::exit::Exit;
 use crate::input::batches::{
     DEFAULT_SEED_COUNT, PreparedScenario, load_scenarios, prepare_scenarios, requested_seeds,
 };
-use crate::output::campaign::run_env;
+use crate::output::campaign::report_environment;
 use crate::output::progress::RunProgress;
 use crate::output::{Output, eprint, print_and_silence, print_error};
 use crate::replay::node_logs;
@@ -71,17 +71,27 @@ pub(crate) fn run_scenarios(
     report.suggests_known_failures = global_args.project.is_some() || global_args.verbose;
     report.interrupted = stop_flag.load(Ordering::Relaxed);
     let exit = export_result.map_or_else(print_error, |()| report.status().into());
-    let command_summary =
-        CommandSummary::from_report(&report, args.twice, exit.code(), run_env(options.threads, start_time));
+    let command_summary = CommandSummary::from_report(
+        &report,
+        args.twice,
+        exit.code(),
+        report_environment(options.threads, start_time),
+    );
     printer.finish(&report, command_summary).map(|()| exit)
 }
 
 fn run_settings(args: &RunCommandArgs) -> Settings {
     let needs_trace =
         args.events.is_some() || matches!(args.trace, Some(TraceDetail::Short | TraceDetail::Full));
-    let keep = if needs_trace { TraceRetention::All } else { TraceRetention::Nothing };
+    let retention = if needs_trace { TraceRetention::All } else { TraceRetention::Nothing };
     let (stop_early, records_history) = (args.runs.stop == StopCondition::Early, args.history.is_some());
-    Settings { keep, stop_early, history: records_history, judge: args.judge, ..Settings::default() }
+    Settings {
+        keep: retention,
+        stop_early,
+        history: records_history,
+        judge: args.judge,
+        ..Settings::default()
+    }
 }
 
 /// Prints a note if `--trace` is combined with several seeds, where only failing runs show a

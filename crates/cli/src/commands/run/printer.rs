@@ -32,8 +32,8 @@ pub(crate) struct ResultPrinter<'a> {
     format: RunFormat,
     output: Output,
     github: &'a GithubEnv,
-    /// The number of rows printed so far.
-    printed_rows: usize,
+    /// The number of scenarios whose result has been printed so far.
+    printed_count: usize,
 }
 
 impl<'a> ResultPrinter<'a> {
@@ -54,14 +54,14 @@ impl<'a> ResultPrinter<'a> {
             format: args.runs.results.format,
             output,
             github: &global_args.github,
-            printed_rows: 0,
+            printed_count: 0,
         }
     }
 
     /// Prints the result of the next scenario that ran, preceded by any skipped scenarios before it.
     pub(crate) fn print_next_result(&mut self, summary: &Summary) {
-        while let Err(reason) = &self.rows[self.printed_rows].batch {
-            let skipped_summary = self.rows[self.printed_rows].skipped_summary(reason);
+        while let Err(reason) = &self.rows[self.printed_count].batch {
+            let skipped_summary = self.rows[self.printed_count].skipped_summary(reason);
             self.print_row(&skipped_summary);
         }
         self.print_row(summary);
@@ -73,8 +73,8 @@ impl<'a> ResultPrinter<'a> {
     }
 
     fn print_row(&mut self, summary: &Summary) {
-        let scenario_info = &self.rows[self.printed_rows].scenario_info;
-        self.printed_rows += 1;
+        let scenario_info = &self.rows[self.printed_count].scenario_info;
+        self.printed_count += 1;
         match self.format {
             RunFormat::Human => {
                 self.output.write_styled(&scenario_result_with_logs(
@@ -99,7 +99,7 @@ impl<'a> ResultPrinter<'a> {
         report: &TestReport,
         command_summary: CommandSummary,
     ) -> Result<(), CliError> {
-        for summary in &report.record.summaries[self.printed_rows..] {
+        for summary in &report.record.summaries[self.printed_count..] {
             self.print_row(summary);
         }
         let results = report.record.results();
@@ -135,7 +135,7 @@ fn node_log_collector(rows: &[PreparedScenario<'_>]) -> impl Fn(&Subject, &Verdi
 
 fn final_summary(
     report: &TestReport,
-    ran_twice: bool,
+    checked_determinism: bool,
     trace_mode: TraceMode,
     verbosity: Verbosity,
     logs: LogSource<'_>,
@@ -147,7 +147,7 @@ fn final_summary(
             .append(admin_request_totals(summaries))
             .append(report.omitted_probe_lines());
     }
-    if ran_twice && verbosity > Verbosity::Quiet {
+    if checked_determinism && verbosity > Verbosity::Quiet {
         text.append(determinism_summary(summaries));
     }
     text.append(report.suggested_known_failures(verbosity == Verbosity::Verbose));

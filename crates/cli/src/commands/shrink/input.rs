@@ -89,7 +89,7 @@ pub(super) fn record_failure(
     };
     let text = capsule(&batch, &plan, &verdict, violation, None);
     let scenario = Scenario::parse(&loaded_scenario.file, &text)
-        .map_err(|errors| CliError::verbatim(Exit::Internal, errors))?;
+        .map_err(|errors| CliError::unprefixed(Exit::Internal, errors))?;
     Ok(LoadedScenario { scenario, ..selection.loaded_scenario })
 }
 

@@ -18,15 +18,15 @@ const DEFAULT_EXTERNAL_STEP_BUDGET: u64 = 900_000;
 /// The built-in profiles, with their budgets as multiples of the default.
 const PROFILE_BUDGET_FACTORS: [(&str, u64); 3] = [("default", 1), ("ci", 10), ("nightly", 200)];
 
-/// The user's own scenarios share an extra step budget: that of the built-in suite, divided by
-/// this value.
+/// The user's own scenarios share an extra step budget, equal to the built-in suite's budget
+/// divided by this value.
 const PROJECT_BUDGET_DIVISOR: u64 = 4;
 
 /// The estimated number of steps per node and simulated second in a user-written scenario.
 const STEPS_PER_NODE_SECOND: u64 = 200;
 
-/// The minimum number of seeds for a scenario that bounds a quantile of a measurement. With fewer,
-/// a correct system could exceed the bound by chance.
+/// The minimum number of seeds for a scenario that sets a limit on a percentile, such as p99
+/// latency. With fewer seeds, a correct system could exceed the limit by chance.
 const MIN_SEEDS_FOR_QUANTILE_BOUNDS: u64 = 60;
 
 /// The step budget and seed settings of `test`: the chosen profile, overridden by command-line

@@ -19,7 +19,7 @@ const FEATURES_BY_OPTION: [(&str, &str); 8] = [
     ("lease_drift", "leases under clock drift"),
 ];
 
-/// Records in the suite which features of the system these scenarios do not test.
+/// Adds to the suite's report the features of the system that these scenarios do not test.
 pub(super) fn record_untested_features(
     suite: &mut Suite,
     scenario_rows: &[PreparedScenario<'_>],
@@ -46,11 +46,11 @@ pub(super) fn record_untested_features(
         suite.add_coverage_gap(features.join(", "), hint);
     }
     if !probe.supports_action("transfer") {
-        let transfer_declaration_hint =
+        let enable_transfer_hint =
             if is_external_program { "`transfer` in `hello`" } else { "`Ability::Transfer`" };
         suite.add_coverage_gap(
             "leadership transfer",
-            format!("if implemented, declare {transfer_declaration_hint}"),
+            format!("if implemented, declare {enable_transfer_hint}"),
         );
     }
     if probe.rejects_forced_timeouts() {
@@ -83,7 +83,7 @@ fn declared_options(system: &SystemEntry, probe: &mut FeatureProbe) -> Vec<&'sta
     let mut words: Vec<_> = system.supports.iter().flat_map(|phrase| phrase.split(is_separator)).collect();
     words.sort_unstable();
     words.dedup();
-    // `honest_after` and `honest_in` control planted bugs, not the node.
+    // Leave out `honest_after` and `honest_in`: they switch off a planted bug and do not configure Raft.
     words.retain(|word| !word.starts_with("honest_") && probe.supports_option(word));
     words
 }

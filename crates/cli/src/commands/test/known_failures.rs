@@ -32,12 +32,12 @@ pub(super) fn record_known_failures(
     }
     // Read the project file again: it may have been edited while the suite ran, which can take hours.
     let text = read(&project.file).map_err(|error| CliError::diagnostics([error]))?;
-    let (text, change_lines) = update_known_failure_tables(&text, &report.causes, step_budget)
+    let (text, change_messages) = update_known_failure_tables(&text, &report.causes, step_budget)
         .map_err(|error| CliError::usage(format!("cannot update {file}: {error}")))?;
     // If the project file is a symbolic link, write to its target, so that the link is not replaced.
     let resolved_path = project.file.canonicalize().unwrap_or_else(|_| project.file.clone());
     atomic_file::write(&resolved_path, text).map_err(|error| write_error(&file, &error))?;
-    change_lines.iter().for_each(|change_line| eprint(printable(change_line)));
+    change_messages.iter().for_each(|message| eprint(printable(message)));
     eprint(format_args!("Recorded the known failures in {file}; review the change, and give each a reason"));
     Ok(())
 }
@@ -59,22 +59,22 @@ fn update_known_failure_tables(
         Some(Err(item)) if item.as_array().is_some_and(toml_edit::Array::is_empty) => ArrayOfTables::new(),
         Some(Err(_)) => return Err(format!("write each known failure as a table `[[{KNOWN_FAILURE_KEY}]]`")),
     };
-    let mut causes_without_table: BTreeMap<&Cause, u64> = cause_counts
+    let mut unlisted_causes: BTreeMap<&Cause, u64> = cause_counts
         .new
         .iter()
         .chain(&cause_counts.known)
         .map(|(cause, count)| (cause, count.runs))
         .collect();
     let superseded_causes: BTreeSet<&Cause> = cause_counts.replaces.values().flatten().collect();
-    let (mut superseded_reasons, mut change_lines) = (BTreeMap::new(), Vec::new());
-    let runs_by_cause = causes_without_table.clone();
+    let (mut superseded_reasons, mut change_messages) = (BTreeMap::new(), Vec::new());
+    let runs_by_cause = unlisted_causes.clone();
     let has_only_new_tables = tables.iter().all(|table| table.position().is_none());
     for table in tables.iter_mut() {
         let Some(cause) = parse_cause(table) else { continue };
-        causes_without_table.remove(&cause);
+        unlisted_causes.remove(&cause);
         let runs = runs_by_cause.get(&cause).copied();
         if superseded_causes.contains(&cause) {
-            change_lines.push(format!("replaced {cause}"));
+            change_messages.push(format!("replaced {cause}"));
             superseded_reasons.insert(
                 cause,
                 table.get("reason").and_then(Item::as_str).unwrap_or(DEFAULT_REASON).to_owned(),
@@ -83,13 +83,12 @@ fn update_known_failure_tables(
         }
         // Keep a known failure that did not occur this time, because it may just be rare.
         let removal_hint = if runs.is_none() { "; remove the entry if the bug is fixed" } else { "" };
-        change_lines.push(format!("updated {cause} ({}{removal_hint})", pluralize(runs.unwrap_or(0), "run")));
+        change_messages
+            .push(format!("updated {cause} ({}{removal_hint})", pluralize(runs.unwrap_or(0), "run")));
         set_frequency(table, runs.unwrap_or(0), step_budget);
     }
     tables.retain(|table| parse_cause(table).is_none_or(|cause| !superseded_causes.contains(&cause)));
-    for (cause, runs) in
-        causes_without_table.into_iter().filter(|(cause, _)| !superseded_causes.contains(cause))
-    {
+    for (cause, runs) in unlisted_causes.into_iter().filter(|(cause, _)| !superseded_causes.contains(cause)) {
         let old_reasons = cause_counts
             .replaces
             .get(cause)
@@ -103,7 +102,7 @@ fn update_known_failure_tables(
         table["reason"] = if reason.is_empty() { DEFAULT_REASON } else { &reason }.into();
         set_frequency(&mut table, runs, step_budget);
         tables.push(table);
-        change_lines.push(format!("added {cause} ({})", pluralize(runs, "run")));
+        change_messages.push(format!("added {cause} ({})", pluralize(runs, "run")));
     }
     // Comments at the end of the file belong to the table above them, so keep them above the appended
     // tables.
@@ -115,7 +114,7 @@ fn update_known_failure_tables(
     document.insert(KNOWN_FAILURE_KEY, Item::ArrayOfTables(tables));
     let new_text = document.to_string().replace("\r\n", "\n");
     let new_text = if text_without_bom.contains("\r\n") { new_text.replace('\n', "\r\n") } else { new_text };
-    Ok((format!("{}{new_text}", &text[..text.len() - text_without_bom.len()]), change_lines))
+    Ok((format!("{}{new_text}", &text[..text.len() - text_without_bom.len()]), change_messages))
 }
 
 /// Collects the comments in and around an inline `known_failure = [...]` list, which would be lost
@@ -126,11 +125,11 @@ fn inline_list_comments(document: &DocumentMut) -> String {
     };
     let element_comments =
         list.iter().flat_map(|element| [element.decor().prefix(), element.decor().suffix()]);
-    let texts = [key.leaf_decor().prefix()]
+    let comment_texts = [key.leaf_decor().prefix()]
         .into_iter()
         .chain(element_comments)
         .chain([Some(list.trailing()), list.decor().suffix()]);
-    let lines = texts.filter_map(|text| text?.as_str()).flat_map(str::lines).map(str::trim);
+    let lines = comment_texts.filter_map(|text| text?.as_str()).flat_map(str::lines).map(str::trim);
     lines.filter(|line| !line.is_empty()).flat_map(|line| [line, "\n"]).collect()
 }
 
@@ -171,7 +170,7 @@ mod tests {
     fn recording_known_failures_preserves_the_rest_of_the_project_file() {
         let text = "\u{feff}# top\nprogram = 'x'\n\n# first\n[[known_failure]]\nproperty = 'progress'\ncause = 'a'\n\
                     reason = 'mine'\nruns = 1 # rare\nbudget = 5_000\n\n[options]\npre_vote = true\n";
-        let (new_text, change_lines) = update_known_failure_tables(
+        let (new_text, change_messages) = update_known_failure_tables(
             &text.replace('\n', "\r\n"),
             &cause_counts(&[("a", 4), ("say \"b\"", 2)]),
             5_000,
@@ -183,7 +182,7 @@ mod tests {
             new_text,
             text.replace("runs = 1", "runs = 4").replace("\n[options]", added_table).replace('\n', "\r\n")
         );
-        assert_eq!(change_lines, ["updated progress: a (4 runs)", "added progress: say \"b\" (2 runs)"]);
+        assert_eq!(change_messages, ["updated progress: a (4 runs)", "added progress: say \"b\" (2 runs)"]);
     }
 
     #[test]
@@ -201,12 +200,12 @@ mod tests {
     fn known_failure_that_did_not_occur_is_kept_with_zero_runs() {
         let text =
             "known_failure = [{ property = 'progress', cause = 'a', reason = 'mine' }]\nprogram = 'x'\n";
-        let (new_text, change_lines) = update_known_failure_tables(text, &cause_counts(&[]), 7).unwrap();
+        let (new_text, change_messages) = update_known_failure_tables(text, &cause_counts(&[]), 7).unwrap();
         let document: DocumentMut = new_text.parse().unwrap();
         assert_eq!(
             (document["program"].as_str(), document[KNOWN_FAILURE_KEY][0]["runs"].as_integer()),
             (Some("x"), Some(0))
         );
-        assert!(change_lines[0].ends_with("remove the entry if the bug is fixed)"), "{change_lines:?}");
+        assert!(change_messages[0].ends_with("remove the entry if the bug is fixed)"), "{change_messages:?}");
     }
 }

@@ -99,22 +99,22 @@ pub(crate) fn test(
         jobs: &all_jobs,
         report_dir: &test_args.folder.report_dir,
     };
-    let known_failure_target =
+    let project_to_update =
         project.filter(|_| test_args.record_known_failures).map(|project| (project, budget.steps));
     let mut hooks = RegressionHooks {
         target,
         regressions_only: test_args.regressions,
         stop_flag,
         results: None,
-        known_failure_target,
+        project_to_update,
     };
     let suite = (!test_args.regressions).then_some(suite);
     Campaign { args: &fuzz_args, scenario_rows: &rows, suite, global_args, program, systems, stop_flag }
         .run(&mut hooks)
 }
 
-/// Records in the suite's report that the faults which the project's `[assume]` table rules out
-/// were not tested.
+/// Notes in the suite's report which faults were not tested because the project file's `[assume]`
+/// table rules them out.
 fn record_excluded_faults(suite: &mut Suite, project: &Project) {
     if project.assumes_ordered_links {
         suite
@@ -294,7 +294,7 @@ fn filter_scenarios(
     rows.retain(|row| is_selected(test_args, &row.scenario_info.name));
     if rows.is_empty() {
         let message = "nothing ran: no scenario is selected; `test -v` lists them";
-        return Err(CliError::verbatim(Exit::NothingRan, [message]));
+        return Err(CliError::unprefixed(Exit::NothingRan, [message]));
     }
     if rows.len() < total_count {
         suite.filter((total_count - rows.len()) as u64);
@@ -332,7 +332,7 @@ struct RegressionHooks<'a> {
     stop_flag: &'a AtomicBool,
     results: Option<RegressionResults>,
     /// With `--record-known-failures`: the project whose file is updated, and the suite's step budget.
-    known_failure_target: Option<(&'a Project, u64)>,
+    project_to_update: Option<(&'a Project, u64)>,
 }
 
 impl CampaignHooks for RegressionHooks<'_> {
@@ -351,7 +351,7 @@ impl CampaignHooks for RegressionHooks<'_> {
         if let Some(results) = self.results.take() {
             results.add_to_report(report);
         }
-        if let Some((project, budget)) = self.known_failure_target {
+        if let Some((project, budget)) = self.project_to_update {
             known_failures::record_known_failures(report, project, budget)?;
         }
         regressions::save_regressions(report, self.target.global_args)

@@ -14,7 +14,7 @@ fn campaigns_dir() -> String {
 }
 
 #[test]
-fn planted_bug_detection_report_is_identical_for_any_thread_count() {
+fn zoo_report_is_identical_for_any_thread_count() {
     let run_bug_zoo = |threads: &str| {
         let folder = temp_dir(&format!("zoo-{threads}"));
         let args = ["zoo", "--bug", "truncates-matching", "--campaigns", "3", "--seeds", "20", "--no-shrink"];
@@ -108,7 +108,7 @@ fn undetected_planted_bug_exits_with_3() {
 }
 
 #[test]
-fn invalid_arguments_for_planted_bug_detection_exit_with_2() {
+fn invalid_zoo_arguments_exit_with_2() {
     let output = whitewater(&["zoo", "--bug", "forget-vote"]);
     assert_eq!(output.status.code(), Some(2));
     assert_eq!(

@@ -136,7 +136,7 @@ fn disk_swap_wipes_a_node_only_after_its_removal_from_the_cluster() {
 }
 
 #[test]
-fn unreached_coverage_condition_fails_only_after_the_minimum_run_count() {
+fn condition_that_no_run_reaches_fails_only_after_the_minimum_run_count() {
     let file = write_scenario("conditions-single", "", r#"expect: [{ sometimes: "joint" }]"#);
     let (exit_code, printed) = run_cli(&["run", path_str(&file)]);
     assert!(exit_code == Some(0) && printed.contains("min_runs=1): `sometimes joint`"), "{printed}");
@@ -202,7 +202,7 @@ fn condition_triggered_faults_are_reproduced_from_a_saved_failure() {
 
 #[test]
 fn a_node_that_is_wiped_after_its_removal_may_vote_again() {
-    let timeline_removing = |removed_node: &str| {
+    let removal_timeline = |removed_node: &str| {
         format!(
             r#"{{ at: "100ms", do: {{ isolate: {{ node: "n3" }} }}, for: "400ms" }},
             {{ at: "110ms", do: {{ remove: {{ node: "{removed_node}" }} }} }},
@@ -211,18 +211,18 @@ fn a_node_that_is_wiped_after_its_removal_may_vote_again() {
             {{ at: "1s", do: {{ transfer: {{ to: "n2" }} }} }}"#
         )
     };
-    let run_removing = |removed_node| {
+    let run_node_removal = |removed_node| {
         run_cli(&[
             "run",
             path_str(&write_scenario(
                 "conditions-wipe",
-                &timeline_removing(removed_node),
+                &removal_timeline(removed_node),
                 "beyond_raft: true",
             )),
         ])
     };
-    let (exit_code, printed) = run_removing("n3");
+    let (exit_code, printed) = run_node_removal("n3");
     assert!(exit_code == Some(0) && !printed.contains("skipped"), "{printed}");
-    let (exit_code, printed) = run_removing("n4");
+    let (exit_code, printed) = run_node_removal("n4");
     assert!(exit_code == Some(1) && printed.contains("one_vote_a_term"), "{printed}");
 }

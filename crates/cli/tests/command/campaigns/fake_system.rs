@@ -1,5 +1,5 @@
-//! A fake system under test, and a temporary project folder for running the CLI against it.
-//! The scenario's name scripts the fake system's results, with one letter per seed.
+//! A fake system under test, and a temporary project folder for running the CLI against it. The
+//! letters at the end of a scenario's name tell the fake system what result to return for each seed.
 
 use crate::common::{path_str, temp_dir};
 use crate::exit_codes::passing_verdict;
@@ -157,7 +157,7 @@ impl TempProject {
 /// consistent with the exit code. Returns the exit code and the "result" field of the JSON output.
 pub(crate) fn assert_formats_agree(run_with_flags: impl Fn(&str) -> (u8, String)) -> (u8, serde_json::Value) {
     let (exit_code, json) = run_with_flags("--format json");
-    let output_as = |format: &str| {
+    let output_in_format = |format: &str| {
         let (format_exit_code, text) = run_with_flags(&format!("--format {format}"));
         assert!(
             format_exit_code == exit_code && text.contains("fake"),
@@ -167,17 +167,17 @@ pub(crate) fn assert_formats_agree(run_with_flags: impl Fn(&str) -> (u8, String)
     };
     let parse_json = |text: &str| serde_json::from_str::<serde_json::Value>(text).expect("it is JSON");
     let last_line = |text: String| text.lines().last().unwrap_or_default().to_owned();
-    for document in [parse_json(&json), parse_json(&last_line(output_as("ndjson")))] {
+    for document in [parse_json(&json), parse_json(&last_line(output_in_format("ndjson")))] {
         assert_eq!(document["exit"], exit_code);
         assert_eq!(document["result"]["status"] == "passed", exit_code == 0, "{document}");
         assert_eq!(document["result"]["systems"][0], "fake");
     }
-    let result_line = last_line(output_as("human"));
+    let result_line = last_line(output_in_format("human"));
     assert_eq!(result_line.starts_with("PASSED fake"), exit_code == 0, "{result_line}");
-    let junit = output_as("junit");
+    let junit = output_in_format("junit");
     let xml_tree = roxmltree::Document::parse(&junit).expect("it is XML");
     assert_eq!(xml_tree.root_element().attribute("failures") == Some("0"), exit_code == 0, "{junit}");
     assert!(exit_code != 1 || junit.contains("type=\"violated\""), "{junit}");
-    assert_eq!(output_as("github").contains("::error "), exit_code != 0);
+    assert_eq!(output_in_format("github").contains("::error "), exit_code != 0);
     (exit_code, parse_json(&json)["result"].take())
 }

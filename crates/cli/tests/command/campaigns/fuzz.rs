@@ -37,15 +37,15 @@ fn small_scenario_path() -> String {
 
 /// Fuzzes a fault-free scenario on the stub system. Returns the exit status, the printed output and
 /// the report folder.
-fn fuzz_stub(test_name: &str, args: &[&str]) -> (Exit, String, PathBuf) {
+fn fuzz_stub_system(test_name: &str, args: &[&str]) -> (Exit, String, PathBuf) {
     let folder = temp_dir_with(test_name, &[("calm.json", FAULT_FREE_JSON)]);
     let (output_file, report_dir) = (folder.join("out"), folder.join("reports"));
-    let (exit, printed) = fuzz_stub_in(&folder, &report_dir, args);
+    let (exit, printed) = fuzz_stub_in_folder(&folder, &report_dir, args);
     assert!(output_file.exists(), "{test_name} has no results");
     (exit, printed, report_dir)
 }
 
-fn fuzz_stub_in(folder: &Path, report_dir: &Path, args: &[&str]) -> (Exit, String) {
+fn fuzz_stub_in_folder(folder: &Path, report_dir: &Path, args: &[&str]) -> (Exit, String) {
     let output_file = folder.join("out");
     let mut argv: Vec<OsString> =
         ["whitewater", "fuzz", "--system", "obedient", "--seeds", "1..20", "-o"].map(OsString::from).to_vec();
@@ -80,7 +80,7 @@ fn read_saved_failures(report_dir: &Path) -> Vec<Scenario> {
 
 #[test]
 fn passing_campaign_writes_reports_but_saves_no_failures() {
-    let (exit, text, report_dir) = fuzz_stub("fuzz-held", &["-v"]);
+    let (exit, text, report_dir) = fuzz_stub_system("fuzz-held", &["-v"]);
     assert_eq!(exit, Exit::Held);
     assert!(
         text.ends_with("\nDeterminism check passed (1 run)\nPASSED obedient: 20 runs passed, 0 failed\n"),
@@ -99,7 +99,7 @@ fn passing_campaign_writes_reports_but_saves_no_failures() {
 
 #[test]
 fn violation_is_saved_and_rerun_by_the_next_campaign() {
-    let (exit, printed, report_dir) = fuzz_stub("fuzz-violated", &["--bug", "violates"]);
+    let (exit, printed, report_dir) = fuzz_stub_system("fuzz-violated", &["--bug", "violates"]);
     assert_eq!(exit, Exit::Violated);
     let heading = "\nFAIL logs differ at the same index and term (log_matching, §5.3), 20 runs\n";
     assert!(printed.starts_with(&format!("{heading}  so it is\n  Seed 1")), "{printed}");
@@ -111,7 +111,7 @@ fn violation_is_saved_and_rerun_by_the_next_campaign() {
     assert_eq!((failure.step, failure.digest, failure.system.as_deref()), (2, 1, Some("obedient")));
     assert!(report_dir.join("latest/failures").join(capsule_file.file_name().unwrap()).exists());
     let folder = report_dir.parent().unwrap();
-    let (exit, printed) = fuzz_stub_in(folder, &report_dir, &["--bug", "violates", "-v"]);
+    let (exit, printed) = fuzz_stub_in_folder(folder, &report_dir, &["--bug", "violates", "-v"]);
     assert_eq!(exit, Exit::Violated);
     assert!(
         printed.starts_with("FAIL saved failure log-matching-")
@@ -119,13 +119,13 @@ fn violation_is_saved_and_rerun_by_the_next_campaign() {
             && printed.ends_with("; 1 saved failure reproduced\n"),
         "{printed}"
     );
-    let (exit, printed) = fuzz_stub_in(folder, &report_dir, &[]);
+    let (exit, printed) = fuzz_stub_in_folder(folder, &report_dir, &[]);
     assert_eq!(exit, Exit::Held, "without the bug it is no failure of this campaign: {printed}");
     assert!(!printed.contains("saved failure"), "{printed}");
 }
 
-/// If a campaign finds a known failure again, but in a run with more steps, the existing capsule
-/// (saved failing run) must be kept.
+/// If a campaign finds an already saved failure again, but in a run with more steps, it must keep
+/// the shorter saved run.
 #[test]
 fn saved_failure_is_not_replaced_by_a_longer_run() {
     let folder = temp_dir_with("fuzz-known", &[]);
@@ -164,7 +164,7 @@ fn saved_failure_that_no_longer_reproduces_passes() {
     )
     .unwrap();
     fs::write(failures_dir.join("broken.json"), "{").unwrap();
-    let (exit, printed) = fuzz_stub_in(&folder, &folder.join("reports"), &[]);
+    let (exit, printed) = fuzz_stub_in_folder(&folder, &folder.join("reports"), &[]);
     assert_eq!(exit, Exit::Held, "{printed}");
     assert!(
         printed.starts_with("PASS saved failure log-matching-00000000.json: no longer reproduces")
@@ -175,7 +175,7 @@ fn saved_failure_that_no_longer_reproduces_passes() {
 
 #[test]
 fn unmet_expectation_and_nondeterminism_have_distinct_exit_codes() {
-    let (exit, printed, report_dir) = fuzz_stub("fuzz-unmet", &["--bug", "disappoints"]);
+    let (exit, printed, report_dir) = fuzz_stub_system("fuzz-unmet", &["--bug", "disappoints"]);
     assert_eq!(read_saved_failures(&report_dir)[0].recorded_failure().map(|failure| failure.step), Some(3));
     assert_eq!(exit, Exit::Unmet);
     assert!(
@@ -183,8 +183,8 @@ fn unmet_expectation_and_nondeterminism_have_distinct_exit_codes() {
             && printed.contains("\n  Seed 1. Failed at step 3.\n"),
         "{printed}"
     );
-    assert_eq!(fuzz_stub("fuzz-never", &["--bug", "never-sees"]).0, Exit::Unmet);
-    let (exit, printed, _) = fuzz_stub("fuzz-wavers", &["--bug", "wavers"]);
+    assert_eq!(fuzz_stub_system("fuzz-never", &["--bug", "never-sees"]).0, Exit::Unmet);
+    let (exit, printed, _) = fuzz_stub_system("fuzz-wavers", &["--bug", "wavers"]);
     assert_eq!(exit, Exit::Nondeterministic);
     assert!(
         printed.contains(
@@ -193,7 +193,7 @@ fn unmet_expectation_and_nondeterminism_have_distinct_exit_codes() {
         "{printed}"
     );
     assert_eq!(
-        fuzz_stub("fuzz-lacking", &["--bug", "violates", "--keep-going", "2", "-v"])
+        fuzz_stub_system("fuzz-lacking", &["--bug", "violates", "--keep-going", "2", "-v"])
             .1
             .matches("failing seeds: 1, 2, and 18 more (see --keep-going)\n")
             .count(),
@@ -206,13 +206,16 @@ fn internal_and_usage_errors_have_distinct_exit_codes() {
     let folder =
         temp_dir_with("fuzz-tool", &[("calm.json", FAULT_FREE_JSON), ("a/calm.json", FAULT_FREE_JSON)]);
     let report_dir = folder.join("reports");
-    assert_eq!(fuzz_stub_in(&folder, &report_dir, &["--bug", "breaks-the-tool"]).0, Exit::Internal);
-    assert_eq!(fuzz_stub_in(&folder, &report_dir, &[path_str(&folder.join("a/calm.json"))]).0, Exit::Usage);
+    assert_eq!(fuzz_stub_in_folder(&folder, &report_dir, &["--bug", "breaks-the-tool"]).0, Exit::Internal);
+    assert_eq!(
+        fuzz_stub_in_folder(&folder, &report_dir, &[path_str(&folder.join("a/calm.json"))]).0,
+        Exit::Usage
+    );
 }
 
 #[test]
 fn hung_run_fails_the_campaign_and_is_reported_with_its_seed() {
-    let (exit, printed, report_dir) = fuzz_stub("fuzz-hangs", &["--bug", "hangs", "-j", "2"]);
+    let (exit, printed, report_dir) = fuzz_stub_system("fuzz-hangs", &["--bug", "hangs", "-j", "2"]);
     assert_eq!(exit, Exit::Violated);
     assert!(printed.contains("\nFAIL system hung, seed 7 of "), "{printed}");
     let file = printed.lines().find_map(|line| line.trim().strip_prefix("whitewater run "));
@@ -227,7 +230,7 @@ fn hung_run_fails_the_campaign_and_is_reported_with_its_seed() {
 
 #[test]
 fn ndjson_reports_failed_runs_before_the_summary() {
-    let (_, printed, _) = fuzz_stub("fuzz-lines", &["--bug", "violates", "--format", "ndjson"]);
+    let (_, printed, _) = fuzz_stub_system("fuzz-lines", &["--bug", "violates", "--format", "ndjson"]);
     let lines: Vec<Value> = printed.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
     let line_kinds: Vec<&str> = lines.iter().map(|line| line["line"].as_str().unwrap()).collect();
     assert_eq!(line_kinds[0], "begin");
@@ -456,8 +459,8 @@ fn failures_saved_by_a_killed_campaign_are_rerun_by_the_next_one() {
         "{messages}"
     );
     assert!(messages.contains(&format!(": whitewater run {scenario_path} --seed ")), "{messages}");
-    let mut crash_notes = messages.lines().filter(|line| line.contains("died"));
-    assert!(crash_notes.all(|line| line.ends_with(" --bug commits-older-term")), "{messages}");
+    let mut process_death_notes = messages.lines().filter(|line| line.contains("died"));
+    assert!(process_death_notes.all(|line| line.ends_with(" --bug commits-older-term")), "{messages}");
     assert!(!stderr(&whitewater(&args)).contains("died"), "it is said once");
     assert!(
         file_names(&report_dir.join("failures")).iter().all(|name| name.ends_with(".json")),

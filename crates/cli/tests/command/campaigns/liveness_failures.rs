@@ -12,7 +12,7 @@ const LIVENESS_BUG_ARGS: [&str; 4] = ["--seeds", "1..26", "--bug", "gives-up-on-
 const FAILURE_HEADING: &str = "FAIL cluster did not make progress (progress, §5.6)";
 
 /// Fuzzes `campaign/small`. Returns the exit code and stdout.
-fn fuzz_small(report_dir: &Path, extra_args: &[&str]) -> (Option<i32>, String) {
+fn fuzz_small_scenario(report_dir: &Path, extra_args: &[&str]) -> (Option<i32>, String) {
     let scenario_path = format!("{SCENARIOS_DIR}/campaign/small.json");
     let output =
         whitewater(&[&["fuzz", &scenario_path, "--report-dir", path_str(report_dir)], extra_args].concat());
@@ -30,7 +30,7 @@ fn only_saved_failure(report_dir: &Path) -> PathBuf {
 #[test]
 fn liveness_failure_is_shrunk_and_saved_for_replay() {
     let report_dir = temp_dir("stalls-fuzz");
-    let (exit_code, printed) = fuzz_small(&report_dir, &[&LIVENESS_BUG_ARGS[..], &["-v"]].concat());
+    let (exit_code, printed) = fuzz_small_scenario(&report_dir, &[&LIVENESS_BUG_ARGS[..], &["-v"]].concat());
     assert_eq!(exit_code, Some(3), "{printed}");
     assert!(printed.contains(&format!("\n{FAILURE_HEADING}, 4 runs\n")), "{printed}");
     assert!(printed.contains("\n  Shrunk: ") && printed.contains("-> 1 fault"), "{printed}");
@@ -71,7 +71,7 @@ fn liveness_failure_is_shrunk_and_saved_for_replay() {
     );
 
     let (exit_code, printed) =
-        fuzz_small(&report_dir, &["--seeds", "1", LIVENESS_BUG_ARGS[2], LIVENESS_BUG_ARGS[3]]);
+        fuzz_small_scenario(&report_dir, &["--seeds", "1", LIVENESS_BUG_ARGS[2], LIVENESS_BUG_ARGS[3]]);
     assert_eq!(exit_code, Some(3), "it fails as ever: {printed}");
     let fixed_json = fs::read_to_string(&capsule_file)
         .expect("it is there")
@@ -89,7 +89,8 @@ fn liveness_failure_is_shrunk_and_saved_for_replay() {
 fn end_of_run_expectation_is_not_checked_after_a_liveness_failure() {
     let report_dir = temp_dir("stalls-finally");
     let finally_args = ["--no-shrink", "--set", r#"expect=[{"finally": "logs equal"}]"#];
-    let (exit_code, printed) = fuzz_small(&report_dir, &[&LIVENESS_BUG_ARGS[..], &finally_args].concat());
+    let (exit_code, printed) =
+        fuzz_small_scenario(&report_dir, &[&LIVENESS_BUG_ARGS[..], &finally_args].concat());
     assert_eq!(exit_code, Some(3), "{printed}");
     assert!(printed.contains(&format!("\n{FAILURE_HEADING}, 4 runs\n")), "{printed}");
     assert!(
@@ -101,8 +102,10 @@ fn end_of_run_expectation_is_not_checked_after_a_liveness_failure() {
 #[test]
 fn liveness_failure_appears_in_json_and_junit_reports() {
     let report_dir = temp_dir("stalls-json");
-    let (exit_code, printed) =
-        fuzz_small(&report_dir, &[&LIVENESS_BUG_ARGS[..], &["--no-shrink", "--format", "json"]].concat());
+    let (exit_code, printed) = fuzz_small_scenario(
+        &report_dir,
+        &[&LIVENESS_BUG_ARGS[..], &["--no-shrink", "--format", "json"]].concat(),
+    );
     assert_eq!(exit_code, Some(3), "{printed}");
     let document: Value = serde_json::from_str(&printed).expect("it is JSON");
     let failure_kinds = document["kinds"].as_array().expect("there are kinds");
@@ -129,9 +132,10 @@ fn fuzzing_finds_the_membership_change_deadlock_in_the_noraft_library() {
     }
     // Long event descriptions wrap in the output. Join their continuation lines.
     let unwrapped_text = printed.replace(&format!("\n{:20}", ""), "");
-    let blamed_lines: Vec<&str> = unwrapped_text.lines().filter(|line| line.contains("breaks")).collect();
+    let blamed_step_lines: Vec<&str> =
+        unwrapped_text.lines().filter(|line| line.contains("breaks")).collect();
     assert!(
-        matches!(blamed_lines[..], [line] if line.contains("times out and starts no election")),
+        matches!(blamed_step_lines[..], [line] if line.contains("times out and starts no election")),
         "{printed}"
     );
 }

@@ -80,14 +80,14 @@ fn failures_are_printed_in_order_of_increasing_severity() {
 #[test]
 fn failure_output_says_whether_it_shows_the_original_shrunk_or_saved_run() {
     let folder = temp_dir("output-origin");
-    for (extra_args, caption, last_step) in [
+    for (extra_args, expected_caption, last_step) in [
         (" --no-shrink", "Seed 152. Steps of the original run:", "327"),
         ("", "Seed 152, shrunk from 327 steps to 13. Steps of the shrunk run:", "13"),
         (" --no-shrink", "Seed 152. Steps of the saved capsule:", "13"),
     ] {
         let text =
             run_fuzz(&folder, &format!("campaign/small --seeds 152..152 --bug forgets-vote{extra_args}"), 1);
-        assert!(text.contains(&format!("\n  {caption}\n  step ")), "{caption}: {text}");
+        assert!(text.contains(&format!("\n  {expected_caption}\n  step ")), "{expected_caption}: {text}");
         let last_row = text.lines().rfind(|line| line.contains("becomes leader")).unwrap();
         assert_eq!(last_row.split_whitespace().next(), Some(last_step), "{text}");
     }
@@ -101,8 +101,10 @@ fn previously_saved_failure_is_printed_with_the_seed_that_found_it() {
     };
     // Seed 326 fails in fewer steps than seed 152, so its run replaces the saved failure of seed 152
     // and is kept when seed 152 runs again.
-    for (seed, caption) in [(152, "Seed 152. "), (326, "Seed 326. "), (152, "Seed 326, saved earlier, ")] {
+    for (seed, expected_caption) in
+        [(152, "Seed 152. "), (326, "Seed 326. "), (152, "Seed 326, saved earlier, ")]
+    {
         let text = fuzz_seed(seed);
-        assert!(text.contains(&format!("\n  {caption}")), "{caption}: {text}");
+        assert!(text.contains(&format!("\n  {expected_caption}")), "{expected_caption}: {text}");
     }
 }

@@ -131,7 +131,7 @@ fn regression_is_detected_with_its_original_seed_or_a_similar_schedule() {
 }
 
 #[test]
-fn liveness_timeout_under_a_perturbed_schedule_is_not_a_regression() {
+fn liveness_failure_with_altered_timing_is_not_a_regression() {
     let runner: fn() -> Box<dyn Runner> =
         || Box::new(FakeRunner(|plan| verdict_for_letter(plan, if plan.seed == 99 { 'p' } else { 'l' })));
     let files =

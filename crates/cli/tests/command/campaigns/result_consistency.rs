@@ -9,8 +9,8 @@ use proptest::test_runner::RngSeed;
 use serde_json::{Value, json};
 use std::process::Stdio;
 
-/// Generates scenario names for the fake system. The last six letters of a name script the outcomes
-/// of seeds 1 to 6, which are mostly passes or skips.
+/// Generates scenario names for the fake system. The last six letters of a name tell it what result
+/// to return for seeds 1 to 6, mostly a pass or a skip.
 fn scripted_scenario_name() -> impl Strategy<Value = String> {
     prop_oneof![3 => "a-[pse]{6}", 4 => "b-([ps]|[pe]|[psvuld]){6}", 1 => "c-s{3}[sp]{3}", 1 => "refused-s{6}"]
 }
@@ -81,7 +81,7 @@ proptest! {
 }
 
 #[test]
-fn skipped_seed_does_not_disable_a_campaign_wide_expectation() {
+fn skipped_seed_does_not_disable_an_expectation_over_all_seeds() {
     let project = TempProject::new("results-pooled", &["a-nns", "b-ppp"]);
     assert_eq!(
         assert_formats_agree(|format| project.run(&format!("run @/scenarios --seeds 3 {format}"))).0,
@@ -97,7 +97,7 @@ fn skipped_seed_does_not_disable_a_campaign_wide_expectation() {
 }
 
 #[test]
-fn unreached_coverage_condition_fails_once_merged_shards_have_enough_runs() {
+fn condition_that_no_run_reaches_fails_once_merged_shards_have_enough_runs() {
     let project = TempProject::new("results-min-runs", &["a-nnnn"]);
     for (seed_count, expected_code) in [(3, 0), (4, 3)] {
         let flags = format!("--seeds {seed_count} --set min_runs=4");

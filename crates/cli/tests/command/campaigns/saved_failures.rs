@@ -104,7 +104,7 @@ fn shrunk_saved_failure_is_never_replaced_by_an_unshrunk_run() {
 }
 
 #[test]
-fn saved_expectation_failure_reproduces_until_its_scenario_changes() {
+fn saved_run_with_unmet_expectation_fails_until_its_scenario_changes() {
     let failing_json = FAULT_FREE_JSON.replace(
         r#""leader_within": "2s""#,
         r#""committed_at_least": 999 }, { "sometimes": "n1.role == leader""#,

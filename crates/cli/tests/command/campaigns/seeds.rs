@@ -27,7 +27,7 @@ fn fixed_seed_scenario_runs_once_alongside_a_multi_seed_one() {
 }
 
 #[test]
-fn coverage_expectation_passes_if_any_seed_satisfies_it() {
+fn condition_expected_sometimes_passes_if_any_seed_satisfies_it() {
     let scenario_expecting = |condition: &str| {
         FAULT_FREE_JSON.replace("[{ \"leader", &format!("[{{ \"sometimes\": \"{condition}\" }}, {{ \"leader"))
     };

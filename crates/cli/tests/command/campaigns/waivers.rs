@@ -112,16 +112,16 @@ fn waived_property_does_not_fail_and_is_listed_as_waived() {
             scenario["digest"].clone(),
         )
     };
-    let (strict_result, waived_result) = (result_for("whitewater"), result_for("liberal"));
+    let (unwaived_result, waived_result) = (result_for("whitewater"), result_for("liberal"));
     assert_eq!(
-        (strict_result.0, &strict_result.1, &strict_result.2),
+        (unwaived_result.0, &unwaived_result.1, &unwaived_result.2),
         (1, &json!("committed_by_the_rule"), &Value::Null)
     );
     assert_eq!(
         (waived_result.0, &waived_result.1, &waived_result.2),
         (0, &Value::Null, &json!(["committed_by_the_rule"]))
     );
-    assert_eq!(strict_result.3, waived_result.3);
+    assert_eq!(unwaived_result.3, waived_result.3);
     let (_, text) = run_with_commit_bug("liberal", "human");
     assert!(text.contains("\n     waived: committed_by_the_rule\n"), "{text}");
     assert!(text.contains("note: not checked (waived by the system): committed_by_the_rule"), "{text}");
@@ -148,8 +148,9 @@ fn campaign_and_merged_reports_list_waived_properties() {
     assert_eq!(read_summary(&unsharded_dir), read_summary(&merged_dir));
 }
 
-/// With many keys, most reads from a stale node still return the correct value, but checking them
-/// uses up the run's limited number of linearizability searches. A stale read must still be found.
+/// With many keys, most reads from a stale node still return the correct value. Each such read
+/// starts a linearizability search, and a run allows only a few. The checker must still find a read
+/// that returns a wrong value.
 #[test]
 fn stale_read_is_still_detected_when_read_invariants_are_waived() {
     let text = r#"{ "version": 1, "name": "a", "about": "A.", "nodes": 3, "run_for": "4s",

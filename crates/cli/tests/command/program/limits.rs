@@ -5,11 +5,11 @@ use crate::common::{FAULT_FREE_JSON, cli_command, stderr, stdout, temp_dir_with}
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Creates a project whose program runs the shell code `shell_action` for each event of kind `event_kind`.
-fn create_project(name: &str, event_kind: &str, shell_action: &str) -> PathBuf {
+/// Creates a project whose program runs the shell code `handler_script` for each event of kind `event_kind`.
+fn create_project(name: &str, event_kind: &str, handler_script: &str) -> PathBuf {
     let script = format!(
         r#"while read -r line; do case "$line" in
-        '{{"{event_kind}"'*) {shell_action} ;;
+        '{{"{event_kind}"'*) {handler_script} ;;
         '{{"hello"'*) echo '{{"name":"odd"}}' ;;
         '{{"start"'*) echo '{{"effects":["set_election_timer"]}}' ;;
         *) echo '{{}}' ;;
@@ -40,7 +40,7 @@ fn assert_cli_output(folder: &Path, command_line: &str, expected_code: i32, expe
 
 #[test]
 fn malformed_program_output_fails_the_run_with_a_short_message() {
-    for (shell_action, expected) in [
+    for (handler_script, expected) in [
         (r"printf '{}\n.'", "unexpected output from the program: `.`"),
         ("sleep 60 & exit 7", "the program exited (exit status: 7)"),
         ("cat /dev/zero", "the response exceeds the limit of 16 MiB"),
@@ -48,12 +48,12 @@ fn malformed_program_output_fails_the_run_with_a_short_message() {
         (r#"printf '{"panic":"\344"}\n'"#, "at byte 11; encode it as UTF-8"),
     ] {
         let text = assert_cli_output(
-            &create_project("output", "timer", shell_action),
+            &create_project("output", "timer", handler_script),
             "run calm.json --step-timeout 30s",
             1,
             expected,
         );
-        assert!(text.len() < 20_000, "{shell_action}: {} bytes", text.len());
+        assert!(text.len() < 20_000, "{handler_script}: {} bytes", text.len());
     }
 }
 
@@ -71,10 +71,10 @@ fn program_that_never_finishes_its_handshake_line_times_out() {
 #[test]
 fn program_that_stops_reading_its_input_times_out() {
     let send_response = r#"{"effects":[{"send":{"to":%d,"kind":"Big","message":"%0200000d"}}]}\n"#;
-    let shell_action =
+    let handler_script =
         format!(r#"n=$((n + 1)); printf '{send_response}' $((n % 3 + 1)) 0; [ $n != 3 ] || sleep 60"#);
     assert_cli_output(
-        &create_project("deaf", "start", &shell_action),
+        &create_project("deaf", "start", &handler_script),
         "run calm.json --set clients=[] --step-timeout 1s",
         1,
         "step hangs",
@@ -97,7 +97,7 @@ fn child_processes_end_with_the_program() {
             let has_ended = |_| {
                 std::thread::sleep(std::time::Duration::from_millis(10));
                 !fs::read_to_string(format!("/proc/{child_pid}/stat"))
-                    .is_ok_and(|stat| !stat.contains(") Z "))
+                    .is_ok_and(|proc_stat| !proc_stat.contains(") Z "))
             };
             assert!((0..1_000).any(has_ended), "process {child_pid} survived");
         }
@@ -107,10 +107,10 @@ fn child_processes_end_with_the_program() {
 #[test]
 fn client_command_has_the_same_id_in_the_program_and_the_trace() {
     for command_id in ["c1#1", "c0#1"] {
-        let refuse_action = shell_command_printing(&format!(
+        let refusing_script = shell_command_printing(&format!(
             r#"{{"effects":[{{"refuse":{{"command":"{command_id}"}}}}],"panic":"end"}}"#
         ));
-        let folder = create_project("names", "request", &format!(r#"echo "$line" >&2; {refuse_action}"#));
+        let folder = create_project("names", "request", &format!(r#"echo "$line" >&2; {refusing_script}"#));
         let trace = assert_cli_output(&folder, "run calm.json --trace full", 1, r#""command":"c1#1""#);
         assert!(trace.contains(" c1#1") && trace.contains(": end"), "{trace}");
         assert!(!trace.contains("c0#") && !trace.contains("c2#"), "{trace}");
@@ -141,17 +141,17 @@ fn out_of_range_node_ids_and_log_indexes_are_protocol_errors() {
 #[test]
 fn program_output_cannot_forge_result_lines_or_ci_commands() {
     let forged_text = r"a\n::warning::b\n  ::warning::c ##[error]d\nPASSED e";
-    let panic_action = shell_command_printing(&format!(r#"{{"panic":"{forged_text}"}}"#));
-    for (event_kind, shell_action, command_line, expected_code) in [
-        ("timer", panic_action.clone(), "run calm.json", 1),
-        ("timer", panic_action.clone(), "fuzz calm.json --seed 1 --no-shrink", 1),
-        ("timer", panic_action, "check", 2),
+    let panicking_script = shell_command_printing(&format!(r#"{{"panic":"{forged_text}"}}"#));
+    for (event_kind, handler_script, command_line, expected_code) in [
+        ("timer", panicking_script.clone(), "run calm.json", 1),
+        ("timer", panicking_script.clone(), "fuzz calm.json --seed 1 --no-shrink", 1),
+        ("timer", panicking_script, "check", 2),
         ("timer", format!(r#"printf '{forged_text}' >&2; echo '{{"panic":"x"}}'"#), "run calm.json", 1),
         ("hello", format!("printf '{forged_text}' >&2; exit 1"), "check", 2),
         ("hello", shell_command_printing(&format!(r#"{{"name":"{forged_text}"}}"#)), "check", 0),
     ] {
         let output = assert_cli_output(
-            &create_project("text", event_kind, &shell_action),
+            &create_project("text", event_kind, &handler_script),
             command_line,
             expected_code,
             "::warning::b",
@@ -163,12 +163,13 @@ fn program_output_cannot_forge_result_lines_or_ci_commands() {
 
 #[test]
 fn hung_program_is_not_reported_as_nondeterministic() {
-    // The process ID simulates output that depends on when the program was interrupted.
+    // The shell expands `$$` to its process ID, so the output differs between the two runs, as it would
+    // for a real program that is interrupted at a different point each time.
     let timeout_response =
         r#"{"effects":[{"set_interval_timer":'$$'}],"panic":"TimeoutError: step took over 4 s\n'$$'"}"#;
-    for shell_action in [shell_command_printing(timeout_response), "echo $$ >&2; sleep 60".to_owned()] {
+    for handler_script in [shell_command_printing(timeout_response), "echo $$ >&2; sleep 60".to_owned()] {
         assert_cli_output(
-            &create_project("hang", "start", &shell_action),
+            &create_project("hang", "start", &handler_script),
             "run calm.json --twice --step-timeout 1s",
             1,
             "step hangs",

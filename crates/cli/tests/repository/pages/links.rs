@@ -1,4 +1,4 @@
-//! Relative links and anchors in every Markdown file.
+//! Tests that the relative links and anchors in every Markdown file resolve.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -7,7 +7,7 @@ use std::path::Path;
 use super::{empty_folder, markdown_files};
 use crate::REPO_ROOT;
 
-/// The lines outside fenced code blocks.
+/// Returns the lines of the Markdown `text` that are outside fenced code blocks.
 fn prose_lines(text: &str) -> impl Iterator<Item = &str> {
     let mut in_code_block = false;
     text.lines().filter(move |line| {
@@ -27,7 +27,8 @@ pub(super) fn link_targets(text: &str) -> Vec<String> {
     inline_links.chain(link_definitions).map(str::to_owned).collect()
 }
 
-/// The anchors that GitHub generates for the headings. A repeated heading gets a number.
+/// Returns the anchors that GitHub generates for the headings in `text`. The anchor of a repeated
+/// heading gets a numeric suffix.
 fn heading_anchors(text: &str) -> BTreeSet<String> {
     let mut anchors = BTreeSet::new();
     for heading in

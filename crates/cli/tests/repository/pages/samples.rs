@@ -13,7 +13,8 @@ struct SampleCommand<'a> {
     expected_output: Vec<&'a str>,
 }
 
-/// The `$ whitewater` commands in `console` blocks.
+/// Parses the `$ whitewater` commands in a page's `console` blocks, each with its expected exit code
+/// and output.
 fn parse_samples(text: &str) -> Vec<SampleCommand<'_>> {
     let commands = code_blocks(text, "console").into_iter().flat_map(|block| block.split("\n$ "));
     let samples = commands.filter_map(|command| {
@@ -29,7 +30,8 @@ fn parse_samples(text: &str) -> Vec<SampleCommand<'_>> {
     samples.collect()
 }
 
-/// Compares output line by line. A line of `...` matches any number of lines.
+/// Returns true if the `printed` lines equal the `expected` lines. An expected line of `...` matches
+/// any number of printed lines.
 fn output_matches(expected: &[&str], printed: &[&str]) -> bool {
     match expected {
         [] => printed.is_empty(),
@@ -48,7 +50,7 @@ fn sample_mismatches(page_name: &str, text: &str) -> Vec<String> {
     for SampleCommand { arguments, exit_code, expected_output } in parse_samples(text) {
         let actual = run_whitewater(&folder, arguments);
         let [stdout, stderr] = [&actual.stdout, &actual.stderr].map(|bytes| String::from_utf8_lossy(bytes));
-        // A campaign prints a banner on stderr, and a page may show that line too.
+        // A fuzzing command prints a "Testing ..." line on stderr, which a page may show as its first line.
         let banner = stderr.lines().next().filter(|line| expected_output.first() == Some(line));
         let printed: Vec<&str> = banner.into_iter().chain(stdout.lines()).collect();
         if actual.status.code() != Some(exit_code)
@@ -66,7 +68,7 @@ fn sample_mismatches(page_name: &str, text: &str) -> Vec<String> {
 }
 
 /// The commands in `sh` blocks that use a subcommand or long option that `--help` does not list.
-fn unknown_cli_usages(page_name: &str, text: &str) -> Vec<String> {
+fn commands_not_in_help(page_name: &str, text: &str) -> Vec<String> {
     let folder = empty_folder(&format!("{page_name}-help"));
     let is_listed_in_help = |arguments: &str| {
         let words = shlex::split(arguments).unwrap();
@@ -90,7 +92,7 @@ fn every_sample_command_prints_its_documented_output() {
         let text = read_page(&page_name);
         sample_count += parse_samples(&text).len();
         problems.extend(sample_mismatches(&page_name, &text));
-        problems.extend(unknown_cli_usages(&page_name, &text));
+        problems.extend(commands_not_in_help(&page_name, &text));
     }
     assert!(problems.is_empty(), "{} samples are wrong:\n\n{}", problems.len(), problems.join("\n"));
     assert!(sample_count >= 30, "only {sample_count} samples were found");
@@ -108,7 +110,7 @@ fn every_outdated_documentation_sample_is_reported_with_its_actual_output() {
 #[test]
 fn unknown_subcommands_and_options_in_documentation_are_detected() {
     let text = "```sh\nwhitewater fuzz a --for 8h\nwhitewater fuzz a \\\n--during 8h\nwhitewater fizz\n```\n";
-    let problems = unknown_cli_usages("usage", text);
+    let problems = commands_not_in_help("usage", text);
     assert!(
         problems.len() == 2 && problems[0].contains("--during") && problems[1].contains("fizz"),
         "{problems:?}"

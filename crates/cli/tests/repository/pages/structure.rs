@@ -27,7 +27,7 @@ fn word_count(pages: impl Iterator<Item = String>) -> usize {
     pages.map(|name| read_page(&name).split_whitespace().count()).sum()
 }
 
-/// The pages among `targets` to which `source` has no link.
+/// Returns the pages among `targets` that the page `source` does not link to.
 fn unlinked_pages(source: &str, targets: impl Iterator<Item = String>) -> Vec<String> {
     let root = Path::new(REPO_ROOT);
     let linked_pages: BTreeSet<PathBuf> = link_targets(&read_page(source))

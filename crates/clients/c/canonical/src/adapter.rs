@@ -34,7 +34,7 @@ const COMMAND_ENTRY: u64 = 1;
 const BARRIER_ENTRY: u64 = 2;
 pub(crate) const CONFIGURATION_ENTRY: u64 = 3;
 
-/// The canonical/raft system, configured with a scenario's options.
+/// The canonical/raft library as a system under test, with the options that a scenario sets for it.
 #[derive(Debug)]
 pub(crate) struct CanonicalRaft {
     pre_vote: bool,
@@ -122,7 +122,7 @@ impl System for CanonicalRaft {
             last_applied: 0,
             first_changed_index: None,
         };
-        node.process_requests(effects);
+        node.run_library_requests(effects);
         node
     }
 }
@@ -150,7 +150,7 @@ impl Replica for Node {
             Event::Durable(_) => self.server.on_append_durable(timing),
             Event::DiskFailed => return effects.halt(),
         }
-        self.process_requests(effects);
+        self.run_library_requests(effects);
     }
 
     fn describe(message: &Message) -> MessageInfo {
@@ -163,7 +163,7 @@ impl Replica for Node {
 }
 
 impl Node {
-    fn process_requests(&mut self, effects: &mut Effects<'_, Self>) {
+    fn run_library_requests(&mut self, effects: &mut Effects<'_, Self>) {
         for request in self.server.requests() {
             match request {
                 Request::SetTerm(term) => {
@@ -204,9 +204,9 @@ impl Node {
                     effects.write_snapshot(None, self.snapshot, None);
                     effects.sync();
                 }
-                Request::InstallSnapshot(index, term, state_id) => {
+                Request::InstallSnapshot(index, term, snapshot_data_id) => {
                     let (last_index, last_term) = (to_sim_index(index), to_sim_term(term));
-                    self.snapshot = Snapshot { last_index, last_term, state: StateName(state_id) };
+                    self.snapshot = Snapshot { last_index, last_term, state: StateName(snapshot_data_id) };
                     effects.write_snapshot(None, self.snapshot, Some((last_index + 1, &[])));
                     effects.sync();
                     self.first_changed_index = lowest_index(self.first_changed_index, last_index + 1);
@@ -278,8 +278,8 @@ impl ElectionTimeoutSource {
     }
 }
 
-/// Applies no-ops up to `index`. The library does not pass entries without a command to its state
-/// machine.
+/// Reports each entry after `last_applied`, up to `index`, to the simulator as an applied no-op. The
+/// library skips entries without a command, but the simulator expects every index to be applied.
 fn apply_no_ops(last_applied: &mut Index, index: Index, effects: &mut Effects<'_, Node>) {
     while *last_applied < index {
         *last_applied += 1;

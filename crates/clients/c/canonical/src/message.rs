@@ -32,7 +32,7 @@ impl Message {
         })
     }
 
-    /// Summarizes the message for the checkers.
+    /// Converts the message to the implementation-independent summary that the property checkers read.
     pub(crate) fn to_message_info(&self) -> MessageInfo {
         let Header { kind, term, log_index, leader_commit, rejected, granted, .. } = self.header;
         let info = MessageInfo { term: to_sim_term(term), ..MessageInfo::default() };

@@ -78,8 +78,8 @@ pub(crate) struct Progress {
     pub(crate) next_index: u64,
 }
 
-/// A request in the C layout. `kind` is a value of `enum request_kind` in `server.h`, and
-/// determines the meaning of the other fields.
+/// An operation that the library asks the adapter to perform, in its C layout. `kind` is a value of
+/// `enum request_kind` in `server.h`, and determines the meaning of the other fields.
 #[repr(C)]
 #[derive(Clone, Copy, Debug)]
 struct RawRequest {
@@ -173,7 +173,7 @@ impl Server {
         Self(NonNull::new(server).expect("C stops the program if there is no memory"))
     }
 
-    /// Ticks the library at the clock time in `timing`.
+    /// Runs the library's periodic timer callback, with its clock set to the time in `timing`.
     pub(crate) fn tick(&mut self, timing: EventTiming) {
         // SAFETY: See `Server`.
         unsafe { server_tick(self.0.as_ptr(), timing) }
@@ -205,7 +205,8 @@ impl Server {
         error_code == 0
     }
 
-    /// The requests that the library made during the last event, in order.
+    /// The disk, network and state machine operations that the library requested while it handled the
+    /// last event, in order.
     pub(crate) fn requests(&self) -> impl Iterator<Item = Request<'_>> {
         // SAFETY: See `Server`.
         let raw_requests = unsafe { server_requests(self.0.as_ptr()) };

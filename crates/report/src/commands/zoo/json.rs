@@ -23,13 +23,13 @@ struct BugResultJson<'a> {
     /// Public reports of the same bug in real Raft implementations.
     seen: &'a [&'a str],
     campaign: &'a str,
-    /// Whether the row passed, as defined by `BugResult::is_passed`.
+    /// Whether at most 5% of the campaigns missed the bug or, for the correct Raft, no campaign failed.
     well: bool,
     runs: u64,
     first: DetectionStatsJson<'a>,
-    /// Detections by a protocol invariant.
+    /// How quickly a protocol invariant detected the bug.
     early: DetectionStatsJson<'a>,
-    /// Detections by a safety or liveness property.
+    /// How quickly a safety or liveness property detected the bug.
     outcome: DetectionStatsJson<'a>,
     shrunk: Option<ShrunkRunJson>,
     stories: Option<BlameCountsJson>,
@@ -43,16 +43,16 @@ struct BugResultJson<'a> {
 struct BlameCountsJson {
     /// The number of explanations that were checked.
     told: u64,
-    /// The number of explanations that identified the cause.
+    /// The number of failure explanations that blamed a step at which the planted bug caused the failure.
     named: u64,
     false_accusations: u64,
 }
 
 impl From<BlameCheckTotals> for BlameCountsJson {
     fn from(
-        BlameCheckTotals { told: explanation_count, named: cause_found_count, false_accusations }: BlameCheckTotals,
+        BlameCheckTotals { told: explanation_count, named: correct_blame_count, false_accusations }: BlameCheckTotals,
     ) -> Self {
-        Self { told: explanation_count, named: cause_found_count, false_accusations }
+        Self { told: explanation_count, named: correct_blame_count, false_accusations }
     }
 }
 

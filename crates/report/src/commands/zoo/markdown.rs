@@ -60,7 +60,7 @@ pub fn markdown(rows: &[impl Row], command_line: &str, campaigns_and_seeds: (u64
     [
         introduction(&results, command_line, campaigns_and_seeds),
         format_section(DETECTION_SECTION_TEXT, &bug_rows, detection_cells),
-        format_section(DIAGNOSIS_SECTION_TEXT, &bug_rows, diagnosis_cells),
+        format_section(DIAGNOSIS_SECTION_TEXT, &bug_rows, shrink_and_blame_cells),
         format_section(BUG_FREE_SECTION_TEXT, &bug_free_rows, bug_free_cells),
         format_section(DESCRIPTIONS_SECTION_TEXT, &results, description_cells),
     ]
@@ -74,12 +74,12 @@ fn introduction(
 ) -> String {
     let count_bugs =
         |predicate: &dyn Fn(&BugResult) -> bool| bugs.iter().filter(|bug| predicate(bug)).count() as u64;
-    let small_sample_note = match count_bugs(&|bug| (bug.bag.campaigns.len() as u64) < campaign_count) {
+    let fewer_campaigns_note = match count_bugs(&|bug| (bug.bag.campaigns.len() as u64) < campaign_count) {
         0 => String::new(),
-        small_sample_bug_count => format!(
+        affected_bug_count => format!(
             "\nThe sample is smaller for {}, measured with `--bug NAME` and a lower `--campaigns`, so those\n\
              figures are less precise. The columns *found* and *cause found* give each row's sample size.\n",
-            pluralize(small_sample_bug_count, "bug")
+            pluralize(affected_bug_count, "bug")
         ),
     };
     format!(
@@ -88,7 +88,7 @@ fn introduction(
          seeds needed to find it. This page covers {}: {} found by every campaign that was run,\n\
          and {} with a public report in a real implementation.\n\n\
          Each bug gets {} of up to {}, with disjoint seed ranges. `zoo.json` has the raw\n\
-         results. To measure them again:\n\n    {command_line}\n{small_sample_note}",
+         results. To measure them again:\n\n    {command_line}\n{fewer_campaigns_note}",
         pluralize(bugs.len() as u64, "bug"),
         count_bugs(&|bug| bug.missed_campaign_count() == 0),
         count_bugs(&|bug| !bug.seen.is_empty()),
@@ -127,15 +127,15 @@ fn detection_cells(row: &impl Row) -> [TableCell; 8] {
     ]
 }
 
-fn diagnosis_cells(row: &impl Row) -> [TableCell; 5] {
+fn shrink_and_blame_cells(row: &impl Row) -> [TableCell; 5] {
     let bug = row.hunted();
     let [steps, faults] = bug.smallest.as_ref().map_or(["-", "-"].map(str::to_owned), shrink_result_cells);
-    let [cause_found_ratio, false_blame_count] = blame_accuracy_cells(row);
+    let [correct_blame_ratio, false_blame_count] = blame_accuracy_cells(row);
     [
         ("bug", Left, bug.name().to_owned()),
         ("steps", Right, steps),
         ("faults", Right, faults),
-        ("cause found", Right, cause_found_ratio),
+        ("cause found", Right, correct_blame_ratio),
         ("false blame", Right, false_blame_count),
     ]
 }

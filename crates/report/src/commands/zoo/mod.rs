@@ -47,7 +47,7 @@ pub struct BugResult {
 /// One row of the planted-bug tables: the detection results for a bug and, optionally, how
 /// accurately the failure explanations identified that bug.
 pub trait Row {
-    /// Returns the detection results.
+    /// Returns the planted bug, and the results of the campaigns that searched for it.
     fn hunted(&self) -> &BugResult;
 
     /// Returns how many failure explanations blamed a step at which the planted bug caused the failure.
@@ -72,7 +72,7 @@ impl Row for BugResult {
 /// number of campaigns that never triggered the bug.
 #[derive(Clone, Debug)]
 pub struct CheckedBugResult {
-    /// The detection results.
+    /// The planted bug, and the results of the campaigns that searched for it.
     pub hunted: BugResult,
     /// The accuracy counts of the failure explanations, if any explanation was checked.
     pub stories: Option<BlameCheckTotals>,
@@ -97,16 +97,16 @@ impl Row for CheckedBugResult {
 /// Formats two table cells: the fraction of failure explanations that blame a step at which the
 /// planted bug caused the failure, and the number of explanation lines that blame a correct step.
 fn blame_accuracy_cells(row: &impl Row) -> [String; 2] {
-    let Some(BlameCheckTotals { told: explained_runs, named: cause_found_runs, false_accusations }) =
+    let Some(BlameCheckTotals { told: explained_runs, named: correctly_blamed_runs, false_accusations }) =
         row.stories()
     else {
         return ["-", "-"].map(str::to_owned);
     };
-    let cause_found_ratio = match row.hunted().bug {
-        Some(_) => format!("{cause_found_runs}/{explained_runs}"),
+    let correct_blame_ratio = match row.hunted().bug {
+        Some(_) => format!("{correctly_blamed_runs}/{explained_runs}"),
         None => "-".to_owned(),
     };
-    [cause_found_ratio, format_number(false_accusations)]
+    [correct_blame_ratio, format_number(false_accusations)]
 }
 
 impl BugResult {
@@ -131,7 +131,7 @@ impl BugResult {
 
     /// Returns true if the properties that can detect this bug include one of `class`: a protocol
     /// invariant, or a safety or liveness property.
-    fn is_detectable_by_class(&self, class: PropertyClass) -> bool {
+    fn has_detecting_property(&self, class: PropertyClass) -> bool {
         self.properties.iter().any(|property| property.class() == class)
     }
 
@@ -143,7 +143,7 @@ impl BugResult {
     /// Formats the median number of seeds until a safety or liveness violation. Empty if no such
     /// property detects this bug.
     fn median_seeds_to_violation(&self) -> String {
-        if self.is_detectable_by_class(PropertyClass::Outcome) {
+        if self.has_detecting_property(PropertyClass::Outcome) {
             self.format_seed_quantile(property_detection, 50)
         } else {
             String::new()
@@ -160,7 +160,7 @@ impl BugResult {
         ]
         .map(|(selector, class)| match self.bag.most_common(selector) {
             Some(name) => ExpectationResult::title_for_key(name).to_owned(),
-            None if self.is_detectable_by_class(class) => "never".to_owned(),
+            None if self.has_detecting_property(class) => "never".to_owned(),
             None => String::new(),
         })
     }
@@ -177,10 +177,10 @@ fn property_detection(campaign: &CampaignResult) -> Option<&Detection> {
 /// Formats the step count and the fault count of a shrunk run, each as `before -> after`.
 fn shrink_result_cells(shrunk_run: &SmallestRun) -> [String; 2] {
     let SmallestRun { from: before, to: after, .. } = shrunk_run;
-    let format_reduction =
+    let format_before_after =
         |before: u64, after: u64| format!("{} -> {}", format_number(before), format_number(after));
     [
-        format_reduction(before.steps.into(), after.steps.into()),
-        format_reduction(before.faults as u64, after.faults as u64),
+        format_before_after(before.steps.into(), after.steps.into()),
+        format_before_after(before.faults as u64, after.faults as u64),
     ]
 }

@@ -7,13 +7,13 @@ use crate::text::styled::{Style, StyledText};
 use whitewater_campaign::smallest::SmallestRun;
 use whitewater_campaign::zoo::CampaignResult;
 
-/// The (heading, is numeric) pair of each column that follows a table's bug name column.
+/// For each column after the bug name: its heading, and whether it holds numbers.
 type ColumnHeadings<const N: usize> = [(&'static str, bool); N];
 
 const DETECTION_COLUMNS: ColumnHeadings<5> =
     [("campaign", false), ("median", true), ("p90", true), ("property", true), ("first violations", false)];
 
-/// Explains the units of the detection table.
+/// The legend that is printed with the table of seeds needed to detect each bug. It gives the units.
 const DETECTION_LEGEND: &str =
     "     median, p90: seeds to any violation; property: median seeds to a safety or liveness violation";
 
@@ -30,11 +30,11 @@ pub fn table(results: &[impl Row]) -> StyledText {
     let bugs = || results.iter().map(Row::hunted);
     let shrunk_rows: Vec<(&BugResult, [String; 5])> =
         bugs().filter_map(|bug| Some((bug, shrink_row(bug.smallest.as_ref()?)))).collect();
-    output.append(secondary_table("shrunk", SHRINK_COLUMNS, &shrunk_rows));
-    let explained_rows = results.iter().filter(|row| row.stories().is_some());
-    let explained_rows: Vec<(&BugResult, [String; 3])> =
-        explained_rows.map(|row| (row.hunted(), blame_accuracy_row(row))).collect();
-    output.append(secondary_table("explained", BLAME_COLUMNS, &explained_rows));
+    output.append(format_optional_table("shrunk", SHRINK_COLUMNS, &shrunk_rows));
+    let rows_with_explanations = results.iter().filter(|row| row.stories().is_some());
+    let rows_with_explanations: Vec<(&BugResult, [String; 3])> =
+        rows_with_explanations.map(|row| (row.hunted(), blame_accuracy_row(row))).collect();
+    output.append(format_optional_table("explained", BLAME_COLUMNS, &rows_with_explanations));
     let passed_count = bugs().filter(|bug| bug.is_passed()).count();
     output
         .end_line()
@@ -44,7 +44,7 @@ pub fn table(results: &[impl Row]) -> StyledText {
 }
 
 /// Formats the table of shrunk runs or of explanation accuracy. Empty if there are no rows.
-fn secondary_table<const N: usize>(
+fn format_optional_table<const N: usize>(
     name_heading: &'static str,
     headings: ColumnHeadings<N>,
     rows: &[(&BugResult, [String; N])],
@@ -61,11 +61,11 @@ fn secondary_table<const N: usize>(
 }
 
 fn blame_accuracy_row(row: &impl Row) -> [String; 3] {
-    let [cause_found_ratio, false_accusations] = blame_accuracy_cells(row);
+    let [correct_blame_ratio, false_blame_count] = blame_accuracy_cells(row);
     [
         format_number(row.stories().map_or(0, |blame_counts| blame_counts.told)),
-        cause_found_ratio,
-        false_accusations,
+        correct_blame_ratio,
+        false_blame_count,
     ]
 }
 

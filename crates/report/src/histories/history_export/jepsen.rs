@@ -23,7 +23,7 @@ const MAX_SEARCH_STEPS: u64 = 1 << 22;
 
 /// The sort key of an event in the history. The `:info` completion of an operation without a response
 /// has the maximum value and sorts last.
-type EventOrder = u64;
+type EventSortKey = u64;
 
 /// A Jepsen invocation or completion, without its `:index`.
 struct JepsenEvent {
@@ -53,12 +53,12 @@ pub fn lines(history: &History) -> Result<impl Iterator<Item = String> + use<>, 
     let calls: Vec<Call> = operations.iter().map(to_call).collect();
     let calls_without_appends = without_appends(&calls, MAX_SEARCH_STEPS)?;
     let end_time = operations.iter().filter_map(|op| Some(op.answer?.at.time)).max().unwrap_or(0);
-    let mut events: Vec<(EventOrder, JepsenEvent)> = Vec::new();
+    let mut events: Vec<(EventSortKey, JepsenEvent)> = Vec::new();
     for (op, call) in operations.iter().zip(calls_without_appends) {
         let Some(call) = call.filter(|call| call.answered.is_some() || !call.operation.is_read()) else {
             continue;
         };
-        let (function, argument, result) = jepsen_fields(&call);
+        let (function, argument, result) = function_and_values(&call);
         let process = op.command.client() + 1;
         let make_event = |event_type, value, time| JepsenEvent {
             process,
@@ -71,7 +71,7 @@ pub fn lines(history: &History) -> Result<impl Iterator<Item = String> + use<>, 
         events.push((call.invoked, make_event(":invoke", argument, op.invoked.time)));
         events.push(match (call.answered, op.answer) {
             (Some((order, _)), Some(response)) => (order, make_event(":ok", result, response.at.time)),
-            _ => (EventOrder::MAX, make_event(":info", argument, end_time.max(op.invoked.time))),
+            _ => (EventSortKey::MAX, make_event(":info", argument, end_time.max(op.invoked.time))),
         });
     }
     events.sort_by_key(|(order, _)| *order);
@@ -103,7 +103,7 @@ fn to_call(record: &OperationRecord) -> Call {
 }
 
 /// Returns the Jepsen `:f` of a call and the values of its invocation and completion.
-fn jepsen_fields(call: &Call) -> (&'static str, EventValue, EventValue) {
+fn function_and_values(call: &Call) -> (&'static str, EventValue, EventValue) {
     match (call.operation, call.answered) {
         (Operation::Put { value, .. }, _) => (":write", EventValue::Single(value), EventValue::Single(value)),
         (Operation::CompareAndSet { expected, value, .. }, response)

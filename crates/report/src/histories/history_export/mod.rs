@@ -27,7 +27,7 @@ const OPERATION_SEMANTICS: [(&str, &str); 4] = [
     ("compare_and_set", "result = stored, then stored = value if stored == expected"),
 ];
 
-/// The fields that identify the run, and the definitions of the operations.
+/// The first line of an exported history, which identifies the run and defines each operation.
 #[derive(Debug, Serialize)]
 struct HeaderJson<'a> {
     #[serde(flatten)]

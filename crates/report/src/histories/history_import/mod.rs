@@ -49,7 +49,7 @@ pub struct ImportedHistory {
     request_indexes_by_key: Vec<Vec<usize>>,
     model: RegisterModel,
     notes: ImportNotes,
-    ambiguous_pair_position: Option<Position>,
+    ambiguous_write_position: Option<Position>,
 }
 
 /// A position in a history file: 1-based line and column.
@@ -96,7 +96,7 @@ pub enum CheckResult {
         /// the operation whose result cannot be explained.
         contradiction: Vec<usize>,
     },
-    /// The search reached its step limit for some keys, and found no violation on the other keys.
+    /// Undecided: the checker reached its search limit on some keys, and the other keys passed.
     Undecided {
         /// The names of the keys for which the search reached the limit.
         keys: Vec<String>,
@@ -124,20 +124,24 @@ impl ImportedHistory {
             text = text.replace("\r\n", "\n").replace('\r', "\n").into();
         }
         let Some(syntax) = Syntax::detect(&text) else { return jepsen::read_log(&text)?.finish(options) };
-        let (mut native_history, mut jepsen_history) =
+        let (mut whitewater_history, mut jepsen_history) =
             (native::HistoryBuilder::default(), jepsen::HistoryBuilder::default());
-        let mut is_native = None;
+        let mut is_whitewater_format = None;
         Reader::new(&text, syntax).for_each_value(|position, value| {
             let has_field = |field| value.get(field).is_some();
-            let looks_native =
+            let looks_like_whitewater =
                 || syntax == Syntax::Json && (has_field("format") || !has_field("type") && !has_field("f"));
-            if *is_native.get_or_insert_with(looks_native) {
-                native_history.add_line(position, value)
+            if *is_whitewater_format.get_or_insert_with(looks_like_whitewater) {
+                whitewater_history.add_line(position, value)
             } else {
                 jepsen_history.add_event(position, value)
             }
         })?;
-        if is_native == Some(true) { native_history.finish(options) } else { jepsen_history.finish(options) }
+        if is_whitewater_format == Some(true) {
+            whitewater_history.finish(options)
+        } else {
+            jepsen_history.finish(options)
+        }
     }
 
     fn new(
@@ -151,9 +155,9 @@ impl ImportedHistory {
             requests_by_key.entry(&request.key).or_default().push(index);
         }
         let mut keys_by_name = BTreeMap::new();
-        let same_named_keys =
+        let confusable_keys =
             requests_by_key.keys().find_map(|&key| Some((keys_by_name.insert(key.as_name()?, key)?, key)));
-        if let Some((first_key, second_key)) = same_named_keys {
+        if let Some((first_key, second_key)) = confusable_keys {
             notes.add(format!(
                 "{} and {} are different keys",
                 first_key.abbreviated(),
@@ -167,7 +171,7 @@ impl ImportedHistory {
             request_indexes_by_key: indexes_by_key,
             model,
             notes,
-            ambiguous_pair_position: None,
+            ambiguous_write_position: None,
         };
         history
             .request_indexes_by_key
@@ -182,11 +186,12 @@ impl ImportedHistory {
         self.requests.is_empty()
     }
 
-    /// Returns the position of the first write if every written value is a pair that was read as a plain
-    /// value but could also mean `[key value]`. Set [`Options::independent`] to resolve the ambiguity.
+    /// Detects a Jepsen history in which every write has a two-element value, which could be either
+    /// the stored value or `[key value]`. Returns the file position of the first write, so that the
+    /// caller can ask the user to set [`Options::independent`].
     #[must_use]
     pub fn ambiguous_pairs(&self) -> Option<Position> {
-        self.ambiguous_pair_position
+        self.ambiguous_write_position
     }
 
     /// Checks the history for linearizability, with at most `max_search_steps` search steps per key.

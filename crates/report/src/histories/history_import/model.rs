@@ -23,11 +23,11 @@ pub(super) struct RegisterModel {
 }
 
 impl RegisterModel {
-    /// Takes the initial and deleted values from `options`, or infers them from the reads. `default_initial` is
+    /// Takes the initial and deleted values from `options`, or infers them from the reads. `format_initial_value` is
     /// the initial value of the file format.
     pub(super) fn infer(
         requests: &[Request],
-        default_initial: ParsedValue,
+        format_initial_value: ParsedValue,
         options: &Options,
         notes: &mut ImportNotes,
     ) -> Self {
@@ -38,8 +38,8 @@ impl RegisterModel {
                 if requests.iter().any(Request::is_append) { &empty_values[..] } else { &empty_values[..1] };
             let is_returned_by_read =
                 |value: &&ParsedValue| requests.iter().any(|request| request.result.as_ref() == Some(value));
-            let initial_value = candidates.iter().find(is_returned_by_read).unwrap_or(&default_initial);
-            if *initial_value != default_initial {
+            let initial_value = candidates.iter().find(is_returned_by_read).unwrap_or(&format_initial_value);
+            if *initial_value != format_initial_value {
                 notes.add(format!(
                     "keys start as {initial_value}, inferred from the reads; --initial overrides this"
                 ));
@@ -155,19 +155,20 @@ impl RegisterModel {
     }
 
     fn choose_encoding(&self, requests: &[&Request]) -> ValueEncoding {
-        let implies_list = |request: &&Request| {
+        let uses_list_values = |request: &&Request| {
             request.is_append() && !matches!(request.command, RegisterCommand::Append(ParsedValue::String(_)))
                 || self.referenced_values(request).any(|value| matches!(value, ParsedValue::List(_)))
         };
         match requests.iter().any(|request| request.is_append()) {
             false => ValueEncoding::Opaque,
-            true if requests.iter().any(implies_list) => ValueEncoding::List,
+            true if requests.iter().any(uses_list_values) => ValueEncoding::List,
             true => ValueEncoding::String,
         }
     }
 }
 
-/// How the values of a key are encoded as strings, so that append is concatenation.
+/// How the values of one key are converted to strings for the linearizability checker, which
+/// models an append as string concatenation.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum ValueEncoding {
     /// The key has no appends, so values are only compared for equality.

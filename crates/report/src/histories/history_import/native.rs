@@ -30,7 +30,7 @@ const KNOWN_FIELDS: [&str; 15] = [
     "read_at",
 ];
 
-/// Accumulates a history in the native format, line by line.
+/// Builds a history from the lines of a file in the `whitewater/history` format.
 #[derive(Default)]
 pub(super) struct HistoryBuilder {
     requests: Vec<Request>,
@@ -40,9 +40,9 @@ pub(super) struct HistoryBuilder {
     /// Whether the simulator wrote the file (with `--history`), as opposed to an external tool.
     is_from_simulator: bool,
     has_verdict_line: bool,
-    /// Whether operations are timed by `invoked_order` rather than `invoked_ns`. `None` until the first
-    /// operation is read.
-    uses_event_order: Option<bool>,
+    /// Whether the file orders operations by sequence number (`invoked_order`) rather than by
+    /// timestamp (`invoked_ns`). `None` until the first operation is read.
+    uses_sequence_numbers: Option<bool>,
     /// Unknown fields seen on operations that have a completion field.
     metadata_fields: BTreeSet<String>,
     /// Unknown fields of operations that have no completion time, each with its first position in the
@@ -53,8 +53,8 @@ pub(super) struct HistoryBuilder {
 impl HistoryBuilder {
     pub(super) fn add_line(&mut self, position: Position, line: &ParsedValue) -> Result<(), ParseError> {
         let line_error = |message: &str, help: &str| Err(ParseError::new(position, message, help));
-        let is_first = self.last_position.replace(position).is_none();
-        if is_first {
+        let is_first_line = self.last_position.replace(position).is_none();
+        if is_first_line {
             check_header(line, position)?;
             self.is_from_simulator =
                 ["scenario", "seed", "operations"].iter().all(|name| line.get(name).is_some());
@@ -66,7 +66,7 @@ impl HistoryBuilder {
             Some(line_type) if line.get("operation").is_some() => {
                 return line_error(&format!("this operation is labelled `{line_type}`"), line_type_help);
             }
-            Some("header") if is_first => {}
+            Some("header") if is_first_line => {}
             Some("header") if self.is_from_simulator => {
                 return line_error("a second history begins here", "judge each run separately");
             }
@@ -84,8 +84,8 @@ impl HistoryBuilder {
     }
 
     fn add_operation(&mut self, position: Position, line: &ParsedValue) -> Result<(), ParseError> {
-        let uses_event_order = line.get_non_nil("invoked_order").is_some();
-        if *self.uses_event_order.get_or_insert(uses_event_order) != uses_event_order {
+        let uses_sequence_numbers = line.get_non_nil("invoked_order").is_some();
+        if *self.uses_sequence_numbers.get_or_insert(uses_sequence_numbers) != uses_sequence_numbers {
             let message = "some operations have `invoked_order` and others do not";
             return Err(ParseError::new(position, message, "give it for all operations, or for none"));
         }
@@ -101,7 +101,7 @@ impl HistoryBuilder {
             .get_non_nil("key")
             .ok_or_else(|| missing_field_error(position, "key", "a key is a number or a string"))?;
         let command = parse_command(line, position)?;
-        let (invoked_at, completed_at) = parse_times(line, position, uses_event_order)?;
+        let (invoked_at, completed_at) = parse_times(line, position, uses_sequence_numbers)?;
         let result = if completed_at.is_some() { self.parse_result(line, position, &command)? } else { None };
         let client = match ["client", "serial"].map(|name| line.get(name).and_then(ParsedValue::as_name)) {
             [None, _] => String::new(),
@@ -174,17 +174,17 @@ impl HistoryBuilder {
                 |value: &mut ParsedValue| value.as_u64().is_some() || value.is_nil() && !has_appends;
             !lacks_result && request.values_mut().all(is_numeric)
         });
-        let option_values = [&mut options.initial, &mut options.deleted]
+        let initial_and_deleted = [&mut options.initial, &mut options.deleted]
             .into_iter()
             .flatten()
             .map(|value| &mut value.0)
             .collect::<Vec<_>>();
         let uses_arithmetic_append =
-            all_numeric && has_appends && option_values.iter().all(|value| value.as_u64() == Some(0));
+            all_numeric && has_appends && initial_and_deleted.iter().all(|value| value.as_u64() == Some(0));
         let all_numeric = all_numeric && (!has_appends || uses_arithmetic_append);
         if all_numeric {
             // JSON writers quote integers that are too large for a float, so treat "7" and 7 as the same value.
-            for value in requests.iter_mut().flat_map(Request::values_mut).chain(option_values) {
+            for value in requests.iter_mut().flat_map(Request::values_mut).chain(initial_and_deleted) {
                 if let Some(number) = value.as_u64() {
                     *value = ParsedValue::Atom(number.to_string().into());
                 }
@@ -225,16 +225,16 @@ impl HistoryBuilder {
             let message = "the file is truncated: a history from `--history` ends with a `verdict` line";
             return Err(ParseError::new(last_position, message, "write or copy the file again"));
         }
-        let event_numbers = self
+        let sequence_numbers = self
             .requests
             .iter()
             .flat_map(|request| [Some(request.invoked_at), request.completed_at])
             .flatten();
-        if let missing_events @ 1.. =
-            event_numbers.clone().max().unwrap_or(0).saturating_sub(event_numbers.count() as u64)
+        if let missing_event_count @ 1.. =
+            sequence_numbers.clone().max().unwrap_or(0).saturating_sub(sequence_numbers.count() as u64)
         {
             self.notes.add(format!(
-                "invocations and completions of the run that are missing from the file: {missing_events}"
+                "invocations and completions of the run that are missing from the file: {missing_event_count}"
             ));
         }
         Ok(())
@@ -320,10 +320,13 @@ fn parse_command(line: &ParsedValue, position: Position) -> Result<RegisterComma
 fn parse_times(
     line: &ParsedValue,
     position: Position,
-    uses_event_order: bool,
+    uses_sequence_numbers: bool,
 ) -> Result<(u64, Option<u64>), ParseError> {
-    let [start_field, end_field] =
-        if uses_event_order { ["invoked_order", "answered_order"] } else { ["invoked_ns", "answered_ns"] };
+    let [start_field, end_field] = if uses_sequence_numbers {
+        ["invoked_order", "answered_order"]
+    } else {
+        ["invoked_ns", "answered_ns"]
+    };
     let parse_time = |name| {
         let invalid_time = |time| {
             ParseError::new(position, format!("`{name}` is {time}"), "use an integer from 0 to 2^64 - 1")
@@ -344,7 +347,9 @@ fn parse_times(
                 &format!("a completed operation with `{start_field}` needs `{end_field}`"),
             ))
         }
-        Some(completed_at) if completed_at < invoked_at || uses_event_order && completed_at == invoked_at => {
+        Some(completed_at)
+            if completed_at < invoked_at || uses_sequence_numbers && completed_at == invoked_at =>
+        {
             let message = format!("`{end_field}` is {completed_at}, and `{start_field}` is {invoked_at}");
             Err(ParseError::new(position, message, "an operation completes after it is invoked"))
         }

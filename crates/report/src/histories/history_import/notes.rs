@@ -5,7 +5,7 @@ use super::Position;
 use crate::text::format::{format_number, printable};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The maximum number of ignored fields that the note lists by name.
+/// The maximum number of names in the "ignored fields" note that is shown after an import.
 const MAX_LISTED_FIELDS: usize = 10;
 
 /// The notes on what was skipped or inferred while importing one history file.
@@ -34,10 +34,11 @@ impl ImportNotes {
     }
 
     pub(super) fn lines(&self) -> Vec<String> {
-        let count_lines = self.occurrences_by_note.iter().map(|(description, &(count, first_line))| {
-            let first_prefix = if count == 1 { "" } else { "first on " };
-            format!("{description}: {} ({first_prefix}line {first_line})", format_number(count))
-        });
+        let counted_note_lines =
+            self.occurrences_by_note.iter().map(|(description, &(count, first_line))| {
+                let first_prefix = if count == 1 { "" } else { "first on " };
+                format!("{description}: {} ({first_prefix}line {first_line})", format_number(count))
+            });
         let mut field_names: Vec<&str> =
             self.ignored_fields.iter().take(MAX_LISTED_FIELDS).map(String::as_str).collect();
         field_names.extend((self.ignored_fields.len() > MAX_LISTED_FIELDS).then_some("and more"));
@@ -46,7 +47,7 @@ impl ImportNotes {
         self.messages
             .iter()
             .cloned()
-            .chain(count_lines)
+            .chain(counted_note_lines)
             .chain(ignored_fields_line)
             .map(|line| printable(&line))
             .collect()

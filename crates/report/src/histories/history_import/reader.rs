@@ -67,7 +67,7 @@ impl<'a> Reader<'a> {
         mut visit: impl FnMut(Position, &ParsedValue) -> Result<(), ParseError>,
     ) -> Result<(), ParseError> {
         let mut visit_element = |reader: &mut Self| visit(reader.position, &reader.read_value()?);
-        self.next_value_start()?;
+        self.peek_next_value()?;
         let mut lookahead = self.clone();
         if lookahead.read_token().starts_with('#') && matches!(lookahead.peek(), Some('[' | '(')) {
             self = lookahead;
@@ -76,7 +76,7 @@ impl<'a> Reader<'a> {
             Some('[') => self.read_delimited(']', visit_element)?,
             Some('(') => self.read_delimited(')', visit_element)?,
             _ => {
-                while self.next_value_start()?.is_some() {
+                while self.peek_next_value()?.is_some() {
                     visit_element(&mut self)?;
                 }
             }
@@ -103,7 +103,7 @@ impl<'a> Reader<'a> {
     }
 
     fn read_value_by_prefix(&mut self) -> Result<ParsedValue, ParseError> {
-        match (self.next_value_start()?, self.syntax) {
+        match (self.peek_next_value()?, self.syntax) {
             (None, _) => Err(ParseError::new(
                 self.position,
                 "expected a value, found the end of the input",
@@ -177,7 +177,7 @@ impl<'a> Reader<'a> {
                     reader.syntax_error(reader.position, format!("expected `:` after {}", key.abbreviated()))
                 );
             }
-            if reader.next_value_start()? == Some('}') {
+            if reader.peek_next_value()? == Some('}') {
                 return Err(reader.syntax_error(start, "a map has a key without a value"));
             }
             reader.read_value().map(|value| entries.push((key, value)))
@@ -197,7 +197,7 @@ impl<'a> Reader<'a> {
     ) -> Result<(), ParseError> {
         let start = self.position;
         self.skip(1);
-        while let Some(next_char) = self.next_value_start()? {
+        while let Some(next_char) = self.peek_next_value()? {
             if next_char == closing_bracket {
                 self.skip(1);
                 return Ok(());
@@ -251,12 +251,12 @@ impl<'a> Reader<'a> {
 
     fn expect_end(&mut self) -> Result<(), ParseError> {
         let help = "put all operations into one vector, or use none";
-        self.next_value_start()?
+        self.peek_next_value()?
             .map_or(Ok(()), |_| Err(ParseError::new(self.position, "unexpected text after the end", help)))
     }
 
     /// Skips values discarded with `#_`, and returns the first character of the next value.
-    fn next_value_start(&mut self) -> Result<Option<char>, ParseError> {
+    fn peek_next_value(&mut self) -> Result<Option<char>, ParseError> {
         loop {
             let next_char = self.peek();
             if next_char != Some('#') || !self.remaining_input.starts_with("#_") {
@@ -275,7 +275,8 @@ impl<'a> Reader<'a> {
                 _ if next_char.is_whitespace() || matches!(next_char, ',' | '\u{feff}') => {
                     Some(next_char.len_utf8())
                 }
-                // Between JSON objects, a semicolon is more likely a separator than a comment.
+                // Once a JSON value has been read, do not treat `;` as the start of a comment: the author
+                // probably meant a separator, and skipping the line would silently drop operations.
                 [b';', ..] if self.syntax == Syntax::Json && self.value_count > 0 => None,
                 [b';', ..] | [b'/', b'/', ..] | [b'#', b' ' | b'\n', ..] => {
                     self.remaining_input.find('\n').or(Some(self.remaining_input.len()))

@@ -27,7 +27,7 @@ pub struct Report<'a> {
     pub file: &'a str,
     /// The history read from the file.
     pub history: &'a ImportedHistory,
-    /// The result of the linearizability check.
+    /// Whether the history passed or failed the linearizability check, or was left undecided.
     pub judged: &'a CheckResult,
     /// The maximum number of search steps per key.
     pub budget: u64,

@@ -72,7 +72,7 @@ impl TestReport {
     pub fn closing_lines(&self) -> StyledText {
         let Conclusion { text, notes, .. } = self.conclusion();
         let mut output = StyledText::new();
-        let coverage_lines = self.coverage_lines();
+        let coverage_lines = self.coverage_summary_lines();
         for (label, line) in &coverage_lines {
             output.add(Style::Notice, format!("{label}: ")).plain(line).end_line();
         }
@@ -97,7 +97,7 @@ impl TestReport {
         let mut count_texts = Vec::from_iter((!self.has_only_regressions()).then(|| run_counts.render()));
         count_texts.extend(regressions.as_ref().map(RegressionCounts::render));
         let mut text = format!("{} {}: {}", status.label(), system_labels.join(", "), count_texts.join("; "));
-        self.result_details(&run_counts).for_each(|detail| text += &format!("; {detail}"));
+        self.result_line_details(&run_counts).for_each(|detail| text += &format!("; {detail}"));
         let systems = tested_systems.into_iter().map(|tested_system| tested_system.system).collect();
         Conclusion {
             status: status.name(),
@@ -144,7 +144,7 @@ impl TestReport {
     }
 
     /// Returns the details that the command's final result line prints after the run counts.
-    fn result_details(&self, runs: &RunCounts) -> impl Iterator<Item = String> {
+    fn result_line_details(&self, runs: &RunCounts) -> impl Iterator<Item = String> {
         let count_unmet_expectations = |(subject, summary): &(&Subject, &Summary)| {
             let evaluation = summary.evaluate(&subject.scenario);
             (evaluation.never_met().count()
@@ -177,17 +177,17 @@ impl TestReport {
             describe_if_nonzero(self.too_frequent_known_failures().count() as u64, |n| {
                 format!("{} more frequent than recorded", pluralize(n, "known failure"))
             }),
-            self.unchecked_features_detail(),
-            self.incomplete_testing_item().map(|incomplete_item| incomplete_item.details.concat()),
+            self.unchecked_features_text(),
+            self.incomplete_testing_failure().map(|incomplete_item| incomplete_item.details.concat()),
         ];
-        details.into_iter().flatten().chain(self.exemption_details())
+        details.into_iter().flatten().chain(self.exemption_summary_parts())
     }
 
     /// Returns notes that list the checks and runs that were skipped. A scenario that was skipped
     /// entirely has its own output line, so it gets no note.
     fn notes(&self) -> Vec<String> {
         let mut notes: Vec<String> =
-            self.coverage_lines().iter().map(|(label, line)| format!("{label}: {line}")).collect();
+            self.coverage_summary_lines().iter().map(|(label, line)| format!("{label}: {line}")).collect();
         notes.extend(self.skipped_liveness_check_note(SILENT_LEADER_REASON));
         notes.extend(self.write_order_note());
         notes.extend(self.exemption_notes());
@@ -251,21 +251,21 @@ impl TestReport {
     /// scenario) that could not be decided, because too few runs finished or this is only one shard.
     fn undecided_expectations_note(&self) -> Option<String> {
         const MAX_LISTED_EXPECTATIONS: usize = 3;
-        let (mut names, mut is_unfinished) = (Vec::new(), false);
+        let (mut names, mut has_unfinished_runs) = (Vec::new(), false);
         for (subject, summary) in self.record.results() {
-            let undecided_bounds = summary.expectations.keys().filter(|(expectation_index, _)| {
+            let undecided_metric_bounds = summary.expectations.keys().filter(|(expectation_index, _)| {
                 !summary.is_complete() && summary.bounds.contains_key(expectation_index)
             });
             for expectation in summary
                 .evaluate(&subject.scenario)
                 .unevaluated()
-                .chain(undecided_bounds.map(|(_, expectation_text)| expectation_text.as_str()))
+                .chain(undecided_metric_bounds.map(|(_, expectation_text)| expectation_text.as_str()))
             {
                 names.push(format!("`{expectation}` in {}", subject.name));
-                is_unfinished |= !summary.is_complete();
+                has_unfinished_runs |= !summary.is_complete();
             }
         }
-        let reason = match (self.assigned_shard == Shard::WHOLE, is_unfinished) {
+        let reason = match (self.assigned_shard == Shard::WHOLE, has_unfinished_runs) {
             (false, _) => "needs `merge`",
             (true, true) => "some runs did not finish",
             (true, false) => "needs more seeds, or --set min_runs=1",
@@ -297,7 +297,7 @@ impl RunCounts {
     }
 }
 
-/// Extra methods of [`TestReport`] that only the `whitewater` command-line tool uses.
+/// Methods of [`TestReport`] for the `whitewater` command-line tool, kept out of the stable API.
 pub trait TestReportExt {
     /// Formats one line for each reason why runs skipped part of the liveness check. The reason
     /// `SILENT_LEADER_REASON` is left out, because the report's notes already include it.

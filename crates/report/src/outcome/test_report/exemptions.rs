@@ -19,7 +19,7 @@ const MAX_SUGGESTED_KNOWN_FAILURES: usize = 10;
 /// The command that records known failures in the project file.
 pub(super) const RECORD_KNOWN_FAILURES_COMMAND: &str = "whitewater test --record-known-failures";
 
-/// A known failure and how often it occurred.
+/// An entry of the known-failure list, and the number of runs that matched it, for the JSON report.
 #[derive(Debug, Serialize)]
 pub(super) struct KnownFailureResult {
     #[serde(flatten)]
@@ -37,10 +37,11 @@ impl TestReport {
     #[must_use]
     pub fn suggested_known_failures(&self, verbose: bool) -> StyledText {
         let (mut output, known_failures) = (StyledText::new(), self.known_failures());
-        let is_new = |(cause, occurrences): &(&Cause, &CauseOccurrences)| {
+        let needs_new_entry = |(cause, occurrences): &(&Cause, &CauseOccurrences)| {
             occurrences.runs > 0 || known_failures.iter().all(|known| known.cause != **cause)
         };
-        let causes: Vec<(&Cause, &CauseOccurrences)> = self.causes.new.iter().filter(is_new).collect();
+        let causes: Vec<(&Cause, &CauseOccurrences)> =
+            self.causes.new.iter().filter(needs_new_entry).collect();
         if causes.is_empty() || !(verbose || self.suggests_known_failures) {
             return output;
         }
@@ -61,8 +62,8 @@ impl TestReport {
             }
         });
         output.end_line();
-        // Suggest a recorded frequency only after a complete suite. Run counts from a partial suite
-        // would be too low, and the complete suite would then exceed the limits derived from them.
+        // Include a failure count in the suggested entry only if the whole suite ran. A count from part of
+        // the suite would be too low, so the whole suite would later exceed the limit derived from it.
         let budget = self
             .suite
             .as_ref()
@@ -132,7 +133,7 @@ impl TestReport {
 
     /// Returns the text about waivers and known failures for the final result line. Safety and
     /// liveness properties are listed by name, while waived protocol invariants are only counted.
-    pub(super) fn exemption_details(&self) -> impl Iterator<Item = String> {
+    pub(super) fn exemption_summary_parts(&self) -> impl Iterator<Item = String> {
         let waived_properties = self.waivers().into_iter().map(|waiver| waiver.property);
         let (non_invariant_properties, invariants): (BTreeSet<_>, BTreeSet<_>) = waived_properties
             .partition(|property| property.class() == PropertyClass::Outcome || *property == Property::Audit);
@@ -187,7 +188,7 @@ impl TestReport {
             };
             notes.push(known_failure_note(known, &status));
         }
-        notes.extend(self.missing_limit_note());
+        notes.extend(self.missing_run_limit_note());
         notes
     }
 
@@ -199,7 +200,7 @@ impl TestReport {
     }
 
     /// Returns a warning about the known failures that have no limit on the number of matching runs.
-    fn missing_limit_note(&self) -> Option<String> {
+    fn missing_run_limit_note(&self) -> Option<String> {
         let unbounded_known_failures: Vec<_> = self
             .known_failures()
             .into_iter()

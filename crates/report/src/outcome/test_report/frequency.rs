@@ -12,8 +12,9 @@ use crate::text::format::{format_number, pluralize, printable};
 use crate::text::styled::StyledText;
 use whitewater_check::exemptions::{FailureFrequency, KnownFailure};
 
-/// The smallest step budget to which a known failure's run limit is scaled down. Every required
-/// scenario runs at least once, so a smaller budget does not give proportionally fewer runs.
+/// The lower bound on the step budget (total simulation steps) in `max_matching_runs`. Every
+/// required scenario runs at least once, so a smaller budget does not give proportionally fewer
+/// runs.
 const MIN_STEP_BUDGET: u64 = 900_000;
 
 /// Returns the maximum number of runs that may match a known failure in a suite with this budget.
@@ -33,9 +34,10 @@ pub(super) fn max_matching_runs(recorded_frequency: FailureFrequency, step_budge
     let expected_count = scale_to_budget(u128::from(recorded_frequency.runs) * MILLIRUNS_PER_RUN);
     // Compute the variance from at least one run: a failure with zero recorded runs may still occur
     // a few times in a much larger suite.
-    let variance_base_count = scale_to_budget(u128::from(recorded_frequency.runs.max(1)) * MILLIRUNS_PER_RUN);
-    let std_deviation = variance_base_count
-        .saturating_add(scale_to_budget(variance_base_count))
+    let nonzero_expected_count =
+        scale_to_budget(u128::from(recorded_frequency.runs.max(1)) * MILLIRUNS_PER_RUN);
+    let std_deviation = nonzero_expected_count
+        .saturating_add(scale_to_budget(nonzero_expected_count))
         .saturating_mul(MILLIRUNS_PER_RUN)
         .isqrt();
     let limit =
@@ -44,8 +46,8 @@ pub(super) fn max_matching_runs(recorded_frequency: FailureFrequency, step_budge
 }
 
 impl TestReport {
-    /// Returns the maximum number of runs that may match a known failure. `None` if it has no recorded
-    /// frequency, or if this is not a suite.
+    /// Returns how many runs may match a known failure before the command fails. `None` if the project
+    /// file records no frequency for it, or if the command is not `whitewater test`.
     pub(super) fn known_failure_run_limit(&self, known: &KnownFailure) -> Option<u64> {
         // No limit applies while known failures are being recorded: the new counts replace the old.
         let suite = self.suite.as_ref().filter(|_| !self.exemptions.accepts_all_causes())?;
@@ -80,7 +82,7 @@ impl TestReport {
     }
 
     /// Formats a failure section for each known failure that occurred more often than its limit allows.
-    pub(super) fn frequency_failure_sections(&self) -> impl Iterator<Item = (Severity, StyledText)> {
+    pub(super) fn over_limit_failure_sections(&self) -> impl Iterator<Item = (Severity, StyledText)> {
         self.too_frequent_known_failures().map(|(known, item)| {
             let mut text = fail_line(&item.title, "");
             item.details.into_iter().for_each(|line| _ = text.append(detail_line(line)));

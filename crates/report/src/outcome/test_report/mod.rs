@@ -47,11 +47,11 @@ pub struct TestReport {
     /// of the group's own run. Empty in a report that was loaded from JSON.
     #[doc(hidden)]
     pub capsule_seeds: BTreeMap<String, u64>,
-    /// The suite settings, if the command was `whitewater test`.
+    /// The profile, step budget and first seed of `whitewater test`. `None` for other commands.
     pub(crate) suite: Option<Suite>,
     /// The results of the regression tests. Only `whitewater test` has them.
     pub regressions: Option<Regressions>,
-    /// How often each cause of failure occurred.
+    /// The number of failing runs per failure cause, with known and new failures counted separately.
     pub causes: CauseCounts,
     /// The waivers and known failures of runs that belong to no scenario, such as regression tests.
     pub exemptions: Exemptions,
@@ -127,15 +127,15 @@ impl TestReport {
     pub fn limit_to_started_seeds(&mut self, started_ranges: impl IntoIterator<Item = Option<SeedRange>>) {
         let Record { subjects, summaries, .. } = &mut self.record;
         let scenarios = subjects.iter_mut().zip(summaries).zip(&mut self.skipped_runs);
-        for (((subject, summary), skipped_runs), started_seeds) in scenarios.zip(started_ranges) {
-            (summary.wanted, *skipped_runs) = match started_seeds {
+        for (((subject, summary), skipped_runs), started_seed_range) in scenarios.zip(started_ranges) {
+            (summary.wanted, *skipped_runs) = match started_seed_range {
                 Some(seeds) => {
                     (self.assigned_shard.count(seeds).saturating_sub(*skipped_runs), *skipped_runs)
                 }
                 None if summary.refused.is_some() => (0, 0),
                 None => (self.assigned_shard.count(subject.seeds).min(1), 0),
             };
-            subject.seeds = started_seeds.unwrap_or(SeedRange::single(subject.seeds.first()));
+            subject.seeds = started_seed_range.unwrap_or(SeedRange::single(subject.seeds.first()));
         }
     }
 
@@ -162,11 +162,11 @@ impl TestReport {
     pub(crate) fn unfinished_runs(&self) -> impl Iterator<Item = u128> {
         self.record.results().into_iter().zip(&self.skipped_runs).map(
             |((subject, summary), &skipped_runs)| {
-                let expected_runs = match self.record.timed || self.assigned_shard == Shard::WHOLE {
+                let requested_run_count = match self.record.timed || self.assigned_shard == Shard::WHOLE {
                     true => summary.wanted,
                     false => self.assigned_shard.count(subject.seeds).saturating_sub(skipped_runs),
                 };
-                expected_runs.saturating_sub(summary.totals.runs.into())
+                requested_run_count.saturating_sub(summary.totals.runs.into())
             },
         )
     }

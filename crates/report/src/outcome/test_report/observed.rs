@@ -1,5 +1,5 @@
-//! Determines which Raft features and properties a suite actually tested, based on which checks
-//! received input during its runs.
+//! Determines which Raft features and properties `whitewater test` actually tested. A check counts
+//! as run only if the system under test reported the events that the check examines.
 
 use crate::outcome::test_report::{Suite, TestReport};
 use crate::sections::checks::{CORE_RAFT_CHECKS, RAFT_FEATURES, RaftFeature, check_not_run_message};
@@ -32,7 +32,7 @@ impl TestReport {
             && self.unfinished_runs().all(|runs| runs == 0)
     }
 
-    /// Returns true if no run provided the input that `check` needs. Always false for reports from
+    /// Returns true if no run reported the events that `check` examines. Always false for reports from
     /// earlier releases, which do not record which checks ran.
     pub(super) fn check_never_ran(&self, check: OptionalCheck) -> bool {
         self.causes.exercised.is_some_and(|exercised_checks| !exercised_checks.contains(check))
@@ -66,23 +66,24 @@ impl TestReport {
 
     /// Returns the `NOT CHECKED: ...` text for the final result line, which lists the Raft features
     /// that the system enables but whose checks did not all run.
-    pub(super) fn unchecked_features_detail(&self) -> Option<String> {
+    pub(super) fn unchecked_features_text(&self) -> Option<String> {
         let names: Vec<&str> = self.unchecked_features().map(|feature| feature.name).collect();
         (self.is_whole_suite() && !names.is_empty()).then(|| format!("NOT CHECKED: {}", names.join(", ")))
     }
 
     /// Returns the names of the enabled Raft features whose required checks all ran.
     pub(super) fn checked_features(&self) -> Vec<String> {
-        let has_run = |check: &OptionalCheck| {
+        let check_has_run = |check: &OptionalCheck| {
             self.causes.exercised.is_some_and(|exercised_checks| exercised_checks.contains(*check))
         };
-        let features = self.enabled_features().filter(|feature| feature.required_checks.iter().all(has_run));
+        let features =
+            self.enabled_features().filter(|feature| feature.required_checks.iter().all(check_has_run));
         features.map(|feature| feature.name.to_owned()).collect()
     }
 
     /// Returns one note for each applicable check that never ran, plus one note that lists the
     /// remaining properties that no run exercised.
-    pub(super) fn unchecked_notes(&self) -> Vec<String> {
+    pub(super) fn unexercised_check_notes(&self) -> Vec<String> {
         let feature_checks = self
             .enabled_features()
             .flat_map(|feature| feature.required_checks.iter().chain(feature.optional_checks).copied());

@@ -14,14 +14,14 @@ impl TestReport {
     pub(crate) fn problems(&self) -> Vec<FailureItem> {
         let reproduced_failures =
             self.record.earlier.iter().filter(|failure| failure.fate == RetryResult::Fails);
-        let hang_items = self.record.hung.iter().map(|hung_run| self.hung_run_item(hung_run));
+        let hung_run_items = self.record.hung.iter().map(|hung_run| self.hung_run_item(hung_run));
         let regression_items = self.regressions.iter().flat_map(Regressions::failure_items);
         reproduced_failures
             .map(|failure| self.saved_failure_item(failure))
             .chain(regression_items)
-            .chain(hang_items)
+            .chain(hung_run_items)
             .chain(self.too_frequent_known_failures().map(|(_, item)| item))
-            .chain(self.incomplete_testing_item())
+            .chain(self.incomplete_testing_failure())
             .collect()
     }
 
@@ -55,7 +55,7 @@ impl TestReport {
 
     /// Returns a failure item if the command cannot pass because not enough was tested: for example,
     /// it was interrupted, shards are missing, or every scenario was skipped.
-    pub(super) fn incomplete_testing_item(&self) -> Option<FailureItem> {
+    pub(super) fn incomplete_testing_failure(&self) -> Option<FailureItem> {
         let shards = &self.record.shards;
         let missing_shards = if self.assigned_shard == Shard::WHOLE {
             shards.of.saturating_sub(shards.done.len() as u64)
@@ -89,7 +89,7 @@ impl TestReport {
         } else if let Some(status_and_message) = self
             .regressions
             .as_ref()
-            .and_then(|regressions| regressions.incomplete_status(self.assigned_shard == Shard::WHOLE))
+            .and_then(|regressions| regressions.too_few_tests_status(self.assigned_shard == Shard::WHOLE))
         {
             status_and_message
         } else if self.status_of_scenarios() == Status::NothingRan {

@@ -44,12 +44,12 @@ pub struct Regression {
     pub evidence: String,
     /// The number of simulation runs that the test performed.
     pub runs: u64,
-    /// The name of the property that was violated when the test's file was saved.
+    /// The property that the run violated when it was saved as a regression test.
     pub recorded: Option<String>,
     /// The name of the property that the failing run violated. `None` if that run was not saved as a
     /// capsule (replayable failure file).
     pub property: Option<String>,
-    /// The lines of text that describe the violation of `property`.
+    /// The details of the violation of `property`, one line of text each.
     pub facts: Vec<String>,
     /// The file that reproduces the current failure: a capsule (saved failing run) if `property` is
     /// set, otherwise a scenario file.
@@ -186,16 +186,16 @@ impl Regressions {
     }
 
     /// Returns a copy for the JSON document, with file paths reduced to file names.
-    pub(crate) fn to_stored(&self) -> Self {
+    pub(crate) fn with_file_names_only(&self) -> Self {
         self.clone().map_file_paths(str::to_owned)
     }
 
-    /// Restores results that were read from JSON, reversing [`Self::to_stored`]. `resolve_path` maps a
+    /// Restores results that were read from JSON, reversing [`Self::with_file_names_only`]. `resolve_path` maps a
     /// stored file name to its full path.
     pub(crate) fn restore(self, executable: &str, resolve_path: impl Fn(&str) -> String) -> Self {
         let prefix = with_project_flags(executable, &self.project_flags);
-        let explicit_program = self.program.as_ref().filter(|_| !self.program_from_project);
-        let command = explicit_program.map(|program| with_external_program(&prefix, program));
+        let program_from_flag = self.program.as_ref().filter(|_| !self.program_from_project);
+        let command = program_from_flag.map(|program| with_external_program(&prefix, program));
         Self { command: command.unwrap_or(prefix), ..self }.map_file_paths(resolve_path)
     }
 
@@ -243,9 +243,9 @@ impl Regressions {
         self.results.iter().filter_map(|test| test.failure_item(&self.command))
     }
 
-    /// Returns a status and message if too few regression tests ran to pass. `is_unsharded` is false for a
-    /// shard.
-    pub(super) fn incomplete_status(&self, is_unsharded: bool) -> Option<(Status, String)> {
+    /// Returns the status and error message for a command that ran too few regression tests to pass.
+    /// `is_unsharded` is true if the command was meant to run all tests, not one shard of them.
+    pub(super) fn too_few_tests_status(&self, is_unsharded: bool) -> Option<(Status, String)> {
         if self.only && self.total == 0 {
             return Some((Status::NothingRan, "no regression tests are saved".to_owned()));
         }

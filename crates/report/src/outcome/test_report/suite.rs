@@ -62,17 +62,17 @@ impl Suite {
         self.not_tested.push(CoverageGap { what: feature.into(), remedy: remedy.into() });
     }
 
-    /// Returns the indexes of the failure groups to explain: the shortest run for each property, worst
-    /// first.
+    /// Chooses the failures that `whitewater test` explains. Returns indexes into `groups`: for each
+    /// violated property, the group with the shortest run, most severe property first.
     #[must_use]
     pub fn example_indexes(groups: &[FailureGroup]) -> Vec<usize> {
-        let mut ranked_groups: Vec<_> =
+        let mut groups_by_severity: Vec<_> =
             groups.iter().zip(0..).filter(|pair| !pair.0.is_unmet_expectation()).collect();
-        ranked_groups.sort_by_key(|(group, _)| {
+        groups_by_severity.sort_by_key(|(group, _)| {
             (Reverse(Severity::from_property(group.property)), group.step, &group.scenario, group.seed)
         });
         let mut seen_properties = BTreeSet::new();
-        ranked_groups
+        groups_by_severity
             .into_iter()
             .filter(|(group, _)| seen_properties.insert(group.property))
             .map(|(_, index)| index)
@@ -103,7 +103,7 @@ impl Suite {
     }
 }
 
-/// Extra methods of [`Suite`] that only the `whitewater` command-line tool uses.
+/// Methods of [`Suite`] for the `whitewater` command-line tool, kept out of the stable API.
 pub trait SuiteExt {
     /// Records that `--only` left out this many scenarios.
     fn filter(&mut self, scenario_count: u64);
@@ -166,8 +166,8 @@ impl TestReport {
         }
         let (subject, summary) =
             self.executed_scenarios().find(|(subject, _)| subject.file == READ_ONLY_SCENARIO)?;
-        // This scenario performs one write, which alone rounds down to a throughput of 0. A higher
-        // throughput therefore means that reads completed.
+        // The read-only scenario performs a single write, which alone rounds down to a throughput of 0.
+        // A higher throughput therefore means that reads completed.
         let max_throughput = summary.measures.get(&Measure::Throughput).and_then(Histogram::max).unwrap_or(0);
         let command = subject.reproduce_command(subject.seeds.first());
         (max_throughput == 0).then(|| format!("reads do not complete, even without faults: {command}"))
@@ -175,7 +175,7 @@ impl TestReport {
 
     /// Returns the coverage summary at the end of a suite's output, as pairs of label (`tested`,
     /// `not reached` or `not tested`) and text.
-    pub(super) fn coverage_lines(&self) -> Vec<(&'static str, String)> {
+    pub(super) fn coverage_summary_lines(&self) -> Vec<(&'static str, String)> {
         let Some(suite) = &self.suite else { return Vec::new() };
         let mut lines = vec![("tested", self.describe_totals(suite))];
         let mut add_line = |label, prefix: &str, items: Vec<String>, suffix: &str| {
@@ -195,7 +195,7 @@ impl TestReport {
         add_line("tested", "options drawn from ", option_ranges.into_iter().map(format_range).collect(), "");
         if self.is_whole_suite() {
             add_line("not reached", "", self.unreached_coverage_targets(), "");
-            lines.extend(self.unchecked_notes().into_iter().map(|line| ("not tested", line)));
+            lines.extend(self.unexercised_check_notes().into_iter().map(|line| ("not tested", line)));
         }
         lines.extend(
             suite.not_tested.iter().map(|gap| ("not tested", format!("{}; {}", gap.what, gap.remedy))),
@@ -213,7 +213,7 @@ impl TestReport {
             .executed_scenarios()
             .filter(|(subject, _)| !subject.scenario.name().starts_with("suite-"))
             .count();
-        let project_suffix = if project_scenarios == 0 {
+        let project_count_suffix = if project_scenarios == 0 {
             String::new()
         } else {
             format!(" ({} from the project)", format_number(project_scenarios as u64))
@@ -223,7 +223,7 @@ impl TestReport {
             seed => format!(", --first-seed {seed}"),
         };
         format!(
-            "{}{project_suffix}, {}, {}, {} (profile {}{seed_suffix})",
+            "{}{project_count_suffix}, {}, {}, {} (profile {}{seed_suffix})",
             pluralize(self.executed_scenarios().count() as u64, "scenario"),
             pluralize(totals.steps, "step"),
             pluralize(totals.faults, "fault"),
@@ -232,19 +232,20 @@ impl TestReport {
         )
     }
 
-    /// Lists what no run reached: coverage markers, a completed leadership transfer or membership
-    /// change, and `sometimes` expectations.
+    /// Lists the situations that no run produced: notable events such as a split vote (coverage
+    /// markers), a completed leadership transfer or membership change, and `sometimes` conditions.
     fn unreached_coverage_targets(&self) -> Vec<String> {
         let coverage_marker_counts = sum_totals(&self.record.summaries).markers;
         let unreached_coverage_markers =
             Marker::ALL.into_iter().filter(|marker| coverage_marker_counts.count(*marker) == 0);
         let mut targets: Vec<String> =
             unreached_coverage_markers.map(|marker| marker.name().to_owned()).collect();
-        let mut admin_counts = AdminCounts::default();
-        self.executed_scenarios().for_each(|(_, summary)| admin_counts.merge(&summary.orders));
-        for (label, counts) in
-            [("leadership transfer", admin_counts.transfers), ("membership change", admin_counts.changes)]
-        {
+        let mut admin_request_counts = AdminCounts::default();
+        self.executed_scenarios().for_each(|(_, summary)| admin_request_counts.merge(&summary.orders));
+        for (label, counts) in [
+            ("leadership transfer", admin_request_counts.transfers),
+            ("membership change", admin_request_counts.changes),
+        ] {
             targets.extend((counts.asked > 0 && counts.done == 0).then(|| format!("a completed {label}")));
         }
         for (subject, summary) in self.executed_scenarios() {

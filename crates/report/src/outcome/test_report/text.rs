@@ -63,7 +63,7 @@ impl TestReport {
                 .chunks(1)
                 .map(|hung_run| (Severity::Panic, failure_groups::hung_run_sections(program, hung_run))),
         );
-        sections.extend(self.frequency_failure_sections());
+        sections.extend(self.over_limit_failure_sections());
         sections.splice(..0, self.regressions.iter().flat_map(Regressions::failure_sections));
         output.append(join_by_severity(sections)).append(self.closing_lines());
         output

@@ -30,7 +30,8 @@ pub use crate::compat::columns::*;
 /// The maximum cluster size for which each node gets its own column.
 const MAX_NODE_COLUMNS: usize = 9;
 
-/// The short trace as a table, with a row for each notable event and a column for each node's state.
+/// A trace without routine events (the "short" form), as a table with a row for each notable event
+/// and a column for each node's role and term.
 #[derive(Clone, Debug, Default)]
 pub struct ShortTraceTable {
     node_count: usize,
@@ -41,7 +42,7 @@ pub struct ShortTraceTable {
 enum Row {
     /// One event: its time and step, the bitmask of the affected nodes, the state of every node after
     /// the event, and a description.
-    StateChange { time: u64, step: u32, affected_mask: u64, node_states: Vec<NodeState>, text: String },
+    StateChange { time: u64, step: u32, affected_node_mask: u64, node_states: Vec<NodeState>, text: String },
     /// A line that counts omitted heartbeats.
     OmittedHeartbeats(String),
 }
@@ -152,11 +153,11 @@ impl ShortTraceTable {
         let mut output = StyledText::new();
         match row {
             Row::OmittedHeartbeats(text) => output.add(Style::Dim, format!("{:>20}{text}", "… ")),
-            Row::StateChange { time, step, affected_mask, node_states, text } => {
+            Row::StateChange { time, step, affected_node_mask, node_states, text } => {
                 output.plain(format!("{:>12}  {step:>6} ", format_seconds(*time)));
                 match self.node_count > MAX_NODE_COLUMNS {
-                    true => output.append(large_cluster_columns(*affected_mask, node_states, width)),
-                    false => output.append(node_columns(*affected_mask, node_states, width)),
+                    true => output.append(large_cluster_columns(*affected_node_mask, node_states, width)),
+                    false => output.append(node_columns(*affected_node_mask, node_states, width)),
                 };
                 output.plain(format!("  {text}"))
             }
@@ -165,12 +166,12 @@ impl ShortTraceTable {
     }
 }
 
-fn node_columns(affected_mask: u64, node_states: &[NodeState], width: usize) -> StyledText {
+fn node_columns(affected_node_mask: u64, node_states: &[NodeState], width: usize) -> StyledText {
     let mut output = StyledText::new();
     for (node_index, state) in node_states.iter().enumerate() {
         let (style, text) = (state.style(), state.text());
         let padding = " ".repeat((width - 2).saturating_sub(text.len()));
-        match affected_mask & NodeId(node_index as u8).bit() == 0 {
+        match affected_node_mask & NodeId(node_index as u8).bit() == 0 {
             true => output.add(style, format!(" {text} {padding}")),
             false => output.add(Style::Strong, "[").add(style, text).add(Style::Strong, "]").plain(padding),
         };
@@ -180,9 +181,10 @@ fn node_columns(affected_mask: u64, node_states: &[NodeState], width: usize) -> 
 
 /// Formats the two state columns of a large cluster: the first affected node, and the running leader
 /// with the highest term.
-fn large_cluster_columns(affected_mask: u64, node_states: &[NodeState], width: usize) -> StyledText {
+fn large_cluster_columns(affected_node_mask: u64, node_states: &[NodeState], width: usize) -> StyledText {
     let label = |node: NodeId| format!("{node} {}", node_states[node.slot()].text());
-    let first_affected = nodes_in_mask(affected_mask).next().filter(|node| node.slot() < node_states.len());
+    let first_affected =
+        nodes_in_mask(affected_node_mask).next().filter(|node| node.slot() < node_states.len());
     let is_leader =
         |node_index: &usize| node_states[*node_index].is_up && node_states[*node_index].role == Role::Leader;
     let leader =
@@ -227,17 +229,21 @@ impl NodeState {
     /// Returns this node's state after applying `record`, a trace record of the same node.
     fn after_record(self, record: &Record) -> Self {
         let Self { role, .. } = self;
-        let with_new_term = Self { term: record.term, ..self };
+        let with_record_term = Self { term: record.term, ..self };
         if let RecordKind::Became(role) = record.what {
-            return Self { is_known: true, is_up: true, role, ..with_new_term };
+            return Self { is_known: true, is_up: true, role, ..with_record_term };
         }
         match (
             record.what == RecordKind::Started,
             record.what == RecordKind::Crashed || record.what == RecordKind::DidNotStart,
         ) {
-            (true, _) => {
-                Self { is_known: true, is_up: true, is_paused: false, role: Role::Follower, ..with_new_term }
-            }
+            (true, _) => Self {
+                is_known: true,
+                is_up: true,
+                is_paused: false,
+                role: Role::Follower,
+                ..with_record_term
+            },
             (_, true) => {
                 Self { is_known: true, is_up: false, is_paused: false, role: Role::Follower, ..self }
             }
@@ -259,9 +265,9 @@ struct ShortTraceBuilder<'a> {
     node_states: Vec<NodeState>,
     rows: Vec<Row>,
     /// The trace indexes of the records that will form the next row.
-    pending_records: Vec<usize>,
-    /// The state of each node after the records in `pending_records`.
-    pending_states: Vec<NodeState>,
+    next_row_records: Vec<usize>,
+    /// The state of each node after the records in `next_row_records`.
+    next_row_states: Vec<NodeState>,
     /// The number of omitted heartbeats since the last row, by sender.
     omitted_heartbeats: BTreeMap<NodeId, usize>,
 }
@@ -282,8 +288,8 @@ impl<'a> ShortTraceBuilder<'a> {
             filter,
             node_states,
             rows: Vec::new(),
-            pending_records: Vec::new(),
-            pending_states: Vec::new(),
+            next_row_records: Vec::new(),
+            next_row_states: Vec::new(),
             omitted_heartbeats: BTreeMap::new(),
         }
     }
@@ -305,10 +311,10 @@ impl<'a> ShortTraceBuilder<'a> {
 
     fn add_record(&mut self, index: usize) {
         let record = &self.records[index];
-        let is_routine = !self.filter.is_shown(record) || self.is_implied_by_action(index);
+        let is_routine = !self.filter.is_shown(record) || self.is_covered_by_action_row(index);
         if is_routine && self.log.lines_after_record(index).next().is_none() {
             if record.what == RecordKind::Received(Kind::AppendEntries) && is_heartbeat(record) {
-                self.flush_pending_row();
+                self.finish_row();
                 *self.omitted_heartbeats.entry(record.peer).or_default() += 1;
             }
             return self.update_state(index);
@@ -319,17 +325,17 @@ impl<'a> ShortTraceBuilder<'a> {
                 && !is_cluster_wide(other.what)
                 && !is_cluster_wide(record.what)
         };
-        if !self.pending_records.first().is_some_and(is_same_step) {
-            self.flush_pending_row();
+        if !self.next_row_records.first().is_some_and(is_same_step) {
+            self.finish_row();
         }
-        self.pending_records.push(index);
+        self.next_row_records.push(index);
         self.update_state(index);
-        self.pending_states.clone_from(&self.node_states);
+        self.next_row_states.clone_from(&self.node_states);
     }
 
     /// Returns true if the record at `index` is an effect of the next timeline action, and the action's
     /// row already says everything about the record.
-    fn is_implied_by_action(&self, index: usize) -> bool {
+    fn is_covered_by_action_row(&self, index: usize) -> bool {
         let record = &self.records[index];
         let has_no_details = record.event() == TraceEvent::Crashed { survived: 0, lost: 0 }
             || matches!(
@@ -343,17 +349,17 @@ impl<'a> ShortTraceBuilder<'a> {
                     | RecordKind::Clogged(_)
                     | RecordKind::ClockRate
             );
-        has_no_details && actions::is_described_by_action(self.records, index, self.timeline)
+        has_no_details && actions::is_effect_of_action(self.records, index, self.timeline)
     }
 
-    fn flush_pending_row(&mut self) {
-        let record_indexes = std::mem::take(&mut self.pending_records);
+    fn finish_row(&mut self) {
+        let record_indexes = std::mem::take(&mut self.next_row_records);
         let Some(&first_index) = record_indexes.first() else { return };
-        self.flush_heartbeats();
+        self.add_heartbeat_count_row();
         let record = &self.records[first_index];
-        let (affected_mask, text) = if record.what == RecordKind::Act {
-            let affected_mask = actions::target_node_mask(self.records, first_index, self.timeline);
-            (affected_mask, describe_record_at(self.records, first_index, self.timeline))
+        let (affected_node_mask, text) = if record.what == RecordKind::Act {
+            let affected_node_mask = actions::target_node_mask(self.records, first_index, self.timeline);
+            (affected_node_mask, describe_record_at(self.records, first_index, self.timeline))
         } else if is_cluster_wide(record.what) {
             (0, describe_record_at(self.records, first_index, self.timeline))
         } else {
@@ -362,15 +368,15 @@ impl<'a> ShortTraceBuilder<'a> {
                 format!("{:<3} {}", record.node.to_string(), describe_step(self.records, &record_indexes)),
             )
         };
-        let (time, step, node_states) = (record.time, record.step, self.pending_states.clone());
-        self.rows.push(Row::StateChange { time, step, affected_mask, node_states, text });
+        let (time, step, node_states) = (record.time, record.step, self.next_row_states.clone());
+        self.rows.push(Row::StateChange { time, step, affected_node_mask, node_states, text });
         for line in record_indexes.iter().flat_map(|index| self.log.lines_after_record(*index)) {
             let text = format!("{:<3} {}", line.at.node.to_string(), format_log_message(line));
             self.rows.push(Row::StateChange {
                 time,
                 step,
-                affected_mask,
-                node_states: self.pending_states.clone(),
+                affected_node_mask,
+                node_states: self.next_row_states.clone(),
                 text,
             });
         }
@@ -378,7 +384,7 @@ impl<'a> ShortTraceBuilder<'a> {
 
     /// Adds a row that counts the omitted heartbeats, if they amount to at least two heartbeats for each
     /// follower.
-    fn flush_heartbeats(&mut self) {
+    fn add_heartbeat_count_row(&mut self) {
         let heartbeats = std::mem::take(&mut self.omitted_heartbeats);
         if heartbeats.values().sum::<usize>() < 2 * self.node_states.len().max(2) - 2 {
             return;
@@ -392,8 +398,8 @@ impl<'a> ShortTraceBuilder<'a> {
     }
 
     fn finish(mut self) -> ShortTraceTable {
-        self.flush_pending_row();
-        self.flush_heartbeats();
+        self.finish_row();
+        self.add_heartbeat_count_row();
         ShortTraceTable { node_count: self.node_states.len(), rows: self.rows }
     }
 }
@@ -404,9 +410,12 @@ fn describe_step(records: &[Record], record_indexes: &[usize]) -> String {
     let mut remaining = record_indexes;
     while let Some((&first_index, _)) = remaining.split_first() {
         let kind = records[first_index].what;
-        let is_mergeable = matches!(kind, RecordKind::Applied | RecordKind::Replied);
-        let count =
-            remaining.iter().take_while(|index| is_mergeable && records[**index].what == kind).count().max(1);
+        let can_merge_repeats = matches!(kind, RecordKind::Applied | RecordKind::Replied);
+        let count = remaining
+            .iter()
+            .take_while(|index| can_merge_repeats && records[**index].what == kind)
+            .count()
+            .max(1);
         let last_record = &records[remaining[count - 1]];
         parts.push(match (count, records[first_index].event(), last_record.event()) {
             (2.., TraceEvent::Applied { index: from, .. }, TraceEvent::Applied { index: to, .. }) => {
@@ -518,7 +527,7 @@ mod tests {
     }
 
     #[test]
-    fn table_of_trace_suffix_keeps_node_states_from_earlier_records() {
+    fn table_starting_mid_trace_shows_node_states_from_earlier_records() {
         let records = sample_trace();
         let lines = ShortTraceTable::from_records(&records, 19..records.len(), &sample_timeline(), 3).lines();
         assert_eq!(lines.len(), 3, "{lines:?}");

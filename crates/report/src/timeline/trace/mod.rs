@@ -103,7 +103,8 @@ fn short_table(records: &[Record], timeline: &[TimelineEntry], log: &NodeLog) ->
     ShortTraceTable::with_log(records, 0..records.len(), timeline, node_count, log)
 }
 
-/// Returns the indexes of the records that the short trace shows.
+/// Returns the indexes of the trace records that are not routine (heartbeats, for example). The
+/// short form of the trace shows only these.
 pub(crate) fn short_trace_indexes(records: &[Record]) -> impl Iterator<Item = usize> {
     let mut filter = ShortTraceFilter::new(records);
     (0..records.len()).filter(move |&index| filter.is_shown(&records[index]))

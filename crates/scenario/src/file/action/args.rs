@@ -1,5 +1,5 @@
 //! The arguments of the actions (faults, repairs and requests) in a scenario file, and their
-//! conversion to and from the types of a run's plan.
+//! conversion to and from a plan (the scenario with its random values sampled for one seed).
 
 use crate::duration::DurationSpec;
 use crate::file::message::{FilterWithLatency, RaftMessageKind};
@@ -211,14 +211,14 @@ impl FilterWithLatency {
         &self,
         sampler: &mut Sampler,
         path: &JsonPath<'_>,
-        make_interference: fn(Nanos) -> plan::Interference,
+        make_message_fault: fn(Nanos) -> plan::Interference,
     ) -> plan::Action {
         let latency = sampler.sample(&path.field("takes"), &self.takes).0;
-        self.message_filter().to_intercept_action(sampler, path, make_interference(latency))
+        self.message_filter().to_intercept_action(sampler, path, make_message_fault(latency))
     }
 }
 
-/// Converts the optional `one_way` argument to a plan's direction.
+/// Converts the optional `one_way` argument to the direction of traffic that a link fault blocks.
 pub(crate) fn resolve_direction(one_way: Option<TrafficDirection>) -> plan::Direction {
     match one_way {
         None => plan::Direction::Both,
@@ -240,7 +240,7 @@ pub(crate) fn request_to_json(request: plan::ScriptedRequest) -> Json {
 }
 
 /// Serializes a `drop`, `hold`, `delay` or `duplicate` action.
-pub(crate) fn interference_to_json(
+pub(crate) fn message_fault_to_json(
     selector: plan::MessageSelector,
     interference: plan::Interference,
 ) -> Json {

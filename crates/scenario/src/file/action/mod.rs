@@ -13,7 +13,7 @@ pub(crate) use members::MembershipRequest;
 
 use crate::file::action::args::{ClockDriftArgs, ClockJumpArgs, FlapLinksArgs, LinkFaultArgs, PartitionArgs};
 use crate::file::action::args::{
-    interference_to_json, link_fault_to_json, node_action_to_json, request_to_json, resolve_direction,
+    link_fault_to_json, message_fault_to_json, node_action_to_json, request_to_json, resolve_direction,
     selector_to_json,
 };
 use crate::file::action::late_message::LateMessageArgs;
@@ -191,15 +191,15 @@ declare_actions! {
 }
 
 impl Action {
-    /// Converts to a plan's action using seed 0. Use only for queries whose answer does not depend on
-    /// the sampled random values.
-    fn resolve_with_any_seed(&self) -> plan::Action {
+    /// Converts to the action that the simulator runs, sampling random arguments with seed 0. Use it
+    /// only to inspect what no sampled value affects, such as whether the action can be undone.
+    fn resolve_with_seed_zero(&self) -> plan::Action {
         self.resolve(&mut Sampler::new(0), &JsonPath::Root)
     }
 
     /// Returns true if the action has a lasting effect, which the `for` field can undo after a delay.
     pub(crate) fn can_be_undone(&self) -> bool {
-        self.resolve_with_any_seed().can_end()
+        self.resolve_with_seed_zero().can_end()
     }
 
     /// Returns true if the action only makes sense for a limited time, so that the scenario file must
@@ -210,7 +210,7 @@ impl Action {
 
     /// The nodes that the action applies to. Returns `None` if the action takes no target nodes.
     pub(crate) fn target(&self) -> Option<plan::Target> {
-        self.resolve_with_any_seed().target()
+        self.resolve_with_seed_zero().target()
     }
 
     /// The name of the JSON field that holds the action's target nodes.
@@ -320,7 +320,7 @@ pub(crate) fn action_to_json(action: &plan::Action) -> Json {
         }
         plan::Action::Timeout(node) => node_action_to_json("timeout", *node, []),
         plan::Action::Intercept(filter, interference) => {
-            interference_to_json(plan::MessageSelector::from(*filter), *interference)
+            message_fault_to_json(plan::MessageSelector::from(*filter), *interference)
         }
         plan::Action::Release => Json::string("release"),
         plan::Action::Request(node, 1) => node_action_to_json("request", *node, []),
@@ -361,7 +361,7 @@ fn traffic_action_to_json(action: &plan::TrafficAction) -> Json {
             json_object([("partition", json_object([("groups", Json::string(HALVES_KEYWORD))]))])
         }
         plan::TrafficAction::Intercept(selector, interference) => {
-            interference_to_json(*selector, *interference)
+            message_fault_to_json(*selector, *interference)
         }
         plan::TrafficAction::Deliver(selector) => json_object([("deliver", selector_to_json(*selector))]),
         plan::TrafficAction::DeliverCopy(selector) => {

@@ -1,6 +1,6 @@
-//! Annotations: scenario data for which a plan has no field, namely the IDs of timeline entries and
-//! the conditions that a `Predicate` cannot represent. An annotation wraps an action, so it moves
-//! with that action when a plan is edited.
+//! Attaches extra data ("annotations") to an action: the ID of its timeline entry, or a trigger
+//! condition or expectation that a `Predicate` cannot represent. `Plan` has no fields for this
+//! data, so it is stored in a wrapper that moves with the action when the plan is edited.
 
 use crate::model::action::{Action, AdminRequest, Target};
 use crate::predicate::Condition;
@@ -21,7 +21,7 @@ pub struct AnnotatedAction {
     pub(crate) expectation: Option<(Quantifier, Condition)>,
 }
 
-/// At which points of a run an expected condition must hold.
+/// When an expectation's condition is evaluated during a run, and what result is required.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Quantifier {
@@ -49,7 +49,8 @@ impl Quantifier {
 }
 
 impl AnnotatedAction {
-    /// Converts to a plan's action. If there are no annotations, returns the inner action unwrapped.
+    /// Wraps this value in an `Action`. Returns the inner action unwrapped if it has no ID, trigger
+    /// condition or expectation.
     pub(crate) fn into_action(self) -> Action {
         if self.id.is_none() && self.trigger_condition.is_none() && self.expectation.is_none() {
             return self.action;

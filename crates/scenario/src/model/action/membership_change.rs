@@ -34,7 +34,7 @@ impl MembershipChange {
     /// `remap` returns `None` for a required target. Only the learners of `Set` are optional.
     #[must_use]
     pub fn map_targets(&self, remap: impl Fn(Target) -> Option<Target>) -> Option<Self> {
-        let remap_mask = |node_mask: u64| match remap(Target::Nodes(node_mask)) {
+        let remap_node_mask = |node_mask: u64| match remap(Target::Nodes(node_mask)) {
             Some(Target::Nodes(node_mask)) => node_mask,
             _ => 0,
         };
@@ -46,7 +46,7 @@ impl MembershipChange {
                 Self::Replace(remap(removed_target)?, remap(added_target)?)
             }
             Self::Set(voters, learners) => {
-                Self::Set(Some(remap_mask(voters)).filter(|mask| *mask != 0)?, remap_mask(learners))
+                Self::Set(Some(remap_node_mask(voters)).filter(|mask| *mask != 0)?, remap_node_mask(learners))
             }
         })
     }
@@ -55,13 +55,13 @@ impl MembershipChange {
     /// that are given by role, such as the leader, are ignored.
     #[must_use]
     pub fn apply_to(&self, current_members: Membership) -> Membership {
-        let mask_of = |target: Target| if let Target::Nodes(nodes) = target { nodes } else { 0 };
+        let node_mask_of = |target: Target| if let Target::Nodes(nodes) = target { nodes } else { 0 };
         let (removed_nodes, voters, learners) = match *self {
-            Self::Add(target) => (0, mask_of(target), 0),
-            Self::Learn(target) => (0, 0, mask_of(target)),
-            Self::Remove(target) => (mask_of(target), 0, 0),
+            Self::Add(target) => (0, node_mask_of(target), 0),
+            Self::Learn(target) => (0, 0, node_mask_of(target)),
+            Self::Remove(target) => (node_mask_of(target), 0, 0),
             Self::Replace(removed_target, added_target) => {
-                (mask_of(removed_target), mask_of(added_target), 0)
+                (node_mask_of(removed_target), node_mask_of(added_target), 0)
             }
             Self::Set(voters, learners) => (u64::MAX, voters, learners),
         };

@@ -13,7 +13,7 @@ pub use late_message::{Endpoint, LateMessagePlan};
 pub use membership_change::MembershipChange;
 pub use traffic::{MessageSelector, Nth, TrafficAction};
 
-use crate::model::action::traffic::describe_interference;
+use crate::model::action::traffic::describe_message_fault;
 use crate::text::{format_duration, format_rate, node_names};
 use whitewater_check::observe::{Kind, MessageInfo};
 use whitewater_check::operation::Operation;
@@ -73,7 +73,7 @@ pub enum Action {
     Intercept(MessageFilter, Interference),
     /// Releases all held messages, and stops every `hold` action from holding new ones.
     Release,
-    /// A client sends this many writes to each of these nodes, all at once.
+    /// A client sends the given number of writes to each target node, all at once.
     Request(Target, u32),
     /// The scripted client with the given ID sends one request to the target nodes. A scripted client
     /// sends requests only when such an action tells it to.
@@ -82,7 +82,8 @@ pub enum Action {
     Nothing,
     /// Sends an admin request to these nodes.
     Administer(Target, AdminRequest),
-    /// A network action whose targets are resolved by role or at random when it runs.
+    /// A network action whose nodes or messages are chosen when it runs, by role (such as the current
+    /// leader) or at random.
     Traffic(TrafficAction),
 }
 
@@ -152,13 +153,13 @@ pub enum Interference {
 /// Selects which messages to intercept, among those sent while the interception is active.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct MessageFilter {
-    /// Only messages of this kind.
+    /// Matches only messages of this type, such as AppendEntries. `None` matches every type.
     pub kind: Option<Kind>,
     /// Only messages from the nodes in this bitmask.
     pub from: u64,
     /// Only messages to the nodes in this bitmask.
     pub to: u64,
-    /// Only messages of this term.
+    /// Matches only messages of this Raft term. `None` matches every term.
     pub term: Option<Term>,
     /// Select only the nth matching message sent after the action ran, counted from 1. `None` selects
     /// every matching message.
@@ -200,7 +201,7 @@ pub enum Target {
     Follower,
     /// A random live candidate.
     Candidate,
-    /// A random minority, as large as the number of failures that the cluster tolerates.
+    /// A random minority of the nodes: the largest number that can fail while a quorum remains.
     Minority,
     /// A random majority.
     Majority,
@@ -269,11 +270,11 @@ declare_fault_kinds! {
     OneWay = "one_way",
     /// The cluster is split into groups.
     Partition = "partition",
-    /// Two halves of the cluster are connected only through one node.
+    /// Two halves of the cluster cannot reach each other, but both can reach one shared node.
     Bridge = "bridge",
     /// The network is partitioned so that each node reaches a different majority.
     Ring = "ring",
-    /// Messages are held in flight.
+    /// Messages to or from a node are held in flight, and delivered when the fault ends.
     Clog = "clog",
     /// The messages of several nodes are held back, node by node, and released in a different order.
     Swizzle = "swizzle",
@@ -309,7 +310,7 @@ struct ActionProperties<'a> {
 }
 
 /// The properties of a fault that stays active until it is undone.
-fn lasting_fault(fault_kind: Family, target: Option<&mut Target>) -> ActionProperties<'_> {
+fn undoable_fault(fault_kind: Family, target: Option<&mut Target>) -> ActionProperties<'_> {
     ActionProperties { fault_kind: Some(fault_kind), can_be_undone: true, target }
 }
 
@@ -319,7 +320,7 @@ fn instant_fault(fault_kind: Family, target: Option<&mut Target>) -> ActionPrope
 }
 
 /// The properties of an instantaneous action that is not a fault, such as a repair or a request.
-fn non_fault(target: Option<&mut Target>) -> ActionProperties<'_> {
+fn non_fault_action(target: Option<&mut Target>) -> ActionProperties<'_> {
     ActionProperties { fault_kind: None, can_be_undone: false, target }
 }
 
@@ -332,46 +333,48 @@ impl Action {
             Self::Administer(_, AdminRequest::Annotated(annotated_action)) => {
                 annotated_action.action.properties()
             }
-            Self::Crash(target) => lasting_fault(Family::Crash, Some(target)),
-            Self::CrashAfterEffects(target, _) => lasting_fault(Family::CrashMidStep, Some(target)),
-            Self::Pause(target) => lasting_fault(Family::Pause, Some(target)),
-            Self::Isolate(target, Direction::Both) => lasting_fault(Family::Isolate, Some(target)),
+            Self::Crash(target) => undoable_fault(Family::Crash, Some(target)),
+            Self::CrashAfterEffects(target, _) => undoable_fault(Family::CrashMidStep, Some(target)),
+            Self::Pause(target) => undoable_fault(Family::Pause, Some(target)),
+            Self::Isolate(target, Direction::Both) => undoable_fault(Family::Isolate, Some(target)),
             Self::Isolate(target, Direction::In | Direction::Out) => {
-                lasting_fault(Family::OneWay, Some(target))
+                undoable_fault(Family::OneWay, Some(target))
             }
             Self::Partition(_) | Self::Traffic(TrafficAction::Halve) => {
-                lasting_fault(Family::Partition, None)
+                undoable_fault(Family::Partition, None)
             }
-            Self::Bridge(target) => lasting_fault(Family::Bridge, Some(target)),
-            Self::Ring => lasting_fault(Family::Ring, None),
-            Self::Clog(target, _) => lasting_fault(Family::Clog, Some(target)),
-            Self::Swizzle(target) => lasting_fault(Family::Swizzle, Some(target)),
-            Self::Flap(target, _) => lasting_fault(Family::Flap, Some(target)),
-            Self::StallDisk(target) => lasting_fault(Family::StallDisk, Some(target)),
-            Self::FailDisk(target) => lasting_fault(Family::FailDisk, Some(target)),
-            Self::FillDisk(target) => lasting_fault(Family::FillDisk, Some(target)),
+            Self::Bridge(target) => undoable_fault(Family::Bridge, Some(target)),
+            Self::Ring => undoable_fault(Family::Ring, None),
+            Self::Clog(target, _) => undoable_fault(Family::Clog, Some(target)),
+            Self::Swizzle(target) => undoable_fault(Family::Swizzle, Some(target)),
+            Self::Flap(target, _) => undoable_fault(Family::Flap, Some(target)),
+            Self::StallDisk(target) => undoable_fault(Family::StallDisk, Some(target)),
+            Self::FailDisk(target) => undoable_fault(Family::FailDisk, Some(target)),
+            Self::FillDisk(target) => undoable_fault(Family::FillDisk, Some(target)),
             Self::Damage(target) => instant_fault(Family::Damage, Some(target)),
             Self::Wipe(target) => instant_fault(Family::Wipe, Some(target)),
-            Self::Drift(target, _) => lasting_fault(Family::Drift, Some(target)),
+            Self::Drift(target, _) => undoable_fault(Family::Drift, Some(target)),
             Self::Jump(target, _) => instant_fault(Family::Jump, Some(target)),
             Self::Timeout(target) => instant_fault(Family::Timeout, Some(target)),
             Self::Intercept(..)
             | Self::Traffic(TrafficAction::Intercept(..) | TrafficAction::Straggle(_)) => {
-                lasting_fault(Family::Intercept, None)
+                undoable_fault(Family::Intercept, None)
             }
-            Self::Traffic(TrafficAction::CutQuorum(target)) => lasting_fault(Family::Partition, Some(target)),
+            Self::Traffic(TrafficAction::CutQuorum(target)) => {
+                undoable_fault(Family::Partition, Some(target))
+            }
             Self::Traffic(TrafficAction::Quiet) => {
-                ActionProperties { can_be_undone: true, ..non_fault(None) }
+                ActionProperties { can_be_undone: true, ..non_fault_action(None) }
             }
             Self::Restart(target)
             | Self::Resume(target)
             | Self::Request(target, _)
             | Self::Ask(target, ..)
-            | Self::Administer(target, _) => non_fault(Some(target)),
+            | Self::Administer(target, _) => non_fault_action(Some(target)),
             Self::Traffic(TrafficAction::DeliverCopy(_)) => instant_fault(Family::Intercept, None),
-            Self::Traffic(TrafficAction::Heartbeat(target)) => non_fault(Some(target)),
+            Self::Traffic(TrafficAction::Heartbeat(target)) => non_fault_action(Some(target)),
             Self::Heal | Self::Release | Self::Nothing | Self::Traffic(TrafficAction::Deliver(_)) => {
-                non_fault(None)
+                non_fault_action(None)
             }
         }
     }
@@ -467,7 +470,7 @@ impl Action {
             }
             Self::Timeout(target) => format!("trigger an election timeout on {}", name(target)),
             Self::Intercept(filter, interference) => {
-                describe_interference(&MessageSelector::from(*filter), *interference)
+                describe_message_fault(&MessageSelector::from(*filter), *interference)
             }
             Self::Release => "release held messages".to_owned(),
             Self::Request(target, 1) => format!("send a write to {}", name(target)),

@@ -34,13 +34,13 @@ pub enum TrafficAction {
 #[non_exhaustive]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct MessageSelector {
-    /// Only messages of this kind.
+    /// Matches only messages of this type, such as AppendEntries. `None` matches every type.
     pub kind: Option<Kind>,
     /// Only messages from these nodes.
     pub from: Target,
     /// Only messages to these nodes.
     pub to: Target,
-    /// Only messages of this term.
+    /// Matches only messages of this Raft term. `None` matches every term.
     pub term: Option<Term>,
     /// Which of the matching messages to select, by position.
     pub nth: Nth,
@@ -168,7 +168,7 @@ impl TrafficAction {
                 )
             }
             Self::Quiet => "suspend random faults".to_owned(),
-            Self::Intercept(selector, interference) => describe_interference(selector, *interference),
+            Self::Intercept(selector, interference) => describe_message_fault(selector, *interference),
             Self::Deliver(selector) => format!("deliver {} now", selector.describe()),
             Self::DeliverCopy(selector) => format!("deliver a copy of {} now", selector.describe()),
             Self::Heartbeat(target) => {
@@ -179,7 +179,7 @@ impl TrafficAction {
 }
 
 /// Describes dropping, holding, delaying or duplicating the selected messages.
-pub(crate) fn describe_interference(selector: &MessageSelector, interference: Interference) -> String {
+pub(crate) fn describe_message_fault(selector: &MessageSelector, interference: Interference) -> String {
     let selector_text = selector.describe();
     match interference {
         Interference::Drop => format!("drop {selector_text}"),
@@ -198,7 +198,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn message_selector_with_role_or_open_ended_position_has_no_equivalent_filter() {
+    fn selector_that_uses_a_role_or_from_nth_cannot_become_a_filter() {
         let filter = MessageFilter { kind: None, from: 0b1, to: u64::MAX, term: Some(2), nth: Some(3) };
         let selector = MessageSelector::from(filter);
         assert_eq!(selector.to_filter(), Some(filter));

@@ -126,14 +126,14 @@ pub(crate) struct Disk {
     /// durable.
     written_snapshot_index: Index,
     written_last_index: Index,
-    busy_until: Nanos,
+    last_sync_ends_at: Nanos,
     random_draw_count: u64,
     pub condition: DiskCondition,
     /// Whether the disk is stalled, so that no sync finishes.
     pub is_stalled: bool,
-    /// How many syncs would have finished during the stall.
+    /// How many fsyncs would have finished by now if the disk were not stalled.
     pub stalled_sync_count: u32,
-    /// Whether synced records are damaged.
+    /// Whether a corruption fault has damaged the disk's durable data.
     pub is_corrupted: bool,
     /// Whether the disk was ever damaged or wiped.
     pub ever_lost_data: bool,
@@ -193,7 +193,7 @@ impl Disk {
 
     /// Initializes an empty disk with a current term and one no-op entry for each term in `entry_terms`.
     /// Returns the entries.
-    pub(crate) fn preload(&mut self, term: Term, entry_terms: &[Term]) -> &[Entry] {
+    pub(crate) fn set_initial_state(&mut self, term: Term, entry_terms: &[Term]) -> &[Entry] {
         self.hard_state = HardState { term, vote: None };
         self.log.extend(entry_terms.iter().map(|&term| Entry { term, command: None }));
         self.written_last_index = self.last_index();
@@ -207,7 +207,7 @@ impl Disk {
 
     /// Returns the most recently written hard state if it differs from the previous hard state. The
     /// last record written must contain a hard state.
-    pub(crate) fn changed_hard_state(&self) -> Option<HardState> {
+    pub(crate) fn hard_state_if_changed(&self) -> Option<HardState> {
         let written_hard_states = self.unsynced_records.iter().filter_map(|record| record.hard_state);
         let (previous, last) =
             written_hard_states.fold((self.hard_state, self.hard_state), |(_, last), next| (last, next));
@@ -250,7 +250,7 @@ impl Disk {
         &self.metadata
     }
 
-    /// Stages metadata changes, to be written as part of the next disk record.
+    /// Buffers metadata changes, to be written as part of the next disk record.
     pub(crate) fn stage_metadata(&mut self, update: MetadataUpdate) {
         self.staged_metadata.get_or_insert_default().merge(update);
     }
@@ -318,7 +318,7 @@ impl Disk {
         // Validate against the log including unsynced entries, because a write may extend entries that are
         // not durable yet.
         if !(min_index..=max_index).contains(&first_index) {
-            reject_log_write(first_index, min_index, max_index);
+            fail_invalid_log_write(first_index, min_index, max_index);
         }
         self.written_last_index = first_index - 1 + entry_count as Index;
         (first_index, entry_count)
@@ -340,13 +340,13 @@ impl Disk {
         self.random_draw_count += 1;
         let latency = latency.sample((rng_key.draw(self.random_draw_count) >> 32) as u32);
         // A disk runs fsyncs sequentially, so the new fsync starts when the previous fsync ends.
-        self.busy_until = self.busy_until.max(now).saturating_add(latency);
-        self.busy_until
+        self.last_sync_ends_at = self.last_sync_ends_at.max(now).saturating_add(latency);
+        self.last_sync_ends_at
     }
 
     /// The time until all pending fsyncs have finished.
     pub(crate) fn remaining_sync_time(&self, now: Nanos) -> Nanos {
-        self.busy_until.saturating_sub(now)
+        self.last_sync_ends_at.saturating_sub(now)
     }
 
     /// Finishes the oldest pending fsync. The caller must then call `persist_next_record` once for each
@@ -414,7 +414,7 @@ impl Disk {
     /// would leave a gap in the log is lost too. Returns the number of surviving records; the caller
     /// must call `persist_next_record` that many times.
     #[cold]
-    pub(crate) fn lose_random_records(&mut self, rng_key: Key) -> usize {
+    pub(crate) fn drop_random_unsynced(&mut self, rng_key: Key) -> usize {
         self.random_draw_count += 1;
         let crash_rng_key = rng_key.subkey(self.random_draw_count);
         let (mut snapshot_index, mut log_last_index) = (self.snapshot.last_index, self.last_index());
@@ -467,11 +467,16 @@ impl Disk {
         self.torn_write = (crash_rng_key.draw(0) & 1 == 1).then(|| {
             let entry_count = record.suffix.map_or(0, |(_, entry_count)| entry_count);
             // At least one entry is incomplete, or the record would not be torn.
-            let intact_count =
+            let complete_entry_count =
                 uniform_between(crash_rng_key.draw(1), 0, (entry_count as u64).saturating_sub(1)) as usize;
-            let readable_entries =
-                self.unsynced_entries.iter().copied().take(entry_count).enumerate().take(intact_count + 1);
-            let truncate_if_partial = |(i, entry): (usize, Entry)| match i < intact_count {
+            let readable_entries = self
+                .unsynced_entries
+                .iter()
+                .copied()
+                .take(entry_count)
+                .enumerate()
+                .take(complete_entry_count + 1);
+            let truncate_if_partial = |(i, entry): (usize, Entry)| match i < complete_entry_count {
                 true => entry,
                 false => Entry { command: None, ..entry },
             };
@@ -494,7 +499,7 @@ impl Disk {
         self.staged_metadata = None;
         self.pending_syncs.clear();
         self.records_in_pending_syncs = 0;
-        (self.busy_until, self.stalled_sync_count) = (0, 0);
+        (self.last_sync_ends_at, self.stalled_sync_count) = (0, 0);
         // After a restart, writes must continue from the durable log, not from the discarded writes.
         (self.written_snapshot_index, self.written_last_index) =
             (self.snapshot.last_index, self.last_index());
@@ -504,7 +509,7 @@ impl Disk {
 /// Fails the step because a log write starts at index `first_index`, which is outside the valid
 /// range `min_index..=max_index`.
 #[cold]
-fn reject_log_write(first_index: Index, min_index: Index, max_index: Index) -> ! {
+fn fail_invalid_log_write(first_index: Index, min_index: Index, max_index: Index) -> ! {
     let problem = match first_index {
         0 => "is invalid",
         _ if first_index < min_index => "overlaps the snapshot",

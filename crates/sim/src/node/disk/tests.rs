@@ -84,7 +84,7 @@ fn write_that_leaves_a_log_gap_panics() {
 #[test]
 fn torn_write_exposes_complete_entries_followed_by_one_partial_entry() {
     let entry_with_command = |client| Entry { term: 4, command: Some(Command::new(client, 1)) };
-    let (mut torn_write_count, mut readable_lengths) = (0, std::collections::BTreeSet::new());
+    let (mut torn_write_count, mut readable_entry_counts) = (0, std::collections::BTreeSet::new());
     for seed in 0..200 {
         let mut disk = Disk::default();
         disk.write(None, Some((1, &[no_op_entry(1)])));
@@ -100,13 +100,13 @@ fn torn_write_exposes_complete_entries_followed_by_one_partial_entry() {
         let (last_entry, complete_entries) = entries.split_last().unwrap();
         assert_eq!(*last_entry, no_op_entry(4));
         assert!(complete_entries.iter().zip(1..).all(|(entry, client)| *entry == entry_with_command(client)));
-        readable_lengths.insert(entries.len());
+        readable_entry_counts.insert(entries.len());
         disk.discard_unsynced();
         assert_eq!(disk.log.as_slice(), [no_op_entry(1)], "it counts as lost");
         assert!(disk.take_torn_write().is_some() && disk.take_torn_write().is_none());
     }
     assert!((70..130).contains(&torn_write_count), "{torn_write_count}");
-    assert_eq!(readable_lengths.into_iter().collect::<Vec<_>>(), [1, 2, 3]);
+    assert_eq!(readable_entry_counts.into_iter().collect::<Vec<_>>(), [1, 2, 3]);
 }
 
 #[test]
@@ -161,7 +161,7 @@ fn losing_unsynced_writes_out_of_order_never_leaves_a_log_gap() {
             disk.persist_next_record();
             disk.write(None, Some((first_index, &[no_op_entry(2), no_op_entry(2)])));
             disk.write(None, Some((first_index + 1, &[no_op_entry(3)])));
-            let survivor_count = disk.lose_random_records(Key::new(seed, KeyPurpose::Disk, 0));
+            let survivor_count = disk.drop_random_unsynced(Key::new(seed, KeyPurpose::Disk, 0));
             (0..survivor_count).for_each(|_| _ = disk.persist_next_record());
             logs.push(disk.log.iter().map(|entry| entry.term).collect::<Vec<_>>());
         }
@@ -233,7 +233,7 @@ struct ModelDisk {
     durable_records: Vec<ModelRecord>,
     unsynced_records: Vec<ModelRecord>,
     /// For each pending fsync, the number of records that it covers and no earlier fsync covers.
-    pending_sync_sizes: Vec<usize>,
+    records_per_pending_sync: Vec<usize>,
 }
 
 /// The contents of a disk, with the entries by index.
@@ -317,15 +317,16 @@ impl DiskHarness {
             }
             DiskOp::Sync => {
                 self.disk.sync(0, None, 0, &Distribution::constant(1), disk_rng_key());
-                self.model.pending_sync_sizes.push(
-                    self.model.unsynced_records.len() - self.model.pending_sync_sizes.iter().sum::<usize>(),
+                self.model.records_per_pending_sync.push(
+                    self.model.unsynced_records.len()
+                        - self.model.records_per_pending_sync.iter().sum::<usize>(),
                 );
             }
-            DiskOp::FinishSync if self.model.pending_sync_sizes.is_empty() => {
+            DiskOp::FinishSync if self.model.records_per_pending_sync.is_empty() => {
                 assert_eq!(self.disk.finish_sync(), None)
             }
             DiskOp::FinishSync => {
-                let record_count = self.model.pending_sync_sizes.remove(0);
+                let record_count = self.model.records_per_pending_sync.remove(0);
                 assert_eq!(
                     self.disk.finish_sync().map(|completed_sync| completed_sync.record_count),
                     Some(record_count)
@@ -404,7 +405,7 @@ impl DiskHarness {
         }
         self.disk.discard_unsynced();
         self.model.unsynced_records.clear();
-        self.model.pending_sync_sizes.clear();
+        self.model.records_per_pending_sync.clear();
     }
 
     fn crash_out_of_order(&mut self) {
@@ -424,11 +425,11 @@ impl DiskHarness {
                 self.model.unsynced_records.push(record);
             }
         }
-        let survivor_count = self.disk.lose_random_records(disk_rng_key());
+        let survivor_count = self.disk.drop_random_unsynced(disk_rng_key());
         assert_eq!(survivor_count, self.model.unsynced_records.len());
         (0..survivor_count).for_each(|_| self.persist_next_record());
         self.disk.discard_unsynced();
-        self.model.pending_sync_sizes.clear();
+        self.model.records_per_pending_sync.clear();
     }
 
     fn assert_matches_model(&self) {

@@ -24,14 +24,14 @@ use whitewater_check::types::{Command, Index, NodeId};
 /// The state machines of all nodes.
 #[derive(Debug, Default)]
 pub(crate) struct StateMachines {
-    /// The state machine at the end of the shared sequence, which is the first command applied at each
-    /// index by any node.
+    /// One state machine that all nodes share to save memory. At each index it has applied the command
+    /// that the first node to reach that index applied.
     shared_machine: StateMachine,
     node_states: Vec<NodeState>,
     /// The states saved for snapshots, indexed by handle.
     captured_states: Vec<CapturedState>,
     /// The metadata that the system under test has attached to saved states, by handle.
-    attached_bytes: BTreeMap<StateName, Box<[u8]>>,
+    snapshot_metadata: BTreeMap<StateName, Box<[u8]>>,
     /// The handles from `Effects::capture_ignoring_no_ops`. A snapshot of such a state may have a
     /// `last_index` below the state's applied index, if only no-op entries follow.
     pub handles_ignoring_no_ops: BTreeSet<StateName>,
@@ -39,8 +39,8 @@ pub(crate) struct StateMachines {
 
 #[derive(Debug)]
 enum CapturedState {
-    /// A state on the command sequence that nodes share, so only the applied index and the hash are
-    /// stored.
+    /// A state reached by the same commands as the shared state machine, so only the applied index and
+    /// the hash are stored.
     Shared(StateMachineState),
     /// A full copy of the state of a node that had its own state machine.
     FullCopy(Box<StateMachine>),
@@ -74,7 +74,7 @@ impl StateMachines {
         self.node_states.resize_with(node_count, NodeState::default);
         self.node_states.iter_mut().for_each(NodeState::reset);
         self.captured_states.clear();
-        self.attached_bytes.clear();
+        self.snapshot_metadata.clear();
         self.handles_ignoring_no_ops.clear();
     }
 
@@ -102,14 +102,14 @@ impl StateMachines {
     /// If the handle is unknown, which is a bug in the system under test.
     pub(crate) fn attach_bytes(&mut self, handle: StateName, bytes: &[u8]) {
         if handle.0 as usize >= self.captured_states.len() {
-            reject_unknown_handle(handle);
+            fail_unknown_handle(handle);
         }
-        self.attached_bytes.insert(handle, bytes.into());
+        self.snapshot_metadata.insert(handle, bytes.into());
     }
 
     /// The bytes attached to a captured state.
-    pub(crate) fn attached_bytes(&self, handle: StateName) -> &[u8] {
-        self.attached_bytes.get(&handle).map_or(&[], |bytes| bytes)
+    pub(crate) fn snapshot_metadata(&self, handle: StateName) -> &[u8] {
+        self.snapshot_metadata.get(&handle).map_or(&[], |bytes| bytes)
     }
 
     /// Restores a node's state machine to the state saved under `handle`. Returns that state's applied
@@ -168,7 +168,7 @@ impl StateMachines {
         match usize::try_from(handle.0).ok().and_then(|index| self.captured_states.get(index)) {
             Some(CapturedState::Shared(state)) => *state,
             Some(CapturedState::FullCopy(machine)) => machine.index_and_hash(),
-            None => reject_unknown_handle(handle),
+            None => fail_unknown_handle(handle),
         }
     }
 
@@ -214,14 +214,14 @@ impl StateMachines {
         let (old_applied_index, mut applied_index) = (machine.last_applied, machine.last_applied);
         while applied_index < shared_applied_index {
             let index = applied_index + 1;
-            let Some(shared_entry) = checks.first_applied(index) else { break };
+            let Some(first_applied_entry) = checks.first_applied(index) else { break };
             // Leave a command that differs from the first one applied at this index to the slow path, which
             // reports the mismatch to the checker.
-            if commands.next_if_eq(&(index, shared_entry.command)).is_none() {
+            if commands.next_if_eq(&(index, first_applied_entry.command)).is_none() {
                 break;
             }
-            on_apply(index, shared_entry.command, shared_entry.state_hash);
-            (applied_index, machine.state_hash) = (index, shared_entry.state_hash);
+            on_apply(index, first_applied_entry.command, first_applied_entry.state_hash);
+            (applied_index, machine.state_hash) = (index, first_applied_entry.state_hash);
         }
         machine.last_applied = applied_index;
         (old_applied_index < applied_index).then(|| old_applied_index + 1..=applied_index)
@@ -275,7 +275,7 @@ impl StateMachines {
 
     /// Returns true if `node` has executed `command`, or a later command from the same session.
     pub(crate) fn has_applied(&mut self, node: NodeId, command: Command, checks: &Checks) -> bool {
-        self.materialized_machine(node, checks).has_applied(command)
+        self.full_state_machine(node, checks).has_applied(command)
     }
 
     /// Returns the log index and result of `command` on `node`, if `command` is the last command that
@@ -286,18 +286,18 @@ impl StateMachines {
         command: Command,
         checks: &Checks,
     ) -> Option<AppliedRequest> {
-        self.materialized_machine(node, checks).applied_request(command)
+        self.full_state_machine(node, checks).cached_result_of(command)
     }
 
     /// Evaluates a read on the current state of `node`. Returns the result and the node's last applied
     /// index.
     pub(crate) fn read(&mut self, node: NodeId, operation: Operation, checks: &Checks) -> (Value, Index) {
-        let machine = self.materialized_machine(node, checks);
+        let machine = self.full_state_machine(node, checks);
         (machine.read(operation), machine.last_applied)
     }
 
     /// Returns a state machine that holds the node's full state, building one if necessary.
-    fn materialized_machine(&mut self, node: NodeId, checks: &Checks) -> &StateMachine {
+    fn full_state_machine(&mut self, node: NodeId, checks: &Checks) -> &StateMachine {
         let node_state = &self.node_states[node.slot()];
         // The shared state machine holds only the latest state, so a node that lags behind needs its own
         // copy.
@@ -348,7 +348,7 @@ fn pair_with_operation(command: Option<Command>, checks: &Checks) -> Option<(Com
 }
 
 /// Fails the step: the system used a state handle that the simulator never issued.
-fn reject_unknown_handle(handle: StateName) -> ! {
+fn fail_unknown_handle(handle: StateName) -> ! {
     raise_contract_violation(format_args!(
         "unknown snapshot state {}; use a `StateName` returned by `capture`",
         handle.0

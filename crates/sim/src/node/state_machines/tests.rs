@@ -166,7 +166,7 @@ impl StateMachineHarness {
         );
         assert_eq!(
             self.state_machines.applied_request(node, command, &self.checks),
-            model.applied_request(command)
+            model.cached_result_of(command)
         );
     }
 

@@ -26,24 +26,24 @@ pub struct Partition {
     pub nodes: u64,
     pub(super) continues_previous_record: bool,
     packed_groups: u32,
-    last_node: NodeId,
+    highest_node_id: NodeId,
 }
 
 impl Partition {
     /// Encodes a partition into the given disjoint groups of nodes. Returns one `RecordDetail` for each trace
     /// record needed.
     pub(crate) fn encode(groups: &[u64], cluster_size: u8) -> Vec<RecordDetail> {
-        let last_node = NodeId(cluster_size - 1);
+        let highest_node_id = NodeId(cluster_size - 1);
         let make_detail = |nodes: u64, term_field: u32| RecordDetail {
             cause_step: 0,
-            peer: last_node,
+            peer: highest_node_id,
             term: term_field.into(),
             a: nodes & 0xffff_ffff,
             b: nodes >> 32,
         };
-        let listed_nodes = groups.iter().fold(0, |node_mask, group| node_mask | group);
-        if let Some(packed_groups) = pack_groups(groups, listed_nodes) {
-            return vec![make_detail(listed_nodes, packed_groups)];
+        let grouped_nodes = groups.iter().fold(0, |node_mask, group| node_mask | group);
+        if let Some(packed_groups) = pack_groups(groups, grouped_nodes) {
+            return vec![make_detail(grouped_nodes, packed_groups)];
         }
         // The grouping does not fit into one record, so write one record per group.
         let continuation_flags = std::iter::once(0).chain(std::iter::repeat(CONTINUATION_FLAG));
@@ -60,7 +60,7 @@ impl Partition {
             nodes: u64::from(record.b) << 32 | u64::from(record.a),
             continues_previous_record: record.term & CONTINUATION_FLAG != 0,
             packed_groups: record.term & !CONTINUATION_FLAG,
-            last_node: record.peer,
+            highest_node_id: record.peer,
         }
     }
 
@@ -89,7 +89,7 @@ impl Partition {
     /// The links that this partition cuts, as (sender, receiver) pairs.
     pub fn cut_links(self) -> impl Iterator<Item = (NodeId, NodeId)> {
         let (groups, cluster_mask, cluster_size) =
-            (self.groups(), self.all_nodes_mask(), self.last_node.slot() + 1);
+            (self.groups(), self.all_nodes_mask(), self.highest_node_id.slot() + 1);
         nodes_in_mask(cluster_mask).flat_map(move |from| {
             let reachable_nodes = match self.shape {
                 PartitionShape::Isolated => isolation_reachability(self.nodes, Direction::Both)(from),
@@ -107,16 +107,16 @@ impl Partition {
     }
 
     fn all_nodes_mask(&self) -> u64 {
-        self.last_node.bit() | (self.last_node.bit() - 1)
+        self.highest_node_id.bit() | (self.highest_node_id.bit() - 1)
     }
 }
 
 /// Encodes the group of each listed node as one mixed-radix number. Returns `None` unless the
 /// number is below [`CONTINUATION_FLAG`].
-fn pack_groups(groups: &[u64], listed_nodes: u64) -> Option<u32> {
+fn pack_groups(groups: &[u64], grouped_nodes: u64) -> Option<u32> {
     let mut seen_groups: Vec<u64> = Vec::new();
     let (mut packed_groups, mut digit_weight) = (0_u32, 1_u32);
-    for node in nodes_in_mask(listed_nodes) {
+    for node in nodes_in_mask(grouped_nodes) {
         let contains_node = |group: &u64| group & node.bit() != 0;
         let group_count = seen_groups.len();
         let digit = seen_groups.iter().position(contains_node).unwrap_or(group_count);

@@ -1,7 +1,7 @@
 //! Persistent node state outside the Raft log: an opaque metadata blob, named key-value pairs, and
 //! compacted entries that a node retains for slow followers.
 
-use super::{EffectTiming, Effects};
+use super::{EffectHandling, Effects};
 use crate::node::disk::metadata::{Metadata, MetadataUpdate};
 use crate::node::process::DeferredEffect;
 use crate::replica::Replica;
@@ -66,10 +66,10 @@ impl<'w, R: Replica> Effects<'w, R> {
     }
 
     fn stage_metadata_update(&mut self, update: MetadataUpdate) {
-        match self.effect_timing() {
-            EffectTiming::Now => self.environment.stage_metadata(self.node, update),
-            EffectTiming::Later => self.defer(DeferredEffect::StageMetadata(Box::new(update))),
-            EffectTiming::Never => {}
+        match self.effect_handling() {
+            EffectHandling::Execute => self.environment.stage_metadata(self.node, update),
+            EffectHandling::Defer => self.defer_effect(DeferredEffect::StageMetadata(Box::new(update))),
+            EffectHandling::Discard => {}
         }
     }
 }

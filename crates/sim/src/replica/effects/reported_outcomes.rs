@@ -1,7 +1,7 @@
-//! Effects with which a node reports to the checkers: the outcomes of leadership transfers and
-//! membership changes, and the snapshot chunks that the node has stored.
+//! Effects that a node uses to tell the checkers the outcome of a leadership transfer or membership
+//! change, and which snapshot chunks it has stored.
 
-use super::{EffectTiming, Effects};
+use super::{EffectHandling, Effects};
 use crate::contract_types::{Transferred, raise_contract_violation};
 use crate::node::process::DeferredEffect;
 use crate::replica::Replica;
@@ -56,12 +56,14 @@ impl<'w, R: Replica> Effects<'w, R> {
         outcome: Transferred,
         reported_result: ReportedTransferOutcome,
     ) {
-        match self.effect_timing() {
-            EffectTiming::Now => {
+        match self.effect_handling() {
+            EffectHandling::Execute => {
                 self.environment.record_transfer_result(self.node, to, outcome, reported_result)
             }
-            EffectTiming::Later => self.defer(DeferredEffect::ReportTransfer(to, outcome, reported_result)),
-            EffectTiming::Never => {}
+            EffectHandling::Defer => {
+                self.defer_effect(DeferredEffect::ReportTransfer(to, outcome, reported_result))
+            }
+            EffectHandling::Discard => {}
         }
     }
 
@@ -77,10 +79,12 @@ impl<'w, R: Replica> Effects<'w, R> {
     }
 
     fn report_membership_change_result(&mut self, committed_members: Option<Membership>) {
-        match self.effect_timing() {
-            EffectTiming::Now => self.environment.record_membership_result(self.node, committed_members),
-            EffectTiming::Later => self.defer(DeferredEffect::ReportMembership(committed_members)),
-            EffectTiming::Never => {}
+        match self.effect_handling() {
+            EffectHandling::Execute => {
+                self.environment.record_membership_result(self.node, committed_members)
+            }
+            EffectHandling::Defer => self.defer_effect(DeferredEffect::ReportMembership(committed_members)),
+            EffectHandling::Discard => {}
         }
     }
 }

@@ -33,27 +33,26 @@ pub(crate) enum FollowUp {
     Restart(u64),
     /// Resume the paused nodes in the bitmask.
     Resume(u64),
-    /// Restore the network links that the cut with this ID blocks.
-    RemoveLinkCut(u32),
+    /// End the network partition with this ID.
+    HealPartition(u32),
     /// End the message interception rule with this ID, and release the messages that the rule holds.
     EndInterception(u32),
-    /// End a clog (a fault that holds back a node's messages), given its nodes and ID, and release the
-    /// held messages.
-    Unclog(u64, u32),
+    /// End a link stall, given its nodes and fault ID, and release the messages that it held back.
+    EndLinkStall(u64, u32),
     /// End the disk stall on the nodes in the bitmask, so that their pending syncs complete.
     UnstallDisks(u64),
     /// Repair the disks of the nodes in the bitmask, and restart each of those nodes that has stopped.
     RepairDisks(u64),
     /// Restore the original clock rate of the nodes in the bitmask.
-    ResetClock(u64),
+    ResetClockRate(u64),
     /// Start to hold back the node's messages for the given duration.
-    Clog(NodeId, Nanos),
+    StallLinks(NodeId, Nanos),
     /// Continue a flapping partition. The fields are the nodes to isolate, the length of each isolated
     /// and each connected period, and the time at which flapping ends.
-    Flap(u64, Nanos, Nanos),
+    ContinueFlapping(u64, Nanos, Nanos),
     /// Retry the membership change with this ID, unless the change has committed.
     RetryMembershipChange(u32),
-    /// Deliver the message stored in this slot of the message pool, even if its link is clogged.
+    /// Deliver the message stored in this slot of the message pool, even if its link is stalled.
     DeliverMessage(u32),
     Nothing,
 }
@@ -64,23 +63,23 @@ impl FollowUp {
         match self {
             Self::Restart(nodes) => (1, nodes),
             Self::Resume(nodes) => (2, nodes),
-            Self::RemoveLinkCut(id) => (3, u64::from(id)),
+            Self::HealPartition(id) => (3, u64::from(id)),
             Self::Nothing => (4, 0),
             Self::EndInterception(id) => (5, u64::from(id)),
-            Self::Unclog(nodes, _) => (6, nodes),
+            Self::EndLinkStall(nodes, _) => (6, nodes),
             Self::UnstallDisks(nodes) => (7, nodes),
             Self::RepairDisks(nodes) => (8, nodes),
-            Self::ResetClock(nodes) => (9, nodes),
-            Self::Clog(node, duration) => (10, duration << 6 | u64::from(node.0)),
-            Self::Flap(nodes, ..) => (11, nodes),
+            Self::ResetClockRate(nodes) => (9, nodes),
+            Self::StallLinks(node, duration) => (10, duration << 6 | u64::from(node.0)),
+            Self::ContinueFlapping(nodes, ..) => (11, nodes),
             Self::RetryMembershipChange(change_id) => (12, u64::from(change_id)),
             Self::DeliverMessage(message_slot) => (13, u64::from(message_slot)),
         }
     }
 }
 
-/// The faults that stay active during the recovery phase. Nodes are given as bitmasks, and link
-/// cuts and message interception rules by ID.
+/// The faults that stay active during the recovery phase. Nodes are given as bitmasks, and
+/// partitions and message faults by ID.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PermanentFaults {
     pub crashed_nodes: u64,
@@ -88,12 +87,12 @@ pub(crate) struct PermanentFaults {
     pub stalled_disks: u64,
     pub broken_disks: u64,
     pub drifting_clocks: u64,
-    pub cut_ids: Vec<u32>,
+    pub partition_ids: Vec<u32>,
     pub interception_ids: Vec<u32>,
 }
 
 impl PermanentFaults {
-    /// Builds the set of permanent faults from the follow-ups that would otherwise have ended them.
+    /// Builds the set of permanent faults from the undo operations that would otherwise have ended them.
     pub(crate) fn from_follow_ups(follow_ups: &[FollowUp]) -> Self {
         let mut faults = Self::default();
         for follow_up in follow_ups {
@@ -102,11 +101,13 @@ impl PermanentFaults {
                 FollowUp::Resume(nodes) => faults.paused_nodes |= nodes,
                 FollowUp::UnstallDisks(nodes) => faults.stalled_disks |= nodes,
                 FollowUp::RepairDisks(nodes) => faults.broken_disks |= nodes,
-                FollowUp::ResetClock(nodes) => faults.drifting_clocks |= nodes,
-                FollowUp::RemoveLinkCut(id) => faults.cut_ids.push(id),
-                FollowUp::EndInterception(id) | FollowUp::Unclog(_, id) => faults.interception_ids.push(id),
-                FollowUp::Clog(..)
-                | FollowUp::Flap(..)
+                FollowUp::ResetClockRate(nodes) => faults.drifting_clocks |= nodes,
+                FollowUp::HealPartition(id) => faults.partition_ids.push(id),
+                FollowUp::EndInterception(id) | FollowUp::EndLinkStall(_, id) => {
+                    faults.interception_ids.push(id)
+                }
+                FollowUp::StallLinks(..)
+                | FollowUp::ContinueFlapping(..)
                 | FollowUp::RetryMembershipChange(_)
                 | FollowUp::DeliverMessage(_)
                 | FollowUp::Nothing => {}
@@ -117,8 +118,8 @@ impl PermanentFaults {
 }
 
 impl<S: System> World<S> {
-    /// Executes `action` and schedules its end after `duration`. Returns the action's follow-up. If no
-    /// node matches the action's target, does nothing and returns `None`.
+    /// Executes `action` and schedules its end after `duration`. Returns the operation that ends or
+    /// continues the action. Does nothing and returns `None` if no node matches the action's target.
     pub(crate) fn perform_action(
         &mut self,
         action: &Action,
@@ -145,41 +146,43 @@ impl<S: System> World<S> {
         Some(follow_up)
     }
 
-    /// Schedules a follow-up after `delay`.
+    /// Schedules `follow_up`, which ends or continues an earlier action, to run after `delay`.
     pub(crate) fn schedule_follow_up(&mut self, delay: Nanos, follow_up: FollowUp) {
         let follow_up_index = self.nemesis.follow_ups.len() as u32;
         self.nemesis.follow_ups.push(follow_up);
         self.environment.schedule(delay, ScheduledEvent::ActionFollowUp(follow_up_index));
     }
 
-    /// Executes a follow-up that is due.
+    /// Runs a scheduled operation that ends or continues an earlier action.
     pub(crate) fn run_follow_up(&mut self, follow_up_index: u32) {
         match self.nemesis.follow_ups[follow_up_index as usize] {
             FollowUp::Restart(nodes) => self.restart(nodes),
             FollowUp::Resume(nodes) => self.resume(nodes),
-            FollowUp::RemoveLinkCut(id) => self.remove_cut(id),
+            FollowUp::HealPartition(id) => self.heal_partition(id),
             FollowUp::EndInterception(id) => {
                 self.release_held_messages(|interceptor| interceptor.end_interception(id))
             }
-            FollowUp::Unclog(nodes, id) => {
+            FollowUp::EndLinkStall(nodes, id) => {
                 self.for_each_node(nodes, |world, node| {
-                    world.environment.record(node, RecordKind::Unclogged, RecordDetail::default());
+                    world.environment.trace_node_event(node, RecordKind::Unclogged, RecordDetail::default());
                 });
                 self.release_held_messages(|interceptor| interceptor.end_interception(id));
             }
             FollowUp::UnstallDisks(nodes) => self.for_each_node(nodes, Self::unstall_disk),
             FollowUp::RepairDisks(nodes) => self.repair_disks(nodes),
-            FollowUp::ResetClock(nodes) => {
+            FollowUp::ResetClockRate(nodes) => {
                 self.for_each_node(nodes, |world, node| world.set_clock_rate(node, None))
             }
-            FollowUp::Clog(node, duration) => self.clog_node_for(node, duration),
-            FollowUp::Flap(nodes, period, end_time) => self.isolate_periodically(nodes, period, end_time),
+            FollowUp::StallLinks(node, duration) => self.stall_node_links(node, duration),
+            FollowUp::ContinueFlapping(nodes, period, end_time) => {
+                self.isolate_periodically(nodes, period, end_time)
+            }
             FollowUp::RetryMembershipChange(change_id) => self.retry_membership_change(change_id),
-            FollowUp::DeliverMessage(message_slot) => self.deliver_now(message_slot),
+            FollowUp::DeliverMessage(message_slot) => self.deliver_ignoring_clog(message_slot),
             FollowUp::Nothing => {}
         }
         // A follow-up can change any cluster state, so re-evaluate all watched conditions.
-        self.environment.changed_predicate_inputs = StateDependencies::ALL;
+        self.environment.changed_condition_inputs = StateDependencies::ALL;
         self.after_event();
     }
 
@@ -249,7 +252,7 @@ impl<S: System> World<S> {
                 self.environment.network.heal(&[]);
                 self.environment.trace_cluster_event(RecordKind::Healed, 0, 0);
             }
-            Action::Clog(_, direction) => follow_up = self.clog_links(nodes, *direction),
+            Action::Clog(_, direction) => follow_up = self.stall_links(nodes, *direction),
             Action::Swizzle(_) => self.clog_random_subset(nodes, duration.unwrap_or(0), key),
             Action::Flap(_, period) => {
                 let end_time = self.environment.now.saturating_add(duration.unwrap_or(0));
@@ -268,9 +271,10 @@ impl<S: System> World<S> {
             Action::Drift(_, rate) => {
                 // Remember the nodes, so that the recovery phase can restore their clock rates.
                 self.nemesis.drifting_clocks |= nodes;
-                follow_up = self.inject_on_each_node(nodes, FollowUp::ResetClock(nodes), |world, node| {
-                    world.set_clock_rate(node, Some(*rate));
-                });
+                follow_up =
+                    self.inject_on_each_node(nodes, FollowUp::ResetClockRate(nodes), |world, node| {
+                        world.set_clock_rate(node, Some(*rate));
+                    });
             }
             Action::Jump(_, offset) => {
                 self.for_each_node(nodes, |world, node| world.jump_clock_forward(node, *offset))
@@ -320,7 +324,7 @@ impl<S: System> World<S> {
             return;
         }
         self.environment.trace_cluster_event(RecordKind::Released, released_messages.len() as u64, 0);
-        self.environment.schedule_released(released_messages);
+        self.environment.schedule_released_messages(released_messages);
     }
 
     fn isolate(&mut self, nodes: u64, direction: Direction) -> Option<FollowUp> {
@@ -342,7 +346,7 @@ impl<S: System> World<S> {
         reachable_from: impl Fn(NodeId) -> u64,
     ) -> Option<FollowUp> {
         let id = self.nemesis.next_fault_id();
-        if !self.environment.network.add_cut(id, reachable_from) {
+        if !self.environment.network.add_partition(id, reachable_from) {
             return None;
         }
         if self.environment.trace.is_enabled() {
@@ -351,77 +355,77 @@ impl<S: System> World<S> {
                 self.environment.trace.record(at, RecordKind::Partitioned(partition_shape), detail);
             }
         }
-        Some(FollowUp::RemoveLinkCut(id))
+        Some(FollowUp::HealPartition(id))
     }
 
-    fn remove_cut(&mut self, id: u32) {
+    fn heal_partition(&mut self, id: u32) {
         let network = &mut self.environment.network;
-        // The trace identifies a cut by its position among the active cuts, so look up the position
-        // before removing the cut.
-        let cut_position = network.cut_ids().take_while(|cut_id| *cut_id != id).count();
-        if network.remove_cut(id) {
-            let remaining_cuts = network.cut_ids().len();
+        // The trace identifies a partition by its position among the active ones, so look up the position
+        // before ending the partition.
+        let partition_position = network.partition_ids().take_while(|cut_id| *cut_id != id).count();
+        if network.remove_partition(id) {
+            let remaining_partitions = network.partition_ids().len();
             self.environment.trace_cluster_event(
                 RecordKind::Healed,
-                remaining_cuts as u64,
-                cut_position as u64 + 1,
+                remaining_partitions as u64,
+                partition_position as u64 + 1,
             );
         }
     }
 
-    /// Removes all link cuts except the permanent ones, when the recovery phase begins. Returns the
-    /// number of cuts that remain.
-    pub(crate) fn remove_cuts_except(&mut self, permanent_cut_ids: &[u32]) -> usize {
-        // The trace record for the start of recovery does not list the removed cuts. If some cuts remain,
-        // remove the others one by one, so that each gets its own record.
-        if self.environment.trace.is_enabled() && !permanent_cut_ids.is_empty() {
-            let cuts_to_remove: Vec<u32> =
-                self.environment.network.cut_ids().filter(|id| !permanent_cut_ids.contains(id)).collect();
-            cuts_to_remove.into_iter().for_each(|id| self.remove_cut(id));
+    /// Ends all partitions except the permanent ones, when the recovery phase begins. Returns the number
+    /// of partitions that remain.
+    pub(crate) fn heal_partitions_except(&mut self, permanent_ids: &[u32]) -> usize {
+        // The trace record for the start of recovery does not list the ended partitions. If some remain, end
+        // the others one by one, so that each gets its own record.
+        if self.environment.trace.is_enabled() && !permanent_ids.is_empty() {
+            let partitions_to_heal: Vec<u32> =
+                self.environment.network.partition_ids().filter(|id| !permanent_ids.contains(id)).collect();
+            partitions_to_heal.into_iter().for_each(|id| self.heal_partition(id));
         }
-        self.environment.network.heal(permanent_cut_ids);
-        self.environment.network.cut_ids().len()
+        self.environment.network.heal(permanent_ids);
+        self.environment.network.partition_ids().len()
     }
 
     /// Holds the messages that `nodes` send, receive or both, including those already in flight.
-    fn clog_links(&mut self, nodes: u64, direction: Direction) -> FollowUp {
+    fn stall_links(&mut self, nodes: u64, direction: Direction) -> FollowUp {
         let id = self.nemesis.next_fault_id();
         if direction != Direction::In {
-            self.environment.interceptor.begin_clog(id, nodes, u64::MAX);
+            self.environment.interceptor.begin_link_stall(id, nodes, u64::MAX);
         }
         if direction != Direction::Out {
-            self.environment.interceptor.begin_clog(id, u64::MAX, nodes);
+            self.environment.interceptor.begin_link_stall(id, u64::MAX, nodes);
         }
-        self.inject_on_each_node(nodes, FollowUp::Unclog(nodes, id), |world, node| {
-            world.environment.record(node, RecordKind::Clogged(direction), RecordDetail::default());
+        self.inject_on_each_node(nodes, FollowUp::EndLinkStall(nodes, id), |world, node| {
+            world.environment.trace_node_event(node, RecordKind::Clogged(direction), RecordDetail::default());
         })
     }
 
-    fn clog_node_for(&mut self, node: NodeId, duration: Nanos) {
-        // Random clogs are scheduled in advance. Skip any that is due after the recovery phase has begun.
+    fn stall_node_links(&mut self, node: NodeId, duration: Nanos) {
+        // Random link stalls are scheduled in advance. Skip any that is due after recovery has begun.
         if self.recovery.is_none() {
-            let follow_up = self.clog_links(node.bit(), Direction::Both);
+            let follow_up = self.stall_links(node.bit(), Direction::Both);
             self.log_action(Action::Clog(Target::node(node), Direction::Both), Some(duration));
             self.schedule_follow_up(duration, follow_up);
         }
     }
 
-    /// Clogs (holds back the messages of) about half of `nodes`, and at least one. Each clog starts at
-    /// a random time in the first half of `duration` and ends at a random time in the second half, so
-    /// the clogs start and end in independent orders.
+    /// Stalls the links of about half of `nodes`, and of at least one. Each stall starts at a random
+    /// time in the first half of `duration` and ends at a random time in the second half, so the stalls
+    /// start and end in independent orders.
     fn clog_random_subset(&mut self, nodes: u64, duration: Nanos, key: Key) {
         let half_duration = duration / 2;
         let target_nodes: Vec<NodeId> = self.nodes().filter(|node| nodes & node.bit() != 0).collect();
         let last_position = target_nodes.len() - 1;
-        let mut any_clogged = false;
+        let mut any_stalled = false;
         for (i, node) in target_nodes.into_iter().enumerate() {
             let key = key.subkey(u64::from(node.0));
-            // The last node is always clogged if no other was, so that the fault has an effect.
-            if key.draw(0) & 1 == 1 || i == last_position && !any_clogged {
-                any_clogged = true;
+            // Always stall the last node if no other was chosen, so that the fault has an effect.
+            if key.draw(0) & 1 == 1 || i == last_position && !any_stalled {
+                any_stalled = true;
                 let start = uniform_between(key.draw(1), 0, half_duration);
                 let end = uniform_between(key.draw(2), half_duration, duration);
-                self.schedule_follow_up(start, FollowUp::Clog(node, end - start));
+                self.schedule_follow_up(start, FollowUp::StallLinks(node, end - start));
             }
         }
     }
@@ -438,13 +442,16 @@ impl<S: System> World<S> {
             &[nodes],
             isolation_reachability(nodes, Direction::Both),
         );
-        if let Some(remove_cut) = cut_follow_up {
+        if let Some(heal_follow_up) = cut_follow_up {
             self.log_action(
                 Action::Isolate(Target::Nodes(nodes), Direction::Both),
                 Some(period.min(end_time - now)),
             );
-            self.schedule_follow_up(period.min(end_time - now), remove_cut);
-            self.schedule_follow_up(period.saturating_mul(2), FollowUp::Flap(nodes, period, end_time));
+            self.schedule_follow_up(period.min(end_time - now), heal_follow_up);
+            self.schedule_follow_up(
+                period.saturating_mul(2),
+                FollowUp::ContinueFlapping(nodes, period, end_time),
+            );
         }
     }
 

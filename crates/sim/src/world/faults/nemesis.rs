@@ -24,8 +24,8 @@ const TARGET_RNG_STREAM: u64 = 3;
 /// The state of the random fault injector during a run.
 #[derive(Debug)]
 pub(crate) struct Nemesis {
-    chaos_rules: Vec<ChaosRuleState>,
-    /// The parts of the cluster state that the trigger conditions of the chaos rules depend on.
+    fault_rules: Vec<FaultRuleState>,
+    /// The parts of the cluster state that the trigger conditions of the random fault rules read.
     trigger_dependencies: StateDependencies,
     /// The operations that end or continue earlier actions. A scheduled follow-up event holds an index
     /// into this list.
@@ -33,8 +33,8 @@ pub(crate) struct Nemesis {
     /// A bitmask of the nodes whose clock rate a fault has changed at any point in the run.
     pub drifting_clocks: u64,
     /// The disk wipes of cluster members so far.
-    pub wipes: Vec<DiskWipe>,
-    /// The last ID assigned to a link cut or a message interception rule.
+    pub disk_wipes: Vec<DiskWipe>,
+    /// The last ID assigned to a partition or a message fault.
     last_fault_id: u32,
     /// No faults are injected before this time.
     faults_suspended_until: Nanos,
@@ -42,7 +42,7 @@ pub(crate) struct Nemesis {
 }
 
 #[derive(Debug)]
-struct ChaosRuleState {
+struct FaultRuleState {
     key: Key,
     fired_count: u64,
     /// The number of fault injections that have been scheduled for the rule.
@@ -60,7 +60,7 @@ impl Nemesis {
         let rule_states = plan.chaos.iter().enumerate().map(|(rule_index, rule)| {
             let key = keys.key(KeyPurpose::Nemesis, rule_index as u64);
             let weights = rule.pick.iter().map(|choice| choice.weight).collect();
-            ChaosRuleState {
+            FaultRuleState {
                 key,
                 fired_count: 0,
                 scheduled_count: 0,
@@ -73,19 +73,19 @@ impl Nemesis {
         Self {
             trigger_dependencies: dependencies
                 .fold(StateDependencies::NOTHING, |combined, rule_dependencies| combined | rule_dependencies),
-            chaos_rules: rule_states.collect(),
+            fault_rules: rule_states.collect(),
             follow_ups: Vec::new(),
             drifting_clocks: 0,
-            wipes: Vec::new(),
+            disk_wipes: Vec::new(),
             last_fault_id: 0,
             faults_suspended_until: 0,
             stopped: false,
         }
     }
 
-    /// Picks a random delay until the next fault injection of a `chaos` rule.
+    /// Picks a random delay until a random fault rule next injects a fault.
     fn draw_delay(&mut self, plan: &Plan, rule_index: usize) -> Nanos {
-        let rule_state = &mut self.chaos_rules[rule_index];
+        let rule_state = &mut self.fault_rules[rule_index];
         rule_state.scheduled_count += 1;
         let random_bits =
             (rule_state.key.draw_pair(rule_state.scheduled_count, DELAY_RNG_STREAM) >> 32) as u32;
@@ -95,7 +95,7 @@ impl Nemesis {
         delay_distribution.sample(random_bits).max(1)
     }
 
-    /// Allocates an ID for a link cut or a message interception rule.
+    /// Allocates an ID for a partition or a message fault.
     pub(crate) fn next_fault_id(&mut self) -> u32 {
         self.last_fault_id += 1;
         self.last_fault_id
@@ -115,11 +115,11 @@ impl Nemesis {
 impl<S: System> World<S> {
     /// Schedules the first injection of each periodic `chaos` rule. Also starts recording which message
     /// kinds the system sends, if a late-message (`straggle`) fault may need to pick one.
-    pub(crate) fn schedule_chaos(&mut self) {
-        let chaos_actions = self.plan.chaos.iter().flat_map(|rule| &rule.pick).map(|choice| &choice.act);
+    pub(crate) fn schedule_random_faults(&mut self) {
+        let random_actions = self.plan.chaos.iter().flat_map(|rule| &rule.pick).map(|choice| &choice.act);
         let mut actions =
-            self.plan.timeline.iter().map(|timeline_entry| &timeline_entry.act).chain(chaos_actions);
-        self.environment.interceptor.late_message_faults.enabled =
+            self.plan.timeline.iter().map(|timeline_entry| &timeline_entry.act).chain(random_actions);
+        self.environment.interceptor.late_message_faults.records_sent_kinds =
             actions.any(|action| matches!(action, Action::Traffic(TrafficAction::Straggle(_))));
         for rule_index in 0..self.plan.chaos.len() {
             // A rule with a trigger condition is scheduled later, when the condition becomes true.
@@ -131,15 +131,15 @@ impl<S: System> World<S> {
 
     /// Schedules a fault injection for each `chaos` rule whose trigger condition just became true.
     /// `changed_state` holds the parts of the cluster state that changed since the last call.
-    pub(crate) fn check_chaos_triggers(&mut self, changed_state: StateDependencies) {
+    pub(crate) fn check_fault_triggers(&mut self, changed_state: StateDependencies) {
         if !self.nemesis.trigger_dependencies.intersects(changed_state) || self.nemesis.stopped {
             return;
         }
         for rule_index in 0..self.plan.chaos.len() {
-            let Some(predicate) = &self.nemesis.chaos_rules[rule_index].trigger else { continue };
+            let Some(predicate) = &self.nemesis.fault_rules[rule_index].trigger else { continue };
             let is_true = predicate.holds(&self.cluster_view());
             let was_true =
-                std::mem::replace(&mut self.nemesis.chaos_rules[rule_index].trigger_was_true, is_true);
+                std::mem::replace(&mut self.nemesis.fault_rules[rule_index].trigger_was_true, is_true);
             // Edge-triggered: a condition that stays true fires only once.
             if is_true && !was_true {
                 self.schedule_injection(rule_index);
@@ -152,12 +152,12 @@ impl<S: System> World<S> {
         self.environment.schedule(delay, ScheduledEvent::InjectRandomFault(rule_index as u32));
     }
 
-    /// Fires a `chaos` rule: picks one of the rule's actions at random and executes that action.
-    pub(crate) fn inject_chaos(&mut self, rule_index: u32) {
+    /// Picks one of a random fault rule's actions according to their weights, and executes it.
+    pub(crate) fn inject_random_fault(&mut self, rule_index: u32) {
         if self.nemesis.stopped {
             return;
         }
-        let rule_state = &mut self.nemesis.chaos_rules[rule_index as usize];
+        let rule_state = &mut self.nemesis.fault_rules[rule_index as usize];
         // Count the injection even if it is skipped, so that later injections get the same random numbers.
         rule_state.fired_count += 1;
         let (key, injection_number) = (rule_state.key, rule_state.fired_count);

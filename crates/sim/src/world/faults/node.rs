@@ -41,15 +41,15 @@ impl<S: System> World<S> {
             CrashMode::Some => process.disk.draw_surviving_record_count(process.disk_rng_key),
             CrashMode::Nothing => 0,
             CrashMode::All => unsynced_count,
-            CrashMode::Any => process.disk.lose_random_records(process.disk_rng_key),
+            CrashMode::Any => process.disk.drop_random_unsynced(process.disk_rng_key),
         };
         // Persist the surviving records first, because only the record that follows them can be torn.
         environment.make_durable(node, surviving_count);
         if environment.crash_mode == CrashMode::Some {
-            environment.maybe_tear_write(node);
+            environment.maybe_inject_torn_write(node);
         }
         environment.processes[node.slot()].disk.discard_unsynced();
-        // Read the role now, because discarding the volatile state resets the observation.
+        // Read the node's role now, because discarding the volatile state resets it.
         let (at, observation) = (environment.current_step_of(node), environment.observations[node.slot()]);
         if observation.role == Role::Leader {
             environment.metrics.on_leader_crash(observation.term, environment.now);
@@ -62,7 +62,7 @@ impl<S: System> World<S> {
         }
         environment.digest.add_words(environment.now << 8 | u64::from(node.0), surviving_count as u64);
         let lost_count = (unsynced_count - surviving_count) as u64;
-        environment.record(
+        environment.trace_node_event(
             node,
             RecordKind::Crashed,
             RecordDetail { a: surviving_count as u64, b: lost_count, ..RecordDetail::default() },
@@ -96,7 +96,7 @@ impl<S: System> World<S> {
         }
         process.clear_volatile_state();
         environment.state_machines.reset_node(node);
-        environment.changed_predicate_inputs = StateDependencies::ALL;
+        environment.changed_condition_inputs = StateDependencies::ALL;
         let log_entry_count = environment.observations[node.slot()].last_index;
         environment.stored_entry_count = environment.stored_entry_count.saturating_sub(log_entry_count);
         environment.observations[node.slot()] = Observation::default();
@@ -123,7 +123,7 @@ impl<S: System> World<S> {
         let process = &mut self.environment.processes[node.slot()];
         if process.is_up {
             process.is_paused = true;
-            self.environment.record(node, RecordKind::Paused, RecordDetail::default());
+            self.environment.trace_node_event(node, RecordKind::Paused, RecordDetail::default());
         }
     }
 
@@ -135,7 +135,7 @@ impl<S: System> World<S> {
                 return;
             }
             let sync_completed = std::mem::take(&mut process.sync_done_while_paused);
-            world.environment.record(node, RecordKind::Resumed, RecordDetail::default());
+            world.environment.trace_node_event(node, RecordKind::Resumed, RecordDetail::default());
             // A paused leader could not hear from its peers, so its step-down timeout starts again.
             world.step_down_monitor.on_resume(world.environment.current_step_of(node));
             if sync_completed {
@@ -166,11 +166,12 @@ impl<S: System> World<S> {
         let is_leader = self.environment.observations[node.slot()].role == Role::Leader;
         let process = &self.environment.processes[node.slot()];
         let [election_timer, interval_timer] = &process.builtin_timers;
-        let has_tick_timer = interval_timer.is_set() || process.custom_timers.iter().any(TimerState::is_set);
+        let has_other_timer_set =
+            interval_timer.is_set() || process.custom_timers.iter().any(TimerState::is_set);
         match self.systems.for_node(node).election_timer() {
             // A tick-based system never sets the election timer. Assume that a non-leader with any other
             // running timer counts ticks toward an election.
-            ElectionTimer::Simulated => election_timer.is_set() || has_tick_timer && !is_leader,
+            ElectionTimer::Simulated => election_timer.is_set() || has_other_timer_set && !is_leader,
             ElectionTimer::Own => process.is_up && !is_leader,
             ElectionTimer::Unforceable => false,
         }
@@ -232,7 +233,7 @@ impl<S: System> World<S> {
     pub(crate) fn deliver_disk_failure(&mut self, node: NodeId) {
         self.discard_deferred_effects(node);
         let process = &mut self.environment.processes[node.slot()];
-        process.disk_failed = false;
+        process.disk_failed_in_step = false;
         // Deliver the error before any queued event, as a failed system call would.
         process.inbox.push_front(InboxEvent::DiskFailed);
         self.drain_inbox(node);
@@ -247,13 +248,17 @@ impl<S: System> World<S> {
                 DiskCondition::Full => DiskState::Full,
                 DiskCondition::Failing => DiskState::Failing,
             };
-            self.environment.record(node, RecordKind::Disk(disk_state), RecordDetail::default());
+            self.environment.trace_node_event(node, RecordKind::Disk(disk_state), RecordDetail::default());
         }
     }
 
     pub(crate) fn stall_disk(&mut self, node: NodeId) {
         self.environment.processes[node.slot()].disk.is_stalled = true;
-        self.environment.record(node, RecordKind::Disk(DiskState::Stalled), RecordDetail::default());
+        self.environment.trace_node_event(
+            node,
+            RecordKind::Disk(DiskState::Stalled),
+            RecordDetail::default(),
+        );
     }
 
     /// Ends a disk stall. The delayed syncs complete in order.
@@ -264,7 +269,7 @@ impl<S: System> World<S> {
         }
         let (stalled_syncs, incarnation) =
             (std::mem::take(&mut process.disk.stalled_sync_count), process.incarnation);
-        self.environment.record(node, RecordKind::Disk(DiskState::Works), RecordDetail::default());
+        self.environment.trace_node_event(node, RecordKind::Disk(DiskState::Works), RecordDetail::default());
         for _ in 0..stalled_syncs {
             self.on_sync_done(node, incarnation);
         }
@@ -274,7 +279,11 @@ impl<S: System> World<S> {
     pub(crate) fn corrupt_disk(&mut self, node: NodeId) {
         let disk = &mut self.environment.processes[node.slot()].disk;
         (disk.is_corrupted, disk.ever_lost_data) = (true, true);
-        self.environment.record(node, RecordKind::Disk(DiskState::Damaged), RecordDetail::default());
+        self.environment.trace_node_event(
+            node,
+            RecordKind::Disk(DiskState::Damaged),
+            RecordDetail::default(),
+        );
     }
 
     /// Crashes a node and erases its disk. A node that has left the cluster restarts as a new node.
@@ -287,14 +296,14 @@ impl<S: System> World<S> {
         let disk = &mut environment.processes[node.slot()].disk;
         // Record the wipe only for a cluster member, because only then can it explain a later stall.
         if is_member {
-            self.nemesis.wipes.push(DiskWipe {
+            self.nemesis.disk_wipes.push(DiskWipe {
                 node,
                 term: disk.hard_state().term,
                 last_index: disk.last_index(),
             });
         }
         disk.wipe();
-        environment.record(node, RecordKind::Disk(DiskState::Wiped), RecordDetail::default());
+        environment.trace_node_event(node, RecordKind::Disk(DiskState::Wiped), RecordDetail::default());
         if environment.checks_enabled {
             let at = environment.current_step_of(node);
             environment.checks.on_wipe(at);
@@ -315,8 +324,8 @@ impl<S: System> World<S> {
         environment.checks.set_min_election_timeout(node, min_timeout);
         // Running timers keep the old clock rate, so a leader's CheckQuorum deadline can no longer be
         // computed. Stop checking that deadline.
-        self.step_down_monitor.untrack(node);
-        environment.record(
+        self.step_down_monitor.stop_tracking(node);
+        environment.trace_node_event(
             node,
             RecordKind::ClockRate,
             RecordDetail { a: u64::from(clock_rate), ..RecordDetail::default() },
@@ -330,30 +339,31 @@ impl<S: System> World<S> {
         let environment = &mut self.environment;
         let clock = &mut environment.processes[node.slot()].clock;
         clock.jump_forward(jump_duration);
-        let clock_rate = clock.rate();
+        let clock_rate = clock.rate_ppm();
         environment.checks.set_min_election_timeout(node, 0);
-        self.step_down_monitor.untrack(node);
+        self.step_down_monitor.stop_tracking(node);
         let detail = RecordDetail {
             a: u64::from(clock_rate),
             b: jump_duration / 1_000_000,
             ..RecordDetail::default()
         };
-        environment.record(node, RecordKind::ClockRate, detail);
+        environment.trace_node_event(node, RecordKind::ClockRate, detail);
         // Leases rely on bounded clock drift (thesis §6.4.1), which a jump violates.
         if environment.lease_status != LeaseStatus::Off {
             environment.lease_status = LeaseStatus::Outrun;
         }
     }
 
-    /// Marks leases as unsound if clock rates differ by more than `lease_drift`. Called when a node
-    /// with leases starts, and when a clock rate changes.
-    pub(crate) fn check_lease_drift(&mut self, has_leases: bool) {
-        let clock_rates = || self.environment.processes.iter().map(|process| u64::from(process.clock.rate()));
+    /// Stops treating stale lease reads as bugs if clock rates differ by more than `lease_drift`. Called
+    /// when a node with leases starts, and when a clock rate changes.
+    pub(crate) fn check_lease_drift(&mut self, uses_lease_reads: bool) {
+        let clock_rates =
+            || self.environment.processes.iter().map(|process| u64::from(process.clock.rate_ppm()));
         let (slowest_rate, fastest_rate) =
             (clock_rates().min().unwrap_or(1), clock_rates().max().unwrap_or(1));
         let max_drift_percent = self.plan.system.options.get("lease_drift").copied().unwrap_or(0);
         let lease_status = &mut self.environment.lease_status;
-        if has_leases || *lease_status != LeaseStatus::Off {
+        if uses_lease_reads || *lease_status != LeaseStatus::Off {
             let exceeds_max_drift = fastest_rate * 100 > slowest_rate * (100 + max_drift_percent);
             // Take the maximum, so that leases stay unsound once the drift bound has been exceeded.
             *lease_status =
@@ -364,13 +374,13 @@ impl<S: System> World<S> {
 
 impl Environment {
     /// Decides at random whether a crash leaves the first lost record partially written (a torn write).
-    fn maybe_tear_write(&mut self, node: NodeId) {
+    fn maybe_inject_torn_write(&mut self, node: NodeId) {
         let process = &mut self.processes[node.slot()];
         let Some(torn_write) = process.disk.draw_torn_write(process.disk_rng_key) else { return };
         let (readable_entry_count, entry_count) =
             (torn_write.suffix.as_ref().map_or(0, |(_, entries)| entries.len()), torn_write.entry_count);
         self.count_coverage_marker(Marker::WriteTorn);
-        self.record(
+        self.trace_node_event(
             node,
             RecordKind::Torn,
             RecordDetail { a: readable_entry_count as u64, b: entry_count as u64, ..RecordDetail::default() },

@@ -40,9 +40,9 @@ pub(crate) struct Timeline {
     /// For each action that sends an admin request, the reason why its last attempt failed.
     blocked_reasons: Vec<Option<&'static str>>,
     /// The number of actions that wait for a condition or a target, and so are polled after each step.
-    polled_action_count: usize,
-    /// The faults that stay active during the recovery phase, each identified by the follow-up that
-    /// would end the fault.
+    waiting_action_count: usize,
+    /// The faults that stay active during the recovery phase, each represented by the operation that
+    /// would undo it.
     pub permanent_faults: Vec<FollowUp>,
 }
 
@@ -57,7 +57,7 @@ impl Timeline {
             action_states,
             trigger_conditions,
             blocked_reasons,
-            polled_action_count: 0,
+            waiting_action_count: 0,
             permanent_faults: Vec::new(),
         };
         for (action_index, timeline_entry) in plan.actions().enumerate() {
@@ -84,7 +84,7 @@ impl Timeline {
 
     /// Describes each action that never ran: its 1-based number, its comment in the scenario, and the
     /// reason why it did not run.
-    pub(crate) fn describe_unexecuted(&self, plan: &Plan) -> Vec<String> {
+    pub(crate) fn describe_actions_not_run(&self, plan: &Plan) -> Vec<String> {
         let unexecuted_indexes = (0..plan.timeline.len())
             .filter(|&action_index| self.action_states[action_index] != ActionState::Done);
         let describe_action = |action_index: usize| {
@@ -103,7 +103,7 @@ impl Timeline {
 
     /// Explains why an action never ran.
     fn reason_not_run(&self, plan: &Plan, action_index: usize) -> String {
-        let is_predecessor_done =
+        let has_previous_action_run =
             action_index == 0 || self.action_states[action_index - 1] == ActionState::Done;
         let condition_text =
             self.trigger_conditions[action_index].as_ref().map(Condition::to_string).unwrap_or_default();
@@ -114,7 +114,7 @@ impl Timeline {
             (Trigger::When(..) | Trigger::Whenever(..), ActionState::AwaitingCondition) => {
                 format!("it was still waiting for `{condition_text}` at the end of `run_for`")
             }
-            (Trigger::When(..), _) if !is_predecessor_done => {
+            (Trigger::When(..), _) if !has_previous_action_run => {
                 format!("it was waiting for action {action_index}")
             }
             (Trigger::When(_, delay) | Trigger::Whenever(_, delay), _) => {
@@ -152,8 +152,8 @@ impl Timeline {
     fn set_state(&mut self, action_index: usize, state: ActionState) {
         let needs_polling =
             |state| matches!(state, ActionState::AwaitingCondition | ActionState::AwaitingTarget);
-        self.polled_action_count -= usize::from(needs_polling(self.action_states[action_index]));
-        self.polled_action_count += usize::from(needs_polling(state));
+        self.waiting_action_count -= usize::from(needs_polling(self.action_states[action_index]));
+        self.waiting_action_count += usize::from(needs_polling(state));
         self.action_states[action_index] = state;
     }
 }
@@ -170,26 +170,26 @@ impl<S: System> World<S> {
         let request_counts_before = self.request_counts();
         let Some(follow_up) = self.perform_action(&timeline_entry.act, timeline_entry.lasts, key) else {
             // The action cannot run yet. Mark all state as changed, so that the next poll retries the action.
-            self.environment.changed_predicate_inputs = StateDependencies::ALL;
+            self.environment.changed_condition_inputs = StateDependencies::ALL;
             self.timeline.blocked_reasons[action_index] =
                 self.admin_request_blocked_reason(&timeline_entry.act, key);
             return self.timeline.set_state(action_index, ActionState::AwaitingTarget);
         };
         self.track_completion(action_index, request_counts_before);
-        // Keep the follow-up of a permanent fault, so that the recovery phase knows not to end the fault.
+        // Remember a permanent fault's undo operation, so that the recovery phase leaves the fault active.
         if timeline_entry.standing {
             self.timeline.permanent_faults.push(follow_up);
         }
         self.environment.trace_cluster_event(RecordKind::Act, action_index as u64 + 1, 0);
         self.timeline.mark_done(&self.plan, action_index);
         // The next action's trigger condition may already be true, so evaluate the conditions now.
-        self.environment.changed_predicate_inputs = StateDependencies::ALL;
+        self.environment.changed_condition_inputs = StateDependencies::ALL;
         self.after_event();
     }
 
     /// Schedules the actions whose predicate became true, or whose target appeared, in the last step.
     pub(crate) fn poll_timeline(&mut self) {
-        if self.timeline.polled_action_count == 0 || self.recovery.is_some() {
+        if self.timeline.waiting_action_count == 0 || self.recovery.is_some() {
             return;
         }
         for action_index in 0..self.plan.timeline.len() {

@@ -39,11 +39,11 @@ impl<S: System> World<S> {
         match action {
             TrafficAction::Halve => self.partition_in_half(duration, key),
             TrafficAction::Intercept(selector, interference) => {
-                let selector = self.resolve_endpoints(selector, key)?;
+                let selector = self.resolve_sender_and_receiver(selector, key)?;
                 self.start_interception(selector, *interference, duration)
             }
             TrafficAction::Deliver(selector) => {
-                let selector = self.resolve_endpoints(selector, key)?;
+                let selector = self.resolve_sender_and_receiver(selector, key)?;
                 let message_slots = self.matching_message_slots(&selector);
                 // If no message matches, the action fails, and the timeline retries it once a message matches.
                 let held_count = (!message_slots.is_empty())
@@ -58,7 +58,7 @@ impl<S: System> World<S> {
                 Some(FollowUp::Nothing)
             }
             TrafficAction::DeliverCopy(selector) => {
-                let selector = self.resolve_endpoints(selector, key)?;
+                let selector = self.resolve_sender_and_receiver(selector, key)?;
                 let message_slots = self.matching_message_slots(&selector);
                 message_slots.iter().for_each(|slot| {
                     let copy_slot = self.copy_message(*slot);
@@ -76,9 +76,8 @@ impl<S: System> World<S> {
             TrafficAction::Straggle(late_message_fault) => {
                 self.start_late_message_fault(*late_message_fault, duration, key)
             }
-            TrafficAction::CutQuorum(_) => {
-                self.partition_group(pick_majority_excluding(self.current_members(), nodes, key), duration)
-            }
+            TrafficAction::CutQuorum(_) => self
+                .partition_from_rest(pick_majority_excluding(self.current_members(), nodes, key), duration),
             TrafficAction::Quiet => {
                 self.nemesis.suspend(self.environment.now.saturating_add(duration.unwrap_or(Nanos::MAX)));
                 Some(FollowUp::Nothing)
@@ -117,11 +116,11 @@ impl<S: System> World<S> {
 
     fn partition_in_half(&mut self, duration: Option<Nanos>, key: Key) -> Option<FollowUp> {
         let half_of_nodes = pick_random_nodes(self.nodes_where(|_| true), self.plan.nodes / 2, key);
-        self.partition_group(half_of_nodes, duration)
+        self.partition_from_rest(half_of_nodes, duration)
     }
 
     /// Partitions the nodes in the bitmask `group` from all other nodes.
-    fn partition_group(&mut self, group: u64, duration: Option<Nanos>) -> Option<FollowUp> {
+    fn partition_from_rest(&mut self, group: u64, duration: Option<Nanos>) -> Option<FollowUp> {
         let follow_up = self.cut_links(PartitionShape::Groups, &[group], partition_reachability(&[group]))?;
         self.log_action(Action::Partition(vec![group]), duration);
         Some(follow_up)
@@ -175,7 +174,7 @@ impl<S: System> World<S> {
         let mut selector = MessageSelector::default();
         selector.kind = Some(late_message_fault.kind.or_else(pick_random_kind)?);
         (selector.from, selector.to) = (late_message_fault.from, late_message_fault.to);
-        self.resolve_endpoints(&selector, key)
+        self.resolve_sender_and_receiver(&selector, key)
     }
 
     fn start_interception(
@@ -201,7 +200,7 @@ impl<S: System> World<S> {
 
     /// Resolves the sender and receiver roles in `selector` to nodes. Returns `None` if no node has one
     /// of the roles.
-    fn resolve_endpoints(&self, selector: &MessageSelector, key: Key) -> Option<MessageSelector> {
+    fn resolve_sender_and_receiver(&self, selector: &MessageSelector, key: Key) -> Option<MessageSelector> {
         let resolve_role = |target, excluded_nodes: u64, rng_stream| {
             if target == Target::All {
                 return Some(Target::All);
@@ -237,7 +236,7 @@ impl<S: System> World<S> {
                 .is_some_and(|nodes| pick_majority_excluding(self.current_members(), nodes, key) != 0);
         }
         let Some(selector) = action.message_selector() else { return false };
-        let Some(selector) = self.resolve_endpoints(&selector, key) else { return false };
+        let Some(selector) = self.resolve_sender_and_receiver(&selector, key) else { return false };
         !matches!(action, Action::Traffic(TrafficAction::Deliver(_) | TrafficAction::DeliverCopy(_)))
             || !self.matching_message_slots(&selector).is_empty()
     }
@@ -257,16 +256,16 @@ fn filter_ignoring_nth(selector: &MessageSelector) -> Option<MessageFilter> {
 fn pick_majority_excluding(members: Membership, excluded_nodes: u64, key: Key) -> u64 {
     let Membership { voters, outgoing, .. } = members;
     // A joint configuration needs a majority of both voter sets (§6), so blocking one set is enough.
-    let use_outgoing = outgoing & !excluded_nodes != 0
+    let use_old_voters = outgoing & !excluded_nodes != 0
         && (voters & !excluded_nodes == 0 || key.subkey(VOTERS_RNG_STREAM).draw(0) & 1 == 1);
-    let (voter_set, other_set) = if use_outgoing { (outgoing, voters) } else { (voters, outgoing) };
+    let (voter_set, other_set) = if use_old_voters { (outgoing, voters) } else { (voters, outgoing) };
     let majority_size = voter_set.count_ones() as u8 / 2 + 1;
-    let picked_outside_other_set =
+    let picked_exclusive_voters =
         pick_random_nodes(voter_set & !excluded_nodes & !other_set, majority_size, key);
-    picked_outside_other_set
+    picked_exclusive_voters
         | pick_random_nodes(
             voter_set & !excluded_nodes & other_set,
-            majority_size - picked_outside_other_set.count_ones() as u8,
+            majority_size - picked_exclusive_voters.count_ones() as u8,
             key,
         )
 }

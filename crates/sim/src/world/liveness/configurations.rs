@@ -15,14 +15,14 @@ use whitewater_check::types::{Entry, Index, NodeId, Term};
 
 /// The last two configurations of a log.
 #[derive(Clone, Copy, Debug)]
-struct RecentConfigs {
+struct LastTwoConfigs {
     previous_config: Membership,
     latest_config: Membership,
     /// The log index of the latest configuration's entry; 0 for the initial configuration.
     latest_config_index: Index,
 }
 
-impl RecentConfigs {
+impl LastTwoConfigs {
     fn push(&mut self, index: Index, config: Membership) {
         *self =
             Self { previous_config: self.latest_config, latest_config: config, latest_config_index: index };
@@ -38,7 +38,7 @@ impl RecentConfigs {
 /// The configurations in the committed log.
 #[derive(Debug)]
 pub(crate) struct CommittedConfigs {
-    recent_configs: RecentConfigs,
+    last_two_configs: LastTwoConfigs,
     /// Each earlier configuration, with the index and term of the configuration entry that replaced it.
     superseded_configs: Vec<(Membership, Index, Term)>,
     /// The highest log index that any node has committed.
@@ -48,22 +48,22 @@ pub(crate) struct CommittedConfigs {
 
 impl CommittedConfigs {
     pub(crate) fn new(initial_config: Membership) -> Self {
-        let recent_configs = RecentConfigs {
+        let last_two_configs = LastTwoConfigs {
             previous_config: initial_config,
             latest_config: initial_config,
             latest_config_index: 0,
         };
-        Self { recent_configs, superseded_configs: Vec::new(), commit_index: 0, commit_term: 0 }
+        Self { last_two_configs, superseded_configs: Vec::new(), commit_index: 0, commit_term: 0 }
     }
 
     /// The last committed configuration.
     pub(crate) fn members(&self) -> Membership {
-        self.recent_configs.latest_config
+        self.last_two_configs.latest_config
     }
 
     /// The log index of the last committed configuration entry; 0 for the initial configuration.
     pub(crate) fn config_entry_index(&self) -> Index {
-        self.recent_configs.latest_config_index
+        self.last_two_configs.latest_config_index
     }
 
     /// Returns true if `node` alone was a quorum of an earlier configuration.
@@ -74,7 +74,7 @@ impl CommittedConfigs {
     /// Scans the entries that `replica` has committed before any other node. Returns true if they
     /// include a configuration entry.
     #[inline(never)]
-    pub(crate) fn read_newly_committed(
+    pub(crate) fn scan_committed_entries(
         &mut self,
         replica: &impl Observe,
         observation: &Observation,
@@ -85,13 +85,13 @@ impl CommittedConfigs {
         if commit_index <= self.commit_index {
             return false;
         }
-        let old_config_index = self.recent_configs.latest_config_index;
-        // Entries that are already compacted cannot be read from the replica.
+        let old_config_index = self.last_two_configs.latest_config_index;
+        // The replica has compacted entries that were not scanned yet, so read those from a disk.
         if replica.snapshot().0 > self.commit_index {
             let old_config = self.members();
             self.read_compacted_entries(replica, processes);
             self.superseded_configs.extend(
-                (self.recent_configs.latest_config_index != old_config_index).then_some((
+                (self.last_two_configs.latest_config_index != old_config_index).then_some((
                     old_config,
                     self.commit_index,
                     self.commit_term,
@@ -100,34 +100,34 @@ impl CommittedConfigs {
         }
         for index in self.commit_index + 1..=commit_index {
             let entry = replica.entry(index);
-            self.recent_configs.observe_entry(index, entry);
+            self.last_two_configs.observe_entry(index, entry);
             (self.commit_index, self.commit_term) = (index, entry.term);
-            if self.recent_configs.latest_config_index == index {
-                self.superseded_configs.push((self.recent_configs.previous_config, index, entry.term));
+            if self.last_two_configs.latest_config_index == index {
+                self.superseded_configs.push((self.last_two_configs.previous_config, index, entry.term));
             }
         }
-        self.recent_configs.latest_config_index != old_config_index
+        self.last_two_configs.latest_config_index != old_config_index
     }
 
     /// Scans entries that `replica` committed and compacted within a single step, by reading them from
     /// any disk that still has them.
     fn read_compacted_entries(&mut self, replica: &impl Observe, processes: &[Process]) {
         let (snapshot_index, term) = replica.snapshot();
-        let has_entries = |disk: &&Disk| {
+        let has_compacted_entries = |disk: &&Disk| {
             // By Log Matching (§5.3), a log with the snapshot's last entry also has the entries before it.
             disk.snapshot().last_index <= self.commit_index && term_at(disk, snapshot_index) == Some(term)
         };
-        if let Some(disk) = processes.iter().map(|process| &process.disk).find(has_entries) {
+        if let Some(disk) = processes.iter().map(|process| &process.disk).find(has_compacted_entries) {
             let compacted_entries =
                 entries_after(disk, self.commit_index).take_while(|(index, _)| *index <= snapshot_index);
-            compacted_entries.for_each(|(index, entry)| self.recent_configs.observe_entry(index, entry));
+            compacted_entries.for_each(|(index, entry)| self.last_two_configs.observe_entry(index, entry));
         } else if let Some(reported_config) = replica.membership()
             && reported_config.voters != 0
             && reported_config != self.members()
         {
             // In a single-voter cluster no disk may have the entries any more, so fall back to the
             // configuration that the replica reports.
-            self.recent_configs.push(snapshot_index, reported_config);
+            self.last_two_configs.push(snapshot_index, reported_config);
         }
         (self.commit_index, self.commit_term) = (snapshot_index, term);
     }
@@ -154,17 +154,17 @@ impl<S: System> World<S> {
     pub(crate) fn quorum_configs_for(&self, node: NodeId) -> Option<[Membership; 2]> {
         let committed_configs = &self.membership.committed_configs;
         let disk = &self.environment.processes[node.slot()].disk;
-        let mut recent_configs = committed_configs.recent_configs;
+        let mut last_two_configs = committed_configs.last_two_configs;
         // Consider the node's uncommitted configuration entries only if its log contains the last
         // committed entry. Entries in a conflicting log can never take effect.
         if self.membership.initial_members.is_some()
             && term_at(disk, committed_configs.commit_index) == Some(committed_configs.commit_term)
         {
             entries_after(disk, committed_configs.commit_index)
-                .for_each(|(index, entry)| recent_configs.observe_entry(index, entry));
+                .for_each(|(index, entry)| last_two_configs.observe_entry(index, entry));
         }
-        let RecentConfigs { previous_config, latest_config, latest_config_index: config_index } =
-            recent_configs;
+        let LastTwoConfigs { previous_config, latest_config, latest_config_index: config_index } =
+            last_two_configs;
         let is_voter = |members: Membership| (members.voters | members.outgoing) & node.bit() != 0;
         // A system may adopt a configuration as late as when it applies the entry, as etcd does.
         if self.environment.observations[node.slot()].last_applied < config_index

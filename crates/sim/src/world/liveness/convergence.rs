@@ -15,8 +15,8 @@ const MIN_NO_OP_STREAK: Index = 3;
 /// without a client command.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct NoOpStreakStart {
-    /// The number of applied client commands, and the leader's term. Both are constant during a streak.
-    commit_count_and_term: (u64, Term),
+    /// The number of applied client commands, and the leader's term. A change in either ends the streak.
+    command_count_and_term: (u64, Term),
     /// The highest index that any node had applied when the streak began.
     applied_index: Index,
 }
@@ -25,12 +25,12 @@ impl<S: System> World<S> {
     /// Returns the start of the current no-op streak, given the previously known start.
     pub(super) fn no_op_streak_start(&self, previous: NoOpStreakStart) -> NoOpStreakStart {
         let counters = &self.environment.counters;
-        let commit_count_and_term = (counters.commits, self.leader_and_term().map_or(0, |(_, term)| term));
+        let command_count_and_term = (counters.commits, self.leader_and_term().map_or(0, |(_, term)| term));
         // A new client command or a new leader begins a new no-op streak.
-        if commit_count_and_term == previous.commit_count_and_term {
+        if command_count_and_term == previous.command_count_and_term {
             previous
         } else {
-            NoOpStreakStart { commit_count_and_term, applied_index: counters.max_applied }
+            NoOpStreakStart { command_count_and_term, applied_index: counters.max_applied_index }
         }
     }
 
@@ -40,11 +40,11 @@ impl<S: System> World<S> {
         let Some(leader) = self.leader() else { return false };
         let followers = self.required_followers(leader);
         // A node that is blocked on a sync has an unfinished step, so its observation is out of date.
-        let is_observation_usable = |node: NodeId| {
+        let is_observation_current = |node: NodeId| {
             !self.environment.processes[node.slot()].is_blocked_on_sync || self.is_applying_no_op_streak(node)
         };
         let is_converged = |node: NodeId| {
-            followers & node.bit() == 0 || is_observation_usable(node) && self.has_caught_up(node, leader)
+            followers & node.bit() == 0 || is_observation_current(node) && self.has_caught_up(node, leader)
         };
         // A node behind a slow or partly blocked link is not required to catch up, but counts toward the
         // quorum if it has caught up.
@@ -63,7 +63,7 @@ impl<S: System> World<S> {
     pub(super) fn required_followers(&self, leader: NodeId) -> u64 {
         let members = self.membership.committed_configs.members().all_nodes()
             | self.membership_of_node(leader).all_nodes();
-        // The last recovery stage restarts halted nodes, so in that stage every member must be up.
+        // The last recovery stage restarts halted nodes, so a member that is down is no longer exempt.
         let expected_nodes = if self.recovery_stage() == Some(RecoveryStage::AllNodesUp) {
             members
         } else {
@@ -106,7 +106,7 @@ impl<S: System> World<S> {
         else {
             return false;
         };
-        self.environment.counters.max_applied >= streak_start_index + MIN_NO_OP_STREAK
+        self.environment.counters.max_applied_index >= streak_start_index + MIN_NO_OP_STREAK
             && self.environment.observations[node.slot()].last_applied > streak_start_index
     }
 

@@ -32,8 +32,8 @@ impl MessageClass {
 
     fn classify(message: &MessageInfo) -> Self {
         // If the system does not report whether a reply is a rejection, treat the reply as a success.
-        let classify_reply = |positive_class, negative_class| {
-            if message.granted == Some(false) { negative_class } else { positive_class }
+        let classify_reply = |if_accepted, if_rejected| {
+            if message.granted == Some(false) { if_rejected } else { if_accepted }
         };
         match message.kind {
             Kind::AppendEntries if message.entries > 0 => Self::AppendWithEntries,
@@ -63,7 +63,7 @@ pub(crate) struct DeliveryTimes {
 }
 
 impl DeliveryTimes {
-    pub(crate) fn enabled_for_nodes(node_count: u8) -> Self {
+    pub(crate) fn new_enabled(node_count: u8) -> Self {
         let node_count = usize::from(node_count);
         Self { node_count, times_by_link: vec![[0; MessageClass::CLASS_COUNT]; node_count * node_count] }
     }

@@ -25,16 +25,16 @@ const DIAGNOSIS_WINDOW_DIVISOR: Nanos = 4;
 impl<S: System> World<S> {
     /// Returns the liveness violation, if the cluster stalled. The violation's text says how long the
     /// check waited, what blocked recovery, and which quorum was available.
-    pub(crate) fn stall_finding(&self) -> Option<Finding> {
+    pub(crate) fn liveness_violation(&self) -> Option<Finding> {
         let recovery = self.recovery.filter(|recovery| recovery.outcome == Some(RecoveryResult::Stalled))?;
-        // A failed liveness probe provides its own, more specific description.
+        // If the simulator's retry of an unfinished request (a probe) failed, report that failure instead.
         if let Some(probe_failure) = &self.probes.failure {
             return Some(probe_failure.finding.clone());
         }
         let at = recovery.stage_start;
-        let waited_text = format_duration(self.environment.now - at.time);
+        let wait_duration_text = format_duration(self.environment.now - at.time);
         let text = format!(
-            "{} within {waited_text}: {}, {}",
+            "{} within {wait_duration_text}: {}, {}",
             Stall::Recovery.title(),
             self.describe_stall(),
             self.describe_healthy_quorum()
@@ -69,9 +69,9 @@ impl<S: System> World<S> {
     pub(crate) fn describe_stall(&self) -> String {
         let stage = self.recovery_stage();
         let Some(leader) = self.leader() else {
-            let load_text =
+            let client_load_text =
                 if stage == Some(RecoveryStage::UnderLoad) { " while clients keep writing" } else { "" };
-            return format!("there is no leader{load_text}");
+            return format!("there is no leader{client_load_text}");
         };
         let lag_text = match self.lagging_nodes(leader) {
             0 => "the nodes are never all idle at the same time".to_owned(),
@@ -162,8 +162,8 @@ impl<S: System> World<S> {
         match self.leader() {
             _ if self.healthy_nodes() & !self.live_nodes() != 0 => vec!["node halted"],
             None => vec!["no leader"],
-            // Earlier releases chose between these symptoms by the outcome of the simulator's write. No
-            // such write is sent in these stages, so return both symptoms.
+            // Earlier releases chose between these symptoms by whether the simulator's test write completed.
+            // The `UnderLoad` and `Idle` stages send no test write, so return both symptoms.
             Some(_)
                 if matches!(self.recovery_stage(), Some(RecoveryStage::UnderLoad | RecoveryStage::Idle)) =>
             {

@@ -68,7 +68,7 @@ impl<S: System> World<S> {
         LinkBlockingCriteria {
             max_round_trip: self.plan.timing.election_timeout_min,
             include_votes: true,
-            assume_raft_messages_used: false,
+            block_before_first_match: false,
         }
     }
 
@@ -122,11 +122,11 @@ impl<S: System> World<S> {
         self.largest_quorum_with_criteria(self.link_blocking_criteria(), nodes)
     }
 
-    /// Returns true if `nodes` contain a connected quorum, counting also the interception rules that
-    /// have not matched a message yet but would block votes or entries.
+    /// Returns true if `nodes` contain a connected quorum. Every message interception rule that would
+    /// block votes or entries counts as blocking its link, even if the rule has matched no message yet.
     pub(crate) fn has_quorum_despite_interceptions(&self, nodes: u64) -> bool {
         self.largest_quorum_with_criteria(
-            LinkBlockingCriteria { assume_raft_messages_used: true, ..self.link_blocking_criteria() },
+            LinkBlockingCriteria { block_before_first_match: true, ..self.link_blocking_criteria() },
             nodes,
         ) != 0
     }

@@ -70,7 +70,7 @@ impl<S: System> World<S> {
             };
             return false;
         }
-        let (stage, extra_steps) = match self.livelock_detector.stage {
+        let (stage, steps_to_next_check) = match self.livelock_detector.stage {
             DetectionStage::TimeAdvancing => (DetectionStage::DrainingBacklog, self.backlog_step_budget()),
             DetectionStage::DrainingBacklog => {
                 // Tracing may be off in this run. Enable it briefly, to report which event keeps repeating.
@@ -95,7 +95,7 @@ impl<S: System> World<S> {
             }
         };
         (self.livelock_detector.stage, self.livelock_detector.next_check_step) =
-            (stage, steps.saturating_add(extra_steps));
+            (stage, steps.saturating_add(steps_to_next_check));
         false
     }
 

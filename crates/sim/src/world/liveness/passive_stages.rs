@@ -1,11 +1,11 @@
 //! The first two stages of the recovery phase, in which the simulator only observes the cluster.
 //!
-//! Stopping the clients, sending a write or crashing a node can each unblock a stuck cluster and
-//! hide a bug. So the cluster must first commit under the scenario's own client load (the loaded
-//! stage), and then catch up without any load (the idle stage).
+//! Stopping the clients, sending a write or crashing a node can each unblock a stuck cluster and hide
+//! a bug. So the cluster must first commit while the scenario's clients keep running (the `UnderLoad`
+//! stage), and then catch up with the clients stopped (the `Idle` stage).
 //!
-//! A stage ends early if a correct system could also fail it, for example through overload. The
-//! later stages then decide whether the cluster has recovered.
+//! A stage ends early if a correct system could also fail it, for example through overload. The later
+//! stages then decide whether the cluster has recovered.
 
 use crate::clients::Request;
 use crate::queue::event::ScheduledEvent;
@@ -31,24 +31,24 @@ const SILENCE_ELECTION_TIMEOUTS: Nanos = 3;
 /// without failing, because a hibernating cluster elects a leader only after a client request.
 const LEADER_WAIT_ELECTION_TIMEOUTS: Nanos = 4;
 
-/// The loaded stage ends early if the followers would need more than this many maximum election
-/// timeouts to receive the entries needed for the next commit. Further client writes would only
-/// lengthen the backlog.
+/// The simulator stops the clients early if the followers would need more than this many maximum
+/// election timeouts to receive the entries needed for the next commit. Further client writes would
+/// only lengthen the backlog.
 const MAX_CATCH_UP_TIMEOUTS: u64 = 8;
 
-/// The idle stage is skipped if a node needs more than this many maximum election timeouts to
-/// process its inbox and pending syncs.
+/// The simulator does not wait for the cluster to catch up without writes (the `Idle` stage) if a node
+/// needs more than this many maximum election timeouts to process its inbox and pending syncs.
 const MAX_QUEUED_WORK_TIMEOUTS: Nanos = 40;
 
-/// The loaded stage ends early if the log has grown by this many entries without a commit, and at
-/// that rate would grow by `MAX_PROJECTED_LOG_GROWTH` more before the deadline. A long backlog is costly, because
-/// a stuck leader may resend all of it with every heartbeat.
+/// The simulator stops the clients early if the log has grown by this many entries without a commit,
+/// and at that rate would grow by `MAX_PROJECTED_LOG_GROWTH` more before the deadline. A long backlog
+/// is costly, because a stuck leader may resend all of it with every heartbeat.
 const MIN_OBSERVED_LOG_GROWTH: u64 = 1_000;
 const MAX_PROJECTED_LOG_GROWTH: u64 = 10_000;
 
-/// The loaded stage ends early after this many events, or after as many events as the run had
-/// before the stage, whichever is greater.
-const LOADED_STAGE_EVENT_BUDGET: u64 = 200_000;
+/// Once faults end, the scenario's clients keep running for at most this many simulator events, or as
+/// many events as the run had until then, whichever is greater.
+const MAX_EVENTS_UNDER_LOAD: u64 = 200_000;
 
 const OVERLOADED_REASON: &str = "the cluster was too overloaded to become idle";
 
@@ -57,37 +57,39 @@ const OVERLOADED_REASON: &str = "the cluster was too overloaded to become idle";
 /// scenario.
 pub const SILENT_LEADER_REASON: &str = "the idle leader fell silent before every node had caught up";
 
-/// The state kept between polls of the loaded and idle recovery stages.
+/// What the simulator remembers between its periodic checks (polls) of a recovering cluster, until it
+/// sends a test write of its own.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct PassiveStageState {
     next_poll_at: Nanos,
     /// The number of applied commands at the stage's first poll. These commands do not show progress,
     /// because they may have been in flight when the faults ended.
     commits_at_first_poll: Option<u64>,
-    /// The number of simulator events before the loaded stage began.
+    /// The number of simulator events in the run before the faults ended.
     events_before_stage: u64,
-    /// The last index of the longest log when the loaded stage began.
+    /// The last index of the longest log when the faults ended.
     initial_last_index: Index,
     /// Whether a client write has reached the leader, or any node while there was no leader.
     has_received_write: bool,
-    /// When the last such write arrived, or when the loaded stage began if there was none.
+    /// When a client write last reached the leader (or any node, if there was no leader). Initially the
+    /// time at which the faults ended.
     last_write_at: Nanos,
-    /// The result of `max_queued_work_time` at the previous poll.
-    last_queued_work_time: Option<Nanos>,
+    /// The busiest node's queued work at the previous poll, in nanoseconds.
+    previous_queued_work_time: Option<Nanos>,
     /// Whether a node was found with a heartbeat interval or more of queued work.
     was_overloaded: bool,
     /// The result of `count_missing_entries` at the previous poll.
     last_missing_entry_count: Option<(Term, u64)>,
     /// The leader's last index at the previous poll.
-    leader_last_index: Index,
+    previous_leader_last_index: Index,
     /// The reason why a stage ended without passing or failing.
     pub(super) inconclusive_reason: Option<&'static str>,
 }
 
 impl<S: System> World<S> {
-    /// Begins the loaded stage, in which the scenario's clients keep running and a command must commit.
-    pub(super) fn begin_loaded_stage(&mut self) {
-        // Without clients there are no commands to commit, so go straight to the idle stage.
+    /// Begins the first recovery stage: the scenario's clients keep running, and a command must commit.
+    pub(super) fn begin_under_load_stage(&mut self) {
+        // Without clients there are no commands to commit, so only wait for the nodes to catch up.
         if self.plan.clients.is_empty() {
             return self.begin_idle_stage();
         }
@@ -104,7 +106,7 @@ impl<S: System> World<S> {
         if self.max_queued_work_time() > self.election_timeouts_to_nanos(MAX_QUEUED_WORK_TIMEOUTS) {
             return self.skip_to_write_stage(OVERLOADED_REASON);
         }
-        self.environment.clients.close();
+        self.environment.clients.stop_requests();
         self.begin_stage(RecoveryStage::Idle, None);
         self.poll_stage_after(self.plan.timing.election_timeout_max);
     }
@@ -130,11 +132,11 @@ impl<S: System> World<S> {
         }
     }
 
-    /// Returns true if a client command was committed since the first poll of the loaded stage.
+    /// Returns true if a client command was committed since the first poll after the faults ended.
     pub(super) fn has_committed_under_load(&self) -> bool {
         self.passive_stages
             .commits_at_first_poll
-            .is_some_and(|baseline_commits| self.environment.counters.commits > baseline_commits)
+            .is_some_and(|first_poll_commits| self.environment.counters.commits > first_poll_commits)
     }
 
     /// Returns true if the idle leader has committed every entry that it had at the previous poll, or
@@ -142,12 +144,14 @@ impl<S: System> World<S> {
     pub(super) fn has_committed_while_idle(&self) -> bool {
         self.leader_and_term().is_some_and(|(leader, term)| {
             let observation = &self.environment.observations[leader.slot()];
-            observation.commit_index >= observation.last_index.min(self.passive_stages.leader_last_index)
+            observation.commit_index
+                >= observation.last_index.min(self.passive_stages.previous_leader_last_index)
                 || self.lacks_entry_from_own_term(leader, term)
         })
     }
 
-    /// If a poll is due, decides whether the loaded or idle stage continues, ends early or fails.
+    /// If a poll is due, decides whether the current stage (`UnderLoad` or `Idle`) continues, ends early
+    /// or fails.
     pub(super) fn poll_stage(&mut self) {
         // Ignore `PhaseEnd` events that earlier stages left in the queue, which arrive before the poll is
         // due.
@@ -158,36 +162,36 @@ impl<S: System> World<S> {
         };
         // Count commits from the first poll on, because earlier ones may have been in flight already.
         self.passive_stages.commits_at_first_poll.get_or_insert(self.environment.counters.commits);
-        let is_past_deadline = self.environment.now >= self.extend_deadline();
+        let is_past_deadline = self.environment.now >= self.update_stage_deadline();
         let is_past_grace_period = is_past_deadline || self.stage_has_lasted(GRACE_PERIOD_ELECTION_TIMEOUTS);
         // A reason to skip the liveness check may be transient right after the faults end, so look for
         // one only after the grace period.
         if is_past_grace_period && self.find_liveness_skip_reason().is_some() {
             self.skip_to_write_stage("a fault kept the cluster from recovering before the simulator's write");
         } else if recovery.stage == RecoveryStage::UnderLoad {
-            self.poll_loaded_stage(is_past_grace_period, is_past_deadline);
+            self.poll_under_load_stage(is_past_grace_period, is_past_deadline);
         } else {
             self.poll_idle_stage(recovery.stage_start.time, is_past_deadline);
         }
     }
 
-    fn poll_loaded_stage(&mut self, is_past_grace_period: bool, is_past_deadline: bool) {
+    fn poll_under_load_stage(&mut self, is_past_grace_period: bool, is_past_deadline: bool) {
         let queued_work_time = self.max_queued_work_time();
         let previous_work_time =
-            self.passive_stages.last_queued_work_time.replace(queued_work_time).unwrap_or(Nanos::MAX);
+            self.passive_stages.previous_queued_work_time.replace(queued_work_time).unwrap_or(Nanos::MAX);
         self.passive_stages.was_overloaded |=
             is_past_grace_period && queued_work_time >= self.plan.timing.heartbeat;
         // A queue of work left by a fault shrinks over time. A long queue that still grows means overload,
         // and more load would only add to the work of the next stage.
         let is_overloaded = queued_work_time > previous_work_time.max(self.election_timeouts_to_nanos(1))
             || self.exceeds_stage_event_budget();
-        let has_no_load = self.environment.now - self.passive_stages.last_write_at
+        let has_no_recent_write = self.environment.now - self.passive_stages.last_write_at
             > self.election_timeouts_to_nanos(SILENCE_ELECTION_TIMEOUTS);
         if is_overloaded || is_past_deadline && self.passive_stages.was_overloaded {
             self.passive_stages.inconclusive_reason =
                 Some("the cluster was overloaded, and committed nothing under load");
             self.begin_idle_stage();
-        } else if is_past_grace_period && self.catches_up_slowly() {
+        } else if is_past_grace_period && self.is_catch_up_too_slow() {
             self.passive_stages.inconclusive_reason =
                 Some("a quorum was too far behind to commit under load");
             self.begin_idle_stage();
@@ -195,7 +199,7 @@ impl<S: System> World<S> {
             self.passive_stages.inconclusive_reason =
                 Some("the load built a long backlog, and nothing was committed");
             self.begin_idle_stage();
-        } else if has_no_load || is_past_deadline && !self.passive_stages.has_received_write {
+        } else if has_no_recent_write || is_past_deadline && !self.passive_stages.has_received_write {
             // No writes reach the leader, so the lack of commits proves nothing.
             self.replace_inapplicable_stage(Self::begin_idle_stage);
         } else {
@@ -214,7 +218,7 @@ impl<S: System> World<S> {
 
     /// Returns true if the followers needed for the next commit have received entries since the last
     /// poll, but at a rate too low to catch up within `MAX_CATCH_UP_TIMEOUTS` election timeouts.
-    fn catches_up_slowly(&mut self) -> bool {
+    fn is_catch_up_too_slow(&mut self) -> bool {
         let missing_entries = self.count_missing_entries();
         let previous_missing_entries =
             std::mem::replace(&mut self.passive_stages.last_missing_entry_count, missing_entries);
@@ -310,9 +314,9 @@ impl<S: System> World<S> {
         if is_past_deadline {
             return self.fail_stage();
         }
-        self.passive_stages.leader_last_index =
+        self.passive_stages.previous_leader_last_index =
             self.leader().map_or(0, |leader| self.environment.observations[leader.slot()].last_index);
-        // Poll often early in the loaded stage, to detect an overload before a long backlog builds up.
+        // Poll often right after the faults end, to detect an overload before a long backlog builds up.
         let is_in_grace_period = self.recovery_stage() == Some(RecoveryStage::UnderLoad)
             && !self.stage_has_lasted(GRACE_PERIOD_ELECTION_TIMEOUTS);
         self.poll_stage_after(if is_in_grace_period {
@@ -324,14 +328,14 @@ impl<S: System> World<S> {
 
     fn skip_to_write_stage(&mut self, reason: &'static str) {
         self.passive_stages.inconclusive_reason = Some(reason);
-        self.environment.clients.close();
+        self.environment.clients.stop_requests();
         self.begin_write_stage(RecoveryStage::FirstWrite);
     }
 
     /// Updates and returns the current stage's deadline. In the loaded stage, a new leader can extend
     /// the deadline, because the leader may have to replicate all its earlier entries before it can
     /// commit.
-    fn extend_deadline(&mut self) -> Nanos {
+    fn update_stage_deadline(&mut self) -> Nanos {
         let time_limit = self.stage_timeout(RecoveryStage::UnderLoad);
         let Some(recovery) = &mut self.recovery else { return 0 };
         if recovery.stage == RecoveryStage::UnderLoad {
@@ -355,6 +359,6 @@ impl<S: System> World<S> {
 
     fn exceeds_stage_event_budget(&self) -> bool {
         self.environment.counters.event_count - self.passive_stages.events_before_stage
-            > self.passive_stages.events_before_stage.max(LOADED_STAGE_EVENT_BUDGET)
+            > self.passive_stages.events_before_stage.max(MAX_EVENTS_UNDER_LOAD)
     }
 }

@@ -38,13 +38,13 @@ impl CliqueSearch<'_> {
     /// `addable_nodes` is connected to every node in `clique`.
     fn extend_clique(&mut self, clique: u64, addable_nodes: u64) {
         let max_clique_size = clique.count_ones() + self.greedy_colour_count(addable_nodes);
-        let can_reach_quorum = |members: &Membership| {
+        let may_contain_quorum = |members: &Membership| {
             self.quorum_sizes.can_elect_and_commit(*members, clique | addable_nodes)
                 && max_clique_size >= self.quorum_sizes.election(members.voters.count_ones())
         };
         // Prune a branch that cannot beat the best clique, or cannot contain a quorum.
         if max_clique_size <= self.best_clique.count_ones()
-            || !self.configurations.iter().all(can_reach_quorum)
+            || !self.configurations.iter().all(may_contain_quorum)
         {
             return;
         }

@@ -57,7 +57,7 @@ const SPLIT_VOTE_LIMIT_ELECTION_TIMEOUTS: Nanos = 400;
 
 /// How long the simulator waits for a response to its own write before retrying at the next node,
 /// in nanoseconds.
-const PROBE_WRITE_TIMEOUT: Nanos = 100_000_000;
+const TEST_WRITE_TIMEOUT: Nanos = 100_000_000;
 
 /// The maximum number of times that a run repeats a recovery stage because a new leader has no
 /// entry from its own term.
@@ -70,7 +70,7 @@ pub(crate) struct RecoveryState {
     started_at: Nanos,
     /// The write that the simulator sent to test liveness, which must complete. `None` before the
     /// `FirstWrite` stage.
-    probe_write: Option<Command>,
+    test_write: Option<Command>,
     /// A bitmask of the nodes that the simulator keeps down in the current stage.
     pub kept_down_nodes: u64,
     /// A bitmask of the live nodes that the simulator will crash later, to leave only a bare quorum.
@@ -84,8 +84,8 @@ pub(crate) struct RecoveryState {
     /// The virtual time by which the cluster must pass the current stage.
     pub(super) deadline: Nanos,
     /// How many stages were repeated for a leader without an entry of its own term.
-    stage_repeats: u8,
-    /// Where the leader's current series of commits without a client command began.
+    stage_repeat_count: u8,
+    /// Where the leader's current series of no-op commits (entries without a client command) began.
     pub(super) no_op_streak_start: NoOpStreakStart,
     pub(super) stage: RecoveryStage,
     /// How the recovery phase ended. `None` while the phase is in progress.
@@ -112,14 +112,14 @@ impl<S: System> World<S> {
             self.poll_probe();
         } else if recovery.outcome.is_some() {
             // The recovery phase has already ended, so ignore the timer.
-        } else if recovery.probe_write.is_none() {
-            // The `UnderLoad` and `Idle` stages have no write from the simulator, and are polled
-            // instead.
+        } else if recovery.test_write.is_none() {
+            // The simulator has sent no test write yet, so this timer is a periodic check, not a deadline.
             self.poll_stage();
         } else if self.environment.now >= recovery.deadline {
             // Limit the repeats, or a cluster that keeps changing leaders would never fail the check.
-            if recovery.stage_repeats < MAX_STAGE_REPEATS && self.new_leader_needs_write(&recovery) {
-                self.recovery = Some(RecoveryState { stage_repeats: recovery.stage_repeats + 1, ..recovery });
+            if recovery.stage_repeat_count < MAX_STAGE_REPEATS && self.new_leader_needs_write(&recovery) {
+                self.recovery =
+                    Some(RecoveryState { stage_repeat_count: recovery.stage_repeat_count + 1, ..recovery });
                 self.repeat_stage();
             } else {
                 self.fail_stage();
@@ -141,7 +141,7 @@ impl<S: System> World<S> {
             && new_leader.is_some_and(|(leader, term)| self.lacks_entry_from_own_term(leader, term))
     }
 
-    /// Ends the recovery phase, because a stage or a liveness probe has timed out.
+    /// Ends the recovery phase, because the cluster did not recover or serve a retried request in time.
     pub(super) fn fail_stage(&mut self) {
         // A timeout is a liveness violation only if no injected fault explains it.
         let outcome = if self.find_liveness_skip_reason().is_some() {
@@ -160,27 +160,27 @@ impl<S: System> World<S> {
     }
 
     fn end_faults(&mut self) {
-        // Capture metrics and pre-recovery expectations now, before any fault is repaired.
+        // Capture metrics and evaluate the scenario's pre-recovery expectations before any fault is repaired.
         self.environment
             .metrics
             .stop(self.environment.now, self.environment.clients.completed_operation_count());
         self.evaluate_before_recovery();
         if !self.plan.settles {
-            self.faults_ended = true;
+            self.has_fault_phase_ended = true;
             return;
         }
         self.nemesis.stop();
-        self.delivery_times = DeliveryTimes::enabled_for_nodes(self.plan.nodes);
+        self.delivery_times = DeliveryTimes::new_enabled(self.plan.nodes);
         let permanent_faults = PermanentFaults::from_follow_ups(&self.timeline.permanent_faults);
         self.environment.network.stop_random_faults();
-        let remaining_cuts = self.remove_cuts_except(&permanent_faults.cut_ids);
+        let remaining_cuts = self.heal_partitions_except(&permanent_faults.partition_ids);
         self.release_held_messages(|interceptor| {
             interceptor.end_interceptions_except(&permanent_faults.interception_ids)
         });
         self.environment.trace_cluster_event(RecordKind::Settling, remaining_cuts as u64, 0);
         self.recovery = Some(RecoveryState { started_at: self.environment.now, ..RecoveryState::default() });
         // Begin the first stage before restarting nodes, because a restarted node takes a step immediately.
-        self.begin_loaded_stage();
+        self.begin_under_load_stage();
         self.recover_nodes(&permanent_faults);
     }
 
@@ -256,31 +256,31 @@ impl<S: System> World<S> {
 
     /// Sends a new write, and begins a recovery stage in which the cluster must complete that write.
     pub(super) fn begin_write_stage(&mut self, stage: RecoveryStage) {
-        let probe_write = self.send_probe_write();
-        self.begin_stage(stage, Some(probe_write));
+        let test_write = self.send_test_write();
+        self.begin_stage(stage, Some(test_write));
     }
 
     /// Sends a write from the simulator's own client, which retries until the write completes.
-    pub(super) fn send_probe_write(&mut self) -> Command {
+    pub(super) fn send_test_write(&mut self) -> Command {
         let environment = &mut self.environment;
         let operation =
-            environment.clients.start_liveness_write(PROBE_WRITE_TIMEOUT, environment.now, &environment.keys);
+            environment.clients.start_liveness_write(TEST_WRITE_TIMEOUT, environment.now, &environment.keys);
         environment.record_invocation(&operation);
         environment.send_request(operation.request);
         operation.request.command
     }
 
     /// Begins a stage, in which the cluster must recover unaided before the deadline.
-    pub(super) fn begin_stage(&mut self, stage: RecoveryStage, probe_write: Option<Command>) {
+    pub(super) fn begin_stage(&mut self, stage: RecoveryStage, test_write: Option<Command>) {
         let Some(recovery) = self.recovery else { return };
         let (time_limit, stage_start) =
             (self.stage_timeout(stage), self.environment.current_step_of(self.current_node));
         // Schedule the deadline only for a stage with a write. The other stages schedule their own polls.
-        if probe_write.is_some() {
+        if test_write.is_some() {
             self.environment.schedule(time_limit, ScheduledEvent::PhaseEnd);
         }
         self.recovery = Some(RecoveryState {
-            probe_write,
+            test_write,
             // In the last stage, only nodes that cannot restart are allowed to be down.
             kept_down_nodes: if stage == RecoveryStage::AllNodesUp {
                 !self.recoverable_nodes()
@@ -295,7 +295,7 @@ impl<S: System> World<S> {
             ..recovery
         });
         // The cluster may already pass the new stage, so force a check by marking all state as changed.
-        self.environment.changed_predicate_inputs = StateDependencies::ALL;
+        self.environment.changed_condition_inputs = StateDependencies::ALL;
     }
 
     /// The time limit of a recovery stage.
@@ -304,7 +304,7 @@ impl<S: System> World<S> {
         // The `UnderLoad` stage needs only one commit, so count only the entries up to the first one
         // in the leader's term, not the whole backlog.
         let backlog_size = if stage == RecoveryStage::UnderLoad {
-            counters.max_applied.max(counters.longest_log_at_election)
+            counters.max_applied_index.max(counters.longest_log_at_election)
         } else {
             self.backlog_size()
         };
@@ -351,7 +351,7 @@ impl<S: System> World<S> {
     #[inline]
     pub(crate) fn is_finished(&mut self) -> bool {
         match &self.recovery {
-            None => self.faults_ended,
+            None => self.has_fault_phase_ended,
             Some(recovery) => recovery.outcome.is_some() || self.advance_stage(),
         }
     }
@@ -361,7 +361,7 @@ impl<S: System> World<S> {
     /// changed.
     #[inline(never)]
     fn advance_stage(&mut self) -> bool {
-        let Some(&RecoveryState { stage, probe_write, no_op_streak_start, .. }) = self.recovery.as_ref()
+        let Some(&RecoveryState { stage, test_write, no_op_streak_start, .. }) = self.recovery.as_ref()
         else {
             return false;
         };
@@ -372,10 +372,10 @@ impl<S: System> World<S> {
             }
             return false;
         }
-        let is_answered =
-            probe_write.is_none_or(|probe_write| self.environment.clients.is_answered(probe_write));
+        let is_write_answered =
+            test_write.is_none_or(|test_write| self.environment.clients.is_no_longer_pending(test_write));
         // The convergence check is costly, so it runs only if its result could have changed.
-        if !is_answered || self.probes.is_active() || !self.take_state_change_flags() {
+        if !is_write_answered || self.probes.is_active() || !self.take_state_change_flags() {
             return false;
         }
         let no_op_streak_start = self.no_op_streak_start(no_op_streak_start);
@@ -397,7 +397,7 @@ impl<S: System> World<S> {
             self.begin_write_stage(RecoveryStage::FirstWrite);
             return false;
         }
-        // The simulator causes the elections from here on, so they must not complete a leadership transfer.
+        // The simulator causes the elections from here on, so they must not count as a successful transfer.
         self.admin_requests.finalize_transfers();
         // Begin the first remaining stage that applies: a probe, the crash stage, or the final restart.
         let has_next_stage = stage == RecoveryStage::FirstWrite
@@ -423,7 +423,7 @@ impl<S: System> World<S> {
     /// Returns true if a node or a link has changed since the last call.
     fn take_state_change_flags(&mut self) -> bool {
         let links_changed = std::mem::take(&mut self.environment.interceptor.has_new_intercepted_link);
-        std::mem::take(&mut self.environment.changed_predicate_inputs) != StateDependencies::NOTHING
+        std::mem::take(&mut self.environment.changed_condition_inputs) != StateDependencies::NOTHING
             || links_changed
     }
 
@@ -438,7 +438,7 @@ impl<S: System> World<S> {
         self.restart(down_nodes);
         self.after_event();
         // No new write is sent: restarted nodes must catch up without one.
-        self.begin_stage(RecoveryStage::AllNodesUp, self.recovery.and_then(|recovery| recovery.probe_write));
+        self.begin_stage(RecoveryStage::AllNodesUp, self.recovery.and_then(|recovery| recovery.test_write));
         true
     }
 
@@ -446,12 +446,12 @@ impl<S: System> World<S> {
     /// stage. Returns false if neither can crash without losing the quorum.
     fn crash_minority_or_leader(&mut self) -> bool {
         let (Some(recovery), Some(leader)) = (self.recovery, self.leader()) else { return false };
-        let has_crashed = self.crash_if_quorum_remains(recovery.nodes_to_crash)
+        let did_crash_nodes = self.crash_if_quorum_remains(recovery.nodes_to_crash)
             || self.crash_if_quorum_remains(leader.bit());
-        if has_crashed {
+        if did_crash_nodes {
             self.begin_write_stage(RecoveryStage::AfterCrash);
         }
-        has_crashed
+        did_crash_nodes
     }
 
     /// Crashes `nodes` and keeps them down until the last stage, provided that the remaining nodes
@@ -482,9 +482,9 @@ impl<S: System> World<S> {
     /// Returns true if the leader has committed what the current recovery stage requires: the
     /// simulator's write or, in the idle stage, the leader's existing entries.
     pub(crate) fn has_met_commit_requirement(&self) -> bool {
-        self.recovery.is_some_and(|recovery| match recovery.probe_write {
-            Some(probe_write) => self.environment.clients.is_answered(probe_write),
-            // The `UnderLoad` stage ends at the first commit, so during it the result is always false.
+        self.recovery.is_some_and(|recovery| match recovery.test_write {
+            Some(test_write) => self.environment.clients.is_no_longer_pending(test_write),
+            // The `UnderLoad` stage ends at the first commit, so if it is still running, nothing has committed.
             None => recovery.stage == RecoveryStage::Idle && self.has_committed_while_idle(),
         })
     }

@@ -19,11 +19,11 @@ impl<S: System> World<S> {
         let faults_text = self.describe_remaining_faults().join(", ");
         // No fault is active, but an earlier disk wipe may still prevent recovery.
         if faults_text.is_empty() {
-            return self.explain_lost_data();
+            return self.explain_stall_by_wipe();
         }
         self.explain_no_quorum(&faults_text)
             .or_else(|| self.explain_leader_blocking_elections(&faults_text))
-            .or_else(|| self.explain_lost_data())
+            .or_else(|| self.explain_stall_by_wipe())
     }
 
     fn explain_no_quorum(&self, faults_text: &str) -> Option<String> {
@@ -115,7 +115,7 @@ impl<S: System> World<S> {
 
     /// Attributes a stall to a disk wipe, but only if the cluster needs the erased log to make
     /// progress.
-    fn explain_lost_data(&self) -> Option<String> {
+    fn explain_stall_by_wipe(&self) -> Option<String> {
         let healthy_nodes = self.healthy_nodes();
         let Some((leader, term)) = self.leader_and_term() else {
             // A wiped node can vote, but has forgotten any configuration that it learned from its log.
@@ -156,11 +156,15 @@ impl<S: System> World<S> {
     /// Returns a bitmask of the healthy nodes whose disks were wiped in `term` or later, and whose logs
     /// are still shorter than before the wipe.
     pub(super) fn nodes_wiped_since_term(&self, term: Term) -> u64 {
-        let is_unrecovered = |wipe: &&DiskWipe| {
+        let still_lacks_entries = |wipe: &&DiskWipe| {
             wipe.term >= term
                 && self.environment.processes[wipe.node.slot()].disk.last_index() < wipe.last_index
         };
-        self.nemesis.wipes.iter().filter(is_unrecovered).fold(0, |mask, wipe| mask | wipe.node.bit())
+        self.nemesis
+            .disk_wipes
+            .iter()
+            .filter(still_lacks_entries)
+            .fold(0, |mask, wipe| mask | wipe.node.bit())
             & self.healthy_nodes()
     }
 }

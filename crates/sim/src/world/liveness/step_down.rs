@@ -66,7 +66,7 @@ impl StepDownMonitor {
         self.tracked_leader_mask & node.bit() != 0
     }
 
-    /// Records that a leader handles a message. `term` is 0 if the system does not report terms.
+    /// Records that a leader has heard from peer `from`. `term` is 0 if the system does not report terms.
     #[cold]
     pub(crate) fn on_message(&mut self, at: At, from: NodeId, term: Term) {
         // A message from another term does not show that the sender follows this leader.
@@ -108,12 +108,12 @@ impl StepDownMonitor {
 
     /// Stops tracking `node` until it is elected again.
     #[cold]
-    pub(crate) fn untrack(&mut self, node: NodeId) {
+    pub(crate) fn stop_tracking(&mut self, node: NodeId) {
         self.tracked_leader_mask &= !node.bit();
         self.leaders.retain(|leader| leader.node != node);
     }
 
-    fn track(
+    fn start_tracking(
         &mut self,
         at: At,
         term: Term,
@@ -181,13 +181,13 @@ impl TrackedLeader {
         let mut peers: Vec<_> = self.peers().filter(|(peer, _)| voter_set & peer.bit() != 0).collect();
         peers.sort_by_key(|(_, contact)| Reverse(contact.timeout_start));
         // The leader lost its majority when the oldest of the `peers_needed` most recent contacts expired.
-        let ((peer, oldest_quorum_contact), later_contacts) = peers[..peers_needed].split_last()?;
+        let ((peer, oldest_quorum_contact), newer_contacts) = peers[..peers_needed].split_last()?;
         let (term, step_down_timeout) = (self.term, self.step_down_timeout);
         let last_contact_text = match oldest_quorum_contact.has_received_message {
             true => Statement::LastHeard { peer: *peer, term },
             false => Statement::Leads { term },
         };
-        let peers_heard_since = later_contacts
+        let peers_heard_since = newer_contacts
             .iter()
             .filter(|(_, contact)| contact.has_received_message)
             .fold(0, |mask, (peer, _)| mask | peer.bit());
@@ -216,11 +216,11 @@ impl<S: System> World<S> {
         let environment = &mut self.environment;
         let Some(leader) = leader else {
             // The node is untracked, deposed or in a new term. If the node is a leader, track it afresh.
-            self.step_down_monitor.untrack(at.node);
+            self.step_down_monitor.stop_tracking(at.node);
             let replica =
                 self.replicas[at.node.slot()].as_ref().filter(|_| is_leader && environment.checks_enabled);
             if let Some(step_down_timeout) = replica.and_then(Observe::leads_unheard) {
-                self.step_down_monitor.track(
+                self.step_down_monitor.start_tracking(
                     at,
                     observation.term,
                     step_down_timeout,
@@ -251,7 +251,7 @@ impl<S: System> World<S> {
         ) {
             environment.checks.report_evidence(Property::StepsDownInTime, at, violation_details);
             // Stop tracking the leader, so that the violation is reported only once per term.
-            self.step_down_monitor.untrack(at.node);
+            self.step_down_monitor.stop_tracking(at.node);
         }
     }
 }

@@ -41,8 +41,8 @@ struct TrackedAction {
 enum CompletionState {
     /// The action has not run, or its request reached no node.
     NotRequested,
-    /// The action has sent requests that are not all complete. The range indexes the list of requests
-    /// of that kind.
+    /// The action has sent requests that are not all complete. `request_range` gives their positions
+    /// among the run's requests of the same `kind`.
     Pending {
         kind: RequestKind,
         request_range: Range<usize>,
@@ -84,7 +84,7 @@ impl CompletionTracker {
     }
 
     #[inline]
-    pub(super) fn any_pending(&self) -> bool {
+    pub(super) fn has_pending_actions(&self) -> bool {
         self.pending_count > 0
     }
 
@@ -148,10 +148,10 @@ impl<S: System> World<S> {
         else {
             return;
         };
-        let mut count_pairs = counts_before.0.into_iter().zip(self.request_counts().0);
+        let mut old_and_new_counts = counts_before.0.into_iter().zip(self.request_counts().0);
         // Track the first request kind whose count grew. A disk replacement is thus tracked as a whole,
         // rather than as its membership changes.
-        let state = match count_pairs.find(|(old_count, new_count)| new_count.1 > old_count.1) {
+        let state = match old_and_new_counts.find(|(old_count, new_count)| new_count.1 > old_count.1) {
             Some(((kind, start), (_, end))) => {
                 self.expectation_watcher.completions.pending_count += 1;
                 CompletionState::Pending {
@@ -184,27 +184,27 @@ impl<S: System> World<S> {
         client_commands
             .iter_mut()
             .for_each(|(sent_command, has_response)| *has_response |= *sent_command == command);
-        let mut has_newly_answered_action = false;
+        let mut is_any_action_answered = false;
         for action in tracked_actions.iter_mut().filter(|action| action.response_time.is_none()) {
             if let CompletionState::Pending { kind: RequestKind::ClientCommand, request_range, requested_at } =
                 &action.state
                 && client_commands[request_range.clone()].iter().all(|(_, has_response)| *has_response)
             {
                 action.response_time = Some(self.environment.now - requested_at);
-                has_newly_answered_action = true;
+                is_any_action_answered = true;
             }
         }
-        if has_newly_answered_action {
+        if is_any_action_answered {
             self.mark_conditions_stale();
         }
-        has_newly_answered_action
+        is_any_action_answered
     }
 
     fn mark_conditions_stale(&mut self) {
-        // The recovery phase also reads the change flags. Leave them alone then, so that giving an action
-        // an ID cannot change the run.
+        // During recovery, the flags that mark cluster state as changed also drive the liveness check. Leave
+        // them alone then, so that giving an action an ID cannot change the run.
         if self.recovery.is_none() {
-            self.environment.changed_predicate_inputs |= StateDependencies::TERMS_AND_LOGS;
+            self.environment.changed_condition_inputs |= StateDependencies::TERMS_AND_LOGS;
         }
     }
 
@@ -213,7 +213,7 @@ impl<S: System> World<S> {
     #[cold]
     pub(super) fn poll_completions(&mut self) -> bool {
         self.record_admin_responses();
-        let pending_before = self.expectation_watcher.completions.pending_count;
+        let old_pending_count = self.expectation_watcher.completions.pending_count;
         for i in 0..self.expectation_watcher.completions.tracked_actions.len() {
             let TrackedAction { state, response_time, .. } =
                 &self.expectation_watcher.completions.tracked_actions[i];
@@ -238,7 +238,7 @@ impl<S: System> World<S> {
                 self.mark_conditions_stale();
             }
         }
-        self.expectation_watcher.completions.pending_count < pending_before
+        self.expectation_watcher.completions.pending_count < old_pending_count
     }
 
     /// Returns true for an admin request that was refused or aborted.
@@ -265,7 +265,7 @@ impl<S: System> World<S> {
             RequestKind::ClientCommand => self
                 .environment
                 .clients
-                .is_answered(self.expectation_watcher.completions.client_commands[request_index].0),
+                .is_no_longer_pending(self.expectation_watcher.completions.client_commands[request_index].0),
         }
     }
 }

@@ -94,7 +94,7 @@ impl<S: System> World<S> {
     /// every step and every action.
     #[inline]
     pub(crate) fn after_event(&mut self) {
-        if self.expectation_watcher.completions.any_pending() {
+        if self.expectation_watcher.completions.has_pending_actions() {
             self.poll_completions();
         }
         if self.observer.is_some() {
@@ -104,11 +104,11 @@ impl<S: System> World<S> {
         // The checker counts coverage markers without setting a change flag, so detect new markers here.
         if self.expectation_watcher.seen_coverage_markers != seen_markers {
             self.expectation_watcher.seen_coverage_markers = seen_markers;
-            self.environment.changed_predicate_inputs |= StateDependencies::COVERAGE_MARKERS;
+            self.environment.changed_condition_inputs |= StateDependencies::COVERAGE_MARKERS;
         }
-        // Scenario conditions do not apply in the recovery phase, and the liveness check needs the change
-        // flags, so leave the flags set then.
-        if self.environment.changed_predicate_inputs != StateDependencies::NOTHING && self.recovery.is_none()
+        // Scenario conditions do not apply in the recovery phase. Leave `changed_condition_inputs` set then,
+        // because the liveness check reads it to decide when to test for convergence.
+        if self.environment.changed_condition_inputs != StateDependencies::NOTHING && self.recovery.is_none()
         {
             self.evaluate_changed_conditions();
         }
@@ -119,7 +119,7 @@ impl<S: System> World<S> {
     #[inline]
     pub(crate) fn after_response(&mut self, command: Command) {
         // Use `|` instead of `||`, because both calls update state and so both must run.
-        if self.expectation_watcher.completions.any_pending()
+        if self.expectation_watcher.completions.has_pending_actions()
             && (self.record_response(command) | self.poll_completions())
         {
             self.after_event();
@@ -129,9 +129,9 @@ impl<S: System> World<S> {
     /// Re-evaluates the timeline triggers, random fault triggers and expectations after a state change.
     #[inline(never)]
     fn evaluate_changed_conditions(&mut self) {
-        let changed_inputs = std::mem::take(&mut self.environment.changed_predicate_inputs);
+        let changed_inputs = std::mem::take(&mut self.environment.changed_condition_inputs);
         self.poll_timeline();
-        self.check_chaos_triggers(changed_inputs);
+        self.check_fault_triggers(changed_inputs);
         if self.expectation_watcher.dependencies.intersects(changed_inputs) {
             self.evaluate_watched_expectations(changed_inputs);
         }

@@ -66,7 +66,7 @@ impl System for Noraft {
         if start_state.node.0 < voter_count {
             config.voters.extend((0..voter_count).map(|node| noraft::NodeId::new(node.into())));
         }
-        // If this node has no snapshot, `snapshot.state` may name another node's captured state.
+        // Without a snapshot, `snapshot.state` is a default ID that may refer to another node's snapshot.
         let snapshot_members = Membership::from_bytes(effects.attached(start_state.snapshot.state))
             .filter(|_| start_state.snapshot.last_index > 0);
         let config = snapshot_members.map_or(config, members::to_cluster_config);
@@ -133,7 +133,7 @@ pub struct Server {
     min_election_timeout: Nanos,
     /// Local time until which this node considers the leader active.
     leader_active_until: Nanos,
-    /// The membership that the membership change in progress will produce.
+    /// The target configuration of the membership change in progress, if there is one.
     pending_membership: Option<Membership>,
 }
 

@@ -99,7 +99,7 @@ impl Executor {
     }
 
     fn poll(&self, task_id: u64) {
-        // A finished task may still be woken.
+        // A task may be woken after it has finished and been removed. Ignore such a wake-up.
         let Some(mut task) = self.tasks.borrow_mut().remove(&task_id) else { return };
         let waker = Waker::from(Arc::new(TaskWaker { task_id, ready_queue: Arc::clone(&self.ready_queue) }));
         if task.as_mut().poll(&mut Context::from_waker(&waker)).is_pending() {

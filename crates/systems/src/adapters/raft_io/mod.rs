@@ -111,7 +111,7 @@ impl System for RaftIo {
     }
 }
 
-/// Decodes the member IDs attached to a snapshot's state.
+/// Decodes the member IDs that the adapter stores with a snapshot.
 fn decode_member_ids(bytes: &[u8]) -> Vec<u64> {
     bytes.chunks_exact(8).map(|id| id.iter().rev().fold(0, |id, byte| id << 8 | u64::from(*byte))).collect()
 }
@@ -149,7 +149,7 @@ enum LogChange {
     Sync,
 }
 
-/// An in-memory log that records every change.
+/// An in-memory log that queues every change, for the adapter to copy to the simulated disk.
 struct RecordingLog {
     log: MemoryLog,
     pending_changes: RefCell<Vec<LogChange>>,
@@ -222,7 +222,7 @@ impl RaftLog for RecordingLog {
         if snapshot.index > self.log.snapshot_index() {
             let keeps_log_suffix = self.log.term_at(snapshot.index) == Some(snapshot.term);
             let (last_index, last_term, state) =
-                (snapshot.index, snapshot.term, decode_state_name(&snapshot.data));
+                (snapshot.index, snapshot.term, decode_state_id(&snapshot.data));
             let sim_snapshot = Snapshot { last_index, last_term, state };
             self.pending_changes.get_mut().push(LogChange::Snapshot(
                 sim_snapshot,
@@ -245,7 +245,7 @@ pub struct Server {
     uses_read_index: bool,
     /// Whether membership changes are enabled.
     has_dynamic_membership: bool,
-    /// The membership that the membership change in progress will produce.
+    /// The target configuration of the membership change in progress, if there is one.
     pending_membership: Option<Membership>,
 }
 
@@ -430,7 +430,7 @@ impl Server {
                     effects.restore(Snapshot {
                         last_index: index,
                         last_term: term,
-                        state: decode_state_name(&data),
+                        state: decode_state_id(&data),
                     });
                     self.last_applied = index;
                 }
@@ -512,6 +512,6 @@ fn decode_command(data: &[u8]) -> Option<Command> {
 }
 
 /// Decodes a snapshot's data: the ID of a state machine copy that the simulator holds.
-fn decode_state_name(data: &[u8]) -> StateName {
+fn decode_state_id(data: &[u8]) -> StateName {
     StateName(u64::from_le_bytes(data.try_into().expect("a snapshot contains a name")))
 }

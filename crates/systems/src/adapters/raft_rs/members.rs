@@ -38,7 +38,8 @@ impl Server {
             if is_single_change && self.uses_single_server_changes { 0 } else { current_members.voters };
         let next_members = Membership { outgoing: outgoing_voters, ..target_members };
         let context = next_members.to_bytes().map_or_else(Vec::new, Vec::from);
-        if self.node.propose_conf_change(context, build_conf_change(current_members, next_members)).is_err() {
+        if self.node.propose_conf_change(context, conf_change_between(current_members, next_members)).is_err()
+        {
             return effects.change_refused();
         }
         self.pending_membership = Some(target_members);
@@ -74,7 +75,7 @@ impl Server {
         let next_members = members_after_entry(entry, current_members);
         let conf_state = self
             .node
-            .apply_conf_change(&build_conf_change(current_members, next_members))
+            .apply_conf_change(&conf_change_between(current_members, next_members))
             .expect("raft-rs rejected a membership change");
         debug_assert_eq!(to_membership(&conf_state), next_members, "from {current_members}");
         // The crate leaves it to the application to stop a removed or demoted leader (issue 373 of raft-rs).
@@ -91,7 +92,7 @@ pub(super) fn members_after_entry(entry: &LibraryEntry, previous_members: Member
 }
 
 /// Builds the delta from the current configuration to the next.
-fn build_conf_change(current_members: Membership, next_members: Membership) -> ConfChangeV2 {
+fn conf_change_between(current_members: Membership, next_members: Membership) -> ConfChangeV2 {
     let mut conf_change_v2 = ConfChangeV2::default();
     if current_members.is_joint() {
         return conf_change_v2;

@@ -168,7 +168,7 @@ impl System for RaftRs {
             ..raft_config(&start_state, tick_interval)
         };
         let logger = slog::Logger::root(slog::Discard, slog::o!());
-        // If this node has no snapshot, `snapshot.state` may name another node's captured state.
+        // Without a snapshot, `snapshot.state` is a default ID that may refer to another node's snapshot.
         let snapshot_members = Membership::from_bytes(effects.attached(start_state.snapshot.state))
             .filter(|_| start_state.snapshot.last_index > 0);
         let voter_count =
@@ -209,7 +209,7 @@ impl System for RaftRs {
             effects.restore(start_state.snapshot);
         }
         effects.set_interval_timer(uniform_between(
-            mix(start_state.luck, TICK_PHASE_RNG_KEY),
+            mix(start_state.luck, FIRST_TICK_RNG_KEY),
             1,
             tick_interval,
         ));
@@ -220,7 +220,7 @@ impl System for RaftRs {
 
 /// The key mixed with the seed to choose when a node first ticks. Election timeouts use keys
 /// derived from the term, which never get this large.
-const TICK_PHASE_RNG_KEY: u64 = u64::MAX;
+const FIRST_TICK_RNG_KEY: u64 = u64::MAX;
 
 /// Builds the raft-rs configuration. A timeout of n ticks expires between n - 1 and n tick
 /// intervals after it is set, so one tick is added to the election timeouts.
@@ -253,7 +253,7 @@ pub struct Server {
     /// Whether reads are answered without a log entry.
     uses_read_index: bool,
     follower_reads: bool,
-    /// Confirmed reads waiting for the state machine to reach their read index.
+    /// ReadIndex reads that a quorum has confirmed, each waiting until its read index is applied.
     confirmed_reads: Vec<(Index, Command)>,
     /// Number of reads requested so far, which makes each ReadIndex context unique. Without it, the
     /// quorum's response to a client's earlier read could confirm the client's retry.
@@ -265,7 +265,7 @@ pub struct Server {
     has_dynamic_membership: bool,
     uses_single_server_changes: bool,
     steps_down_on_removal: bool,
-    /// The membership that the membership change in progress will produce.
+    /// The target configuration of the membership change in progress, if there is one.
     pending_membership: Option<Membership>,
 }
 

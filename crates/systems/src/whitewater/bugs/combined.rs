@@ -11,7 +11,8 @@ use whitewater_raft::types::Role;
 /// The name of the fuzzing campaign that must find the bugs in this module.
 pub(super) const CAMPAIGN_NAME: &str = "combined";
 
-/// A [`Bug`] that may also replace one of the [`FeatureRules`], which [`BugInjection`] cannot express.
+/// A planted bug in a Raft extension such as PreVote or leases. It may replace one of the
+/// [`FeatureRules`], whereas a plain [`Bug`] can replace only a core rule or the driver.
 pub(super) struct FeatureInteractionBug {
     pub(super) bug: Bug,
     pub(super) replace_feature_rule: fn(&mut FeatureRules<Command>),
@@ -32,7 +33,7 @@ const FEATURE_INTERACTION_BUGS: &[FeatureInteractionBug] = &[
 ];
 
 /// Leaves the core rules unchanged, for a bug that replaces only one of the [`FeatureRules`].
-const KEEP_CORE_RULES: BugInjection = BugInjection::Rule(|_| {});
+const NO_CORE_RULE_CHANGE: BugInjection = BugInjection::Rule(|_| {});
 
 pub(super) const ACKNOWLEDGES_CONFIG_BEFORE_COMMIT: FeatureInteractionBug = FeatureInteractionBug {
     bug: Bug {
@@ -42,7 +43,7 @@ pub(super) const ACKNOWLEDGES_CONFIG_BEFORE_COMMIT: FeatureInteractionBug = Feat
         properties: &[Property::AcknowledgedMeansKept],
         seen: &[],
         hunted_in: BugCampaign::Membership,
-        plant: KEEP_CORE_RULES,
+        plant: NO_CORE_RULE_CHANGE,
     },
     replace_feature_rule: |rules| rules.change_is_complete = |state| !state.members.is_joint(),
 };
@@ -77,7 +78,7 @@ pub(super) const LATE_PRE_VOTE_STARTS_ELECTION: FeatureInteractionBug = FeatureI
         ],
         seen: &[],
         hunted_in: BugCampaign::Production,
-        plant: KEEP_CORE_RULES,
+        plant: NO_CORE_RULE_CHANGE,
     },
     replace_feature_rule: |rules| rules.awaits_pre_votes = |state| state.role == Role::Follower,
 };
@@ -90,7 +91,7 @@ pub(super) const READ_QUORUM_COUNTS_LEARNERS: FeatureInteractionBug = FeatureInt
         properties: STALE_READ_PROPERTIES,
         seen: &[],
         hunted_in: BugCampaign::Membership,
-        plant: KEEP_CORE_RULES,
+        plant: NO_CORE_RULE_CHANGE,
     },
     replace_feature_rule: |rules| {
         rules.counts_for_reads = |members, voters, node| voters.union(members.learners).contains(node);
@@ -105,7 +106,7 @@ pub(super) const LEASE_STARTS_AT_HEARTBEAT_RESEND: FeatureInteractionBug = Featu
         properties: STALE_READ_PROPERTIES,
         seen: &[],
         hunted_in: BugCampaign::Leases,
-        plant: KEEP_CORE_RULES,
+        plant: NO_CORE_RULE_CHANGE,
     },
     replace_feature_rule: |rules| rules.round_start = |_, resent_at| resent_at,
 };
@@ -118,7 +119,7 @@ pub(super) const NEW_SNAPSHOT_RESTARTS_TRANSFER: FeatureInteractionBug = Feature
         properties: &[Property::Progress],
         seen: &[],
         hunted_in: BugCampaign::Snapshots,
-        plant: KEEP_CORE_RULES,
+        plant: NO_CORE_RULE_CHANGE,
     },
     replace_feature_rule: |rules| rules.snapshot_patience = 0,
 };

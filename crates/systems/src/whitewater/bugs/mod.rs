@@ -159,7 +159,7 @@ pub enum BugInjection {
     /// A function that replaces one rule in the node's core rule table. For a bug in one of the
     /// [`FeatureRules`], the function does nothing, and the bug must be planted by name.
     Rule(fn(&mut Rules<Command>)),
-    /// The driver is replaced by a faulty one.
+    /// The driver (the code between the Raft node and the simulator) is replaced by a faulty one.
     Driver(Driver),
     /// Several bugs are planted together. This bug's name is their names joined with `+`.
     Together,
@@ -421,8 +421,8 @@ mod tests {
                 && number.parse::<u32>().is_ok()
         };
         assert!(BUGS.iter().flat_map(|bug| bug.seen).all(is_github_reference));
-        let unreported_count = BUGS.iter().filter(|bug| bug.seen.is_empty()).count();
-        assert!(unreported_count * 4 <= BUGS.len(), "{unreported_count} of {}", BUGS.len());
+        let bugs_without_issue = BUGS.iter().filter(|bug| bug.seen.is_empty()).count();
+        assert!(bugs_without_issue * 4 <= BUGS.len(), "{bugs_without_issue} of {}", BUGS.len());
     }
 
     #[test]

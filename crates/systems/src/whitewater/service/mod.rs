@@ -7,7 +7,8 @@ mod recorded_calls;
 use crate::whitewater::members::{to_membership, to_node_set};
 use crate::whitewater::options::Options;
 use crate::whitewater::service::recorded_calls::{
-    CallLog, RecordedCall, RecordingStateMachine, RecordingStorage, SNAPSHOT_SIZE_IN_WORDS, encode_snapshot,
+    RecordedCall, RecordingStateMachine, RecordingStorage, SNAPSHOT_SIZE_IN_WORDS, SharedCallQueue,
+    encode_snapshot,
 };
 use crate::whitewater::{observe_node, wire};
 use std::collections::BTreeMap;
@@ -52,7 +53,7 @@ impl System for ServiceApiSystem {
     }
 
     fn start(&self, start_state: StartState<'_>, effects: &mut Effects<'_, Server>) -> Server {
-        let (options, recorded_calls) = (&self.0, CallLog::default());
+        let (options, recorded_calls) = (&self.0, SharedCallQueue::default());
         let has_snapshot = start_state.snapshot.last_index > 0;
         let encoded_snapshot = has_snapshot.then(|| effects.attached(start_state.snapshot.state));
         let recovered_state = recorded_calls::recover_from_disk(
@@ -61,12 +62,12 @@ impl System for ServiceApiSystem {
             raft::Members::of(&options.initial_voters(&start_state)),
         );
         let state_machine = RecordingStateMachine {
-            calls: CallLog::clone(&recorded_calls),
+            calls: SharedCallQueue::clone(&recorded_calls),
             snapshot_data_seed: mix(start_state.luck, effects.step().into()),
         };
         let raft = self.builder(&start_state).start(
             node_clock(effects),
-            RecordingStorage { calls: CallLog::clone(&recorded_calls), recovered_state },
+            RecordingStorage { calls: SharedCallQueue::clone(&recorded_calls), recovered_state },
             state_machine,
         );
         let mut server = Server {
@@ -150,13 +151,14 @@ enum PendingRequest {
 #[derive(Debug)]
 pub(crate) struct Server {
     raft: Raft<RecordingStateMachine, RecordingStorage>,
-    recorded_calls: CallLog,
+    recorded_calls: SharedCallQueue,
     options: Options,
     step_down_timeout: Nanos,
-    /// The latest snapshot.
+    /// The node's latest snapshot, whether taken locally or received from the leader.
     snapshot: Snapshot,
     state_ids_by_snapshot_index: BTreeMap<Index, StateName>,
-    /// The ID of the simulator's state machine copy, if the last message received was a snapshot chunk.
+    /// If the last message received was a snapshot chunk, the ID under which the simulator holds that
+    /// snapshot's state machine contents.
     received_state_id: Option<StateName>,
     /// Whether the next snapshot to be written was taken locally rather than received.
     is_local_snapshot_pending: bool,

@@ -31,17 +31,17 @@ pub(super) enum RecordedCall {
     RestoreSnapshot(Vec<u8>),
 }
 
-pub(super) type CallLog = Rc<RefCell<Vec<RecordedCall>>>;
+pub(super) type SharedCallQueue = Rc<RefCell<Vec<RecordedCall>>>;
 
 #[derive(Debug)]
 pub(super) struct RecordingStorage {
-    pub(super) calls: CallLog,
+    pub(super) calls: SharedCallQueue,
     pub(super) recovered_state: Saved<Command>,
 }
 
 #[derive(Debug)]
 pub(super) struct RecordingStateMachine {
-    pub(super) calls: CallLog,
+    pub(super) calls: SharedCallQueue,
     /// Seeds the dummy snapshot data. It differs between nodes and changes with each applied command,
     /// so that no two snapshots have the same data.
     pub(super) snapshot_data_seed: u64,

@@ -42,8 +42,8 @@ impl Node {
             let command =
                 self.entry(index).command.filter(|command| Membership::from_command(*command).is_none());
             io.apply(index, command);
-            let take_if_pending = |command: &Command| self.pending_commands.remove(command);
-            if let Some(command) = command.filter(take_if_pending)
+            let remove_if_pending = |command: &Command| self.pending_commands.remove(command);
+            if let Some(command) = command.filter(remove_if_pending)
                 && (self.is_leader() || self.has_variant(Variant::ForwardedWrites))
             {
                 Variant::ForwardedWrites.record_deviation_if(!self.is_leader());

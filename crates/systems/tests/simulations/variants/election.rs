@@ -28,7 +28,7 @@ impl Node {
         self.update_configuration();
         // A removed node keeps starting elections until its removal is committed, because it may be the
         // only node that can win (thesis §4.2.2).
-        let may_be_needed_to_win = self.log.configuration_at(self.commit_index).1 != self.members
+        let may_be_needed_as_leader = self.log.configuration_at(self.commit_index).1 != self.members
             && self
                 .log
                 .configurations
@@ -36,7 +36,7 @@ impl Node {
                 .rev()
                 .nth(1)
                 .is_some_and(|(_, members)| (members.voters | members.outgoing) & self.id.bit() != 0);
-        if !self.is_voter(self.id) && !may_be_needed_to_win {
+        if !self.is_voter(self.id) && !may_be_needed_as_leader {
             return;
         }
         if !self.options.pre_vote {

@@ -8,7 +8,7 @@ use crate::jobs::interleaved::{AbortedRuns, InterleavedRuns};
 use crate::runner::determinism::Difference;
 use crate::runner::finished::FinishedRun;
 use crate::runner::fuzz::shared::{SharedState, ThreadState};
-use crate::runner::worker::{Worker, locked};
+use crate::runner::worker::{Worker, lock_ignoring_poison};
 use std::sync::Arc;
 use whitewater_scenario::draws::mix;
 use whitewater_sim::run::Runner;
@@ -29,7 +29,7 @@ pub(super) fn run_worker(thread_index: usize, shared: &SharedState) {
         FuzzThread { thread_index, shared, thread_state, worker, interleaved_runs, runs_started: 0 };
     // The runs in resumed failure groups are already counted as finished, so all groups must be
     // restored even if the campaign is stopped meanwhile.
-    let next_resumed_group = || locked(&shared.resumed_groups).pop();
+    let next_resumed_group = || lock_ignoring_poison(&shared.groups_to_restore).pop();
     while let Some((job_index, group)) = next_resumed_group() {
         thread.restore_failure_group(job_index, group);
     }
@@ -39,20 +39,21 @@ pub(super) fn run_worker(thread_index: usize, shared: &SharedState) {
 /// Creates a thread's set of interleaved runs. Interleaving is enabled only if all jobs use the same
 /// system and that system supports it. A thread runs at most its equal share of the seeds at once, so
 /// that a short campaign still uses all threads.
-fn new_interleaved_runs(shared: &SharedState) -> InterleavedRuns<RunAssignment, FinishedRun> {
+fn new_interleaved_runs(shared: &SharedState) -> InterleavedRuns<ClaimedSeed, FinishedRun> {
     let mut interleavers = shared.jobs.iter().map(|job| (job.runner)().interleaver());
     let first_interleaver = interleavers.next().flatten();
     let interleaver_in_common = first_interleaver.filter(|first_interleaver| {
         interleavers
             .all(|interleaver| interleaver.is_some_and(|other| std::ptr::addr_eq(other, *first_interleaver)))
     });
-    let runs_per_thread = locked(&shared.seed_queue).total().div_ceil(shared.thread_states.len() as u128);
+    let runs_per_thread =
+        lock_ignoring_poison(&shared.seed_queue).total().div_ceil(shared.thread_states.len() as u128);
     InterleavedRuns::new(interleaver_in_common, usize::try_from(runs_per_thread).unwrap_or(usize::MAX))
 }
 
 /// The job and seed of a run that a worker thread has taken from the queue.
 #[derive(Clone, Copy)]
-struct RunAssignment {
+struct ClaimedSeed {
     /// The run's position in start order. Only used with fail-fast.
     sequence_number: u64,
     job_index: usize,
@@ -64,7 +65,7 @@ struct FuzzThread<'a> {
     shared: &'a SharedState,
     thread_state: &'a ThreadState,
     worker: Worker<'a>,
-    interleaved_runs: InterleavedRuns<RunAssignment, FinishedRun>,
+    interleaved_runs: InterleavedRuns<ClaimedSeed, FinishedRun>,
     runs_started: u64,
 }
 
@@ -73,25 +74,25 @@ impl FuzzThread<'_> {
     fn run_next_seed(&mut self) -> Option<()> {
         // Start as many interleaved runs as possible before waiting, so that they overlap.
         while self.interleaved_runs.can_start_run()
-            && let Some(assignment) = self.next_assignment()
+            && let Some(claimed_seed) = self.claim_next_seed()
         {
-            self.start_interleaved(assignment);
+            self.start_interleaved(claimed_seed);
         }
-        let (assignment, interleaved_run) = match self.interleaved_runs.any_running_key().copied() {
-            // No interleaved run is in progress, so `obtain_final_result` runs the next seed on its own.
-            None => (self.next_assignment()?, None),
-            Some(RunAssignment { job_index, seed, .. }) => {
+        let (claimed_seed, interleaved_run) = match self.interleaved_runs.any_running_id().copied() {
+            // No interleaved run is in progress, so `run_or_verify_seed` runs the next seed on its own.
+            None => (self.claim_next_seed()?, None),
+            Some(ClaimedSeed { job_index, seed, .. }) => {
                 self.shared.listener.begins(self.thread_index, &self.shared.jobs[job_index], seed);
                 match self.with_seed_monitored(job_index, seed, |thread| {
                     thread.interleaved_runs.wait_for_next_result()
                 })? {
-                    Ok((assignment, run)) => (assignment, Some(run)),
+                    Ok((claimed_seed, run)) => (claimed_seed, Some(run)),
                     Err(aborted_runs) => return self.rerun_aborted(aborted_runs),
                 }
             }
         };
-        let run = self.obtain_final_result(assignment, interleaved_run)?;
-        self.submit_run(assignment, run);
+        let run = self.run_or_verify_seed(claimed_seed, interleaved_run)?;
+        self.submit_run(claimed_seed, run);
         Some(())
     }
 
@@ -101,37 +102,38 @@ impl FuzzThread<'_> {
     /// original result and is reported as nondeterministic.
     fn rerun_aborted(
         &mut self,
-        AbortedRuns { run_keys: mut assignments, results }: AbortedRuns<RunAssignment, FinishedRun>,
+        AbortedRuns { run_ids: mut claimed_seeds, results }: AbortedRuns<ClaimedSeed, FinishedRun>,
     ) -> Option<()> {
         let mut failed_run = results.into_iter().find(FinishedRun::has_panicked);
-        let is_assigned_run = |assignment: &RunAssignment, run: &FinishedRun| {
-            (run.job_index, run.seed) == (assignment.job_index, assignment.seed)
+        let is_run_of_seed = |claimed_seed: &ClaimedSeed, run: &FinishedRun| {
+            (run.job_index, run.seed) == (claimed_seed.job_index, claimed_seed.seed)
         };
         // Rerun the run that hit the process failure last, so that it is known by then whether one of
         // the other runs reproduces that failure.
-        assignments.sort_by_key(|assignment| {
-            failed_run.as_ref().is_some_and(|run| is_assigned_run(assignment, run))
+        claimed_seeds.sort_by_key(|claimed_seed| {
+            failed_run.as_ref().is_some_and(|run| is_run_of_seed(claimed_seed, run))
         });
-        for assignment in assignments {
-            let standalone_run = self.obtain_final_result(assignment, None)?;
+        for claimed_seed in claimed_seeds {
+            let standalone_run = self.run_or_verify_seed(claimed_seed, None)?;
             // If this rerun reproduces a process failure, discard the original interleaved failure,
             // because the reproducible one is reported instead.
             failed_run.take_if(|_| standalone_run.has_panicked());
             self.submit_run(
-                assignment,
-                failed_run.take_if(|run| is_assigned_run(&assignment, run)).unwrap_or(standalone_run),
+                claimed_seed,
+                failed_run.take_if(|run| is_run_of_seed(&claimed_seed, run)).unwrap_or(standalone_run),
             );
         }
         Some(())
     }
 
-    /// Records a run. With fail-fast, buffers it and records all runs that are next in start order.
-    fn submit_run(&mut self, assignment: RunAssignment, run: FinishedRun) {
+    /// Adds a finished run to the results. With fail-fast, the run is buffered until all runs that
+    /// started earlier have been added.
+    fn submit_run(&mut self, claimed_seed: ClaimedSeed, run: FinishedRun) {
         let shared = self.shared;
         match &shared.fail_fast_buffer {
-            None => _ = self.record_run(run),
-            Some(fail_fast_buffer) => fail_fast_buffer.finish_run(assignment.sequence_number, run, |run| {
-                let has_failed = self.record_run(run);
+            None => _ = self.add_run_to_results(run),
+            Some(fail_fast_buffer) => fail_fast_buffer.finish_run(claimed_seed.sequence_number, run, |run| {
+                let has_failed = self.add_run_to_results(run);
                 if has_failed {
                     // The runs still in progress started after the failed run, so their results
                     // would be discarded anyway.
@@ -142,23 +144,23 @@ impl FuzzThread<'_> {
         }
     }
 
-    fn next_assignment(&self) -> Option<RunAssignment> {
-        let take_seed = || locked(&self.shared.seed_queue).take();
+    fn claim_next_seed(&self) -> Option<ClaimedSeed> {
+        let take_seed = || lock_ignoring_poison(&self.shared.seed_queue).take();
         let (sequence_number, (job_index, seed)) =
             self.worker.next_run(|| match &self.shared.fail_fast_buffer {
                 None => Some((0, take_seed()?)),
                 // Block only if this thread has no run in progress. Otherwise the buffer could be waiting
                 // for one of this thread's runs, which would deadlock.
                 Some(fail_fast_buffer) => {
-                    fail_fast_buffer.start_run(self.interleaved_runs.any_running_key().is_none(), take_seed)
+                    fail_fast_buffer.start_run(self.interleaved_runs.any_running_id().is_none(), take_seed)
                 }
             })?;
-        Some(RunAssignment { sequence_number, job_index, seed })
+        Some(ClaimedSeed { sequence_number, job_index, seed })
     }
 
     /// Starts an interleaved run.
-    fn start_interleaved(&mut self, assignment: RunAssignment) {
-        let (RunAssignment { job_index, seed, .. }, settings) = (assignment, self.shared.options.settings);
+    fn start_interleaved(&mut self, claimed_seed: ClaimedSeed) {
+        let (ClaimedSeed { job_index, seed, .. }, settings) = (claimed_seed, self.shared.options.settings);
         let batch = self.shared.jobs[job_index].batch();
         let (plan, exemptions) = (batch.plan(seed), batch.scenario.exemptions().clone());
         let execute_run = move |runner: &mut dyn Runner| {
@@ -166,15 +168,15 @@ impl FuzzThread<'_> {
             let result = runner.run(plan, &settings).map(|verdict| (verdict, None));
             FinishedRun::new(job_index, seed, result, runner)
         };
-        self.interleaved_runs.start(assignment, || self.worker.new_runner(&batch), execute_run);
+        self.interleaved_runs.start(claimed_seed, || self.worker.new_runner(&batch), execute_run);
     }
 
     /// Returns the result to record for a seed. That is `interleaved_run`, unless it is `None` or the seed
     /// is sampled for a determinism check; in those cases the seed is run without interleaving. Returns
     /// `None` if the run was cancelled.
-    fn obtain_final_result(
+    fn run_or_verify_seed(
         &mut self,
-        RunAssignment { job_index, seed, .. }: RunAssignment,
+        ClaimedSeed { job_index, seed, .. }: ClaimedSeed,
         interleaved_run: Option<FinishedRun>,
     ) -> Option<FinishedRun> {
         if self.worker.is_cancelled() {
@@ -227,16 +229,17 @@ impl FuzzThread<'_> {
         (!self.worker.is_cancelled()).then_some(run)
     }
 
-    /// Publishes the current seed to the caller's watchdog while `action` runs.
+    /// Calls `action` while publishing the current seed, so that the watchdog thread can name the seed
+    /// if the run hangs.
     fn with_seed_monitored<T>(
         &mut self,
         job_index: usize,
         seed: u64,
         action: impl FnOnce(&mut Self) -> T,
     ) -> T {
-        *locked(&self.thread_state.current_run) = Some((self.runs_started, job_index, seed));
+        *lock_ignoring_poison(&self.thread_state.current_run) = Some((self.runs_started, job_index, seed));
         let result = action(self);
-        *locked(&self.thread_state.current_run) = None;
+        *lock_ignoring_poison(&self.thread_state.current_run) = None;
         result
     }
 }

@@ -2,14 +2,14 @@
 //! failing run).
 
 use crate::failures::capsule::capsule;
-use crate::failures::finding::primary_finding;
+use crate::failures::finding::failure_to_report;
 use crate::failures::group::{ExampleDecision, FailureGroup};
 use crate::jobs::batch::Batch;
 use crate::runner::determinism::Difference;
 use crate::runner::finished::FinishedRun;
 use crate::runner::fuzz::Job;
 use crate::runner::fuzz::thread::{FuzzThread, is_sampled_for_determinism_check};
-use crate::runner::worker::locked;
+use crate::runner::worker::lock_ignoring_poison;
 use std::sync::atomic::Ordering;
 use whitewater_check::property::Property;
 use whitewater_scenario::plan::Plan;
@@ -20,15 +20,15 @@ use whitewater_sim::verdict::{Outcome, Verdict};
 
 impl FuzzThread<'_> {
     /// Adds a run to the results. Returns true if it failed.
-    pub(super) fn record_run(&mut self, mut run: FinishedRun) -> bool {
+    pub(super) fn add_run_to_results(&mut self, mut run: FinishedRun) -> bool {
         let (shared, thread_state, job_index, seed) =
             (self.shared, self.thread_state, run.job_index, run.seed);
         let batch = shared.jobs[job_index].batch();
         // A rejected seed is not a failure. It is counted so that a resumed campaign skips it.
         let Ok((verdict, difference)) = &mut run.result else {
-            locked(&shared.rejected_seed_counts)[job_index] += 1;
+            lock_ignoring_poison(&shared.rejected_seed_counts)[job_index] += 1;
             return run.add_to_summary(
-                &mut locked(&thread_state.summaries)[job_index],
+                &mut lock_ignoring_poison(&thread_state.summaries)[job_index],
                 batch.scenario,
                 &shared.cause_log,
             );
@@ -47,10 +47,10 @@ impl FuzzThread<'_> {
             Outcome::Held => false,
         };
         if needs_rerun {
-            let rerun_difference = self.with_seed_monitored(job_index, seed, |thread| {
+            let nondeterminism = self.with_seed_monitored(job_index, seed, |thread| {
                 thread.rerun_and_save_failure(job_index, &batch, verdict)
             });
-            *difference = difference.or(rerun_difference);
+            *difference = difference.or(nondeterminism);
         }
         shared.cause_log.add_exercised_checks(run.exercised_checks);
         thread_state.runs_done.fetch_add(1, Ordering::Relaxed);
@@ -60,7 +60,7 @@ impl FuzzThread<'_> {
         thread_state
             .unmet_expectation_runs
             .fetch_add(u64::from(outcome == Outcome::Unmet && verdict.stalled.is_none()), Ordering::Relaxed);
-        let summary = &mut locked(&thread_state.summaries)[job_index];
+        let summary = &mut lock_ignoring_poison(&thread_state.summaries)[job_index];
         summary.repeated += u64::from(is_sampled_for_determinism_check(&batch, seed));
         let has_failed = run.add_to_summary(summary, batch.scenario, &shared.cause_log);
         if has_failed {
@@ -76,7 +76,7 @@ impl FuzzThread<'_> {
         let Some(group) = FailureGroup::from_verdict(&self.shared.jobs[job_index].file, verdict) else {
             return false;
         };
-        let mut failure_groups = locked(&self.shared.failure_groups);
+        let mut failure_groups = lock_ignoring_poison(&self.shared.failure_groups);
         let needs_only_counting =
             failure_groups[job_index].decide_example(&group) == ExampleDecision::Counted;
         if needs_only_counting {
@@ -111,7 +111,7 @@ impl FuzzThread<'_> {
         let group = FailureGroup::from_verdict(&self.shared.jobs[job_index].file, verdict);
         if let Some(group) = group.filter(|group| group.property == Property::Panicked) {
             self.shared.listener.failed(&group);
-            locked(&self.shared.failure_groups)[job_index].add(group);
+            lock_ignoring_poison(&self.shared.failure_groups)[job_index].add(group);
         }
     }
 
@@ -146,19 +146,20 @@ impl FuzzThread<'_> {
             self.save_failure(job_index, &batch, plan, verdict);
         }
         // A reproduced run has just been added to the group, so do not count it twice.
-        let uncounted_runs = group.runs.saturating_sub(reproduced_run.is_some().into());
-        locked(&self.shared.failure_groups)[job_index].add(FailureGroup { runs: uncounted_runs, ..group });
+        let runs_to_add = group.runs.saturating_sub(reproduced_run.is_some().into());
+        lock_ignoring_poison(&self.shared.failure_groups)[job_index]
+            .add(FailureGroup { runs: runs_to_add, ..group });
     }
 
     /// Adds a failed run to its failure group. If the run is the group's shortest, also writes it to a
     /// capsule (saved failing run).
     fn save_failure(&self, job_index: usize, batch: &Batch<'_>, plan: &Plan, verdict: &Verdict) {
-        let Some(finding) = primary_finding(verdict) else { return };
+        let Some(finding) = failure_to_report(verdict) else { return };
         let Job { scenario, file, schema, .. } = &self.shared.jobs[job_index];
         let Some(mut group) = FailureGroup::from_verdict(file, verdict) else { return };
         let file_name = group.file_name(scenario.name());
         // Hold the lock while writing, so that a longer run cannot overwrite the file of a shorter one.
-        let mut failure_groups = locked(&self.shared.failure_groups);
+        let mut failure_groups = lock_ignoring_poison(&self.shared.failure_groups);
         if failure_groups[job_index].decide_example(&group) == ExampleDecision::Smallest {
             let capsule_text = capsule(batch, plan, verdict, &finding, schema.as_deref());
             match self.shared.listener.capsule(&file_name, &capsule_text) {
@@ -166,7 +167,8 @@ impl FuzzThread<'_> {
                 // The campaign continues without saving this run, and reports the first write error at
                 // the end.
                 Err(error) => {
-                    _ = locked(&self.shared.first_save_error).get_or_insert_with(|| error.to_string())
+                    _ = lock_ignoring_poison(&self.shared.first_save_error)
+                        .get_or_insert_with(|| error.to_string())
                 }
             }
         }

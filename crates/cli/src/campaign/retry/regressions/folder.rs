@@ -28,7 +28,7 @@ pub(super) fn regressions_dir(global_args: &GlobalArgs) -> &Path {
 }
 
 /// Returns the path of the file that holds the unshrunk original of a saved failing run.
-pub(super) fn original_run_path(capsule_path: &Path) -> PathBuf {
+pub(super) fn unshrunk_run_path(capsule_path: &Path) -> PathBuf {
     capsule_path.with_extension("original.json")
 }
 
@@ -48,12 +48,12 @@ pub(super) fn load_regressions(folder: &Path) -> Vec<StoredRegression> {
     }
     let search_result = find_scenarios(&[folder.to_owned()]);
     let files: BTreeSet<PathBuf> = search_result.sources.into_iter().map(|source| source.path).collect();
-    let original_files: BTreeSet<PathBuf> = files.iter().map(|file| original_run_path(file)).collect();
+    let original_files: BTreeSet<PathBuf> = files.iter().map(|file| unshrunk_run_path(file)).collect();
     let parse_scenarios = |file: &Path| {
         Ok((
             parse_scenario_file(file)?,
             files
-                .get(&original_run_path(file))
+                .get(&unshrunk_run_path(file))
                 .map(|original_file| parse_scenario_file(original_file))
                 .transpose()?,
         ))

@@ -64,7 +64,8 @@ impl RegressionResults {
     }
 }
 
-/// Runs this shard's share of the regression tests. `regressions_only` is true if the command runs no campaign.
+/// Runs the regression tests, or only this job's part of them under `--shard`. `regressions_only`
+/// is true if the command runs no campaign.
 pub(crate) fn run_regressions(
     target: &RegressionTarget<'_>,
     regressions_only: bool,
@@ -128,15 +129,15 @@ impl RegressionTarget<'_> {
     fn prepare_saved_failure(&self, capsule: &Scenario, original: Option<&Scenario>) -> SavedFailure {
         let (failure, plan) = (capsule.recorded_failure(), default_plan(capsule));
         let find_job = |name: &str| self.jobs.iter().find(|job| job.scenario.name() == name);
-        let origin_job = failure.and(find_job(capsule.name()));
+        let scenario_job = failure.and(find_job(capsule.name()));
         let keeps_expectations = failure.is_none_or(RecordedFailure::is_unmet_expectation);
         let is_unshrunk = failure.is_some_and(|failure| failure.shrunk_from.is_none());
         let original = match original {
-            _ if keeps_expectations => origin_job.map(|job| plan_for_original_seed(capsule, job)),
+            _ if keeps_expectations => scenario_job.map(|job| plan_for_original_seed(capsule, job)),
             Some(original) => Some(default_plan(original)),
-            // A plan with random faults is valid for any seed.
+            // Allow other seeds only if the plan injects random faults, which are valid for any seed.
             None if is_unshrunk => Some(Plan { free: !plan.chaos.is_empty(), ..plan.clone() }),
-            None => origin_job.or_else(|| find_job(&format!("suite-{}", capsule.name()))).map(|job| {
+            None => scenario_job.or_else(|| find_job(&format!("suite-{}", capsule.name()))).map(|job| {
                 let mut original = plan_for_original_seed(capsule, job);
                 let recorded_options = self.adapt_plan_to_system(plan.clone(), false).system.options;
                 original
@@ -146,7 +147,7 @@ impl RegressionTarget<'_> {
                 original
             }),
         };
-        let exemptions = match origin_job {
+        let exemptions = match scenario_job {
             Some(job) => job.scenario.exemptions().clone(),
             None if failure.is_some() => self.exemptions(),
             None => self.overrides.exemptions.apply_to_scenario(capsule.clone()).exemptions().clone(),
@@ -235,26 +236,28 @@ impl RegressionTarget<'_> {
         strategy: RetryStrategy,
         (job, run): &(Job, RerunResult),
     ) -> Regression {
-        let divergent_seed = run.summary.difference.map(|difference| difference.seed);
-        let status = if divergent_seed.is_some() {
+        let nondeterministic_seed = run.summary.difference.map(|difference| difference.seed);
+        let status = if nondeterministic_seed.is_some() {
             RegressionStatus::Nondeterministic
         } else {
             RegressionStatus::Failed
         };
-        let (failure, text) =
-            saved_failure.capsule_of_failed_run(strategy, run).filter(|_| divergent_seed.is_none()).unzip();
+        let (failure, text) = saved_failure
+            .capsule_of_failed_run(strategy, run)
+            .filter(|_| nondeterministic_seed.is_none())
+            .unzip();
         let property = failure.as_ref().map(|failure| failure.property);
         let mut result =
             Regression::new(name, status, saved_failure.describe_failed_retry(strategy, run, property));
         result.property = property.map(|property| property.name().to_owned());
         result.facts = failure.map(|failure| failure.facts).unwrap_or_default();
-        let seed = divergent_seed.or(run.hung_seed).unwrap_or(job.seeds.first());
+        let seed = nondeterministic_seed.or(run.hung_seed).unwrap_or(job.seeds.first());
         let text = text.unwrap_or_else(|| resolved_scenario(&job.batch(), seed, None));
         let file = format!("regression-{}", name.replace('/', "+"));
         let print_warning =
             |error| eprint(format_args!("warning: cannot save the current run of {name}: {error}"));
         result.file = ReportFolder::open(self.report_dir)
-            .and_then(|folder| folder.save_separate_copy(&file, &text))
+            .and_then(|folder| folder.save_as_reproduced(&file, &text))
             .map_err(print_warning)
             .ok();
         result

@@ -6,7 +6,7 @@
 use crate::args::GlobalArgs;
 use crate::atomic_file::{prepare_folder, write};
 use crate::campaign::retry::attempts::default_plan;
-use crate::campaign::retry::regressions::folder::{original_run_path, regressions_dir};
+use crate::campaign::retry::regressions::folder::{regressions_dir, unshrunk_run_path};
 use crate::error::CliError;
 use crate::files::{find_scenarios, read};
 use crate::output::capsule_store::file_name;
@@ -45,19 +45,21 @@ pub(crate) fn save_regressions(report: &TestReport, global_args: &GlobalArgs) ->
     let groups = select_failures_to_save(campaign_record)
         .into_iter()
         .filter(|group| !has_failing_regression(Some(group.property)));
-    // `--set` can make progress impossible for a correct Raft, and such a regression would fail forever.
+    // The user's `--set` overrides can make liveness impossible even for a correct Raft. A regression
+    // test saved from such a run would fail forever.
     let has_set_overrides =
         campaign_record.subjects.iter().any(|scenario_info| !scenario_info.asked.settings.is_empty());
     let groups = groups.filter(|group| !has_set_overrides || group.property != Property::Progress);
     let hung_run = campaign_record.hung.first().filter(|_| !has_failing_regression(None));
-    let hang_test = hung_run.and_then(|hung_run| {
+    let hung_run_test = hung_run.and_then(|hung_run| {
         Some(NewRegression::from_plan(
             "hung",
             &campaign_plan(campaign_record, &hung_run.scenario, hung_run.seed)?,
         ))
     });
-    for test in
-        groups.filter_map(|group| NewRegression::from_failure_group(campaign_record, group)).chain(hang_test)
+    for test in groups
+        .filter_map(|group| NewRegression::from_failure_group(campaign_record, group))
+        .chain(hung_run_test)
     {
         let saved_path =
             test.write(folder).map_err(|error| write_error(&folder.display().to_string(), &error))?;
@@ -72,7 +74,8 @@ pub(crate) fn save_regressions(report: &TestReport, global_args: &GlobalArgs) ->
 /// properties. For each property, prefers the scenario with the most failures per step, because
 /// that scenario is the most likely to fail again with other seeds.
 fn select_failures_to_save(campaign_record: &Record) -> Vec<&FailureGroup> {
-    // `example_indexes` omits unmet expectations, so fall back to the first group.
+    // The most severe failure is chosen among property violations. If there are only unmet
+    // expectations, take the first failure instead.
     let Some(worst_group) = campaign_record
         .groups
         .get(Suite::example_indexes(&campaign_record.groups).first().copied().unwrap_or(0))
@@ -185,9 +188,9 @@ impl NewRegression {
         ));
         prepare_folder(folder)?;
         if let Some(original_text) =
-            self.original_text.as_ref().filter(|_| !original_run_path(&file).exists())
+            self.original_text.as_ref().filter(|_| !unshrunk_run_path(&file).exists())
         {
-            write(&original_run_path(&file), original_text)?;
+            write(&unshrunk_run_path(&file), original_text)?;
         }
         write(&file, &self.text)?;
         Ok(Some(file))

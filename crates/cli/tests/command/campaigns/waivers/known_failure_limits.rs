@@ -99,7 +99,7 @@ fn invalid_known_failure_entries_and_flags_are_rejected() {
 }
 
 #[test]
-fn run_ended_by_a_known_violation_does_not_count_for_liveness() {
+fn run_ended_by_a_known_violation_is_not_counted_as_checking_liveness() {
     let folder = temp_dir_with("known-no-recovery", &[("whitewater.toml", "system = 'whitewater'\n")]);
     let scenario_json = |name: &str, fields: &str| {
         format!(

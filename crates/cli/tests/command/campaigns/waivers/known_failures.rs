@@ -108,20 +108,20 @@ fn panic_listed_as_a_known_failure_is_matched_by_its_message() {
         '{"timer"'*) echo '{"state":{"role":"leader","term":1,"commit_index":0,"last_applied":0}}' ;;
         *) echo '{}' ;; esac; done"#;
     let folder = temp_dir_with("known-panic", &[("a.sh", node_script), ("calm.json", FAULT_FREE_JSON)]);
-    let run_expecting = |expected_code, extra_args: &str| {
+    let run_and_assert_exit = |expected_code, extra_args: &str| {
         assert_exit(expected_code, &folder, &format!("run calm.json {extra_args}"))
     };
     let known_failure_args = "--seed 1 --known-failure 'panicked: no entry #'";
     assert_contains(
-        &run_expecting(0, &format!("{known_failure_args} --program 'sh a.sh entry'")),
+        &run_and_assert_exit(0, &format!("{known_failure_args} --program 'sh a.sh entry'")),
         "1 with known failures",
     );
     assert_contains(
-        &run_expecting(1, &format!("{known_failure_args} --program 'sh a.sh snapshot'")),
+        &run_and_assert_exit(1, &format!("{known_failure_args} --program 'sh a.sh snapshot'")),
         known_failure_args.trim_start_matches("--seed 1"),
     );
     assert_contains(
-        text_after_prefix(&run_expecting(1, "--seeds 12 --program 'sh a.sh entry'"), "FAIL "),
+        text_after_prefix(&run_and_assert_exit(1, "--seeds 12 --program 'sh a.sh entry'"), "FAIL "),
         "(election_safety",
     );
 }

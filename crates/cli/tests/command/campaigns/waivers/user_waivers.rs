@@ -142,10 +142,10 @@ fn external_program_can_waive_invariants_but_not_safety_properties() {
         *) echo '{}' ;; esac; done"#;
     let scenario = r#"{"version":1, "name":"a", "about":"A.", "nodes":3, "run_for":"1s", "settle":false}"#;
     let folder = temp_dir_with("waiver-hello", &[("a.sh", node_script), ("a.json", scenario)]);
-    let run_waiving = |expected_code, property: &str| {
+    let run_with_waiver = |expected_code, property: &str| {
         assert_exit(expected_code, &folder, &format!("run a.json --program 'sh a.sh {property}'"))
     };
-    assert_contains(&run_waiving(1, "log_order"), "--waive monotonicity");
-    assert_contains(&run_waiving(0, "monotonicity"), "the system): monotonicity; reason: by design");
-    assert_contains(&run_waiving(2, "election_safety"), "can waive only protocol invariants");
+    assert_contains(&run_with_waiver(1, "log_order"), "--waive monotonicity");
+    assert_contains(&run_with_waiver(0, "monotonicity"), "the system): monotonicity; reason: by design");
+    assert_contains(&run_with_waiver(2, "election_safety"), "can waive only protocol invariants");
 }

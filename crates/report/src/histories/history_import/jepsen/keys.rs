@@ -10,11 +10,11 @@ use crate::histories::history_import::{ParseError, Position};
 /// but could also mean `[key value]`, returns the file position of the first such write.
 pub(super) fn assign_keys(
     operations: &mut [Operation],
-    independent_option: Option<bool>,
+    key_pairs_override: Option<bool>,
     notes: &mut ImportNotes,
 ) -> Result<Option<Position>, ParseError> {
     let has_key_field = operations.iter().flat_map(invocation_and_ok_events).any(|event| event.key.is_some());
-    let has_key_value_pairs = independent_option
+    let has_key_value_pairs = key_pairs_override
         .unwrap_or_else(|| !has_key_field && operations.iter().any(implies_key_value_pairs));
     if !has_key_field && !has_key_value_pairs {
         let has_pair_value = |operation| {
@@ -24,28 +24,28 @@ pub(super) fn assign_keys(
         let mut writes =
             operations.iter().filter(|op| op.function != OperationKind::Read && affects_linearizability(op));
         let ambiguous_write =
-            writes.clone().next().filter(|_| independent_option.is_none() && writes.all(has_pair_value));
+            writes.clone().next().filter(|_| key_pairs_override.is_none() && writes.all(has_pair_value));
         if ambiguous_write.is_some() {
             notes.add("pairs are read as values of one register; --independent true reads [key value]");
         }
         return Ok(ambiguous_write.map(|operation| operation.invocation.position));
     }
     for operation in operations {
-        let can_affect_verdict = affects_linearizability(operation);
+        let affects_check_result = affects_linearizability(operation);
         let Operation { function, invocation, completion, .. } = operation;
         for event in [Some(&mut *invocation), completion.as_mut()]
             .into_iter()
             .flatten()
             .filter(|_| has_key_value_pairs)
         {
-            extract_key(event, *function, can_affect_verdict)?;
+            extract_key(event, *function, affects_check_result)?;
         }
         if let Some(Event { key: Some(key), position, .. }) = completion
             && invocation.key.get_or_insert_with(|| key.clone()) != key
         {
             return Err(mismatch_error("the key", key, invocation.position, *position));
         }
-        if can_affect_verdict && invocation.key.is_none() {
+        if affects_check_result && invocation.key.is_none() {
             let message = "this operation has no key, but others do";
             return Err(ParseError::new(invocation.position, message, "give every operation a key"));
         }
@@ -88,7 +88,7 @@ fn implies_key_value_pairs(operation: &Operation) -> bool {
 fn extract_key(
     event: &mut Event,
     function: OperationKind,
-    can_affect_verdict: bool,
+    affects_check_result: bool,
 ) -> Result<(), ParseError> {
     // `:fail` and `:info` events may carry an error instead of the value.
     if matches!(event.event_type, EventType::Fail | EventType::Info) {
@@ -96,7 +96,7 @@ fn extract_key(
     }
     if let Some((key, value)) = key_value_pair(event, function).filter(|_| event.key.is_none()) {
         (event.key, event.value) = (Some(key.clone()), Some(value.clone()));
-    } else if let Some(value) = event.value.as_ref().filter(|value| can_affect_verdict && !value.is_nil()) {
+    } else if let Some(value) = event.value.as_ref().filter(|value| affects_check_result && !value.is_nil()) {
         let message = format!("expected a [key value] pair and no `:key`, found {}", value.abbreviated());
         let help = "give every operation a pair, or pass --independent false if pairs are plain values";
         return Err(ParseError::new(event.position, message, help));

@@ -18,7 +18,7 @@ use super::notes::ImportNotes;
 use super::{ImportedHistory, Options, ParseError, Position};
 use std::collections::BTreeMap;
 
-/// The fields that Jepsen itself writes.
+/// The event fields that Jepsen itself writes. The importer reports any other field as ignored.
 const KNOWN_FIELDS: [&str; 9] =
     ["process", "type", "f", "value", "key", "time", "index", "error", "exception"];
 
@@ -228,14 +228,11 @@ impl HistoryBuilder {
 
     pub(super) fn finish(self, options: &Options) -> Result<ImportedHistory, ParseError> {
         let Self { mut operations, mut notes, .. } = self;
-        let ambiguous_position = keys::assign_keys(&mut operations, options.independent, &mut notes)?;
+        let ambiguous_write_position = keys::assign_keys(&mut operations, options.independent, &mut notes)?;
         order::check_event_order(&operations, &mut notes)?;
         let requests = values::to_requests(operations, &mut notes)?;
         let model = RegisterModel::infer(&requests, ParsedValue::Nil, options, &mut notes);
-        Ok(ImportedHistory {
-            ambiguous_pair_position: ambiguous_position,
-            ..ImportedHistory::new(requests, model, notes)?
-        })
+        Ok(ImportedHistory { ambiguous_write_position, ..ImportedHistory::new(requests, model, notes)? })
     }
 }
 

@@ -6,7 +6,8 @@ use crate::histories::history_import::form::ParsedValue;
 use crate::histories::history_import::notes::ImportNotes;
 use crate::histories::history_import::request::{RegisterCommand, Request};
 
-/// Converts the operations to requests. Failed operations had no effect and are dropped.
+/// Converts Jepsen operations to the importer's format-independent `Request` type. Drops `:fail`
+/// operations, which had no effect.
 pub(super) fn to_requests(
     operations: Vec<Operation>,
     notes: &mut ImportNotes,

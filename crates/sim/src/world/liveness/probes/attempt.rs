@@ -32,7 +32,7 @@ pub(super) fn describe_responses(refusal_count: u64, request_count: u64) -> &'st
 
 /// The timeout and retry state of one liveness probe.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct ProbeAttempts {
+pub(super) struct ProbeRetryState {
     /// The time and step at which the probe started, and the node that was leader then.
     pub start: At,
     timeout: Nanos,
@@ -40,7 +40,7 @@ pub(super) struct ProbeAttempts {
     pub attempt_count: u64,
 }
 
-impl ProbeAttempts {
+impl ProbeRetryState {
     pub(super) fn has_expired(&self, now: Nanos) -> bool {
         now - self.start.time >= self.timeout
     }
@@ -60,23 +60,23 @@ impl ProbeAttempts {
 }
 
 impl<S: System> World<S> {
-    pub(super) fn new_probe_attempts(&self, leader: NodeId) -> ProbeAttempts {
+    pub(super) fn new_probe_attempts(&self, leader: NodeId) -> ProbeRetryState {
         let start = At { time: self.environment.now, step: self.environment.step_count, node: leader };
         // The scenario's recovery time limit may lengthen the probe's timeout but not shorten it, because
         // a probe needs time for several attempts.
         let timeout =
             self.default_stage_timeout(self.backlog_size()).max(self.plan.settle_within.unwrap_or(0));
-        ProbeAttempts { start, timeout, next_attempt_at: start.time, attempt_count: 0 }
+        ProbeRetryState { start, timeout, next_attempt_at: start.time, attempt_count: 0 }
     }
 
     /// If an attempt is due and there is a leader, counts the attempt and returns the leader.
-    pub(super) fn start_attempt_if_due(&mut self, attempts: &mut ProbeAttempts) -> Option<NodeId> {
+    pub(super) fn start_attempt_if_due(&mut self, attempts: &mut ProbeRetryState) -> Option<NodeId> {
         let now = self.environment.now;
         let (leader, term) = self.leader_and_term().filter(|_| now >= attempts.next_attempt_at)?;
         // Reads and membership changes wait for a commit in the leader's term. Not every implementation
         // appends a no-op on election, so send a write if the leader has no entry from its term.
         if self.lacks_entry_from_own_term(leader, term) {
-            self.send_probe_write();
+            self.send_test_write();
         }
         attempts.next_attempt_at = now.saturating_add(
             self.plan.timing.election_timeout_max.saturating_mul(RETRY_INTERVAL_ELECTION_TIMEOUTS),

@@ -4,7 +4,7 @@
 //! Slowness alone is not a violation. The probe fails only if the follower makes no progress at all
 //! under load, and then catches up in a fraction of that time once the load stops.
 
-use super::attempt::{ProbeAttempts, ProbeStatus};
+use super::attempt::{ProbeRetryState, ProbeStatus};
 use crate::queue::event::ScheduledEvent;
 use crate::replica::System;
 use crate::world::World;
@@ -14,11 +14,10 @@ use whitewater_check::types::{Index, Nanos, NodeId, Term};
 use whitewater_scenario::plan::{Action, Target};
 use whitewater_scenario::text::format_duration;
 
-/// A follower is probed for starvation if it makes no progress for this many maximum election
-/// timeouts.
+/// The simulator later tests a follower for starvation if, during the run, the follower makes no
+/// progress for this many maximum election timeouts.
 const STUCK_FOLLOWER_TIMEOUTS: u32 = 10;
-/// A follower that needs a snapshot is probed for starvation if it makes no progress for this many
-/// maximum election timeouts.
+/// Replaces `STUCK_FOLLOWER_TIMEOUTS` for a follower that needs a snapshot from the leader.
 const STUCK_BEHIND_SNAPSHOT_TIMEOUTS: u32 = 3;
 /// A follower is starved after this many maximum election timeouts without progress.
 const STARVATION_ELECTION_TIMEOUTS: Nanos = 40;
@@ -135,7 +134,7 @@ impl<S: System> World<S> {
         if !is_required_follower
             || !self.has_quorum_despite_interceptions(self.available_nodes() & !node.bit())
         {
-            // Report the probe as omitted only for a member. A removed node need not catch up.
+            // Report the starvation test as skipped only for a member. A removed node need not catch up.
             if self.membership.committed_configs.members().all_nodes() & node.bit() != 0 {
                 self.probes.record_skipped_probe(Stall::CatchUp);
             }
@@ -145,7 +144,7 @@ impl<S: System> World<S> {
         self.crash(node);
         self.after_event();
         let environment = &mut self.environment;
-        for client in environment.clients.open_workload_clients(&environment.keys) {
+        for client in environment.clients.start_workload_clients(&environment.keys) {
             environment.schedule(
                 environment.clients.first_request_delay(client),
                 ScheduledEvent::NextClientRequest(client),
@@ -153,7 +152,7 @@ impl<S: System> World<S> {
         }
         Some(CatchUpProbe {
             node,
-            target_index: environment.counters.max_applied + lag_entries,
+            target_index: environment.counters.max_applied_index + lag_entries,
             phase: CatchUpPhase::FollowerDown,
         })
     }
@@ -161,20 +160,20 @@ impl<S: System> World<S> {
     pub(super) fn poll_catch_up(
         &mut self,
         probe: &mut CatchUpProbe,
-        attempts: &ProbeAttempts,
+        attempts: &ProbeRetryState,
     ) -> ProbeStatus {
         let (node, now, max_applied) =
-            (probe.node, self.environment.now, self.environment.counters.max_applied);
+            (probe.node, self.environment.now, self.environment.counters.max_applied_index);
         let starvation_window =
             self.plan.timing.election_timeout_max.saturating_mul(STARVATION_ELECTION_TIMEOUTS);
         let elapsed = now - attempts.start.time;
-        let period_starting_now = StuckPeriod {
+        let new_stuck_period = StuckPeriod {
             started_at: now,
             log_progress: self.log_progress_of(node),
             leader: self.leader_and_term(),
             max_applied,
         };
-        let has_caught_up = period_starting_now.log_progress.1 >= probe.target_index;
+        let has_caught_up = new_stuck_period.log_progress.1 >= probe.target_index;
         match probe.phase {
             CatchUpPhase::FollowerDown
                 if max_applied >= probe.target_index || elapsed >= starvation_window =>
@@ -184,24 +183,23 @@ impl<S: System> World<S> {
                 self.after_event();
                 // The time limit may have expired before the cluster reached the target index, so use the
                 // index that the cluster has actually applied.
-                (probe.target_index, probe.phase) =
-                    (max_applied, CatchUpPhase::UnderLoad(period_starting_now));
+                (probe.target_index, probe.phase) = (max_applied, CatchUpPhase::UnderLoad(new_stuck_period));
             }
             CatchUpPhase::UnderLoad(_) if has_caught_up || elapsed >= starvation_window.saturating_mul(3) => {
                 // The follower was never stuck for a whole starvation window, so it is at worst slow.
-                self.environment.clients.close();
+                self.environment.clients.stop_requests();
                 return ProbeStatus::Finished;
             }
             CatchUpPhase::UnderLoad(stuck_period)
                 if (stuck_period.log_progress, stuck_period.leader)
-                    != (period_starting_now.log_progress, period_starting_now.leader) =>
+                    != (new_stuck_period.log_progress, new_stuck_period.leader) =>
             {
                 // The follower made progress or the leader changed, so restart the starvation window.
-                probe.phase = CatchUpPhase::UnderLoad(period_starting_now);
+                probe.phase = CatchUpPhase::UnderLoad(new_stuck_period);
             }
             CatchUpPhase::UnderLoad(stuck_period) if now - stuck_period.started_at >= starvation_window => {
                 // Stop the clients, to find out whether their load keeps the follower from catching up.
-                self.environment.clients.close();
+                self.environment.clients.stop_requests();
                 probe.phase =
                     CatchUpPhase::LoadStopped(stuck_period, now, max_applied - stuck_period.max_applied);
             }

@@ -4,7 +4,7 @@
 //! A system may refuse changes that it does not support, such as adding a learner or removing the
 //! leader. The system must then accept the addition or removal of some other single voter.
 
-use super::attempt::{ProbeAttempts, ProbeStatus, describe_responses};
+use super::attempt::{ProbeRetryState, ProbeStatus, describe_responses};
 use crate::replica::{Ability, System};
 use crate::world::World;
 use crate::world::liveness::stall::Stall;
@@ -20,9 +20,9 @@ const MAX_REFUSALS_PER_CHANGE: u64 = 3;
 enum ChangeProbeKind {
     LeaveJointConfig,
     /// The probe retries a membership change that the scenario requested.
-    RequestedChange,
+    ScenarioChange,
     /// The probe adds or removes any single voter, because the system refuses the scenario's change.
-    SubstituteChange,
+    FallbackChange,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -69,7 +69,7 @@ impl<S: System> World<S> {
         })?;
         // Probe at most one membership change per run.
         self.admin_requests.has_probed_membership_change = true;
-        Some(self.new_change_probe(ChangeProbeKind::RequestedChange, target_config))
+        Some(self.new_change_probe(ChangeProbeKind::ScenarioChange, target_config))
     }
 
     fn new_change_probe(
@@ -98,7 +98,7 @@ impl<S: System> World<S> {
     pub(super) fn poll_membership_change_probe(
         &mut self,
         probe: &mut MembershipChangeProbe,
-        attempts: &mut ProbeAttempts,
+        attempts: &mut ProbeRetryState,
     ) -> ProbeStatus {
         let committed_config = self.membership.committed_configs.members();
         let has_new_config =
@@ -106,7 +106,7 @@ impl<S: System> World<S> {
         // A probe that retries the scenario's change must reach that exact configuration. Other probes
         // pass once any new configuration that is not joint commits.
         if committed_config == probe.target_config
-            || has_new_config && probe.probe_kind != ChangeProbeKind::RequestedChange
+            || has_new_config && probe.probe_kind != ChangeProbeKind::ScenarioChange
         {
             return ProbeStatus::Finished;
         }
@@ -143,13 +143,13 @@ impl<S: System> World<S> {
             && !committed_config.is_joint()
         {
             let Some(target_config) =
-                self.substitute_config(leader, attempts.attempt_count / MAX_REFUSALS_PER_CHANGE)
+                self.fallback_config(leader, attempts.attempt_count / MAX_REFUSALS_PER_CHANGE)
             else {
                 self.probes.record_skipped_probe(Stall::Change);
                 return ProbeStatus::Finished;
             };
             (probe.probe_kind, probe.target_config, probe.requests) =
-                (ChangeProbeKind::SubstituteChange, target_config, self.new_request_counts());
+                (ChangeProbeKind::FallbackChange, target_config, self.new_request_counts());
         }
         probe.requests.request_count += 1;
         self.request_membership_change(
@@ -161,7 +161,7 @@ impl<S: System> World<S> {
 
     /// Returns the committed configuration with one voter added or removed. Successive values of
     /// `round` select successive nodes.
-    fn substitute_config(&self, leader: NodeId, round: u64) -> Option<Membership> {
+    fn fallback_config(&self, leader: NodeId, round: u64) -> Option<Membership> {
         let Membership { voters, learners, .. } = self.membership.committed_configs.members();
         // Do not remove the leader, because a system may refuse that, and do not remove the only voter.
         let nodes = self.available_nodes_with(Ability::Members)

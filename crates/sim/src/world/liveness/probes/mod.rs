@@ -18,7 +18,7 @@ use crate::verdict::ExpectationResult;
 use crate::world::World;
 use crate::world::faults::PermanentFaults;
 use crate::world::liveness::stall::Stall;
-use attempt::{ProbeAttempts, ProbeStatus};
+use attempt::{ProbeRetryState, ProbeStatus};
 use catch_up::{CatchUpProbe, LagMonitor};
 use membership_change::MembershipChangeProbe;
 use read::ReadProbe;
@@ -43,7 +43,7 @@ enum LivenessProbe {
 /// The state of a run's liveness probes. At most one probe is active at a time.
 #[derive(Debug, Default)]
 pub(crate) struct LivenessProbeState {
-    active_probe: Option<(LivenessProbe, ProbeAttempts)>,
+    active_probe: Option<(LivenessProbe, ProbeRetryState)>,
     next_poll_at: Nanos,
     lag_monitor: LagMonitor,
     /// The admin request counters, saved before the first probe sent any request.
@@ -68,7 +68,7 @@ impl LivenessProbeState {
     pub(crate) fn result_before_probes(&self, expectation_index: usize) -> Option<&ExpectationResult> {
         self.saved_end_of_run_results
             .iter()
-            .find(|(result_index, _)| *result_index == expectation_index)
+            .find(|(saved_index, _)| *saved_index == expectation_index)
             .map(|(_, result)| result)
     }
 
@@ -106,7 +106,7 @@ impl<S: System> World<S> {
         }
         let min_term = if is_last_stage { 0 } else { term };
         let mut probe = None;
-        if self.can_probe_requests() {
+        if self.can_retry_requests() {
             probe = self
                 .joint_config_probe()
                 .map(LivenessProbe::MembershipChange)
@@ -119,7 +119,7 @@ impl<S: System> World<S> {
             probe = probe.or_else(|| self.start_catch_up_probe().map(LivenessProbe::CatchUp));
         }
         let Some(probe) = probe else {
-            // Report any unfinished request that could not be retried, so that the gap is visible.
+            // Record any unfinished request that could not be retried, so that the user sees it was not checked.
             if is_last_stage && let Some(stall_kind) = self.unfinished_request_kind(term) {
                 self.probes.record_skipped_probe(stall_kind);
             }
@@ -132,7 +132,7 @@ impl<S: System> World<S> {
         true
     }
 
-    /// Returns the kind of a request that is still unfinished although no further probe can start.
+    /// Returns the kind of a read, transfer or membership change that is unfinished but cannot be retried.
     fn unfinished_request_kind(&self, term: Term) -> Option<Stall> {
         let committed_config = self.membership.committed_configs.members();
         let mut target_configs = self
@@ -154,8 +154,8 @@ impl<S: System> World<S> {
 
     /// Returns false if any link or clock has a permanent fault. The simulator cannot tell which
     /// messages a system needs to serve a request, so any such fault might block the request.
-    fn can_probe_requests(&self) -> bool {
-        let PermanentFaults { cut_ids, interception_ids, drifting_clocks, .. } =
+    fn can_retry_requests(&self) -> bool {
+        let PermanentFaults { partition_ids: cut_ids, interception_ids, drifting_clocks, .. } =
             PermanentFaults::from_follow_ups(&self.timeline.permanent_faults);
         cut_ids.is_empty() && interception_ids.is_empty() && drifting_clocks == 0
     }

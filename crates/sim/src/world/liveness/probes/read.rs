@@ -1,7 +1,7 @@
 //! A liveness probe that checks that a leader answers a read, and that a follower or learner either
 //! answers or rejects a read.
 
-use super::attempt::{ProbeAttempts, ProbeStatus};
+use super::attempt::{ProbeRetryState, ProbeStatus};
 use crate::clients::Request;
 use crate::record::trace::RecordKind;
 use crate::replica::System;
@@ -17,7 +17,8 @@ pub(super) struct ReadProbe {
 }
 
 impl<S: System> World<S> {
-    /// Returns a probe for a member that left its last read unanswered in term `min_term` or later.
+    /// Returns a probe that retries a read, if a member left its last read unanswered in term `min_term`
+    /// or later.
     pub(super) fn read_probe_if_needed(&self, min_term: Term, current_term: Term) -> Option<ReadProbe> {
         let available_members =
             self.membership.committed_configs.members().all_nodes() & self.available_nodes();
@@ -34,7 +35,7 @@ impl<S: System> World<S> {
     pub(super) fn poll_read_probe(
         &mut self,
         probe: &mut ReadProbe,
-        attempts: &mut ProbeAttempts,
+        attempts: &mut ProbeRetryState,
     ) -> ProbeStatus {
         let node = probe.node;
         let members = self.membership.committed_configs.members();

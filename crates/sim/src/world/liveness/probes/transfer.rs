@@ -1,7 +1,7 @@
 //! A liveness probe that checks that leadership can be transferred to an up-to-date voter
 //! (thesis §3.10).
 
-use super::attempt::{ProbeAttempts, ProbeStatus, describe_responses};
+use super::attempt::{ProbeRetryState, ProbeStatus, describe_responses};
 use crate::replica::{Ability, System};
 use crate::world::World;
 use crate::world::liveness::stall::Stall;
@@ -34,7 +34,7 @@ impl<S: System> World<S> {
         // If a transfer takes longer than an election timeout, even a correct leader may always abort it.
         let fits_in_election_timeout = transfer_duration <= self.plan.timing.election_timeout_min;
         let target = self.pick_transfer_target(leader, target.0).filter(|_| fits_in_election_timeout)?;
-        // Forget the unfinished transfer, so that it is probed only once.
+        // Forget the unfinished transfer, so that the simulator does not start a second probe to retry it.
         self.admin_requests.unfinished_transfer = None;
         let refusal_count = self.environment.counters.admin_request_counts.transfers.refused;
         Some(TransferProbe {
@@ -59,7 +59,7 @@ impl<S: System> World<S> {
     pub(super) fn poll_transfer_probe(
         &mut self,
         probe: &mut TransferProbe,
-        attempts: &mut ProbeAttempts,
+        attempts: &mut ProbeRetryState,
     ) -> ProbeStatus {
         if self.leader() == Some(probe.target) {
             return ProbeStatus::Finished;
