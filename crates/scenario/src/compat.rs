@@ -116,7 +116,7 @@ impl Action {
     }
 
     pub fn bare(&self) -> &Self {
-        self.without_annotations()
+        self.unannotated()
     }
 
     pub fn does_harm(&self) -> bool {

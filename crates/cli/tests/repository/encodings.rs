@@ -8,8 +8,8 @@ use crate::sources::{matching_lines, rust_files};
 const PLAN_ENCODING_SNIPPETS: [&str; 8] = [
     ".bare()",
     "::bare",
-    ".without_annotations()",
-    "::without_annotations",
+    ".unannotated()",
+    "::unannotated",
     "Order::Annotated",
     "AdminRequest::Annotated",
     "RULED_OUT",

@@ -41,7 +41,7 @@ pub fn timeline_entries(plan: &Plan) -> impl Iterator<Item = DecodedEntry<'_>> {
         Some((quantifier, condition)) => DecodedEntry::Expectation(*quantifier, condition),
         None => DecodedEntry::Action(DecodedAction {
             index,
-            action: timeline_entry.act.without_annotations(),
+            action: timeline_entry.act.unannotated(),
             id: timeline_entry.id(),
             entry: timeline_entry,
         }),
@@ -62,7 +62,7 @@ pub fn chaos_actions(plan: &Plan) -> impl Iterator<Item = (&FaultChoice, &Action
     plan.chaos
         .iter()
         .flat_map(|chaos| &chaos.pick)
-        .map(|fault_choice| (fault_choice, fault_choice.act.without_annotations()))
+        .map(|fault_choice| (fault_choice, fault_choice.act.unannotated()))
 }
 
 impl Plan {
@@ -113,7 +113,7 @@ impl Plan {
         self.timeline.retain(|timeline_entry| timeline_entry.expectation().is_none());
         self.actions_mut()
             .filter(|action| action.as_annotated_action().is_some())
-            .for_each(|action| *action = action.without_annotations().clone());
+            .for_each(|action| *action = action.unannotated().clone());
         self
     }
 

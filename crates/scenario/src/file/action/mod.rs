@@ -333,9 +333,7 @@ pub(crate) fn action_to_json(action: &plan::Action) -> Json {
             [("client", number_to_json(u64::from(*client))), ("what", request_to_json(*request))],
         ),
         plan::Action::Nothing => Json::string("nothing"),
-        plan::Action::Administer(_, plan::AdminRequest::Annotated(_)) => {
-            action_to_json(action.without_annotations())
-        }
+        plan::Action::Administer(_, plan::AdminRequest::Annotated(_)) => action_to_json(action.unannotated()),
         plan::Action::Administer(node, plan::AdminRequest::ReplaceDisk) => {
             node_action_to_json("replace_disk", *node, [])
         }

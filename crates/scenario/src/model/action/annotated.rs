@@ -6,7 +6,7 @@ use crate::model::action::{Action, AdminRequest, Target};
 use crate::predicate::Condition;
 
 /// An action together with its annotations: an ID, a trigger condition or an expectation. Use
-/// [`Action::without_annotations`] to get the wrapped action, and the methods of `Plan` and `TimelineEntry`
+/// [`Action::unannotated`] to get the wrapped action, and the methods of `Plan` and `TimelineEntry`
 /// to read the annotations.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct AnnotatedAction {
@@ -63,7 +63,7 @@ impl Action {
     /// Returns the action without its annotations (ID, trigger condition or expectation). Call this
     /// before matching on an action taken from a plan.
     #[must_use]
-    pub fn without_annotations(&self) -> &Self {
+    pub fn unannotated(&self) -> &Self {
         self.as_annotated_action().map_or(self, |annotated_action| &annotated_action.action)
     }
 

@@ -407,10 +407,10 @@ impl Action {
     /// that have no selector.
     #[must_use]
     pub fn message_selector(&self) -> Option<MessageSelector> {
-        if let Self::Intercept(filter, _) = self.without_annotations() {
+        if let Self::Intercept(filter, _) = self.unannotated() {
             return Some(MessageSelector::from(*filter));
         }
-        if let Self::Traffic(traffic_action) = self.without_annotations() {
+        if let Self::Traffic(traffic_action) = self.unannotated() {
             traffic_action.message_selector().copied()
         } else {
             None
