@@ -311,7 +311,7 @@ impl<'a> RunnerPool<'a> {
         }
         self.worker.run_batch(&batch);
         for helper in helper_threads {
-            helper.done_receiver.recv().expect("a helper panics only over a mistake of this program");
+            helper.done_receiver.recv().expect("a helper panics only because of a bug in Whitewater");
         }
         let results = std::mem::take(&mut *batch.results.lock().unwrap_or_else(PoisonError::into_inner));
         // Charge each run to the budget in candidate order, exactly as a single thread would have.

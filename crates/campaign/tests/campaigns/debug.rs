@@ -384,7 +384,7 @@ fn debugger_explanation_reflects_newly_injected_crash() {
     assert_eq!(
         blamed_steps,
         [expected_blame],
-        "n1 is down before it counts, and n5 comes to make the mistake: {explanation:#?}"
+        "n1 is down before it counts, and n5 triggers the bug: {explanation:#?}"
     );
 }
 

@@ -273,7 +273,7 @@ fn stopped_campaign_has_run_the_lowest_seeds_without_gaps() {
 }
 
 #[test]
-#[should_panic(expected = "a mistake of the program")]
+#[should_panic(expected = "a bug in the runner")]
 fn runner_panic_propagates_to_caller() {
     run_fuzz(&["90..200"], 2, "1/1");
 }

@@ -41,7 +41,7 @@ pub(crate) struct MockRunner {
 
 impl Runner for MockRunner {
     fn run(&mut self, plan: Plan, settings: &Settings) -> Result<Verdict, Unsupported> {
-        assert_ne!(plan.seed, 99, "a mistake of the program");
+        assert_ne!(plan.seed, 99, "a bug in the runner");
         if plan.system.bug.as_deref() == Some("unknown") {
             return Err(Unsupported("no such bug".to_owned()));
         }

@@ -217,7 +217,7 @@ fn shrunk_figure_8_run_is_blamed_on_committing_entry_of_older_term() {
         .lines
         .iter()
         .find(is_later_election)
-        .unwrap_or_else(|| panic!("nobody else leads: {line_texts:#?}"));
+        .unwrap_or_else(|| panic!("no other node leads: {line_texts:#?}"));
     assert_ne!(election_line.at.node, blamed_line.at.node, "{line_texts:#?}");
     let violation =
         verdict.violations().find(|violation| violation.property == property).expect("it is violated");

@@ -108,7 +108,7 @@ fn explanations_of_reported_bugs_blame_only_the_faulty_step() {
         assert_ne!(verdict.outcome(), Outcome::Held, "{name}");
         let explanation_text = render_lines(&explanation).join("\n");
         required_phrases.iter().for_each(|phrase| {
-            assert!(explanation_text.contains(phrase), "{name}: nobody says `{phrase}`\n{explanation_text}")
+            assert!(explanation_text.contains(phrase), "{name}: no line says `{phrase}`\n{explanation_text}")
         });
         forbidden_phrases.iter().for_each(|phrase| {
             assert!(!explanation_text.contains(phrase), "{name}: `{phrase}` is false\n{explanation_text}")

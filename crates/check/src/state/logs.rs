@@ -264,7 +264,7 @@ mod tests {
         }
 
         fn entry(&self, index: Index) -> Entry {
-            assert!(index as usize > self.compacted_count, "nobody has [{index}] any more");
+            assert!(index as usize > self.compacted_count, "entry {index} was compacted");
             self.entries[index as usize - 1]
         }
 

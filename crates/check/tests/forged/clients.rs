@@ -252,7 +252,7 @@ fn linearizability_rejects_read_at_unapplied_index() {
     assert_eq!(
         harness.checks.history().get(next_write).unwrap().bound,
         1,
-        "nobody may be told about the future"
+        "the bound must not exceed the applied index"
     );
 }
 

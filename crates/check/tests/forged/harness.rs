@@ -43,7 +43,7 @@ impl Observe for FakeNode {
     }
 
     fn entry(&self, index: Index) -> Entry {
-        assert!(index > self.last_included.0, "nobody has [{index}] any more");
+        assert!(index > self.last_included.0, "entry {index} was compacted");
         self.log[index as usize - 1]
     }
 

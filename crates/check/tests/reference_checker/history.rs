@@ -102,7 +102,7 @@ impl Observe for NodeState {
     }
 
     fn entry(&self, index: Index) -> Entry {
-        assert!(index as usize > self.snapshot_index, "nobody has [{index}] any more");
+        assert!(index as usize > self.snapshot_index, "entry {index} was compacted");
         self.log[index as usize - 1]
     }
 
