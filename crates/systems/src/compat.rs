@@ -10,6 +10,7 @@ pub(crate) mod bugs {
     pub use crate::bugs::{BugCampaign as Hunt, BugInjection as Plant, required_option as needs};
 }
 
+#[cfg(not(target_family = "wasm"))]
 pub(crate) mod program {
     pub use crate::program::{PROTOCOL_DOCS as PAGE, is_registered as is_named, register as listed};
 }

@@ -239,10 +239,8 @@ fn feed_random_events(mut harness: Harness) {
             ),
             6 => harness.checks.on_wipe(at),
             7 => {
-                harness.invoke(
-                    1,
-                    Operation::Append { key: random_node.next_u64() as u32, value: random_node.next_u64() },
-                );
+                let (key, value) = (random_node.next_u64() as u32, random_node.next_u64());
+                harness.invoke(1, Operation::Append { key, value });
             }
             4 => harness.checks.audit(at, &[(NodeId(0), &random_node), (NodeId(1), &random_node)]),
             8..11 => harness.checks.on_send(at, peer, &message),
