@@ -52,10 +52,12 @@ use whitewater_sim::verdict::Verdict;
 pub(crate) mod root {
     /// A deprecated alias of [`batch`](crate::batch).
     #[deprecated(note = "use `batch`")]
+    #[doc(hidden)]
     pub mod leg {
         pub use crate::jobs::batch::*;
     }
 
+    #[doc(hidden)]
     pub use crate::{
         atomic_file as whole, blame_check as truth, determinism as twice, finding as failure,
         recording as film, schedule as turns, support as fit, test_api as assert,
@@ -63,15 +65,19 @@ pub(crate) mod root {
 }
 
 pub(crate) mod atomic_file {
+    #[doc(hidden)]
     pub use crate::atomic_file::prepare_folder as ready;
+    #[doc(hidden)]
     pub use crate::atomic_file::{check_writable as probe, is_process_alive as is_alive};
 }
 
 pub(crate) mod batch {
+    #[doc(hidden)]
     pub use crate::batch::RunnerFactory as MakeRunner;
 }
 
 pub(crate) mod blame_check {
+    #[doc(hidden)]
     pub use crate::blame_check::{
         BlameCheck as Weighed, BlameCheckTotals as Stories, BugFixOptions as Honesty, check_blame as weigh,
         check_explanations as stories,
@@ -79,11 +85,14 @@ pub(crate) mod blame_check {
 }
 
 pub(crate) mod capsule {
+    #[doc(hidden)]
     pub use crate::capsule::single_run_plan as single_run;
+    #[doc(hidden)]
     pub use crate::capsule::{resolved_scenario as written_out, violation_messages as facts};
 }
 
 pub(crate) mod debug {
+    #[doc(hidden)]
     pub use crate::debug::{
         NumberedBreakpoint as Break, Response as Answer, StopReason as Reason, breakpoints as traps,
         paused as still,
@@ -91,30 +100,36 @@ pub(crate) mod debug {
 }
 
 pub(crate) mod debug_breakpoints {
+    #[doc(hidden)]
     pub use crate::debug::breakpoints::{Breakpoint as Trap, WatchedValue as Watched};
 }
 
 pub(crate) mod debug_causes {
+    #[doc(hidden)]
     pub use crate::debug::causes::{
         CauseLink as Link, InFlightMessage as Airborne, PendingRequest as Pending,
     };
 }
 
 pub(crate) mod debug_command {
+    #[doc(hidden)]
     pub use crate::debug::command::{
         COMMANDS as VERBS, CommandSpec as Verb, GotoTarget as Goal, MessageEdit as Meddling,
     };
 }
 
 pub(crate) mod debug_paused {
+    #[doc(hidden)]
     pub use crate::debug::paused::{PausedCluster as Still, PausedNode as NodeStill};
 }
 
 pub(crate) mod debug_recording {
+    #[doc(hidden)]
     pub use crate::debug::recording::{Stop as Moment, StopTable as Recording};
 }
 
 pub(crate) mod explore {
+    #[doc(hidden)]
     pub use crate::explore::{
         CheckpointRejection as Unverified, EndReason as End, ExploreResult as Explored, PauseCheck as Pause,
         ProgressCallback as Progress, SearchCheckpoint as Saved, SearchIdentity as Identity,
@@ -123,23 +138,28 @@ pub(crate) mod explore {
 }
 
 pub(crate) mod finding {
+    #[doc(hidden)]
     pub use crate::finding::matching_finding as counterpart;
 }
 
 pub(crate) mod fuzz {
+    #[doc(hidden)]
     pub use crate::fuzz::CauseOccurrences as Occurrences;
+    #[doc(hidden)]
     pub use crate::fuzz::{
         FuzzListener as Records, FuzzOptions as How, ResumeState as Begun, WorkerStatus as Post,
     };
 }
 
 pub(crate) mod group {
+    #[doc(hidden)]
     pub use crate::group::{
         ExampleDecision as Place, FailureGroup as Group, FailureGroups as Groups, ShrinkSummary as Smaller,
     };
 }
 
 pub(crate) mod recording {
+    #[doc(hidden)]
     pub use crate::recording::{
         MomentInfo as Instant, Recording as Film, indexed_trace as tape, node_history as reel,
         record as film, record_until as film_until, record_with_contents as film_in_full,
@@ -147,34 +167,41 @@ pub(crate) mod recording {
 }
 
 pub(crate) mod recording_indexed_trace {
+    #[doc(hidden)]
     pub use crate::recording::indexed_trace::{
         IndexedTrace as Tape, MessagePath as Arrow, received_kind as arrived, sent_kind as left,
     };
 }
 
 pub(crate) mod recording_node_history {
+    #[doc(hidden)]
     pub use crate::recording::node_history::{
         LogChange as Change, LogHistory as Log, NodeFaults as Plight, NodeHistory as Reel, NodeState as Frame,
     };
 }
 
 pub(crate) mod run {
+    #[doc(hidden)]
     pub use crate::run::{RunEvent as News, RunOptions as How};
 }
 
 pub(crate) mod schedule {
+    #[doc(hidden)]
     pub use crate::schedule::SeedQueue as Turns;
 }
 
 pub(crate) mod seeds {
+    #[doc(hidden)]
     pub use crate::seeds::ParseSeedError as NoSeed;
 }
 
 pub(crate) mod shard {
+    #[doc(hidden)]
     pub use crate::shard::ParseShardError as NoShard;
 }
 
 pub(crate) mod shrink {
+    #[doc(hidden)]
     pub use crate::shrink::{
         FailingCase as Case, FailingRunSize as Size, ShrinkOptions as How, ShrinkResult as Shrunk,
         count_faults as faults, needed_faults as needs, needed_faults_of_capsule as needs_of_capsule,
@@ -183,10 +210,12 @@ pub(crate) mod shrink {
 }
 
 pub(crate) mod smallest {
+    #[doc(hidden)]
     pub use crate::smallest::{SmallestRun as Smallest, shrink_first_failure as smallest};
 }
 
 pub(crate) mod summary {
+    #[doc(hidden)]
     pub use crate::summary::{
         Evaluation as Judged, ExpectationCounts as Expectation, PerRunHistograms as PerRun,
         QuantileBound as Limit, RunCount as Found, ScenarioStatus as Standing,
@@ -194,18 +223,22 @@ pub(crate) mod summary {
 }
 
 pub(crate) mod support {
+    #[doc(hidden)]
     pub use crate::support::unsupported_parts as misfits;
 }
 
 pub(crate) mod test_api {
+    #[doc(hidden)]
     pub use crate::test_api::SEEDS_ENV_VAR as SEEDS;
 }
 
 pub(crate) mod trail {
+    #[doc(hidden)]
     pub use crate::trail::parse_label as known;
 }
 
 pub(crate) mod why {
+    #[doc(hidden)]
     pub use crate::why::{
         Explanation as Story, MAX_LINES as LONGEST, explain as why, run_and_explain as filmed,
         run_and_explain_plan as told,
@@ -213,6 +246,7 @@ pub(crate) mod why {
 }
 
 pub(crate) mod zoo {
+    #[doc(hidden)]
     pub use crate::zoo::{
         CampaignResult as Caught, Detection as Sighting, DetectionGoal as Quarry,
         DetectionOptions as Hunting, DetectionResults as Bag, DetectionSelector as Lens,

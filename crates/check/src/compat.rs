@@ -36,14 +36,17 @@ use crate::types::Term;
 use std::ops::RangeInclusive;
 
 pub(crate) mod types {
+    #[doc(hidden)]
     pub use crate::types::StateMachineState as State;
 }
 
 pub(crate) mod property {
+    #[doc(hidden)]
     pub use crate::property::PropertyClass as Class;
 }
 
 pub(crate) mod linearize_imported {
+    #[doc(hidden)]
     pub use crate::linearize::imported::{
         BudgetExhausted as Undecided, RegisterAction as Action, RegisterValue as Text, TimedOp as Op,
         find_violation as violation, find_violation_in_calls as arithmetic_violation,
@@ -51,32 +54,41 @@ pub(crate) mod linearize_imported {
 }
 
 pub(crate) mod exemptions {
+    #[doc(hidden)]
     pub use crate::exemptions::ExemptionSource as Source;
 }
 
 pub(crate) mod checks {
+    #[doc(hidden)]
     pub use crate::checks::{ReportedTransferOutcome as TransferClaim, StateMachineState as State};
 }
 
 pub(crate) mod root {
+    #[doc(hidden)]
     pub use crate::linearize as judge;
 }
 
 pub(crate) mod finding {
+    #[doc(hidden)]
     pub use crate::finding::InvariantViolation as Early;
 }
 
 pub(crate) mod history {
+    #[doc(hidden)]
     pub use crate::history::{OperationRecord as Recorded, Response as Answer};
 }
 
 pub(crate) mod linearize {
+    #[doc(hidden)]
     pub use crate::linearize::minimal_contradiction as contradiction;
+    #[doc(hidden)]
     pub use crate::linearize::{HistoryVerdict as Judgement, check_history as judge};
 }
 
 pub(crate) mod operation {
+    #[doc(hidden)]
     pub use crate::operation::DisplayValue as Shown;
+    #[doc(hidden)]
     pub use crate::operation::OperationOutcome as Applied;
 }
 

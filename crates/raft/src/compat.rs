@@ -14,18 +14,22 @@ use crate::Snapshot;
 use crate::Term;
 
 pub(crate) mod root {
+    #[doc(hidden)]
     pub use crate::{IndexedMembers as Placed, MembershipError as Unchanged, PartialSnapshot as Partial};
 }
 
 pub(crate) mod members {
+    #[doc(hidden)]
     pub use crate::members::IndexedMembers as Placed;
 }
 
 pub(crate) mod progress {
+    #[doc(hidden)]
     pub use crate::progress::PartialSnapshot as Partial;
 }
 
 pub(crate) mod quorum {
+    #[doc(hidden)]
     pub use crate::quorum::quorum_index as highest_held;
 }
 

@@ -42,18 +42,22 @@ use whitewater_scenario::scenario::Scenario;
 use whitewater_sim::trace::Record;
 
 pub(crate) mod plot {
+    #[doc(hidden)]
     pub use crate::plot::LineStyle as Dash;
 }
 
 pub(crate) mod github {
+    #[doc(hidden)]
     pub use crate::github::{campaign_with_paths as campaign_at, report_with_paths as report_at};
 }
 
 pub(crate) mod columns {
+    #[doc(hidden)]
     pub use crate::columns::ShortTraceTable as Table;
 }
 
 pub(crate) mod root {
+    #[doc(hidden)]
     pub use crate::{
         admin_requests as administered, campaign_lines as campaign, check as checked, debugger as debug,
         explanation as why, explore as explored, failure_groups as caught, format as words,
@@ -64,14 +68,17 @@ pub(crate) mod root {
 }
 
 pub(crate) mod admin_requests {
+    #[doc(hidden)]
     pub use crate::admin_requests::admin_request_totals as administered;
 }
 
 pub(crate) mod campaign_lines {
+    #[doc(hidden)]
     pub use crate::campaign_lines::{FailedRun as Failed, group_line as kind_line};
 }
 
 pub(crate) mod check {
+    #[doc(hidden)]
     pub use crate::check::{
         CheckedFile as Checked, FileDiagnostic as Remark, json_summary_line as json_end,
         summary_line as last_line,
@@ -79,27 +86,34 @@ pub(crate) mod check {
 }
 
 pub(crate) mod debugger {
+    #[doc(hidden)]
     pub use crate::debugger::format_response as answer;
+    #[doc(hidden)]
     pub use crate::debugger::{command_error as cannot, syntax_error as mistaken};
 }
 
 pub(crate) mod events {
+    #[doc(hidden)]
     pub use crate::events::lines_with_state as lines_in_full;
 }
 
 pub(crate) mod explanation {
+    #[doc(hidden)]
     pub use crate::explanation::ExplainedRun as Why;
 }
 
 pub(crate) mod explore {
+    #[doc(hidden)]
     pub use crate::explore::Counterexample as Shown;
 }
 
 pub(crate) mod export_chrome {
+    #[doc(hidden)]
     pub use crate::export::chrome::chunks as pieces;
 }
 
 pub(crate) mod failure {
+    #[doc(hidden)]
     pub use crate::failure::{
         TraceMode as Shown, all_failure_sections as all_blocks, failure_sections as blocks,
         failure_sections_with_logs as all_blocks_with_logs,
@@ -107,7 +121,9 @@ pub(crate) mod failure {
 }
 
 pub(crate) mod failure_groups {
+    #[doc(hidden)]
     pub use crate::failure_groups::hung_run_sections as hung;
+    #[doc(hidden)]
     pub use crate::failure_groups::{
         HungRun as Hung, RetriedFailure as Earlier, RetryResult as Fate, determinism_summary as repeated,
         retried_failures as earlier, scenario_section as entry,
@@ -115,38 +131,47 @@ pub(crate) mod failure_groups {
 }
 
 pub(crate) mod figure {
+    #[doc(hidden)]
     pub use crate::figure::{
         FigureCurve as Line, PublishedStatistics as Published, relative_deviation as deviation,
     };
+    #[doc(hidden)]
     pub use crate::figure::{
         Samples as Values, distribution_table as distributions, median_mean_table as centres,
     };
 }
 
 pub(crate) mod format {
+    #[doc(hidden)]
     pub use crate::format::{format_number as grouped, pluralize as counted, sanitize as tame};
 }
 
 pub(crate) mod history_import {
+    #[doc(hidden)]
     pub use crate::history_import::{
         CheckResult as Judged, ImportedHistory as Brought, ParseError as Unreadable, Position as Place,
     };
 }
 
 pub(crate) mod html {
+    #[doc(hidden)]
     pub use crate::html::RunView as Shown;
 }
 
 pub(crate) mod html_campaign {
+    #[doc(hidden)]
     pub use crate::html::campaign::campaign_page_with_runs as campaign_page_with;
+    #[doc(hidden)]
     pub use crate::html::campaign::{CampaignFiles as Left, EmbeddedRuns as Runs};
 }
 
 pub(crate) mod markdown {
+    #[doc(hidden)]
     pub use crate::markdown::MAX_SUMMARY_BYTES as LARGEST;
 }
 
 pub(crate) mod merge {
+    #[doc(hidden)]
     pub use crate::merge::{
         campaign_mismatch as of_another_campaign, merge_record_stream as merged_as_read,
         merge_records as merged, merge_reports as merged_reports, unverified_reason as doubt,
@@ -154,27 +179,34 @@ pub(crate) mod merge {
 }
 
 pub(crate) mod messages {
+    #[doc(hidden)]
     pub use crate::messages::{Delivery as Fate, MessageTrip as Flight, message_trips as flights};
 }
 
 pub(crate) mod replay {
+    #[doc(hidden)]
     pub use crate::replay::ReplayReport as Replayed;
 }
 
 pub(crate) mod restore {
+    #[doc(hidden)]
     pub use crate::restore::format_error as strange;
 }
 
 pub(crate) mod run_json {
+    #[doc(hidden)]
     pub use crate::run_json::CommandSummary as End;
 }
 
 pub(crate) mod scenario {
+    #[doc(hidden)]
     pub use crate::scenario::{Verbosity as Talk, scenario_section as entry};
+    #[doc(hidden)]
     pub use crate::scenario::{scenario_result as result, scenario_result_with_logs as result_with_logs};
 }
 
 pub(crate) mod shrunk {
+    #[doc(hidden)]
     pub use crate::shrunk::{
         describe_faults as needs, summarize as told, summary_text as smaller, summary_with_replay as page,
         to_json as json,
@@ -182,31 +214,40 @@ pub(crate) mod shrunk {
 }
 
 pub(crate) mod slice {
+    #[doc(hidden)]
     pub use crate::slice::log_overwrites as overwritten;
+    #[doc(hidden)]
     pub use crate::slice::{relevant_messages as messages, relevant_steps as steps};
 }
 
 pub(crate) mod styled {
+    #[doc(hidden)]
     pub use crate::styled::{StyledText as Page, Wrap as Flow};
 }
 
 pub(crate) mod subject {
+    #[doc(hidden)]
     pub use crate::subject::CommandOptions as Asked;
+    #[doc(hidden)]
     pub use crate::subject::{
         shell_quote as quoted, start_message as announcement, with_external_program as with_external,
     };
 }
 
 pub(crate) mod totals {
+    #[doc(hidden)]
     pub use crate::totals::sum_totals as sum;
+    #[doc(hidden)]
     pub use crate::totals::{determinism_summary as repeated, totals_text as seen};
 }
 
 pub(crate) mod trace {
+    #[doc(hidden)]
     pub use crate::trace::TraceStyle as Form;
 }
 
 pub(crate) mod zoo {
+    #[doc(hidden)]
     pub use crate::zoo::{BugResult as Hunted, CheckedBugResult as Looked};
 }
 

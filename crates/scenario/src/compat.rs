@@ -37,34 +37,41 @@ use whitewater_check::operation::Operation;
 use whitewater_check::types::NodeId;
 
 pub(crate) mod draws {
+    #[doc(hidden)]
     pub use crate::draws::{KeyGenerator as Keys, KeyPurpose as Purpose, uniform_between as between};
 }
 
 pub(crate) mod root {
+    #[doc(hidden)]
     pub use crate::{draws as chance, per_node as single};
 }
 
 pub(crate) mod duration {
+    #[doc(hidden)]
     pub use crate::duration::DisplayDuration as Shown;
 }
 
 pub(crate) mod ladder {
+    #[doc(hidden)]
     pub use crate::ladder::{DigestCheckpoints as Ladder, Divergence as Parting, StepDigest as Rung};
 }
 
 pub(crate) mod per_node {
+    #[doc(hidden)]
     pub use crate::per_node::{
         join_bugs as together, split_bugs as each_bug, split_node_prefix as of_one_node,
     };
 }
 
 pub(crate) mod plan {
+    #[doc(hidden)]
     pub use crate::plan::{
         Action as Act, AdminRequest as Order, ChaosTrigger as Strikes, CrashMode as CrashLeaves,
         EXTERNAL_SYSTEM as PROGRAM, FaultChoice as Pick, InitialState as Stored, MEMBERS_OPTION as MEMBERS,
         MembershipChange as Change, MessageFilter as MessagePick, MessageSelector as Messages,
         ScriptedRequest as Ask, TimelineEntry as TimelineAct, TrafficAction as Traffic, Trigger as Due,
     };
+    #[doc(hidden)]
     pub use crate::plan::{
         AnnotatedAction as Annotated, ClientPacing as Pace, FEATURE_OPTIONS as FEATURES,
         LateMessagePlan as Straggle,
@@ -72,34 +79,42 @@ pub(crate) mod plan {
 }
 
 pub(crate) mod predicate {
+    #[doc(hidden)]
     pub use crate::predicate::{CompareOp as Compare, SyntaxError as Mistake};
+    #[doc(hidden)]
     pub use crate::predicate::{
         NodeField as Field, NodeGroup as Group, StateDependencies as Aspects, closest_match as nearest,
     };
 }
 
 pub(crate) mod scenario {
+    #[doc(hidden)]
     pub use crate::scenario::{
         TopLevelField as Field, coverage_marker_names as marker_names, top_level_fields as fields,
     };
+    #[doc(hidden)]
     pub use crate::scenario::{
         capsule as found, is_terminal_control as steers, setting as set, system_config as asked,
     };
 }
 
 pub(crate) mod scenario_capsule {
+    #[doc(hidden)]
     pub use crate::scenario::capsule::RecordedFailure as Found;
 }
 
 pub(crate) mod scenario_encoding {
+    #[doc(hidden)]
     pub use crate::scenario::encoding::EncodingError as NoText;
 }
 
 pub(crate) mod scenario_system_config {
+    #[doc(hidden)]
     pub use crate::scenario::system_config::ConfigPart as Part;
 }
 
 pub(crate) mod text {
+    #[doc(hidden)]
     pub use crate::text::{
         format_duration as span, format_rate as rate, node_names as names, nodes_in_mask as nodes_of,
     };

@@ -19,18 +19,22 @@ use whitewater_check::property::Property;
 use whitewater_check::types::Command;
 
 pub(crate) mod interleave {
+    #[doc(hidden)]
     pub use crate::interleave::{RunTask as Task, SessionFailure as Failure};
 }
 
 pub(crate) mod contract_types {
+    #[doc(hidden)]
     pub use crate::contract_types::LeaseStatus as Leases;
 }
 
 pub(crate) mod contents {
+    #[doc(hidden)]
     pub use crate::contents::RecordContent as Content;
 }
 
 pub(crate) mod root {
+    #[doc(hidden)]
     pub use crate::{
         actions as story, admin_requests as administered, contract_types as words, draws as chance,
         panic as culprit, per_node as single,
@@ -38,43 +42,54 @@ pub(crate) mod root {
 }
 
 pub(crate) mod actions {
+    #[doc(hidden)]
     pub use crate::actions::ActionLog as Story;
 }
 
 pub(crate) mod admin_requests {
+    #[doc(hidden)]
     pub use crate::admin_requests::{
         AdminCounts as Orders, AdminEvent as Administered, AdminOutcomes as Outcomes,
     };
 }
 
 pub(crate) mod expectations {
+    #[doc(hidden)]
     pub use crate::expectations::{
         RECOVERY_EXPECTATION_KEY as SETTLES, RECOVERY_SKIPPED_KEY as SETTLES_IF_IT_CAN,
         SEARCH_FINISHES_KEY as JUDGE_DECIDES,
     };
+    #[doc(hidden)]
     pub use crate::expectations::{
         check_bound as bounded, format_duration as span, format_measure as amount,
     };
 }
 
 pub(crate) mod explore {
+    #[doc(hidden)]
     pub use crate::explore::{
         AFTER_LAST_EFFECT as LAST_EFFECT, FingerprintHasher as Fingerprint, FingerprintMap as Table,
     };
+    #[doc(hidden)]
     pub use crate::explore::{ExploreEvent as Happens, Granularity as Grain, ScheduleProgress as Reached};
 }
 
 pub(crate) mod panic {
+    #[doc(hidden)]
     pub use crate::panic::ExternalSystemFailure as Blame;
+    #[doc(hidden)]
     pub use crate::panic::record_panic_location as note_place;
 }
 
 pub(crate) mod run {
+    #[doc(hidden)]
     pub use crate::run::RunMonitor as Pulse;
 }
 
 pub(crate) mod scene {
+    #[doc(hidden)]
     pub use crate::scene::LeaseStatus as Leases;
+    #[doc(hidden)]
     pub use crate::scene::{
         ClusterState as Scene, DiskContents as Stored, MessageInFlight as Flight, ProcessState as Server,
         RunObserver as Spectator,
@@ -82,14 +97,18 @@ pub(crate) mod scene {
 }
 
 pub(crate) mod trace {
+    #[doc(hidden)]
     pub use crate::trace::RecordKind as What;
+    #[doc(hidden)]
     pub use crate::trace::{PartitionShape as Shape, TraceRetention as Keep};
 }
 
 pub(crate) mod verdict {
+    #[doc(hidden)]
     pub use crate::verdict::{
         ExpectationResult as Measured, RecoveryOutcome as Settling, StepDigest as Rung,
     };
+    #[doc(hidden)]
     pub use crate::verdict::{
         PROBE_OMITTED_KEY as PROBE_OMITTED, RECOVERY_EXPECTATION_KEY as SETTLES,
         RECOVERY_SKIPPED_KEY as SETTLES_IF_IT_CAN, SEARCH_FINISHES_KEY as JUDGE_DECIDES,

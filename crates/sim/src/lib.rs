@@ -51,6 +51,7 @@ pub use crate::record::decoded;
 pub use crate::record::trace;
 
 pub use replica::effects;
+#[doc(no_inline)]
 pub use whitewater_scenario::{
     distribution, draws, family, ladder, measure, per_node, plan, predicate, scenario, text,
 };
