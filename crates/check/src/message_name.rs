@@ -30,14 +30,22 @@ macro_rules! name_ids {
 }
 
 name_ids! {
-    Id0 Id1 Id2 Id3 Id4 Id5 Id6 Id7 Id8 Id9 Id10 Id11 Id12 Id13 Id14 Id15
-    Id16 Id17 Id18 Id19 Id20 Id21 Id22 Id23 Id24 Id25 Id26 Id27 Id28 Id29 Id30 Id31
-    Id32 Id33 Id34 Id35 Id36 Id37 Id38 Id39 Id40 Id41 Id42 Id43 Id44 Id45 Id46 Id47
-    Id48 Id49 Id50 Id51 Id52 Id53 Id54 Id55 Id56 Id57 Id58 Id59 Id60 Id61 Id62 Id63
-    Id64 Id65 Id66 Id67 Id68 Id69 Id70 Id71 Id72 Id73 Id74 Id75 Id76 Id77 Id78 Id79
-    Id80 Id81 Id82 Id83 Id84 Id85 Id86 Id87 Id88 Id89 Id90 Id91 Id92 Id93 Id94 Id95
-    Id96 Id97 Id98 Id99 Id100 Id101 Id102 Id103 Id104 Id105 Id106 Id107 Id108 Id109 Id110 Id111
-    Id112 Id113 Id114 Id115 Id116 Id117 Id118 Id119 Id120 Id121 Id122 Id123 Id124 Id125 Id126 Id127
+    NameSlot0 NameSlot1 NameSlot2 NameSlot3 NameSlot4 NameSlot5 NameSlot6 NameSlot7
+    NameSlot8 NameSlot9 NameSlot10 NameSlot11 NameSlot12 NameSlot13 NameSlot14 NameSlot15
+    NameSlot16 NameSlot17 NameSlot18 NameSlot19 NameSlot20 NameSlot21 NameSlot22 NameSlot23
+    NameSlot24 NameSlot25 NameSlot26 NameSlot27 NameSlot28 NameSlot29 NameSlot30 NameSlot31
+    NameSlot32 NameSlot33 NameSlot34 NameSlot35 NameSlot36 NameSlot37 NameSlot38 NameSlot39
+    NameSlot40 NameSlot41 NameSlot42 NameSlot43 NameSlot44 NameSlot45 NameSlot46 NameSlot47
+    NameSlot48 NameSlot49 NameSlot50 NameSlot51 NameSlot52 NameSlot53 NameSlot54 NameSlot55
+    NameSlot56 NameSlot57 NameSlot58 NameSlot59 NameSlot60 NameSlot61 NameSlot62 NameSlot63
+    NameSlot64 NameSlot65 NameSlot66 NameSlot67 NameSlot68 NameSlot69 NameSlot70 NameSlot71
+    NameSlot72 NameSlot73 NameSlot74 NameSlot75 NameSlot76 NameSlot77 NameSlot78 NameSlot79
+    NameSlot80 NameSlot81 NameSlot82 NameSlot83 NameSlot84 NameSlot85 NameSlot86 NameSlot87
+    NameSlot88 NameSlot89 NameSlot90 NameSlot91 NameSlot92 NameSlot93 NameSlot94 NameSlot95
+    NameSlot96 NameSlot97 NameSlot98 NameSlot99 NameSlot100 NameSlot101 NameSlot102 NameSlot103
+    NameSlot104 NameSlot105 NameSlot106 NameSlot107 NameSlot108 NameSlot109 NameSlot110 NameSlot111
+    NameSlot112 NameSlot113 NameSlot114 NameSlot115 NameSlot116 NameSlot117 NameSlot118 NameSlot119
+    NameSlot120 NameSlot121 NameSlot122 NameSlot123 NameSlot124 NameSlot125 NameSlot126 NameSlot127
 }
 
 /// The interned name of a message that the Raft paper does not define.
