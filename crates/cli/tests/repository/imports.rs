@@ -9,10 +9,11 @@ use std::path::{Path, PathBuf};
 
 /// The crates from the lowest layer to the highest. A crate, including its tests, may depend only
 /// on earlier ones.
-const CRATE_LAYERS: [&str; 13] = [
+const CRATE_LAYERS: [&str; 14] = [
     "built-in",
     "clients",
     "raft",
+    "machine",
     "check",
     "scenario",
     "sim",

@@ -1,0 +1,3 @@
+//! Adapters that make the state machine of a Raft library a [`Machine`](crate::Machine).
+
+pub(crate) mod service;

@@ -1,0 +1,7 @@
+//! The Rust client: the trait that users implement, and the code that answers requests with it.
+
+pub(crate) mod env;
+pub(crate) mod local_host;
+pub(crate) mod machine;
+mod panics;
+pub(crate) mod serve;

@@ -1,0 +1,74 @@
+//! Speaks the state machine protocol on the standard streams.
+//!
+//! A Rust program contains the engine, so it also answers the request `run`: it runs a whole seed
+//! without a round trip for each call. Whitewater uses that only if both have the same engine.
+
+use crate::client::local_host::LocalHost;
+use crate::client::machine::Machine;
+use crate::engine::generate::{ScriptKind, engine_fingerprint};
+use crate::engine::host::{Host, Hosts, NoSandbox};
+use crate::engine::run_seed;
+use crate::protocol::{Declarations, PROGRAM_ENV_VAR, Request, Response};
+use serde::{Deserialize, Serialize};
+use std::io::{self, Write};
+
+/// The fields that decide how a request is handled.
+#[derive(Deserialize)]
+struct RequestHeader<'a> {
+    call: &'a str,
+    #[serde(default)]
+    seed: u64,
+}
+
+#[derive(Serialize)]
+struct Reply<T> {
+    reply: &'static str,
+    #[serde(flatten)]
+    content: T,
+}
+
+/// Lets `whitewater test` drive the machine, and returns when it has finished. Call it from `main` or from
+/// a test, and put the command that starts it in `whitewater.toml`, as `machine = "..."`.
+///
+/// If Whitewater did not start the process, this prints a hint and exits with 2.
+#[expect(clippy::print_stderr, reason = "this is the main function of the user's program")]
+pub fn serve<M: Machine>() {
+    if std::env::var_os(PROGRAM_ENV_VAR).is_none() {
+        _ = writeln!(
+            io::stderr(),
+            "error: name this program as `machine` in whitewater.toml, and run `whitewater test`"
+        );
+        std::process::exit(2);
+    }
+    let mut host = LocalHost::<M>::default();
+    let respond = |line: io::Result<String>| {
+        let mut response = respond(&mut host, &line?)?;
+        response.push(b'\n');
+        // The test harness captures `println!`, but not this.
+        let mut stdout = io::stdout().lock();
+        stdout.write_all(&response).and_then(|()| stdout.flush())
+    };
+    if let Err(error) = io::stdin().lines().try_for_each(respond) {
+        eprintln!("error: cannot answer Whitewater: {error}; use the same version of whitewater-machine");
+        std::process::exit(2);
+    }
+}
+
+fn respond<M: Machine>(host: &mut LocalHost<M>, line: &str) -> serde_json::Result<Vec<u8>> {
+    let header: RequestHeader<'_> = serde_json::from_str(line)?;
+    match header.call {
+        "hello" => {
+            let content = Declarations { engine: Some(engine_fingerprint()), ..host.declarations().clone() };
+            serde_json::to_vec(&Reply { reply: "hello", content })
+        }
+        "run" => {
+            let mut hosts = Hosts { new: host, old: None, sandbox: &mut NoSandbox };
+            let content = run_seed(&mut hosts, ScriptKind::Replicas, header.seed);
+            serde_json::to_vec(&Reply { reply: "run", content })
+        }
+        _ => {
+            let request: Request<'_> = serde_json::from_str(line)?;
+            serde_json::to_vec(&Response { is_debug_text: true, ..host.respond(&request) })
+        }
+    }
+}

@@ -1,0 +1,18 @@
+//! Items that only the other crates of the workspace use. They are not part of the stable API.
+
+pub use crate::client::local_host::LocalHost;
+pub use crate::engine::evidence::Evidence;
+pub use crate::engine::generate::{ScriptKind, engine_fingerprint, generate};
+pub use crate::engine::host::{Host, HostError, Hosts, NoSandbox, Sandbox};
+pub use crate::engine::outcome::{Event, EventKind, Failure, Outcome, Symptom, Verdict};
+pub use crate::engine::script::{Action, Commit, REFERENCE_NODE, Script, Step};
+pub use crate::engine::session::Conditions;
+pub use crate::engine::state::diff::{Difference, differences, is_bookkeeping};
+pub use crate::engine::state::tree::canonical_text;
+pub use crate::engine::{run, run_seed};
+pub use crate::folder::copy_folder;
+pub use crate::protocol::{
+    Bytes, Call, CallKind, Declarations, MAX_STATE_BYTES, PROGRAM_ENV_VAR, PROTOCOL_VERSION, Request,
+    Response, decimal,
+};
+pub use crate::random::mix;
