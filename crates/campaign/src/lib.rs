@@ -10,6 +10,7 @@
 //! | [`mod@why`], `causes` | explaining a violation |
 //! | [`recording`], [`debug`] | recording every step of a run, and the debugger |
 //! | [`mod@explore`] | searching every schedule of a small cluster |
+//! | `machine` | shrinking, explaining and saving the failures of a state machine |
 //! | `planted_bugs` | how well the deliberately injected bugs of the [`zoo`] are found, shrunk and explained |
 //! | [`atomic_file`] | writing files atomically |
 //!
@@ -28,6 +29,7 @@ mod failures;
 #[doc(hidden)]
 pub mod internal;
 mod jobs;
+mod machine;
 mod planted_bugs;
 pub mod recording;
 mod runner;

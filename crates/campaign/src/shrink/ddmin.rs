@@ -9,11 +9,11 @@ use std::ops::Range;
 
 /// A callback that takes the positions still kept and a list of ranges within that slice. Returns the
 /// index of the first range that can be removed without losing the failure.
-pub(super) type FindRemovableRange<'a> = &'a mut dyn FnMut(&[usize], &[Range<usize>]) -> Option<usize>;
+pub(crate) type FindRemovableRange<'a> = &'a mut dyn FnMut(&[usize], &[Range<usize>]) -> Option<usize>;
 
 /// Removes as many of `element_count` elements as possible, in chunks of at least `min_chunk_size` elements.
 /// Calls `find_removable` until nothing more can be removed. Returns the remaining positions.
-pub(super) fn ddmin(
+pub(crate) fn ddmin(
     element_count: usize,
     min_chunk_size: usize,
     find_removable: FindRemovableRange<'_>,

@@ -18,7 +18,7 @@
 
 mod annealing;
 mod candidate;
-mod ddmin;
+pub(crate) mod ddmin;
 mod effort;
 mod initial_state;
 mod needed_faults;
