@@ -6,6 +6,11 @@ pub(crate) fn split(command: &str) -> Option<Vec<String>> {
     if cfg!(windows) { split_windows(command) } else { shlex::split(command) }
 }
 
+/// Quotes a word so that [`split`] returns it unchanged, on every platform.
+pub(crate) fn quote(word: &str) -> String {
+    format!("'{}'", word.replace('\'', r#"'"'"'"#))
+}
+
 /// Splits a Windows command line. Quoting works as on Unix, except that a backslash escapes only a
 /// double quote, so paths keep their backslashes.
 fn split_windows(command: &str) -> Option<Vec<String>> {

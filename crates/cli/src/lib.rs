@@ -19,8 +19,9 @@
 //! | `replay` | repeating a single run to check, explain or draw it |
 //! | `files`, `input` | finding and loading scenarios, and choosing their seeds and systems |
 //! | `project`, `startup` | the project file, and applying it before a command runs |
-//! | `suite`, `test_api` | the scenarios of `test`, and its entry point for `cargo test` |
+//! | `suite`, `test_api` | the scenarios of `test`, and its entry points for `cargo test` |
 //! | `program`, `command_line`, `timeouts` | an external program, its command and time limits |
+//! | `machine` | the user's state machine: its processes, seeds and failures |
 //! | `output` | the terminal, progress, GitHub Actions and the report folder |
 //! | `error`, [`exit`], `interrupt`, `panics` | errors, exit codes, signals and panics |
 //!
@@ -36,6 +37,7 @@ mod files;
 mod help;
 mod input;
 mod interrupt;
+mod machine;
 mod output;
 mod panics;
 mod program;
@@ -46,9 +48,10 @@ mod suite;
 mod test_api;
 mod timeouts;
 
-pub use test_api::assert_suite;
+pub use test_api::{assert_machine, assert_suite};
 
 use crate::args::{CliArgs, CliCommand, GithubEnv};
+use crate::commands::machine_run::{is_machine_run, machine_run};
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::{eprint, print_error};
@@ -124,9 +127,15 @@ fn parse_invocation(args: Vec<OsString>, program: String) -> Result<Invocation, 
 /// Loads the project file, starts the external program if there is one, and runs the subcommand.
 fn execute(mut invocation: Invocation, systems: &[SystemEntry], stop_flag: &AtomicBool) -> Exit {
     let result = catch_unwind(AssertUnwindSafe(|| {
-        let startup_result = startup::open_project(&mut invocation, stop_flag)
-            .and_then(|()| startup::start_systems(&mut invocation, systems));
-        let systems = match startup_result {
+        if let Err(error) = startup::open_project(&mut invocation, stop_flag) {
+            return print_error(error);
+        }
+        // One run of a state machine needs no Raft, so the project's program is not started.
+        if is_machine_run(&invocation.args.command) {
+            let Invocation { program_name, args: CliArgs { common, command }, .. } = &invocation;
+            return machine_run(command, common, program_name, stop_flag).unwrap_or_else(print_error);
+        }
+        let systems = match startup::start_systems(&mut invocation, systems) {
             Ok(systems) => systems,
             Err(error) => return print_error(error),
         };

@@ -1,10 +1,15 @@
-//! `whitewater test` as a function for `cargo test`.
+//! `whitewater test` as functions for `cargo test`.
 
+use crate::args::TestedPart;
+use crate::command_line;
 use crate::exit::Exit;
 use std::ffi::OsString;
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
-use whitewater_systems::SystemEntry;
+use std::{env, thread};
+use whitewater_machine::Machine;
+use whitewater_machine::internal::PROGRAM_ENV_VAR;
+use whitewater_systems::{SYSTEMS, SystemEntry};
 
 /// Runs `whitewater test` on a system, with further arguments such as `["--profile", "ci"]`.
 ///
@@ -20,22 +25,83 @@ use whitewater_systems::SystemEntry;
 ///
 /// If the command does not exit with 0. The message contains the report.
 #[track_caller]
-#[allow(clippy::print_stdout, reason = "the test harness captures only what the macro prints")]
 pub fn assert_suite(system: SystemEntry, args: &[&str]) {
+    let test_args = [&["test", "--system", system.name], args].concat();
+    assert_command(TestedPart::Cluster, "cargo run --", &test_args, &[system], system.name);
+}
+
+/// Runs `whitewater test` on a state machine, with further arguments such as `["--profile", "ci"]`. Call it
+/// once, from a `#[test]` function.
+///
+/// Like the command, it reads `whitewater.toml`, retries the saved regressions and saves new ones. The machine
+/// runs in child processes, which repeat the test function up to this call. So a hang or an abort fails
+/// one run, and `machine = "cargo test -q NAME_OF_THE_TEST"` in `whitewater.toml` works too.
+///
+/// `cargo test NAME_OF_THE_TEST -- replay FILE` replays a failure. So do `why` and `shrink`.
+///
+/// # Panics
+///
+/// If the command does not exit with 0. The message contains the report.
+#[track_caller]
+pub fn assert_machine<M: Machine>(args: &[&str]) {
+    if env::var_os(PROGRAM_ENV_VAR).is_some() {
+        return whitewater_machine::serve::<M>();
+    }
+    let thread = thread::current();
+    let test_name = thread.name().filter(|name| *name != "main");
+    let test_name =
+        test_name.expect("call `assert_machine` from a #[test] function; in `main`, call `serve`");
+    let executable = env::current_exe().expect("cannot find the test's executable");
+    let child_args =
+        [&executable.to_string_lossy(), test_name, "--exact", "--include-ignored", "--nocapture"];
+    let machine = child_args.map(command_line::quote).join(" ");
+    // The test harness takes these words as further name filters, and leaves them in the arguments.
+    let is_subcommand = |arg: &String| ["replay", "why", "shrink"].contains(&arg.as_str());
+    let single_run = Vec::from_iter(env::args().skip_while(|arg| !is_subcommand(arg)).take(2));
+    let command_args = match &single_run[..] {
+        [subcommand, file] if !file.starts_with('-') => {
+            let old_machine = args.iter().copied().skip_while(|arg| *arg != "--old-machine").take(2);
+            [subcommand.as_str(), file].into_iter().chain(old_machine).collect()
+        }
+        _ => [&["test"], args].concat(),
+    };
+    let command_args = [&command_args[..], &["--machine", &machine]].concat();
+    assert_command(
+        TestedPart::Machine,
+        &format!("cargo test {test_name} --"),
+        &command_args,
+        SYSTEMS,
+        test_name,
+    );
+}
+
+/// Runs a subcommand and prints its report. `program_name` starts the commands that the report suggests.
+#[track_caller]
+#[allow(clippy::print_stdout, reason = "the test harness captures only what the macro prints")]
+fn assert_command(
+    part: TestedPart,
+    program_name: &str,
+    args: &[&str],
+    systems: &[SystemEntry],
+    default_name: &str,
+) {
     let temp_dir = tempfile::tempdir().expect("cannot create a temporary folder for the report");
     let report_file = temp_dir.path().join("report");
     let has_flag = |flag: &str| args.iter().any(|argument| argument.starts_with(flag));
-    let base_args = ["cargo run --", "test", "--system", system.name];
-    let mut argv: Vec<OsString> = base_args.iter().chain(args).map(OsString::from).collect();
-    if !has_flag("--report-dir") {
-        let test_name = std::thread::current().name().unwrap_or(system.name).replace("::", "-");
+    let mut argv: Vec<OsString> = ["whitewater"].iter().chain(args).map(OsString::from).collect();
+    if args[0] == "test" && !has_flag("--report-dir") {
+        let test_name = thread::current().name().unwrap_or(default_name).replace("::", "-");
         argv.extend(["--report-dir".into(), Path::new("reports").join(test_name).into()]);
     }
-    if !has_flag("-o") && !has_flag("--output") {
+    // The option `--output` of `shrink` names the new capsule.
+    if args[0] != "shrink" && !has_flag("-o") && !has_flag("--output") {
         argv.extend(["--output".into(), report_file.clone().into()]);
     }
-    let exit = crate::command(argv, &[system], &AtomicBool::new(false));
+    let exit = crate::with_parsed_arguments(argv, systems, |mut invocation| {
+        (invocation.program_name, invocation.args.common.only_part) = (program_name.to_owned(), Some(part));
+        crate::execute(invocation, systems, &AtomicBool::new(false))
+    });
     let report = std::fs::read_to_string(report_file).unwrap_or_default();
-    assert!(exit == Exit::Held, "`whitewater test` exited with {}\n{report}", exit.code());
+    assert!(exit == Exit::Held, "`whitewater {}` exited with {}\n{report}", args[0], exit.code());
     print!("{report}");
 }

@@ -62,13 +62,20 @@ pub fn with_external_program(command_prefix: &str, external_command: &str) -> St
     )
 }
 
-/// Splits a command prefix into the executable and the project flags (`--project`, `--no-project`
-/// and the timeouts). A trailing `--program` flag is dropped.
+/// Splits a command prefix into the executable and the project flags (`--project`, `--no-project`,
+/// the state machine and the timeouts). A trailing `--program` flag is dropped.
 fn split_project_flags(command_prefix: &str) -> (&str, &str) {
     let before_program_flag = command_prefix
         .split_once(PROGRAM_FLAG)
         .map_or(command_prefix, |(before_program_flag, _)| before_program_flag);
-    let flag_names = [" --project ", " --no-project", " --start-timeout ", " --step-timeout "];
+    let flag_names = [
+        " --project ",
+        " --no-project",
+        " --machine ",
+        " --old-machine ",
+        " --start-timeout ",
+        " --step-timeout ",
+    ];
     let first_flag_offset = flag_names.iter().filter_map(|flag| before_program_flag.find(flag)).min();
     before_program_flag.split_at(first_flag_offset.unwrap_or(before_program_flag.len()))
 }
@@ -80,7 +87,7 @@ pub(crate) fn with_project_flags(command_prefix: &str, flags: &[String]) -> Stri
 }
 
 impl CommandOptions {
-    /// Returns the arguments `--project FILE`, `--no-project` and the timeout flags, if they were given.
+    /// Returns the arguments that select the project, the state machine and the timeouts, if they were given.
     pub(crate) fn project_flags(&self) -> Vec<String> {
         shlex::split(split_project_flags(&self.program).1).unwrap_or_default()
     }

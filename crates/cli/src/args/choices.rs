@@ -60,6 +60,8 @@ pub(crate) enum SchemaKind {
     Scenarios,
     /// The line protocol of --program
     Program,
+    /// The line protocol of --machine, in Markdown
+    Machine,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

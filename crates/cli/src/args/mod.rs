@@ -7,6 +7,7 @@ mod explore;
 mod github;
 mod groups;
 mod init;
+mod machine;
 mod project;
 mod runs;
 mod shard;
@@ -18,6 +19,7 @@ pub(crate) use explore::ExploreArgs;
 pub(crate) use github::GithubEnv;
 pub(crate) use groups::{OverrideArgs, RunSelector, SharedRunArgs, SingleRunArgs};
 pub(crate) use init::InitArgs;
+pub(crate) use machine::{MachineCommand, TestedPart};
 pub(crate) use runs::{
     ExportArgs, ExportFormat, FuzzArgs, MergeArgs, ReplayArgs, ReportArgs, RunCommandArgs, ShrinkArgs,
     WhyArgs,
@@ -31,6 +33,7 @@ pub(crate) use tools::{
 pub(crate) use values::SeedSelection;
 
 use crate::args::choices::{ColorMode, ProgressMode};
+use crate::args::machine::MachineFlags;
 use crate::args::project::ProjectFlags;
 use crate::project::Project;
 use crate::timeouts::Timeouts;
@@ -69,9 +72,14 @@ pub(crate) struct GlobalArgs {
     #[arg(long, global = true, value_name = "COMMAND", value_hint = ValueHint::CommandString)]
     pub(crate) program: Option<String>,
     #[command(flatten)]
+    pub(crate) machine_flags: MachineFlags,
+    #[command(flatten)]
     pub(crate) timeouts: Timeouts,
     #[command(flatten)]
     pub(crate) project_flags: ProjectFlags,
+    /// Under `cargo test`, the part of the project that the test function covers
+    #[arg(skip)]
+    pub(crate) only_part: Option<TestedPart>,
     /// The project file in use
     #[arg(skip)]
     pub(crate) project: Option<Project>,
@@ -91,7 +99,7 @@ pub(crate) struct GlobalArgs {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum CliCommand {
-    /// Test a Raft: run its regression tests, then every scenario and campaign that applies to it
+    /// Test a Raft or a state machine: run its regression tests, then everything that applies to it
     #[command(after_help = examples::TEST_HELP)]
     Test(Box<TestArgs>),
     /// Run scenarios and check every step

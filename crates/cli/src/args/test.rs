@@ -66,6 +66,11 @@ impl TestArgs {
         }
     }
 
+    /// Returns true unless `--only` leaves out the scenario with this name.
+    pub(crate) fn selects(&self, name: &str) -> bool {
+        self.only.is_empty() || self.only.iter().any(|word| name.contains(word))
+    }
+
     /// Converts these `test` arguments to `fuzz` arguments for `scenarios`. The seeds are left unset.
     pub(crate) fn fuzz_args(&self, scenarios: Vec<PathBuf>) -> FuzzArgs {
         FuzzArgs {

@@ -35,19 +35,29 @@ const GENERATED_DIRS: [&str; 4] = ["target", "node_modules", "venv", "__pycache_
 /// The maximum number of sibling files to checksum per script, and of folders to search.
 const MAX_SIBLING_FILES: usize = 256;
 
-/// Identifies the system under test by checksums of this executable and of the external program's
+/// Identifies the system under test by checksums of this executable and of the external programs'
 /// files. No simulation is run.
 pub(crate) fn from_files(scenarios: &[Subject], global_args: &GlobalArgs) -> Identity {
-    let folder = global_args.program_folder.clone().unwrap_or_default();
-    let args = global_args.program.as_deref().and_then(command_line::split).unwrap_or_default();
-    let paths = args.into_iter().map(|arg| folder.join(arg));
-    let relative_name = |file: &Path| file.strip_prefix(&folder).unwrap_or(file).display().to_string();
+    let cluster_command =
+        global_args.program.as_deref().map(|line| (line, global_args.program_folder.as_deref()));
+    let machine_commands = global_args.machine_commands().into_iter().flatten();
+    let commands = cluster_command
+        .into_iter()
+        .chain(machine_commands.map(|command| (command.line, command.working_dir)));
+    let files = commands
+        .flat_map(|(line, folder)| command_checksums(line, folder.unwrap_or(Path::new(""))))
+        .collect();
+    Identity::new(scenarios, std::env::current_exe().ok().and_then(|file| file_checksum(&file)), files)
+}
+
+/// The checksums of the files that a command names, by their paths from its working directory.
+fn command_checksums(line: &str, folder: &Path) -> BTreeMap<String, u32> {
+    let paths = command_line::split(line).unwrap_or_default().into_iter().map(|arg| folder.join(arg));
+    let relative_name = |file: &Path| file.strip_prefix(folder).unwrap_or(file).display().to_string();
     let files = paths
         .filter(|file| file.is_file())
         .flat_map(|file| sibling_source_files(&file).into_iter().chain([file]));
-    let files: BTreeMap<String, u32> =
-        files.filter_map(|file| Some((relative_name(&file), file_checksum(&file)?))).collect();
-    Identity::new(scenarios, std::env::current_exe().ok().and_then(|file| file_checksum(&file)), files)
+    files.filter_map(|file| Some((relative_name(&file), file_checksum(&file)?))).collect()
 }
 
 /// The files in the same language in and below the folder of a script, nearest first.

@@ -5,6 +5,7 @@ use crate::args::{GlobalArgs, ReportArgs, RunSelector, SingleRunArgs};
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::files::read_generated_file;
+use crate::machine::read_if_capsule;
 use crate::output::Output;
 use crate::replay::recorded_run::{record_capsule, record_run};
 use serde_json::Value;
@@ -99,7 +100,7 @@ fn read_campaign_files(root: &Path, folder: &Path, program: &str) -> Result<Camp
         .into_iter()
         .flatten()
         .filter_map(|dir_entry| dir_entry.ok()?.file_name().into_string().ok())
-        .filter(|name| name.ends_with(".json"))
+        .filter(|name| name.ends_with(".json") && read_if_capsule(&failures_dir.join(name)).is_none())
         .collect();
     names.sort();
     let mut capsules = BTreeMap::new();

@@ -3,7 +3,7 @@
 pub(crate) mod attach;
 mod group;
 mod pipes;
-mod process;
+pub(crate) mod process;
 mod stderr;
 
 use crate::Invocation;
@@ -51,6 +51,8 @@ pub(crate) fn start_external_program(
     let launch_options = LaunchOptions {
         argv,
         working_dir: invocation.args.common.program_folder.clone(),
+        // Without a fixed hash seed, Python's sets iterate in a different order in each process.
+        env: vec![("PYTHONHASHSEED", "0".to_owned())],
         prints_startup_output,
         runs_in_debugger: will_be_debugged,
         timeouts: invocation.args.common.timeouts,

@@ -33,16 +33,18 @@ const DEBUG_ENV_VAR: &str = "WHITEWATER_DEBUG";
 const STEP_TIMEOUT_ENV_VAR: &str = "WHITEWATER_STEP_TIMEOUT_MS";
 
 /// How to start a program.
-pub(super) struct LaunchOptions {
+pub(crate) struct LaunchOptions {
     /// The executable and its arguments.
-    pub(super) argv: Vec<String>,
+    pub(crate) argv: Vec<String>,
     /// The program's working directory. `None` means the working directory of this process.
-    pub(super) working_dir: Option<PathBuf>,
+    pub(crate) working_dir: Option<PathBuf>,
+    /// Additional environment variables.
+    pub(crate) env: Vec<(&'static str, String)>,
     /// Whether to print what the program writes to standard error before its first step.
-    pub(super) prints_startup_output: bool,
+    pub(crate) prints_startup_output: bool,
     /// Whether the program will be paused in a debugger, and so needs the terminal and no timeouts.
-    pub(super) runs_in_debugger: bool,
-    pub(super) timeouts: Timeouts,
+    pub(crate) runs_in_debugger: bool,
+    pub(crate) timeouts: Timeouts,
 }
 
 impl LaunchOptions {
@@ -68,15 +70,14 @@ impl LaunchOptions {
             command.process_group(0);
         }
         command.env(STEP_TIMEOUT_ENV_VAR, self.timeouts.program_step_timeout().as_millis().to_string());
-        // Fix Python's hash seed. Otherwise sets iterate in a different order in each process.
-        command.env("PYTHONHASHSEED", "0");
+        command.envs(self.env.iter().cloned());
         command.args(&self.argv[1..]).stdin(Stdio::piped()).stdout(Stdio::piped());
         Ok(command)
     }
 }
 
 /// A running program.
-pub(super) struct ExternalProcess {
+pub(crate) struct ExternalProcess {
     process_group: Arc<ProcessGroup>,
     input: Option<Input>,
     output: BufReader<Output>,
@@ -90,11 +91,13 @@ pub(super) struct ExternalProcess {
     timeouts: Option<Timeouts>,
     /// Whether the program has responded at least once.
     has_responded: bool,
-    has_timed_out: bool,
+    /// Why the program was killed, if it was.
+    no_response_reason: Option<NoResponseReason>,
 }
 
 /// The reason why the program gave no response.
-enum NoResponseReason {
+#[derive(Clone, Copy)]
+pub(crate) enum NoResponseReason {
     Exited,
     TimedOut(Duration),
     ResponseTooLong,
@@ -107,7 +110,7 @@ impl ExternalProcess {
     /// # Errors
     ///
     /// Returns a message if the program cannot be started.
-    pub(super) fn start(launch_options: &LaunchOptions, is_handshake_only: bool) -> Result<Self, String> {
+    pub(crate) fn start(launch_options: &LaunchOptions, is_handshake_only: bool) -> Result<Self, String> {
         let start_error = |error| format!("cannot start `{}`: {error}", launch_options.argv[0]);
         let mut command = launch_options.build_command().map_err(start_error)?;
         let captures_stderr = is_handshake_only || !launch_options.runs_in_debugger;
@@ -128,8 +131,17 @@ impl ExternalProcess {
             prints_startup_output: is_handshake_only && launch_options.prints_startup_output,
             timeouts: (!launch_options.runs_in_debugger).then_some(launch_options.timeouts),
             has_responded: false,
-            has_timed_out: false,
+            no_response_reason: None,
         })
+    }
+
+    pub(crate) fn no_response_reason(&self) -> Option<NoResponseReason> {
+        self.no_response_reason
+    }
+
+    /// Forgets what the program has written to standard error so far.
+    pub(crate) fn discard_stderr(&self) {
+        self.stderr.iter().for_each(|stderr| _ = stderr.begin_step(self.output.get_ref()));
     }
 
     /// Sends `request_bytes` to the program, and reads `expected_lines` lines into `self.response`.
@@ -197,7 +209,7 @@ impl ExternalProcess {
     /// Kills the program, and returns a failure message that includes its last lines of standard
     /// error.
     fn abort(&mut self, failure: &NoResponseReason) -> String {
-        self.has_timed_out = matches!(failure, NoResponseReason::TimedOut(_));
+        self.no_response_reason = Some(*failure);
         if matches!(failure, NoResponseReason::Exited) {
             self.input = None;
             self.process_group.terminate(CRASH_GRACE_PERIOD);
@@ -252,7 +264,7 @@ impl Peer for ExternalProcess {
     }
 
     fn has_timed_out(&self) -> bool {
-        self.has_timed_out
+        matches!(self.no_response_reason, Some(NoResponseReason::TimedOut(_)))
     }
 
     fn unasked(&mut self) -> Option<String> {

@@ -15,9 +15,11 @@ use whitewater_check::exemptions::{
 use whitewater_check::property::Property;
 use whitewater_scenario::scenario::Diagnostic;
 
-const TOP_LEVEL_KEYS: [&str; 13] = [
+const TOP_LEVEL_KEYS: [&str; 15] = [
     "program",
     "system",
+    "machine",
+    "old_machine",
     "build",
     "scenarios",
     "regressions",
@@ -61,6 +63,8 @@ impl<'a> TomlReader<'a> {
         let folder = file.with_file_name("");
         let [system, build, regressions] =
             ["system", "build", "regressions"].map(|key| self.read_string(table.get(key)?));
+        let [program, machine, old_machine] =
+            ["program", "machine", "old_machine"].map(|key| self.read_command(key, table.get(key)?));
         let [start_timeout, step_timeout, recovery_deadline] =
             ["start_timeout", "step_timeout", "settle_within"].map(|key| self.read_timeout(table.get(key)?));
         let waivers =
@@ -74,7 +78,9 @@ impl<'a> TomlReader<'a> {
             table.get("assume").and_then(|item| self.read_assumptions(item)).unwrap_or_default();
         Some(Project {
             file: file.to_owned(),
-            program: table.get("program").and_then(|item| self.read_program_command(item)),
+            program,
+            machine,
+            old_machine,
             system,
             build_command: build,
             timeouts: Timeouts { start_timeout, step_timeout },
@@ -95,14 +101,18 @@ impl<'a> TomlReader<'a> {
         })
     }
 
-    fn read_program_command(&mut self, item: &TomlItem<'a>) -> Option<String> {
+    fn read_command(&mut self, key: &str, item: &TomlItem<'a>) -> Option<String> {
         let command = self.read_string(item)?;
         let args = command_line::split(&command).unwrap_or_default();
         if args.is_empty() {
             self.record_error(item.span(), "the command is empty or has an unclosed quote", None);
         } else if args.iter().any(|arg| ["&&", "||", "|"].contains(&arg.as_str())) {
             let help = "put build steps in `build`, or wrap the command in sh -c '...'";
-            self.record_error(item.span(), "`program` does not run in a shell", Some(help.to_owned()));
+            self.record_error(
+                item.span(),
+                &format!("`{key}` does not run in a shell"),
+                Some(help.to_owned()),
+            );
         }
         Some(command)
     }
@@ -242,9 +252,10 @@ impl<'a> TomlReader<'a> {
         if !item.get_ref().is_table() {
             return self.record_type_error(item, "a named profile, such as `[profile.default]`");
         }
-        let table = self.read_table(item, &["budget", "seeds", "skip"])?;
+        let table = self.read_table(item, &["budget", "machine_runs", "seeds", "skip"])?;
         Some(TestProfile {
             step_budget: table.get("budget").and_then(|budget| self.read_number(budget, 1)),
+            machine_runs: table.get("machine_runs").and_then(|runs| self.read_number(runs, 1)),
             uses_random_seeds: table.get("seeds").map(|seeds| self.read_random_seeds_flag(seeds)),
             skipped_scenarios: self.read_list(
                 table.get("skip"),

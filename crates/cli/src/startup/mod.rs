@@ -3,7 +3,7 @@
 mod build;
 
 use crate::args::choices::ListTopic;
-use crate::args::{CliArgs, CliCommand, GlobalArgs};
+use crate::args::{CliArgs, CliCommand, GlobalArgs, TestedPart};
 use crate::error::CliError;
 use crate::files::error::FileError;
 use crate::files::find_single_scenario;
@@ -33,6 +33,10 @@ pub(crate) fn open_project(invocation: &mut Invocation, stop_flag: &AtomicBool) 
     let CliArgs { command, common: global_args } = &mut invocation.args;
     if command.needs_system() {
         invocation.program_name += &global_args.timeouts.to_cli_flags();
+        // Under `cargo test`, the test function itself selects the state machine.
+        if global_args.only_part.is_none() {
+            invocation.program_name += &global_args.machine_flags.to_cli_flags();
+        }
     }
     if let (Ok(Some(file)), Some(report_dir), true) =
         (&file, command.report_dir(), invocation.uses_default_report_dir)
@@ -141,6 +145,7 @@ pub(crate) fn find_unused_project(
         || global_args.project_flags.project.is_some()
         || global_args.project_flags.no_project
         || global_args.program.is_some()
+        || global_args.machine_flags.machine.is_some()
         || overrides.system.is_some()
         || !overrides.bugs.is_empty()
         || custom_default_system(systems).is_some();
@@ -204,7 +209,10 @@ fn recorded_system(path: &Path) -> Option<String> {
 fn apply_project(CliArgs { command, common: global_args }: &mut CliArgs, mut project: Project) {
     if global_args.program.is_some() {
         (project.program, project.system) = (None, None);
-    } else if project.program.is_some() && command.needs_system() {
+    } else if project.program.is_some()
+        && command.needs_system()
+        && global_args.only_part != Some(TestedPart::Machine)
+    {
         global_args.program.clone_from(&project.program);
         global_args.program_folder = Some(project.folder.clone());
     }

@@ -41,6 +41,18 @@ pub fn report(test_report: &TestReport) -> String {
             .flat_map(|regressions| &regressions.results)
             .filter_map(TestCase::from_regression),
     );
+    let machine_scenarios = test_report.machine.iter().flat_map(|machine| &machine.scenarios);
+    cases.extend(machine_scenarios.filter(|results| results.runs.passed > 0).map(|results| {
+        let runs = format!(
+            "{} of {} passed",
+            format_number(results.runs.passed),
+            pluralize(results.runs.wanted, "run")
+        );
+        TestCase {
+            name: format!("{}: passing runs", results.scenario.name()),
+            result: TestCaseResult::Passed(runs),
+        }
+    }));
     if !cases.is_empty() || suites.is_empty() {
         suites.push(TestSuite {
             name: "whitewater".to_owned(),

@@ -20,6 +20,7 @@ use crate::subject::Subject;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use whitewater_campaign::group::FailureGroup;
+use whitewater_campaign::internal::MachineResults;
 use whitewater_campaign::summary::{QuantileBound, Summary};
 use whitewater_scenario::plan::Bound;
 
@@ -46,6 +47,8 @@ pub(crate) struct CampaignDocumentJson {
     pub(crate) earlier: Vec<RetriedFailureJson>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) regressions: Option<Regressions>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) machine: Option<MachineResults>,
     pub(crate) hung: Vec<HungRunJson>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) causes: Option<CauseCountsJson>,
@@ -186,6 +189,10 @@ impl TestReport {
                 .iter()
                 .map(|failure| retried_failure_json(failure, self.evidence.get(&failure.capsule)))
                 .collect(),
+            machine: self
+                .machine
+                .clone()
+                .map(|machine| machine.map_capsules(|path| Some(file_name(path).to_owned()))),
             hung: record.hung.iter().map(hung_run_json).collect(),
             causes: CauseCountsJson::from_counts(&self.causes),
             checks_run: self
@@ -253,9 +260,11 @@ fn quantile_bounds_json(summary: &Summary) -> Vec<QuantileBoundJson> {
 /// Converts a failure group to JSON. The path of the group's capsule (saved failing run) is reduced
 /// to a file name, which is relative to the directory of the campaign document.
 fn portable_group_json(group: &FailureGroup) -> FailureGroupJson {
-    let file_name_start =
-        |path: &'_ str| path.rfind(['/', '\\']).map_or(0, |separator_index| separator_index + 1);
-    group_json(group, group.capsule.as_deref().map(|path| &path[file_name_start(path)..]))
+    group_json(group, group.capsule.as_deref().map(file_name))
+}
+
+fn file_name(path: &str) -> &str {
+    path.rsplit(['/', '\\']).next().unwrap_or(path)
 }
 
 fn retried_failure_json(failure: &RetriedFailure, retry_details: Option<&String>) -> RetriedFailureJson {

@@ -15,6 +15,7 @@ use crate::sections::shrunk::ShrinkSummaryJson;
 use crate::subject::Subject;
 use serde::{Deserialize, Serialize};
 use whitewater_campaign::group::FailureGroup;
+use whitewater_campaign::internal::MachineResults;
 use whitewater_campaign::summary::Summary;
 use whitewater_check::property::Property;
 
@@ -155,6 +156,11 @@ pub(crate) fn group_json(group: &FailureGroup, capsule_path: Option<&str>) -> Fa
         shrunk: group.shrunk.as_ref().map(ShrinkSummaryJson::from_summary),
         why: explanation_lines_json(&group.story),
     }
+}
+
+/// Formats the JSON line with the results of the state machine.
+pub(crate) fn machine_line(results: &MachineResults) -> String {
+    line_with_format_header("machine", results)
 }
 
 /// Formats the last line of the JSON Lines output, which holds the totals of the campaign.

@@ -119,6 +119,9 @@ pub fn conflict(base: &TestReport, other: &TestReport) -> Option<String> {
     if base.suite != other.suite {
         return Some("the profiles, budgets, first seeds or tested features differ".to_owned());
     }
+    if have_different_machines(base, other) {
+        return Some("the state machines, or their budgets or seeds, differ".to_owned());
+    }
     campaign_mismatch(&base.record, &other.record)
         .or_else(|| exemptions_mismatch(&base.exemptions, &other.exemptions))
         .or_else(|| match (&base.identity, &other.identity) {
@@ -126,6 +129,17 @@ pub fn conflict(base: &TestReport, other: &TestReport) -> Option<String> {
             (None, None) => None,
             (_, _) => Some("the versions of Whitewater differ".to_owned()),
         })
+}
+
+fn have_different_machines(base: &TestReport, other: &TestReport) -> bool {
+    // A shard that was killed has no results for its state machine. It is reported as missing.
+    let has_finished = |report: &TestReport| !report.interrupted && !report.record.shards.done.is_empty();
+    match (&base.machine, &other.machine) {
+        (Some(lhs), Some(rhs)) => !lhs.is_same_campaign(rhs),
+        (Some(_), None) => has_finished(other),
+        (None, Some(_)) => has_finished(base),
+        (None, None) => false,
+    }
 }
 
 /// For two reports that do not conflict, returns the reason why they cannot be shown to have tested
@@ -221,6 +235,10 @@ fn merge_into(merged: &mut TestReport, mut shard_report: TestReport) {
     }
     merged.causes.merge(&shard_report.causes);
     merged.regressions = Regressions::merge(merged.regressions.take(), shard_report.regressions);
+    match (&mut merged.machine, shard_report.machine) {
+        (Some(lhs), Some(rhs)) => lhs.merge(rhs),
+        (lhs, rhs) => *lhs = lhs.take().or(rhs),
+    }
     hung_runs.extend(shard_report.record.hung);
     shards.done.extend(shard_report.record.shards.done);
     if let (Some(lhs), Some(rhs)) = (&mut merged.identity, shard_report.identity) {

@@ -7,6 +7,7 @@ pub mod explanation;
 pub mod failure;
 pub mod failure_groups;
 pub(crate) mod headline;
+pub(crate) mod machine;
 pub(crate) mod measures;
 pub mod scenario;
 pub mod scenario_line;

@@ -7,6 +7,7 @@ use crate::campaign::retry::attempts::{
 };
 use crate::error::CliError;
 use crate::files::{find_scenarios, read};
+use crate::machine::read_if_capsule;
 use crate::output::capsule_store::{CapsuleSortKey, ProtectedCapsule, file_name};
 use crate::output::eprint;
 use crate::output::report_folder::ReportFolder;
@@ -54,6 +55,10 @@ pub(crate) fn retry_saved_failures(
 ) -> Result<Vec<RetriedCapsule>, CliError> {
     let mut to_retry: (Vec<StoredCapsule>, Vec<SavedFailure>) = Default::default();
     for file in find_scenarios(&[folder.failures_dir()]).sources {
+        // Only `test` runs a state machine.
+        if read_if_capsule(&file.path).is_some() {
+            continue;
+        }
         to_retry.extend(
             load_capsule_file(&file.path)?
                 .and_then(|scenario| StoredCapsule::new(&file.path, &scenario, jobs)),

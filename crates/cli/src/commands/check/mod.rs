@@ -1,9 +1,11 @@
 //! `check`: validates scenario files or a project and reports all errors, without testing the system.
 
-pub(crate) mod protocol;
+pub(crate) mod machine;
+mod protocol;
 
 use crate::args::choices::OutputFormat;
 use crate::args::{CheckArgs, GlobalArgs};
+use crate::commands::check::machine::check_machine;
 use crate::commands::check::protocol::check_protocol;
 use crate::error::CliError;
 use crate::exit::Exit;
@@ -11,6 +13,7 @@ use crate::files::error::FileError;
 use crate::input::load::{LoadRequest, LoadResult, LoadedScenario, ScenarioReader, no_scenarios_message};
 use crate::input::overrides::ScenarioOverrides;
 use crate::input::systems::support_errors;
+use crate::machine::MachineTarget;
 use crate::output::{Output, eprint, escape_ci_commands, print_error, refuse_to_overwrite_input};
 use crate::{getting_started_help, missing_scenario_error};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -30,7 +33,8 @@ pub(crate) fn check(
     let project = global_args.project.as_ref().filter(|_| args.scenarios.is_empty());
     let external_system =
         systems.iter().find(|system| system.name == program::NAME && args.scenarios.is_empty());
-    if args.scenarios.is_empty() && project.is_none() && external_system.is_none() {
+    let machine = args.scenarios.is_empty().then(|| MachineTarget::start(global_args)).transpose()?.flatten();
+    if args.scenarios.is_empty() && project.is_none() && external_system.is_none() && machine.is_none() {
         return Err(missing_scenario_error(&getting_started_help(program_name, systems)));
     }
     if external_system.is_some() && args.results.format != OutputFormat::Human {
@@ -44,11 +48,13 @@ pub(crate) fn check(
     if let (Some(project), OutputFormat::Human) = (project, args.results.format) {
         output.write_text(&format!("  ok   {}\n", printable(&project.file.display().to_string())));
     }
-    match external_system
-        .map(|external_system| check_protocol(&overrides, external_system, stop_flag))
-        .transpose()
-    {
-        Ok(line) => output.write_text(&escape_ci_commands(&line.unwrap_or_default())),
+    let cluster_result = external_system.map(|system| check_protocol(&overrides, system, stop_flag));
+    let machine_result = machine.iter().map(check_machine);
+    match cluster_result.into_iter().chain(machine_result).collect::<Result<String, _>>() {
+        Ok(lines) if args.results.format == OutputFormat::Human => {
+            output.write_text(&escape_ci_commands(&lines))
+        }
+        Ok(_) => {}
         // Finish the output anyway, so that the lines printed before the error reach the output file.
         Err(error) => return output.finish_with_exit(print_error(error)),
     }

@@ -10,6 +10,7 @@ use whitewater_campaign::atomic_file;
 use whitewater_campaign::fuzz::CauseCounts;
 use whitewater_check::exemptions::Cause;
 use whitewater_report::format::{pluralize, printable};
+use whitewater_report::internal::MachineReportExt;
 use whitewater_report::test_report::TestReport;
 
 const KNOWN_FAILURE_KEY: &str = "known_failure";
@@ -19,21 +20,19 @@ const DEFAULT_REASON: &str = "not fixed yet";
 
 /// Records the report's failure causes as known failures in the project file, and prints each
 /// change.
-pub(super) fn record_known_failures(
-    report: &TestReport,
-    project: &Project,
-    step_budget: u64,
-) -> Result<(), CliError> {
+pub(super) fn record_known_failures(report: &TestReport, project: &Project) -> Result<(), CliError> {
     let file = project.file.display().to_string();
     // Do not record failure counts from an incomplete test run, because they would be too low.
-    if report.interrupted || !report.record.hung.is_empty() {
+    let has_machine_stopped = report.machine().is_some_and(|machine| machine.total_runs().unfinished() > 0);
+    if report.interrupted || !report.record.hung.is_empty() || has_machine_stopped {
         eprint(format_args!("{file} is unchanged, because not every run finished"));
         return Ok(());
     }
     // Read the project file again: it may have been edited while the suite ran, which can take hours.
     let text = read(&project.file).map_err(|error| CliError::diagnostics([error]))?;
-    let (text, change_messages) = update_known_failure_tables(&text, &report.causes, step_budget)
-        .map_err(|error| CliError::usage(format!("cannot update {file}: {error}")))?;
+    let (text, change_messages) =
+        update_known_failure_tables(&text, &report.causes, |cause| report.budget_of(cause))
+            .map_err(|error| CliError::usage(format!("cannot update {file}: {error}")))?;
     // If the project file is a symbolic link, write to its target, so that the link is not replaced.
     let resolved_path = project.file.canonicalize().unwrap_or_else(|_| project.file.clone());
     atomic_file::write(&resolved_path, text).map_err(|error| write_error(&file, &error))?;
@@ -47,7 +46,7 @@ pub(super) fn record_known_failures(
 fn update_known_failure_tables(
     text: &str,
     cause_counts: &CauseCounts,
-    step_budget: u64,
+    budget_of: impl Fn(&Cause) -> Option<u64>,
 ) -> Result<(String, Vec<String>), String> {
     let text_without_bom = text.trim_start_matches('\u{feff}');
     let mut document: DocumentMut =
@@ -72,6 +71,8 @@ fn update_known_failure_tables(
     for table in tables.iter_mut() {
         let Some(cause) = parse_cause(table) else { continue };
         unlisted_causes.remove(&cause);
+        // The command may have tested only the cluster, or only the state machine.
+        let Some(step_budget) = budget_of(&cause) else { continue };
         let runs = runs_by_cause.get(&cause).copied();
         if superseded_causes.contains(&cause) {
             change_messages.push(format!("replaced {cause}"));
@@ -85,7 +86,7 @@ fn update_known_failure_tables(
         let removal_hint = if runs.is_none() { "; remove the entry if the bug is fixed" } else { "" };
         change_messages
             .push(format!("updated {cause} ({}{removal_hint})", pluralize(runs.unwrap_or(0), "run")));
-        set_frequency(table, runs.unwrap_or(0), step_budget);
+        set_runs_and_budget(table, runs.unwrap_or(0), step_budget);
     }
     tables.retain(|table| parse_cause(table).is_none_or(|cause| !superseded_causes.contains(&cause)));
     for (cause, runs) in unlisted_causes.into_iter().filter(|(cause, _)| !superseded_causes.contains(cause)) {
@@ -100,7 +101,9 @@ fn update_known_failure_tables(
         table["property"] = cause.property().name().into();
         table["cause"] = cause.text().into();
         table["reason"] = if reason.is_empty() { DEFAULT_REASON } else { &reason }.into();
-        set_frequency(&mut table, runs, step_budget);
+        budget_of(cause)
+            .into_iter()
+            .for_each(|step_budget| set_runs_and_budget(&mut table, runs, step_budget));
         tables.push(table);
         change_messages.push(format!("added {cause} ({})", pluralize(runs, "run")));
     }
@@ -137,7 +140,7 @@ fn parse_cause(table: &Table) -> Option<Cause> {
     Cause::parse(table.get("property")?.as_str()?, table.get("cause")?.as_str()?).ok()
 }
 
-fn set_frequency(table: &mut dyn TableLike, runs: u64, step_budget: u64) {
+fn set_runs_and_budget(table: &mut dyn TableLike, runs: u64, step_budget: u64) {
     for (key, number) in [("runs", runs), ("budget", step_budget)] {
         let mut value = Value::from(i64::try_from(number).unwrap_or(i64::MAX));
         match table.get_mut(key).and_then(Item::as_value_mut) {
@@ -173,7 +176,7 @@ mod tests {
         let (new_text, change_messages) = update_known_failure_tables(
             &text.replace('\n', "\r\n"),
             &cause_counts(&[("a", 4), ("say \"b\"", 2)]),
-            5_000,
+            |_| Some(5_000),
         )
         .unwrap();
         let added_table = "\n[[known_failure]]\nproperty = \"progress\"\ncause = 'say \"b\"'\nreason = \"not fixed yet\"\n\
@@ -189,7 +192,7 @@ mod tests {
     fn converting_inline_known_failure_list_to_tables_keeps_its_comments() {
         let text = "# one\nknown_failure = [\n  # two\n  { property = 'progress', cause = 'a', reason = 'r' }, # three\n]\n\
                     [options]\n# pre_vote = 1\n";
-        let (new_text, _) = update_known_failure_tables(text, &cause_counts(&[]), 7).unwrap();
+        let (new_text, _) = update_known_failure_tables(text, &cause_counts(&[]), |_| Some(7)).unwrap();
         assert!(
             new_text.contains("[options]\n# pre_vote = 1\n\n# one\n# two\n# three\n[[known_failure]]\n"),
             "{new_text}"
@@ -200,7 +203,8 @@ mod tests {
     fn known_failure_that_did_not_occur_is_kept_with_zero_runs() {
         let text =
             "known_failure = [{ property = 'progress', cause = 'a', reason = 'mine' }]\nprogram = 'x'\n";
-        let (new_text, change_messages) = update_known_failure_tables(text, &cause_counts(&[]), 7).unwrap();
+        let (new_text, change_messages) =
+            update_known_failure_tables(text, &cause_counts(&[]), |_| Some(7)).unwrap();
         let document: DocumentMut = new_text.parse().unwrap();
         assert_eq!(
             (document["program"].as_str(), document[KNOWN_FAILURE_KEY][0]["runs"].as_integer()),

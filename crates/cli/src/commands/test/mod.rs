@@ -1,30 +1,36 @@
-//! `test`: runs the saved regression tests, the project's own scenarios and the built-in scenario
-//! suite as one campaign.
+//! `test`: runs the saved regression tests, the state machine, the project's own scenarios and the
+//! built-in scenario suite as one campaign.
 
 mod budget;
 mod gaps;
+mod hooks;
 mod known_failures;
+mod machine;
 
-use crate::args::{GlobalArgs, TestArgs};
-use crate::campaign::engine::{Campaign, CampaignHooks, build_jobs};
-use crate::campaign::retry::regressions::{self, RegressionResults, RegressionTarget};
+use crate::args::{GlobalArgs, TestArgs, TestedPart};
+use crate::campaign::engine::{Campaign, build_jobs};
+use crate::campaign::retry::regressions::RegressionTarget;
 use crate::commands::test::budget::TestBudget;
+use crate::commands::test::hooks::TestHooks;
+use crate::commands::test::machine::MachinePlan;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::input::batches::{PreparedScenario, load_scenarios, prepare_scenarios, require_unique_names};
 use crate::input::load::LoadedScenario;
 use crate::input::overrides::{custom_default_system, uses_default_config};
 use crate::input::systems::select_system;
+use crate::machine::MachineTarget;
 use crate::output::eprint;
 use crate::project::Project;
 use crate::suite::{self, FeatureProbe, SUITE_SCENARIOS, SuiteScenario};
 use std::sync::atomic::AtomicBool;
-use whitewater_campaign::fuzz::FuzzOptions;
 use whitewater_campaign::shard::Shard;
+use whitewater_machine::internal::ScriptKind;
 use whitewater_report::format::pluralize;
 use whitewater_report::internal::SuiteExt;
 use whitewater_report::subject::{shell_quote, start_message};
-use whitewater_report::test_report::{Suite, TestReport};
+use whitewater_report::test_report::Suite;
+use whitewater_scenario::plan::EXTERNAL_SYSTEM;
 use whitewater_scenario::predicate::closest_match;
 use whitewater_scenario::scenario::{Seeds, top_level_fields};
 use whitewater_systems::SystemEntry;
@@ -42,49 +48,37 @@ pub(crate) fn test(
         return Err(CliError::usage("--record-known-failures needs a project file")
             .with_help("create whitewater.toml, or pass --project"));
     }
-    let system = system_under_test(test_args, global_args, systems)?;
-    let budget = TestBudget::new(test_args, project, system.name)?;
-    let mut probe = FeatureProbe::new(system);
-    let mut suite_entries: Vec<&SuiteScenario> = SUITE_SCENARIOS
-        .iter()
-        .filter(|suite_entry| suite_entry.missing_feature(&mut probe).is_none())
-        .collect();
-    let total_budget_shares = suite_entries.iter().map(|suite_entry| suite_entry.budget_share).sum();
-    let supported_scenario_count = suite_entries.len();
-    // With `--set`, load only the selected scenarios, because the override may be invalid for the
-    // others.
-    suite_entries.retain(|suite_entry| {
-        test_args.changes.settings.is_empty() || is_selected(test_args, &suite_entry.qualified_name())
-    });
-    let project_scenarios = project.into_iter().flat_map(|project| project.scenario_paths.iter().cloned());
-    let suite_scenarios = suite_entries.iter().map(|suite_entry| suite_entry.qualified_name().into());
-    let fuzz_args = test_args.fuzz_args(project_scenarios.chain(suite_scenarios).collect());
-    let scenarios = load_scenarios(&fuzz_args.runs, global_args, program, systems)?;
-    reject_capsules(&scenarios)?;
-    let mut scenarios = require_unique_names(scenarios)?;
-    for scenario in scenarios.iter_mut().filter(|scenario| suite::has_scenario(&scenario.file)) {
-        // A suite scenario that the user's options rule out is reported as skipped, not as an error.
-        (scenario.name, scenario.is_named_explicitly) = (scenario.file.clone(), false);
-    }
+    let machine = MachineTarget::start(global_args)?;
+    let system = system_under_test(test_args, global_args, systems, machine.is_some())?;
+    let budget = TestBudget::new(test_args, project, system.map_or(EXTERNAL_SYSTEM, |system| system.name))?;
+    let mut machine_plan = machine.as_ref().map(|machine| MachinePlan::new(machine, test_args, &budget));
+    let mut probe = system.map(FeatureProbe::new);
+    let (scenarios, suite_size) = match &mut probe {
+        Some(probe) => load_cluster_scenarios(test_args, global_args, program, systems, probe)?,
+        None => (Vec::new(), SuiteSize::default()),
+    };
     project.map_or(Ok(()), |project| check_skipped_names(project, &scenarios))?;
+    let fuzz_args = test_args.fuzz_args(Vec::new());
     let command_options = fuzz_args.runs.command_options(program);
     let mut rows = prepare_scenarios(&scenarios, None, &command_options, systems)?;
     let all_jobs = build_jobs(&rows, &test_args.folder.report_dir);
     let mut suite = Suite::new(&test_args.profile, budget.steps, budget.first_seed);
-    gaps::record_untested_features(&mut suite, &rows, system, &mut probe);
+    if let Some((system, probe)) = system.zip(probe.as_mut()) {
+        gaps::record_untested_features(&mut suite, &rows, system, probe);
+    }
     project.into_iter().for_each(|project| record_excluded_faults(&mut suite, project));
-    assign_seeds(&mut rows, &budget, total_budget_shares, test_args.only.is_empty(), &mut suite);
+    assign_seeds(&mut rows, &budget, suite_size.total_budget_shares, test_args.only.is_empty(), &mut suite);
     if test_args.regressions {
         rows.clear();
     } else {
-        let unloaded_count = supported_scenario_count - suite_entries.len();
-        filter_scenarios(&mut rows, unloaded_count, test_args, &budget, &mut suite)?;
+        filter_scenarios(&mut rows, suite_size.unloaded_count, test_args, &budget, &mut suite);
+        check_selection(&rows, machine_plan.as_mut(), system.is_some(), &mut suite)?;
         check_name_filters(test_args, &scenarios)?;
         print_test_plan(&rows, test_args, &budget, global_args);
     }
     let has_performance_bounds = |row: &PreparedScenario<'_>| {
         suite::find_scenario(&row.scenario_info.file)
-            .is_some_and(|suite_entry| suite_entry.has_performance_bounds(system.name))
+            .is_some_and(|suite_entry| suite_entry.has_performance_bounds(budget.system))
     };
     if !uses_default_config(&test_args.changes) && rows.iter().any(has_performance_bounds) {
         suite.add_coverage_gap("performance bounds", "they apply only without [options], [assume] and --set");
@@ -94,23 +88,75 @@ pub(crate) fn test(
     let target = RegressionTarget {
         command_options: &command_options,
         system,
+        machine: machine.as_ref(),
         global_args,
         overrides: &test_args.changes,
         jobs: &all_jobs,
         report_dir: &test_args.folder.report_dir,
     };
-    let project_to_update =
-        project.filter(|_| test_args.record_known_failures).map(|project| (project, budget.steps));
-    let mut hooks = RegressionHooks {
-        target,
-        regressions_only: test_args.regressions,
-        stop_flag,
-        results: None,
-        project_to_update,
-    };
-    let suite = (!test_args.regressions).then_some(suite);
+    let suite = (!rows.is_empty()).then_some(suite);
     Campaign { args: &fuzz_args, scenario_rows: &rows, suite, global_args, program, systems, stop_flag }
-        .run(&mut hooks)
+        .run(&mut TestHooks::new(test_args, target, machine_plan.as_ref(), stop_flag))
+}
+
+/// The built-in scenarios that the system supports, including those that were not loaded.
+#[derive(Default)]
+struct SuiteSize {
+    total_budget_shares: u64,
+    unloaded_count: usize,
+}
+
+/// Loads the project's scenarios, and those of the suite that the system supports.
+fn load_cluster_scenarios(
+    test_args: &TestArgs,
+    global_args: &GlobalArgs,
+    program: &str,
+    systems: &[SystemEntry],
+    probe: &mut FeatureProbe,
+) -> Result<(Vec<LoadedScenario>, SuiteSize), CliError> {
+    let mut suite_entries: Vec<&SuiteScenario> =
+        SUITE_SCENARIOS.iter().filter(|suite_entry| suite_entry.missing_feature(probe).is_none()).collect();
+    let total_budget_shares = suite_entries.iter().map(|suite_entry| suite_entry.budget_share).sum();
+    let supported_scenario_count = suite_entries.len();
+    // With `--set`, load only the selected scenarios, because the override may be invalid for the
+    // others.
+    suite_entries.retain(|suite_entry| {
+        test_args.changes.settings.is_empty() || test_args.selects(&suite_entry.qualified_name())
+    });
+    let project_scenarios =
+        global_args.project.iter().flat_map(|project| project.scenario_paths.iter().cloned());
+    let suite_scenarios = suite_entries.iter().map(|suite_entry| suite_entry.qualified_name().into());
+    let fuzz_args = test_args.fuzz_args(project_scenarios.chain(suite_scenarios).collect());
+    let scenarios = load_scenarios(&fuzz_args.runs, global_args, program, systems)?;
+    reject_capsules(&scenarios)?;
+    let mut scenarios = require_unique_names(scenarios)?;
+    for scenario in scenarios.iter_mut().filter(|scenario| suite::has_scenario(&scenario.file)) {
+        // A suite scenario that the user's options rule out is reported as skipped, not as an error.
+        (scenario.name, scenario.is_named_explicitly) = (scenario.file.clone(), false);
+    }
+    Ok((
+        scenarios,
+        SuiteSize { total_budget_shares, unloaded_count: supported_scenario_count - suite_entries.len() },
+    ))
+}
+
+/// Checks that something will run, and records it if the filters left out the cluster or the state machine.
+fn check_selection(
+    rows: &[PreparedScenario<'_>],
+    machine_plan: Option<&mut MachinePlan<'_>>,
+    has_system: bool,
+    suite: &mut Suite,
+) -> Result<(), CliError> {
+    match machine_plan {
+        Some(plan) if plan.has_runs() => plan.empty_results.filtered |= has_system && rows.is_empty(),
+        Some(_) | None if rows.is_empty() => {
+            let message = "nothing ran: no scenario is selected; `test -v` lists them";
+            return Err(CliError::unprefixed(Exit::NothingRan, [message]));
+        }
+        Some(_) => suite.add_coverage_gap("the state machine", "run without --only and `skip`"),
+        None => {}
+    }
+    Ok(())
 }
 
 /// Notes in the suite's report which faults were not tested because the project file's `[assume]`
@@ -137,15 +183,28 @@ fn record_unused_project(suite: &mut Suite, global_args: &GlobalArgs) {
     }
 }
 
+/// Returns the Raft to test, or `None` if only a state machine is tested.
 fn system_under_test<'a>(
     test_args: &TestArgs,
     global_args: &GlobalArgs,
     systems: &'a [SystemEntry],
-) -> Result<&'a SystemEntry, CliError> {
+    has_machine: bool,
+) -> Result<Option<&'a SystemEntry>, CliError> {
     let chosen_system =
         test_args.changes.system.as_deref().or_else(|| global_args.project.as_ref()?.system_name());
     let chosen_system = chosen_system.or(custom_default_system(systems));
-    if chosen_system.is_none() && test_args.changes.bugs.is_empty() {
+    let names_no_system = chosen_system.is_none() && test_args.changes.bugs.is_empty();
+    if has_machine && (names_no_system || global_args.only_part == Some(TestedPart::Machine)) {
+        let has_waivers = !test_args.changes.exemptions.effective_exemptions().waivers().is_empty();
+        if !test_args.changes.settings.is_empty() || (has_waivers && names_no_system) {
+            return Err(CliError::usage(
+                "--set and waivers apply to clusters, but only a state machine is tested",
+            )
+            .with_help("to accept a failure of the state machine, list it as a known failure"));
+        }
+        return Ok(None);
+    }
+    if names_no_system {
         let reason =
             if global_args.project.is_some() { "the project names no system" } else { "no whitewater.toml" };
         let severity = if global_args.project.is_some() || global_args.project_flags.no_project {
@@ -159,7 +218,7 @@ fn system_under_test<'a>(
             eprint("help: to test your own, put `program = \"COMMAND\"` in whitewater.toml");
         }
     }
-    select_system(&test_args.changes, systems)
+    select_system(&test_args.changes, systems).map(Some)
 }
 
 /// Divides the step budget among the scenarios. If `may_drop_optional` is set, drops each optional scenario
@@ -201,10 +260,6 @@ fn assign_seeds(
     }
 }
 
-fn is_selected(test_args: &TestArgs, name: &str) -> bool {
-    test_args.only.is_empty() || test_args.only.iter().any(|word| name.contains(word))
-}
-
 /// Checks that every word of `--only` occurs in the name of a scenario.
 fn check_name_filters(test_args: &TestArgs, scenarios: &[LoadedScenario]) -> Result<(), CliError> {
     let names = || {
@@ -212,6 +267,7 @@ fn check_name_filters(test_args: &TestArgs, scenarios: &[LoadedScenario]) -> Res
             .iter()
             .map(|scenario| scenario.name.clone())
             .chain(SUITE_SCENARIOS.iter().map(SuiteScenario::qualified_name))
+            .chain(ScriptKind::ALL.map(|scenario| scenario.name().to_owned()))
     };
     match test_args.only.iter().find(|word| names().all(|name| !name.contains(*word))) {
         None => Ok(()),
@@ -245,6 +301,7 @@ fn check_skipped_names(project: &Project, scenarios: &[LoadedScenario]) -> Resul
             .iter()
             .map(|scenario| scenario.name.as_str())
             .chain(SUITE_SCENARIOS.iter().map(|suite_entry| suite_entry.name()))
+            .chain(ScriptKind::ALL.map(ScriptKind::name))
     };
     for (profile, profile_settings) in &project.profiles {
         let is_unknown = |name: &&String| {
@@ -274,7 +331,7 @@ fn filter_scenarios(
     test_args: &TestArgs,
     budget: &TestBudget,
     suite: &mut Suite,
-) -> Result<(), CliError> {
+) {
     let is_skipped = |row: &mut PreparedScenario<'_>| {
         let name = &row.scenario_info.name;
         budget
@@ -291,15 +348,10 @@ fn filter_scenarios(
         );
     }
     let total_count = rows.len() + unloaded_scenario_count;
-    rows.retain(|row| is_selected(test_args, &row.scenario_info.name));
-    if rows.is_empty() {
-        let message = "nothing ran: no scenario is selected; `test -v` lists them";
-        return Err(CliError::unprefixed(Exit::NothingRan, [message]));
-    }
+    rows.retain(|row| test_args.selects(&row.scenario_info.name));
     if rows.len() < total_count {
         suite.filter((total_count - rows.len()) as u64);
     }
-    Ok(())
 }
 
 fn print_test_plan(
@@ -311,7 +363,7 @@ fn print_test_plan(
     if budget.has_random_seeds {
         eprint(format_args!("random seeds; to reproduce: --first-seed {}", budget.first_seed));
     }
-    if !global_args.quiet {
+    if !global_args.quiet && !rows.is_empty() {
         let scenarios: Vec<_> = rows.iter().map(|row| &row.scenario_info).collect();
         let shard =
             test_args.shard.filter(|shard| *shard != Shard::WHOLE).map(|shard| format!(", shard {shard}"));
@@ -321,39 +373,5 @@ fn print_test_plan(
             test_args.profile,
             shard.unwrap_or_default()
         ));
-    }
-}
-
-/// Runs the regression tests before the campaign, and saves new failures as regression tests
-/// afterwards.
-struct RegressionHooks<'a> {
-    target: RegressionTarget<'a>,
-    regressions_only: bool,
-    stop_flag: &'a AtomicBool,
-    results: Option<RegressionResults>,
-    /// With `--record-known-failures`: the project whose file is updated, and the suite's step budget.
-    project_to_update: Option<(&'a Project, u64)>,
-}
-
-impl CampaignHooks for RegressionHooks<'_> {
-    fn before_campaign(&mut self, options: FuzzOptions) -> bool {
-        self.results
-            .insert(regressions::run_regressions(
-                &self.target,
-                self.regressions_only,
-                options,
-                self.stop_flag,
-            ))
-            .has_failure()
-    }
-
-    fn after_campaign(&mut self, report: &mut TestReport) -> Result<(), CliError> {
-        if let Some(results) = self.results.take() {
-            results.add_to_report(report);
-        }
-        if let Some((project, budget)) = self.project_to_update {
-            known_failures::record_known_failures(report, project, budget)?;
-        }
-        regressions::save_regressions(report, self.target.global_args)
     }
 }

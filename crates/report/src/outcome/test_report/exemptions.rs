@@ -2,6 +2,7 @@
 //! known failures (failures that the project accepts until they are fixed).
 
 use crate::encoding::exemptions::KnownFailureJson;
+use crate::outcome::test_report::machine::{MachineReportExt, is_machine_cause};
 use crate::outcome::test_report::{Suite, TestReport};
 use crate::sections::exemptions::{known_failure_note, known_failure_toml, waiver_note};
 use crate::text::format::{format_number, pluralize};
@@ -45,8 +46,10 @@ impl TestReport {
         if causes.is_empty() || !(verbose || self.suggests_known_failures) {
             return output;
         }
-        let has_too_many = causes.len() > MAX_SUGGESTED_KNOWN_FAILURES && !verbose;
-        output.end_line().plain(match (has_too_many, self.suite.is_some()) {
+        // One bug in a state machine has a cause for each field that it affects, so its list is always long.
+        let has_machine_causes = causes.iter().any(|(cause, _)| is_machine_cause(cause));
+        let has_too_many = (causes.len() > MAX_SUGGESTED_KNOWN_FAILURES || has_machine_causes) && !verbose;
+        output.end_line().plain(match (has_too_many, self.suite.is_some() || self.machine.is_some()) {
             (true, true) => format!("To accept these failures until they are fixed, run `{RECORD_KNOWN_FAILURES_COMMAND}`."),
             (true, false) => {
                 format!(
@@ -62,20 +65,27 @@ impl TestReport {
             }
         });
         output.end_line();
-        // Include a failure count in the suggested entry only if the whole suite ran. A count from part of
-        // the suite would be too low, so the whole suite would later exceed the limit derived from it.
-        let budget = self
-            .suite
-            .as_ref()
-            .filter(|suite| self.is_whole_suite() && !suite.is_filtered())
-            .map(Suite::budget);
         for (cause, occurrences) in causes.into_iter().filter(|_| !has_too_many) {
+            // Include a failure count only if the whole suite ran. A count from part of the suite would be
+            // too low, so the whole suite would later exceed the limit derived from it.
+            let budget = self.budget_of(cause).filter(|_| self.has_counted_all_runs(cause));
             output.append(known_failure_toml(
                 cause,
                 budget.map(|budget| FailureFrequency::new(occurrences.runs, budget)),
             ));
         }
         output
+    }
+
+    fn has_counted_all_runs(&self, cause: &Cause) -> bool {
+        match (is_machine_cause(cause), &self.machine) {
+            (true, Some(machine)) => {
+                self.assigned_shard == Shard::WHOLE
+                    && !machine.filtered
+                    && machine.total_runs().unfinished() == 0
+            }
+            (_, _) => self.is_whole_suite() && !self.suite.as_ref().is_some_and(Suite::is_filtered),
+        }
     }
 
     /// Returns the waivers (properties exempt from checking) of the project and of every scenario.

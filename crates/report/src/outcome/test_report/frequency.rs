@@ -6,6 +6,7 @@
 
 use crate::outcome::failure_items::FailureItem;
 use crate::outcome::test_report::exemptions::RECORD_KNOWN_FAILURES_COMMAND;
+use crate::outcome::test_report::machine::{MachineReportExt, is_machine_cause};
 use crate::outcome::test_report::{Status, TestReport};
 use crate::sections::headline::{Severity, detail_line, fail_line, replay_line};
 use crate::text::format::{format_number, pluralize, printable};
@@ -50,8 +51,8 @@ impl TestReport {
     /// file records no frequency for it, or if the command is not `whitewater test`.
     pub(super) fn known_failure_run_limit(&self, known: &KnownFailure) -> Option<u64> {
         // No limit applies while known failures are being recorded: the new counts replace the old.
-        let suite = self.suite.as_ref().filter(|_| !self.exemptions.accepts_all_causes())?;
-        Some(max_matching_runs(known.recorded?, suite.budget()))
+        let budget = self.budget_of(&known.cause).filter(|_| !self.exemptions.accepts_all_causes())?;
+        Some(max_matching_runs(known.recorded?, budget))
     }
 
     /// Returns the known failures that matched significantly more runs than were recorded.
@@ -74,6 +75,9 @@ impl TestReport {
                 "A new bug may have the same cause. If not, run `{RECORD_KNOWN_FAILURES_COMMAND}`."
             ));
             item.replay_command = occurrences.example.as_ref().and_then(|(seed, name)| {
+                if let Some(machine) = self.machine.as_ref().filter(|_| is_machine_cause(&known.cause)) {
+                    return Some(format!("{} why {} --seed {seed}", machine.command, printable(name)));
+                }
                 let subject = self.record.subjects.iter().find(|subject| subject.scenario.name() == name)?;
                 Some(subject.rerun_command(*seed, "--no-known-failures"))
             });

@@ -1,13 +1,15 @@
 //! Reads the folder of regression tests.
 //!
 //! Each test is a scenario file `NAME.json`, usually a shrunk capsule (saved failing run). An
-//! optional `NAME.original.json` holds the same run before shrinking.
+//! optional `NAME.original.json` holds the same run before shrinking. A state machine's test is its capsule.
 
 use crate::args::GlobalArgs;
 use crate::files::{find_scenarios, read};
+use crate::machine::read_if_capsule;
 use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
+use whitewater_campaign::internal::MachineCapsule;
 use whitewater_scenario::scenario::Scenario;
 
 /// The folder for regression tests when there is no project file.
@@ -17,8 +19,14 @@ pub(super) const DEFAULT_REGRESSIONS_DIR: &str = "whitewater-regressions";
 pub(super) struct StoredRegression {
     /// The path of the test file, relative to the regressions folder.
     pub(super) name: String,
-    /// The saved failing run and its optional unshrunk original, or the error from reading the files.
-    pub(super) scenarios: Result<(Scenario, Option<Scenario>), String>,
+    /// The content, or the error from reading the files.
+    pub(super) content: Result<RegressionContent, String>,
+}
+
+pub(super) enum RegressionContent {
+    /// A cluster's failing run and its optional unshrunk original.
+    Cluster(Box<(Scenario, Option<Scenario>)>),
+    Machine(MachineCapsule),
 }
 
 pub(super) fn regressions_dir(global_args: &GlobalArgs) -> &Path {
@@ -40,7 +48,7 @@ pub(super) fn load_regressions(folder: &Path) -> Vec<StoredRegression> {
         relative_path.unwrap_or(path).to_string_lossy().replace('\\', "/")
     };
     let unreadable_test =
-        |path: &Path, reason: String| StoredRegression { name: relative_name(path), scenarios: Err(reason) };
+        |path: &Path, reason: String| StoredRegression { name: relative_name(path), content: Err(reason) };
     match folder.read_dir() {
         Err(error) if error.kind() == ErrorKind::NotFound && !folder.is_symlink() => return Vec::new(),
         Err(error) => return vec![unreadable_test(folder, format!("cannot read the folder: {error}"))],
@@ -49,18 +57,19 @@ pub(super) fn load_regressions(folder: &Path) -> Vec<StoredRegression> {
     let search_result = find_scenarios(&[folder.to_owned()]);
     let files: BTreeSet<PathBuf> = search_result.sources.into_iter().map(|source| source.path).collect();
     let original_files: BTreeSet<PathBuf> = files.iter().map(|file| unshrunk_run_path(file)).collect();
-    let parse_scenarios = |file: &Path| {
-        Ok((
-            parse_scenario_file(file)?,
-            files
-                .get(&unshrunk_run_path(file))
-                .map(|original_file| parse_scenario_file(original_file))
-                .transpose()?,
-        ))
+    let parse_test = |file: &Path| {
+        if let Some(text) = read_if_capsule(file) {
+            let capsule =
+                MachineCapsule::parse(&text).map_err(|reason| format!("{}: {reason}", file.display()));
+            return capsule.map(RegressionContent::Machine);
+        }
+        let original =
+            files.get(&unshrunk_run_path(file)).map(|original_file| parse_scenario_file(original_file));
+        Ok(RegressionContent::Cluster(Box::new((parse_scenario_file(file)?, original.transpose()?))))
     };
     let mut tests: Vec<StoredRegression> = files
         .difference(&original_files)
-        .map(|file| StoredRegression { name: relative_name(file), scenarios: parse_scenarios(file) })
+        .map(|file| StoredRegression { name: relative_name(file), content: parse_test(file) })
         .collect();
     tests.extend(
         search_result

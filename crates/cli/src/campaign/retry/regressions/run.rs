@@ -1,14 +1,16 @@
 //! Runs the regression tests on the current system under test, even if they were recorded with
 //! another.
 
-use crate::args::{GlobalArgs, OverrideArgs};
+use crate::args::{GlobalArgs, OverrideArgs, TestedPart};
 use crate::campaign::retry::attempts::{
     RetryOutcome, RetryStrategy, SavedFailure, default_plan, plan_for_original_seed, retry_failures,
 };
 use crate::campaign::retry::regressions::folder::{
-    DEFAULT_REGRESSIONS_DIR, StoredRegression, load_regressions, regressions_dir,
+    DEFAULT_REGRESSIONS_DIR, RegressionContent, StoredRegression, load_regressions, regressions_dir,
 };
 use crate::campaign::retry::rerun::RerunResult;
+use crate::machine::regression::run_regression;
+use crate::machine::{MachineTarget, Worker};
 use crate::output::eprint;
 use crate::output::report_folder::ReportFolder;
 use std::path::Path;
@@ -16,6 +18,7 @@ use std::slice;
 use std::sync::atomic::{AtomicBool, Ordering};
 use whitewater_campaign::capsule::resolved_scenario;
 use whitewater_campaign::fuzz::{FuzzOptions, Job};
+use whitewater_campaign::internal::MachineCapsule;
 use whitewater_check::exemptions::{Cause, Exemptions};
 use whitewater_report::format::pluralize;
 use whitewater_report::subject::CommandOptions;
@@ -35,7 +38,9 @@ const RETRY_STRATEGIES: [RetryStrategy; 4] = [
 /// The system and settings that the regression tests run against.
 pub(crate) struct RegressionTarget<'a> {
     pub(crate) command_options: &'a CommandOptions,
-    pub(crate) system: &'a SystemEntry,
+    /// `None` if only a state machine is tested.
+    pub(crate) system: Option<&'a SystemEntry>,
+    pub(crate) machine: Option<&'a MachineTarget>,
     pub(crate) global_args: &'a GlobalArgs,
     pub(crate) overrides: &'a OverrideArgs,
     /// The jobs of the current scenarios. A regression test that has no saved unshrunk run is rebuilt
@@ -73,7 +78,12 @@ pub(crate) fn run_regressions(
     stop_flag: &AtomicBool,
 ) -> RegressionResults {
     let folder = regressions_dir(target.global_args);
-    let tests = load_regressions(folder);
+    let mut tests = load_regressions(folder);
+    tests.retain(|test| match (&test.content, target.global_args.only_part) {
+        (Ok(RegressionContent::Cluster(_)), Some(part)) => part == TestedPart::Cluster,
+        (Ok(RegressionContent::Machine(_)), Some(part)) => part == TestedPart::Machine,
+        (Ok(_) | Err(_), _) => true,
+    });
     // A folder configured in the project file may not exist yet, or may be misspelt.
     let has_custom_folder =
         target.global_args.project.is_some() && !folder.ends_with(DEFAULT_REGRESSIONS_DIR);
@@ -85,29 +95,37 @@ pub(crate) fn run_regressions(
     } else if !tests.is_empty() && !target.global_args.quiet {
         eprint(format_args!("Found {} in {}", pluralize(tests.len() as u64, "regression"), folder.display()));
     }
-    let (mut regressions, mut causes) = (
-        Regressions::new(target.system.name, target.global_args.program.as_deref(), target.command_options),
-        Vec::new(),
-    );
+    let system_name = target.system.map_or("", |system| system.name);
+    let mut regressions =
+        Regressions::new(system_name, target.global_args.program.as_deref(), target.command_options);
     (regressions.only, regressions.total) = (regressions_only, tests.len());
-    let mut checksum = crc32fast::Hasher::new();
-    for (index, StoredRegression { name, scenarios }) in (0..).zip(tests) {
-        let saved_failure =
-            scenarios.map(|(capsule, original)| target.prepare_saved_failure(&capsule, original.as_ref()));
+    let (mut causes, mut checksum) = (Vec::new(), crc32fast::Hasher::new());
+    let mut worker = target.machine.map(MachineTarget::worker);
+    for (index, StoredRegression { name, content }) in (0..).zip(tests) {
         checksum.update(name.as_bytes());
-        if let Ok(saved_failure) = &saved_failure {
-            for plan in saved_failure.unshrunk_plan.iter().chain([&saved_failure.recorded_plan]) {
-                checksum.update(Scenario::format_plan(plan, None, "").as_bytes());
-            }
-        }
-        if index % options.shard.total() + 1 == options.shard.number() && !stop_flag.load(Ordering::Relaxed) {
-            regressions.results.extend(match saved_failure {
-                Ok(saved_failure) => {
-                    target.run_regression(&name, &saved_failure, options, stop_flag, &mut causes)
+        let is_due =
+            index % options.shard.total() + 1 == options.shard.number() && !stop_flag.load(Ordering::Relaxed);
+        let result = match (content, target.system) {
+            (Ok(RegressionContent::Cluster(scenarios)), Some(system)) => {
+                let cluster = ClusterTarget { target, system };
+                let saved_failure = cluster.prepare_saved_failure(&scenarios.0, scenarios.1.as_ref());
+                for plan in saved_failure.unshrunk_plan.iter().chain([&saved_failure.recorded_plan]) {
+                    checksum.update(Scenario::format_plan(plan, None, "").as_bytes());
                 }
-                Err(reason) => Some(unrunnable_regression(&name, &reason)),
-            });
-        }
+                is_due
+                    .then(|| target.run_regression(&name, &saved_failure, options, stop_flag, &mut causes))
+                    .flatten()
+            }
+            (Ok(RegressionContent::Machine(capsule)), _) => {
+                checksum.update(capsule.to_text().as_bytes());
+                is_due.then(|| target.run_machine_regression(&name, &capsule, worker.as_mut(), &mut causes))
+            }
+            (Ok(RegressionContent::Cluster(_)), None) => {
+                is_due.then(|| unrunnable_regression(&name, "it tests a cluster, but no Raft is named"))
+            }
+            (Err(reason), _) => is_due.then(|| unrunnable_regression(&name, &reason)),
+        };
+        regressions.results.extend(result);
     }
     regressions.checksum = checksum.finalize();
     RegressionResults { regressions, causes, exemptions: target.exemptions() }
@@ -126,70 +144,36 @@ impl RegressionTarget<'_> {
         self.overrides.exemptions.effective_exemptions().union(&system_waivers.unwrap_or_default())
     }
 
-    fn prepare_saved_failure(&self, capsule: &Scenario, original: Option<&Scenario>) -> SavedFailure {
-        let (failure, plan) = (capsule.recorded_failure(), default_plan(capsule));
-        let find_job = |name: &str| self.jobs.iter().find(|job| job.scenario.name() == name);
-        let scenario_job = failure.and(find_job(capsule.name()));
-        let keeps_expectations = failure.is_none_or(RecordedFailure::is_unmet_expectation);
-        let is_unshrunk = failure.is_some_and(|failure| failure.shrunk_from.is_none());
-        let original = match original {
-            _ if keeps_expectations => scenario_job.map(|job| plan_for_original_seed(capsule, job)),
-            Some(original) => Some(default_plan(original)),
-            // Allow other seeds only if the plan injects random faults, which are valid for any seed.
-            None if is_unshrunk => Some(Plan { free: !plan.chaos.is_empty(), ..plan.clone() }),
-            None => scenario_job.or_else(|| find_job(&format!("suite-{}", capsule.name()))).map(|job| {
-                let mut original = plan_for_original_seed(capsule, job);
-                let recorded_options = self.adapt_plan_to_system(plan.clone(), false).system.options;
-                original
-                    .system
-                    .options
-                    .extend(recorded_options.into_iter().filter(|(name, _)| !is_feature_option(name)));
-                original
-            }),
+    fn run_machine_regression(
+        &self,
+        name: &str,
+        capsule: &MachineCapsule,
+        worker: Option<&mut Worker<'_>>,
+        causes: &mut Vec<Cause>,
+    ) -> Regression {
+        let Some((machine, worker)) = self.machine.zip(worker) else {
+            return unrunnable_regression(name, "it tests a state machine, but no `machine` is set");
         };
-        let exemptions = match scenario_job {
-            Some(job) => job.scenario.exemptions().clone(),
-            None if failure.is_some() => self.exemptions(),
-            None => self.overrides.exemptions.apply_to_scenario(capsule.clone()).exemptions().clone(),
-        };
-        SavedFailure {
-            failure: failure.cloned(),
-            recorded_plan: self.adapt_plan_to_system(plan, keeps_expectations),
-            unshrunk_plan: original.map(|plan| self.adapt_plan_to_system(plan, keeps_expectations)),
-            runner_factory: self.system.runner,
-            exemptions,
+        // The test functions of one crate share the folder, and each may have another machine.
+        if self.global_args.only_part.is_some() && capsule.found.machine != machine.declarations().name {
+            let reason = format!("it belongs to the state machine {}", capsule.found.machine);
+            return Regression::new(name, RegressionStatus::Skipped, reason);
         }
+        let mut run = run_regression(name, capsule, (machine, worker), &self.exemptions());
+        causes.append(&mut run.causes);
+        run.result.file = run.capsule_text.and_then(|text| self.save_current_run(name, &text));
+        run.result
     }
 
-    /// Adapts a recorded plan to the current system under test, its planted bug and the constraints in
-    /// the project file.
-    fn adapt_plan_to_system(&self, mut plan: Plan, keeps_expectations: bool) -> Plan {
-        if !keeps_expectations {
-            plan = plan.without_expectations();
-        }
-        plan.expect.retain(|expectation| !matches!(expectation, Expect::Violates(_)));
-        plan.system.bug.clone_from(&self.command_options.overrides.bug);
-        if plan.system.name != self.system.name {
-            // The failure may depend on the recorded tuning options, so keep each one that the new system
-            // accepts.
-            let (system_options, mut runner) = (plan.system.options.clone(), (self.system.runner)());
-            plan.system = plan.system.for_system(self.system.name);
-            for (name, value) in system_options {
-                let mut tuned_plan = plan.clone();
-                tuned_plan.system.options.insert(name, value);
-                if runner.refusal(&tuned_plan).is_none() {
-                    plan = tuned_plan;
-                }
-            }
-        }
-        if let Some(project) = &self.global_args.project {
-            // Recorded system options take precedence over the project's, because other values could hide the
-            // bug.
-            let recorded_options = plan.system.options.clone();
-            project.constrain_plan(&mut plan);
-            plan.system.options.extend(recorded_options);
-        }
-        plan
+    /// Stores the file that reproduces a test's failure on the current system, and returns its path.
+    fn save_current_run(&self, name: &str, text: &str) -> Option<String> {
+        let file = format!("regression-{}", name.replace('/', "+"));
+        let print_warning =
+            |error| eprint(format_args!("warning: cannot save the current run of {name}: {error}"));
+        ReportFolder::open(self.report_dir)
+            .and_then(|folder| folder.save_as_reproduced(&file, text))
+            .map_err(print_warning)
+            .ok()
     }
 
     /// Runs one regression test. Returns `None` if the user interrupted the run.
@@ -253,14 +237,82 @@ impl RegressionTarget<'_> {
         result.facts = failure.map(|failure| failure.facts).unwrap_or_default();
         let seed = nondeterministic_seed.or(run.hung_seed).unwrap_or(job.seeds.first());
         let text = text.unwrap_or_else(|| resolved_scenario(&job.batch(), seed, None));
-        let file = format!("regression-{}", name.replace('/', "+"));
-        let print_warning =
-            |error| eprint(format_args!("warning: cannot save the current run of {name}: {error}"));
-        result.file = ReportFolder::open(self.report_dir)
-            .and_then(|folder| folder.save_as_reproduced(&file, &text))
-            .map_err(print_warning)
-            .ok();
+        result.file = self.save_current_run(name, &text);
         result
+    }
+}
+
+/// A target that has a Raft, to which a cluster's regression tests are adapted.
+struct ClusterTarget<'a> {
+    target: &'a RegressionTarget<'a>,
+    system: &'a SystemEntry,
+}
+
+impl ClusterTarget<'_> {
+    fn prepare_saved_failure(&self, capsule: &Scenario, original: Option<&Scenario>) -> SavedFailure {
+        let (failure, plan) = (capsule.recorded_failure(), default_plan(capsule));
+        let find_job = |name: &str| self.target.jobs.iter().find(|job| job.scenario.name() == name);
+        let scenario_job = failure.and(find_job(capsule.name()));
+        let keeps_expectations = failure.is_none_or(RecordedFailure::is_unmet_expectation);
+        let is_unshrunk = failure.is_some_and(|failure| failure.shrunk_from.is_none());
+        let original = match original {
+            _ if keeps_expectations => scenario_job.map(|job| plan_for_original_seed(capsule, job)),
+            Some(original) => Some(default_plan(original)),
+            // Allow other seeds only if the plan injects random faults, which are valid for any seed.
+            None if is_unshrunk => Some(Plan { free: !plan.chaos.is_empty(), ..plan.clone() }),
+            None => scenario_job.or_else(|| find_job(&format!("suite-{}", capsule.name()))).map(|job| {
+                let mut original = plan_for_original_seed(capsule, job);
+                let recorded_options = self.adapt_plan_to_system(plan.clone(), false).system.options;
+                original
+                    .system
+                    .options
+                    .extend(recorded_options.into_iter().filter(|(name, _)| !is_feature_option(name)));
+                original
+            }),
+        };
+        let exemptions = match scenario_job {
+            Some(job) => job.scenario.exemptions().clone(),
+            None if failure.is_some() => self.target.exemptions(),
+            None => self.target.overrides.exemptions.apply_to_scenario(capsule.clone()).exemptions().clone(),
+        };
+        SavedFailure {
+            failure: failure.cloned(),
+            recorded_plan: self.adapt_plan_to_system(plan, keeps_expectations),
+            unshrunk_plan: original.map(|plan| self.adapt_plan_to_system(plan, keeps_expectations)),
+            runner_factory: self.system.runner,
+            exemptions,
+        }
+    }
+
+    /// Adapts a recorded plan to the current system under test, its planted bug and the constraints in
+    /// the project file.
+    fn adapt_plan_to_system(&self, mut plan: Plan, keeps_expectations: bool) -> Plan {
+        if !keeps_expectations {
+            plan = plan.without_expectations();
+        }
+        plan.expect.retain(|expectation| !matches!(expectation, Expect::Violates(_)));
+        plan.system.bug.clone_from(&self.target.command_options.overrides.bug);
+        if plan.system.name != self.system.name {
+            // The failure may depend on the recorded tuning options, so keep each one that the new system
+            // accepts.
+            let (system_options, mut runner) = (plan.system.options.clone(), (self.system.runner)());
+            plan.system = plan.system.for_system(self.system.name);
+            for (name, value) in system_options {
+                let mut tuned_plan = plan.clone();
+                tuned_plan.system.options.insert(name, value);
+                if runner.refusal(&tuned_plan).is_none() {
+                    plan = tuned_plan;
+                }
+            }
+        }
+        if let Some(project) = &self.target.global_args.project {
+            // Recorded system options take precedence over the project's, because other values could hide the
+            // bug.
+            let recorded_options = plan.system.options.clone();
+            project.constrain_plan(&mut plan);
+            plan.system.options.extend(recorded_options);
+        }
+        plan
     }
 }
 

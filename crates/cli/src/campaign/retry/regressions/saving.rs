@@ -9,6 +9,7 @@ use crate::campaign::retry::attempts::default_plan;
 use crate::campaign::retry::regressions::folder::{regressions_dir, unshrunk_run_path};
 use crate::error::CliError;
 use crate::files::{find_scenarios, read};
+use crate::machine::read_if_capsule;
 use crate::output::capsule_store::file_name;
 use crate::output::{eprint, write_error};
 use std::cmp::Reverse;
@@ -16,7 +17,10 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 use whitewater_campaign::group::FailureGroup;
+use whitewater_campaign::internal::{MachineCapsule, MachineResults};
 use whitewater_check::property::Property;
+use whitewater_machine::internal::Step;
+use whitewater_report::internal::MachineReportExt;
 use whitewater_report::record::Record;
 use whitewater_report::test_report::{Regression, Suite, TestReport};
 use whitewater_scenario::plan::Plan;
@@ -40,7 +44,8 @@ pub(crate) fn save_regressions(report: &TestReport, global_args: &GlobalArgs) ->
         let matches_property = |regression: &Regression| {
             regression.recorded.as_deref().or(regression.property.as_deref()) == property.map(Property::name)
         };
-        regressions.results.iter().any(|regression| regression.has_failed() && matches_property(regression))
+        let mut cluster_tests = regressions.results.iter().filter(|regression| !is_machine_test(regression));
+        cluster_tests.any(|regression| regression.has_failed() && matches_property(regression))
     };
     let groups = select_failures_to_save(campaign_record)
         .into_iter()
@@ -60,6 +65,9 @@ pub(crate) fn save_regressions(report: &TestReport, global_args: &GlobalArgs) ->
     for test in groups
         .filter_map(|group| NewRegression::from_failure_group(campaign_record, group))
         .chain(hung_run_test)
+        .chain(
+            report.machine().into_iter().flat_map(|machine| new_machine_tests(machine, &regressions.results)),
+        )
     {
         let saved_path =
             test.write(folder).map_err(|error| write_error(&folder.display().to_string(), &error))?;
@@ -68,6 +76,43 @@ pub(crate) fn save_regressions(report: &TestReport, global_args: &GlobalArgs) ->
         }
     }
     Ok(())
+}
+
+fn is_machine_test(regression: &Regression) -> bool {
+    file_name(&regression.name).starts_with(MachineCapsule::FILE_NAME_PREFIX)
+}
+
+/// Selects one failure of the state machine for each likely cause that no failing test covers yet.
+fn new_machine_tests(machine: &MachineResults, regressions: &[Regression]) -> Vec<NewRegression> {
+    let mut capsules_by_cause: BTreeMap<&String, Vec<MachineCapsule>> = BTreeMap::new();
+    for failure in machine.failures.iter().filter(|failure| failure.reproduces) {
+        let text = failure.capsule.as_ref().and_then(|path| read_if_capsule(path.as_ref()));
+        let capsules = capsules_by_cause
+            .entry(failure.explanation.cause.as_ref().unwrap_or(&failure.symptom))
+            .or_default();
+        capsules.extend(text.and_then(|text| MachineCapsule::parse(&text).ok()));
+    }
+    let is_covered = |capsule: &MachineCapsule| {
+        let is_same_symptom =
+            |test: &Regression| file_name(&test.name).starts_with(&capsule.file_name_prefix());
+        regressions.iter().any(|test| test.has_failed() && is_same_symptom(test))
+    };
+    let uncovered_causes =
+        capsules_by_cause.into_values().filter(|capsules| !capsules.iter().any(is_covered));
+    let smallest_capsules = uncovered_causes
+        .filter_map(|capsules| capsules.into_iter().min_by_key(|capsule| capsule.script.steps.len()));
+    // A run that fails before it has a command shows a mistake in the test's setup, which every run would show.
+    let has_commands = |capsule: &MachineCapsule| {
+        let mut commits = capsule.script.steps.iter().filter_map(Step::commit).peekable();
+        commits.peek().is_some() && commits.all(|commit| commit.command.is_some() || commit.voters.is_some())
+    };
+    let to_test = |capsule: MachineCapsule| NewRegression {
+        file_name_prefix: format!("{}-", capsule.file_name_prefix()),
+        has_unique_prefix: false,
+        text: capsule.to_text(),
+        original_text: None,
+    };
+    smallest_capsules.filter(has_commands).take(MAX_SAVED_REGRESSIONS).map(to_test).collect()
 }
 
 /// Selects the most severe failure, plus one failure for each of the most frequently violated
@@ -119,6 +164,8 @@ fn campaign_plan(campaign_record: &Record, file: &str, seed: u64) -> Option<Plan
 struct NewRegression {
     /// The start of the test's file name: the failure name and a hash of the unshrunk run.
     file_name_prefix: String,
+    /// Whether only tests of the same run have this prefix. A state machine's tests share theirs.
+    has_unique_prefix: bool,
     text: String,
     original_text: Option<String>,
 }
@@ -130,7 +177,7 @@ impl NewRegression {
         let text = Scenario::format_plan(plan, None, &description);
         let file_name_prefix =
             format!("{}-{:08x}", failure_name.replace('_', "-"), crc32fast::hash(text.as_bytes()));
-        Self { file_name_prefix, text, original_text: None }
+        Self { file_name_prefix, has_unique_prefix: true, text, original_text: None }
     }
 
     fn from_failure_group(campaign_record: &Record, group: &FailureGroup) -> Option<Self> {
@@ -159,6 +206,7 @@ impl NewRegression {
         );
         Some(Self {
             file_name_prefix: unshrunk_test.file_name_prefix,
+            has_unique_prefix: true,
             text,
             original_text: failure.shrunk_from.is_some().then_some(unshrunk_test.text),
         })
@@ -166,12 +214,20 @@ impl NewRegression {
 
     /// Returns true if the folder already has a test for this run, regardless of how it was shrunk.
     fn is_saved_in(&self, folder: &Path) -> bool {
-        let is_same_run =
-            |name: &str| name.starts_with(&self.file_name_prefix) && !name.ends_with(".original.json");
+        let is_same_run = |name: &str| match self.has_unique_prefix {
+            true => name.starts_with(&self.file_name_prefix) && !name.ends_with(".original.json"),
+            false => name == self.file_name(),
+        };
         find_scenarios(&[folder.to_owned()])
             .sources
             .iter()
             .any(|source| is_same_run(&file_name(&source.path)))
+    }
+
+    /// Two Git branches can shrink the same run differently. Hashing the content into the file name
+    /// avoids a merge conflict between their files.
+    fn file_name(&self) -> String {
+        format!("{}{:08x}.json", self.file_name_prefix, crc32fast::hash(self.text.as_bytes()))
     }
 
     /// Writes the test and returns its path, or `None` if its run is already saved.
@@ -179,13 +235,7 @@ impl NewRegression {
         if self.is_saved_in(folder) {
             return Ok(None);
         }
-        // Two Git branches can shrink the same run differently. Hashing the content into the file name
-        // avoids a merge conflict between their files.
-        let file = folder.join(format!(
-            "{}{:08x}.json",
-            self.file_name_prefix,
-            crc32fast::hash(self.text.as_bytes())
-        ));
+        let file = folder.join(self.file_name());
         prepare_folder(folder)?;
         if let Some(original_text) =
             self.original_text.as_ref().filter(|_| !unshrunk_run_path(&file).exists())

@@ -1,0 +1,31 @@
+//! Checks that a state machine's program follows the protocol.
+
+use crate::error::CliError;
+use crate::machine::MachineTarget;
+use whitewater_campaign::internal::explain;
+use whitewater_machine::internal::{CallKind, ScriptKind, Symptom, Verdict};
+use whitewater_report::format::printable;
+
+/// Enough seeds to make every kind of call.
+const SEED_COUNT: u64 = 10;
+
+/// Runs a few seeds, and returns the line that reports success. Bugs of the machine are left to `test`.
+pub(super) fn check_machine(target: &MachineTarget) -> Result<String, CliError> {
+    let mut worker = target.worker();
+    for seed in 1..=SEED_COUNT {
+        let outcome = worker.run_seed(ScriptKind::Replicas, seed);
+        if let Verdict::Aborted(reason) = outcome.verdict {
+            return Err(CliError::usage(reason));
+        }
+        let Some(failure) = outcome.failure() else { continue };
+        let has_no_valid_response = matches!(failure.symptom, Symptom::Protocol(_) | Symptom::Hang(_));
+        if has_no_valid_response || failure.call == CallKind::Generate {
+            let explanation = explain(&outcome, failure, None);
+            let message = format!("state machine: {}\n{}", explanation.heading, explanation.facts.join("\n"));
+            return Err(
+                CliError::usage(message).with_help("`whitewater schema machine` describes the protocol")
+            );
+        }
+    }
+    Ok(format!("  ok   state machine {} follows the protocol\n", printable(&target.declarations().name)))
+}

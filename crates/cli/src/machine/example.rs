@@ -1,0 +1,84 @@
+//! One failing run of a state machine: shrinks it, explains it, and gives it a capsule.
+
+use crate::machine::Worker;
+use std::sync::atomic::{AtomicBool, Ordering};
+use whitewater_campaign::internal::{
+    MachineCapsule, MachineFailure, Origin, explain, property_of, shrink_script, symptom_name,
+};
+use whitewater_check::exemptions::Exemptions;
+use whitewater_machine::internal::{Failure, Outcome, ScriptKind};
+
+/// A failing run, and where it came from.
+pub(crate) struct Example {
+    outcome: Outcome,
+    failure: Failure,
+    pub(super) scenario: ScriptKind,
+    pub(super) seed: u64,
+    shrunk_from: Option<usize>,
+    reproduces: bool,
+}
+
+impl Example {
+    /// Returns `None` unless the build under test failed.
+    pub(crate) fn new(
+        outcome: Outcome,
+        scenario: ScriptKind,
+        seed: u64,
+        shrunk_from: Option<usize>,
+    ) -> Option<Self> {
+        let failure = outcome.failure()?.clone();
+        Some(Self { outcome, failure, scenario, seed, shrunk_from, reproduces: true })
+    }
+
+    pub(crate) fn failure(&self) -> &Failure {
+        &self.failure
+    }
+
+    pub(crate) fn shrink(
+        &mut self,
+        worker: &mut Worker<'_>,
+        exemptions: &Exemptions,
+        stop_flag: &AtomicBool,
+    ) {
+        let shrunk = shrink_script(&mut worker.hosts(), &self.outcome, exemptions, stop_flag);
+        // An interrupted search has not shown that every step is needed, or that the failure is gone.
+        if stop_flag.load(Ordering::Relaxed) {
+            return;
+        }
+        let original_len = self.shrunk_from.unwrap_or(self.outcome.script.steps.len());
+        match shrunk.and_then(|outcome| Self::new(outcome, self.scenario, self.seed, Some(original_len))) {
+            Some(shrunk) => *self = shrunk,
+            None => self.reproduces = false,
+        }
+    }
+
+    pub(crate) fn capsule(&self, machine_name: &str) -> MachineCapsule {
+        let found = Origin {
+            machine: machine_name.to_owned(),
+            scenario: self.scenario,
+            seed: self.seed,
+            property: property_of(&self.failure).name().to_owned(),
+            symptom: symptom_name(&self.failure),
+            shrunk_from: self.shrunk_from,
+            changes_state: self.outcome.evidence.runs_with_changes > 0,
+        };
+        MachineCapsule { found, script: self.outcome.script.clone() }
+    }
+
+    /// Explains the run, as the example of a group with one run. `capsule` is the path of its file.
+    pub(crate) fn explain(&self, worker: &mut Worker<'_>, capsule: Option<String>) -> MachineFailure {
+        let mut hosts = self.shrunk_from.map(|_| worker.hosts());
+        MachineFailure {
+            symptom: symptom_name(&self.failure),
+            property: property_of(&self.failure).name().to_owned(),
+            runs: 1,
+            scenario: self.scenario,
+            seed: self.seed,
+            steps: self.outcome.script.steps.len(),
+            shrunk_from: self.shrunk_from,
+            reproduces: self.reproduces,
+            capsule,
+            explanation: explain(&self.outcome, &self.failure, hosts.as_mut()),
+        }
+    }
+}

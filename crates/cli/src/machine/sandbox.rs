@@ -1,0 +1,85 @@
+//! Keeps a durable replica's files in a temporary folder.
+
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use std::{env, fs, thread};
+use tempfile::TempDir;
+use whitewater_machine::internal::{Sandbox, copy_folder};
+
+/// The folders of one thread. They are created on first use, and deleted on drop.
+#[derive(Default)]
+pub(super) struct TempSandbox(Option<TempDir>);
+
+impl TempSandbox {
+    fn path(&self, name: &str) -> PathBuf {
+        self.0.as_ref().map(|root| root.path().join(name)).unwrap_or_default()
+    }
+}
+
+impl Sandbox for TempSandbox {
+    fn replica_dir(&self) -> PathBuf {
+        self.path("replica")
+    }
+
+    fn image_dir(&self) -> PathBuf {
+        self.path("image")
+    }
+
+    fn reset(&mut self) -> io::Result<()> {
+        if self.0.is_none() {
+            self.0 = Some(TempDir::with_prefix_in("whitewater-", std::path::absolute(temp_root())?)?);
+        }
+        remove_folder(&self.image_dir())?;
+        remove_folder(&self.replica_dir())?;
+        fs::create_dir(self.replica_dir())
+    }
+
+    fn save_image(&mut self) -> io::Result<()> {
+        // The machine may have deleted its own folder, which leaves as little as an empty one.
+        fs::create_dir_all(self.replica_dir())?;
+        copy_folder(&self.replica_dir(), &self.image_dir())
+    }
+
+    fn load_image(&mut self) -> io::Result<()> {
+        remove_folder(&self.replica_dir())?;
+        fs::rename(self.image_dir(), self.replica_dir())
+    }
+
+    fn has_files(&self) -> bool {
+        contains_file(&self.replica_dir())
+    }
+
+    fn sleep(&mut self) {
+        thread::sleep(Duration::from_secs(1));
+    }
+}
+
+fn contains_file(folder: &Path) -> bool {
+    let mut dir_entries = fs::read_dir(folder).into_iter().flatten().flatten();
+    dir_entries.any(|dir_entry| {
+        !dir_entry.file_type().is_ok_and(|kind| kind.is_dir()) || contains_file(&dir_entry.path())
+    })
+}
+
+fn remove_folder(folder: &Path) -> io::Result<()> {
+    fs::remove_dir_all(folder)
+        .or_else(|error| if error.kind() == ErrorKind::NotFound { Ok(()) } else { Err(error) })
+}
+
+/// Prefers a file system in memory, because a durable machine would spend most of its time in fsync.
+fn temp_root() -> PathBuf {
+    #[cfg(target_os = "linux")]
+    {
+        const MEMORY_FILE_SYSTEM: &str = "/dev/shm";
+        // In a container it is often too small for a database that preallocates its files.
+        const MIN_FREE_BYTES: u128 = 1 << 30;
+        let free_bytes = nix::sys::statvfs::statvfs(MEMORY_FILE_SYSTEM)
+            .map_or(0, |stats| u128::from(stats.blocks_available()) * u128::from(stats.fragment_size()));
+        let is_writable = nix::unistd::access(MEMORY_FILE_SYSTEM, nix::unistd::AccessFlags::W_OK).is_ok();
+        if env::var_os("TMPDIR").is_none() && free_bytes >= MIN_FREE_BYTES && is_writable {
+            return MEMORY_FILE_SYSTEM.into();
+        }
+    }
+    env::temp_dir()
+}

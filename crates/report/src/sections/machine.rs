@@ -1,0 +1,207 @@
+//! Formats the failures of a state machine.
+
+use crate::encoding::tagged::{TaggedDocument, TaggedLine, json_document, json_line};
+use crate::outcome::failure_items::FailureItem;
+use crate::outcome::status::Status;
+use crate::sections::headline::{Severity, detail_line, fail_line, replay_line};
+use crate::subject::shell_quote;
+use crate::text::format::{format_number, pluralize, printable};
+use crate::text::styled::StyledText;
+use serde::Serialize;
+use std::cmp::Reverse;
+use unicode_width::UnicodeWidthChar;
+use whitewater_campaign::internal::{MachineFailure, MachineResults};
+use whitewater_machine::internal::ScriptKind;
+
+/// The columns of a small terminal, less the indentation of a failure's details.
+const TEXT_COLUMNS: usize = 78;
+
+/// The rows between a failure's heading and its command. The rest of 24 is for those two, an empty line,
+/// the result and the prompt.
+const DETAIL_ROWS: usize = 19;
+
+/// A long list of steps leaves this many rows for the difference.
+const MIN_FACT_ROWS: usize = 5;
+
+/// The value of `format` in the JSON of `why`, `replay` and `shrink`.
+const JSON_FORMAT_NAME: &str = "whitewater/machine-run";
+
+/// The failures of a campaign, worst last. Symptoms with the same likely cause count as one failure.
+fn distinct_failures(results: &MachineResults) -> Vec<MachineFailure> {
+    let mut failures = results.failures.clone();
+    let identity = |failure: &MachineFailure| {
+        let cause = failure.explanation.cause.as_ref().unwrap_or(&failure.symptom);
+        (failure.property.clone(), cause.clone())
+    };
+    failures.sort_by_key(|failure| (identity(failure), failure.steps, Reverse(failure.runs)));
+    failures.dedup_by(|later, first| {
+        let is_same = identity(later) == identity(first);
+        first.runs = first.runs.saturating_add(if is_same { later.runs } else { 0 });
+        is_same
+    });
+    failures.sort_by_key(|failure| (failure.reproduces, severity(failure), failure.runs));
+    failures
+}
+
+fn severity(failure: &MachineFailure) -> Severity {
+    failure.property.parse().map_or(Severity::Panic, Severity::from_property)
+}
+
+fn title(failure: &MachineFailure) -> String {
+    format!("{} ({})", failure.explanation.heading, failure.property)
+}
+
+/// The command that runs a failure's example with `subcommand`.
+fn rerun_command(prefix: &str, subcommand: &str, failure: &MachineFailure) -> String {
+    match &failure.capsule {
+        Some(path) => format!("{prefix} {subcommand} {}", shell_quote(path)),
+        None => format!("{prefix} {subcommand} {} --seed {}", failure.scenario.name(), failure.seed),
+    }
+}
+
+/// One section for each failure. Only the worst is explained, unless `verbose` is set.
+pub(crate) fn failure_sections(results: &MachineResults, verbose: bool) -> Vec<(Severity, StyledText)> {
+    let failures = distinct_failures(results);
+    let section = |(position, failure): (usize, &MachineFailure)| {
+        let mut text = fail_line(&title(failure), &pluralize(failure.runs, "run"));
+        let (lines, subcommand) = match verbose || position + 1 == failures.len() {
+            true => (detail_lines(failure, verbose), "replay"),
+            false => (Vec::from_iter(cause_line(failure)), "why"),
+        };
+        lines.into_iter().for_each(|line| _ = text.append(detail_line(line)));
+        text.append(replay_line(&rerun_command(&results.command, subcommand, failure)));
+        (severity(failure), text)
+    };
+    failures.iter().enumerate().map(section).collect()
+}
+
+/// The failures for JUnit, GitHub and Markdown.
+pub(crate) fn failure_items(results: &MachineResults) -> Vec<FailureItem> {
+    let item = |failure: MachineFailure| FailureItem {
+        status: Status::Violated,
+        title: format!("state machine: {} ({})", failure.symptom, failure.property),
+        causal_events: String::new(),
+        failure_rate: format!(
+            "{} of {}",
+            format_number(failure.runs),
+            pluralize(results.total_runs().wanted, "run")
+        ),
+        example_run: format!("seed {} of {}", failure.seed, failure.scenario.name()),
+        details: detail_lines(&failure, false),
+        replay_command: Some(rerun_command(&results.command, "replay", &failure)),
+        capsule_path: failure.capsule,
+    };
+    distinct_failures(results).into_iter().map(item).collect()
+}
+
+fn cause_line(failure: &MachineFailure) -> Option<String> {
+    failure.explanation.cause.as_ref().map(|cause| format!("Likely cause: {cause}."))
+}
+
+/// The cause, the steps and the difference. Unless `is_complete` is set, they are cut to fit 80x24.
+fn detail_lines(failure: &MachineFailure, is_complete: bool) -> Vec<String> {
+    let explanation = &failure.explanation;
+    let mut lines = Vec::from_iter(cause_line(failure).into_iter().chain(explanation.remedy.clone()));
+    lines.extend(
+        (!failure.reproduces)
+            .then(|| "It passed when it ran again: look for threads and the real clock.".to_owned()),
+    );
+    let scenario =
+        (failure.scenario != ScriptKind::Replicas).then(|| format!(" of {}", failure.scenario.name()));
+    let size = match failure.shrunk_from {
+        Some(original) => format!("shrunk from {} to {}", pluralize(original as u64, "step"), failure.steps),
+        None => format!("not shrunk, {}", pluralize(failure.steps as u64, "step")),
+    };
+    lines.push(format!("Seed {}{}, {size}:", failure.seed, scenario.unwrap_or_default()));
+    let steps = explanation.why.iter().map(|step| format!("  {}", printable(step)));
+    if is_complete {
+        lines.extend(steps.chain(explanation.facts.iter().map(|fact| printable(fact))));
+        return lines;
+    }
+    let mut steps: Vec<String> = steps.flat_map(|step| wrap(&step, 1)).collect();
+    let mut facts: Vec<String> =
+        explanation.facts.iter().flat_map(|fact| wrap(&printable(fact), 2)).collect();
+    let free_rows = DETAIL_ROWS - lines.len();
+    let step_rows = free_rows - facts.len().min(MIN_FACT_ROWS);
+    if steps.len() > step_rows {
+        // The last steps lead to the failure, so most rows go to them.
+        let omitted = 2..steps.len() + 3 - step_rows;
+        steps.splice(omitted.clone(), [format!("  … {} more lines; -v shows all", omitted.len())]);
+    }
+    let fact_rows = free_rows - steps.len();
+    if facts.len() > fact_rows {
+        let omitted = fact_rows - 1..facts.len();
+        facts.splice(omitted.clone(), [format!("  … {} more lines; -v shows all", omitted.len())]);
+    }
+    [lines, steps, facts].concat()
+}
+
+/// Breaks a line into at most `max_rows` rows that fit the terminal, and cuts off the rest.
+fn wrap(line: &str, max_rows: usize) -> Vec<String> {
+    const CONTINUATION_INDENT: &str = "      ";
+    let mut columns = 0;
+    let mut is_past_limit = |c: char| {
+        columns += c.width().unwrap_or(0);
+        columns >= TEXT_COLUMNS
+    };
+    let Some(limit) = line.find(&mut is_past_limit) else { return vec![line.to_owned()] };
+    if max_rows == 1 {
+        return vec![format!("{}…", &line[..limit])];
+    }
+    let end = line[..limit].rfind(' ').filter(|space| *space > TEXT_COLUMNS / 2).unwrap_or(limit);
+    let rest = wrap(&format!("{CONTINUATION_INDENT}{}", line[end..].trim_start()), max_rows - 1);
+    [vec![line[..end].to_owned()], rest].concat()
+}
+
+/// The result of running one script of a state machine, for `why`, `replay` and `shrink`.
+#[derive(Debug, Serialize)]
+pub struct MachineRunReport {
+    /// The name that the machine declares.
+    pub machine: String,
+    /// The failure, if the run had one.
+    pub failure: Option<MachineFailure>,
+    /// How often the script ran.
+    pub attempts: u32,
+    /// Every event with its effects. Only `replay` fills it.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub trace: Vec<String>,
+    /// The exit code of the command.
+    pub exit: u8,
+}
+
+impl MachineRunReport {
+    /// Formats the run. `prefix` starts the command that ends a failure.
+    #[must_use]
+    pub fn render(&self, prefix: &str, verbose: bool) -> StyledText {
+        let mut text = StyledText::new();
+        self.trace.iter().for_each(|line| _ = text.plain(printable(line)).end_line());
+        if !self.trace.is_empty() {
+            text.end_line();
+        }
+        let Some(failure) = &self.failure else {
+            let runs = pluralize(self.attempts, "run");
+            text.plain(format!(
+                "state machine {}: no failure in {runs} of these steps",
+                printable(&self.machine)
+            ))
+            .end_line();
+            return text;
+        };
+        text.append(fail_line(&title(failure), ""));
+        detail_lines(failure, verbose).into_iter().for_each(|line| _ = text.append(detail_line(line)));
+        text.append(replay_line(&rerun_command(prefix, "replay", failure)));
+        text
+    }
+
+    /// The run as one JSON document.
+    #[must_use]
+    pub fn document(&self) -> String {
+        json_document(&TaggedDocument { format: JSON_FORMAT_NAME, version: 1, rest: self })
+    }
+
+    /// The run as one line of JSON.
+    #[must_use]
+    pub fn line(&self) -> String {
+        json_line(&TaggedLine { format: JSON_FORMAT_NAME, version: 1, line: "run", rest: self })
+    }
+}
