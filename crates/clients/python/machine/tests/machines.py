@@ -1,0 +1,252 @@
+"""Correct state machines, and variants with one planted bug each.
+
+    python3 machines.py NAME
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import os
+import random
+import sqlite3
+import sys
+import threading
+from collections import defaultdict
+from collections.abc import Callable
+from datetime import datetime, timezone
+from pathlib import Path
+from time import time
+from typing import Any
+from uuid import uuid4
+
+from whitewater_machine import Env, Random, serve
+
+Command = dict[str, Any]
+
+
+def command(random: Random, machine: object) -> Command:
+    return {
+        "op": random.choice(["add", "add", "take"]),
+        "key": random.choice(["ant", "bee", "cat", "dog", "eel"]),
+        "id": (random.client, random.serial),
+    }
+
+
+class Shelf:
+    def __init__(self, env: Env) -> None:
+        self.node = env.node
+        self.lock = threading.Lock()
+        self.items: dict[str, Any] = {}
+        self.taken = 0
+
+    def apply(self, command: Command) -> object:
+        if command["op"] == "add":
+            self.items[command["key"]] = self.label(command)
+            return len(self.items)
+        if not self.items:
+            return KeyError("the shelf is empty")
+        self.taken += 1
+        return self.items.pop(self.pick())
+
+    def label(self, command: Command) -> object:
+        return command["id"]
+
+    def pick(self) -> str:
+        return min(self.items)
+
+    def snapshot(self) -> Any:
+        return json.dumps([self.items, self.taken])
+
+    def restore(self, data: Any) -> None:
+        self.items, self.taken = json.loads(data)
+
+
+class SetOrder(Shelf):
+    def pick(self) -> str:
+        return next(iter(set(self.items)))
+
+
+class Clock(Shelf):
+    def label(self, command: Command) -> object:
+        return time()
+
+
+class DateTime(Shelf):
+    def label(self, command: Command) -> object:
+        return datetime.now(timezone.utc).isoformat()
+
+
+class NodeId(Shelf):
+    def label(self, command: Command) -> object:
+        return self.node
+
+
+class GlobalRandom(Shelf):
+    def label(self, command: Command) -> object:
+        return random.random()
+
+
+class Uuid(Shelf):
+    def label(self, command: Command) -> object:
+        return str(uuid4())
+
+
+class OmittedField(Shelf):
+    def restore(self, data: Any) -> None:
+        self.items, _ = json.loads(data)
+
+
+class IntegerKeys(Shelf):
+    def label(self, command: Command) -> object:
+        return {1: command["key"]}
+
+
+class MergingRestore(Shelf):
+    def restore(self, data: Any) -> None:
+        items, self.taken = json.loads(data)
+        self.items.update(items)
+
+
+class LatePersist(Shelf):
+    def snapshot(self) -> Any:
+        return super().snapshot
+
+
+class Background(Shelf):
+    def snapshot(self) -> Any:
+        frozen = [dict(self.items), self.taken]
+        return lambda: json.dumps(frozen)
+
+
+class Raises(Shelf):
+    def pick(self) -> str:
+        return "ant"
+
+
+class ChangedRule(Shelf):
+    def pick(self) -> str:
+        return max(self.items)
+
+
+class Sessions:
+    """Is async, prints, and returns its live data as the snapshot."""
+
+    def __init__(self) -> None:
+        self.counts: dict[str, int] = defaultdict(int)
+        self.seen: set[tuple[int, int]] = set()
+        self.idle = asyncio.get_running_loop().create_task(asyncio.Event().wait())
+
+    async def apply(self, command: Command) -> None:
+        await asyncio.sleep(0)
+        os.write(1, b'{"reply":"apply"')
+        if command["id"] not in self.seen:
+            self.seen.add(command["id"])
+            self.counts[command["key"]] += 1
+
+    async def snapshot(self) -> object:
+        return self.counts, self.seen
+
+    async def restore(self, data: Any) -> None:
+        self.counts, self.seen = data
+
+
+class Files:
+    """Stores the count and the applied index in one atomic write."""
+
+    def __init__(self, folder: Path) -> None:
+        self.folder = folder
+        self.count, self.index = self.load()
+
+    def read(self, name: str, default: object) -> Any:
+        path = self.folder / name
+        return json.loads(path.read_text()) if path.exists() else default
+
+    def write(self, name: str, value: object) -> None:
+        with open(self.folder / "new", "w") as file:
+            json.dump(value, file)
+        os.replace(self.folder / "new", self.folder / name)
+
+    def load(self) -> Any:
+        return self.read("state", [0, 0])
+
+    def save(self) -> None:
+        self.write("state", [self.count, self.index])
+
+    def apply(self, command: Command, index: int) -> None:
+        self.restore(self.count + 1, index)
+
+    def snapshot(self) -> object:
+        return self.count
+
+    def restore(self, count: int, index: int) -> None:
+        self.count, self.index = count, index
+        self.save()
+
+
+class TwoFiles(Files):
+    def load(self) -> Any:
+        return self.read("count", 0), self.read("index", 0)
+
+    def save(self) -> None:
+        self.write("count", self.count)
+        self.write("index", self.index)
+
+
+class Database:
+    def __init__(self, env: Env) -> None:
+        self.db = sqlite3.connect(env.dir / "state.db")
+        self.db.executescript("""
+            PRAGMA synchronous = OFF;
+            BEGIN;
+            CREATE TABLE IF NOT EXISTS counts (key TEXT PRIMARY KEY, count INTEGER);
+            CREATE TABLE IF NOT EXISTS applied (entry INTEGER);
+            COMMIT;
+        """)
+
+    def apply(self, command: Command, index: int) -> None:
+        self.db.execute("INSERT INTO counts VALUES (?, 1) ON CONFLICT DO UPDATE SET count = count + 1", [command["key"]])
+        self.commit(index)
+
+    def commit(self, index: int) -> None:
+        self.db.execute("INSERT OR REPLACE INTO applied (rowid, entry) VALUES (1, ?)", [index])
+        self.db.commit()
+
+    def applied(self) -> object:
+        return self.db.execute("SELECT max(entry) FROM applied").fetchone()[0]
+
+    def snapshot(self) -> object:
+        return self.db.execute("SELECT * FROM counts ORDER BY key").fetchall(), self.applied() or 0
+
+    def restore(self, data: Any) -> None:
+        self.db.execute("DELETE FROM counts")
+        self.db.executemany("INSERT INTO counts VALUES (?, ?)", data[0])
+        self.commit(data[1])
+
+    def close(self) -> None:
+        self.db.close()
+
+
+class TwoTransactions(Database):
+    def commit(self, index: int) -> None:
+        self.db.commit()
+        super().commit(index)
+
+
+def serve_files(kind: type[Files], applied: Callable[[Any], int] | None) -> None:
+    serve(lambda env: kind(env.dir), command, durable=True, applied=applied, omit=["index"])
+
+
+SPECIAL: dict[str, Callable[[], None]] = {
+    "Sessions": lambda: serve(Sessions, command, deduplicates=True),
+    "Retry": lambda: serve(Shelf, command, deduplicates=True),
+    "Invariant": lambda: serve(Shelf, command, invariant=lambda shelf: shelf.taken < 2 or "two items were taken"),
+    "Files": lambda: serve_files(Files, lambda files: int(files.index)),
+    "NoIndex": lambda: serve_files(Files, None),
+    "TwoFiles": lambda: serve_files(TwoFiles, lambda files: int(files.index)),
+    "Database": lambda: serve(Database, command, durable=True, applied=Database.applied),
+    "TwoTransactions": lambda: serve(TwoTransactions, command, durable=True, applied=Database.applied),
+}
+
+if __name__ == "__main__":
+    SPECIAL.get(sys.argv[1], lambda: serve(globals()[sys.argv[1]], command))()
