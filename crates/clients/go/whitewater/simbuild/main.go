@@ -1,6 +1,8 @@
-// Command simbuild compiles a program that uses whitewater/goroutines, with a deterministic Go runtime:
+// Command simbuild compiles a program that uses whitewater/goroutines or whitewater/machine, with a deterministic
+// Go runtime:
 //
 //	go run whitewater/simbuild -o raft .
+//	go run whitewater/simbuild -test -o machine.test .
 //
 // It passes patched copies of some standard library files to `go build -overlay`. The Go installation is not
 // modified. Arguments after `--` go to `go build`.
@@ -22,6 +24,8 @@ var (
 	tags    = flag.String("tags", "", "additional build `tags`, separated by commas")
 	include = flag.String("include", "", "`folders` to compile as if copied into this one, separated by commas")
 	exclude = flag.String("exclude", "", "`names` of files that -include omits, separated by commas")
+	test    = flag.Bool("test", false, "compile the package's tests, as go test -c does")
+	cgo     = flag.Bool("cgo", false, "allow cgo; C code keeps the real clock and has no crash points")
 )
 
 func main() {
@@ -55,6 +59,9 @@ func (t toolchain) release() (release, error) {
 func goCommand(arguments ...string) *exec.Cmd {
 	command := exec.Command("go", arguments...)
 	command.Env, command.Stderr = append(os.Environ(), "CGO_ENABLED=0"), os.Stderr
+	if *cgo {
+		command.Env = append(command.Env, "CGO_ENABLED=1")
+	}
 	return command
 }
 
@@ -76,10 +83,18 @@ func build() error {
 	if err != nil {
 		return err
 	}
-	arguments := []string{"build", "-buildvcs=false", "-overlay", overlay, "-tags", "whitewater," + *tags}
+	arguments := []string{"build"}
+	if *test {
+		arguments = []string{"test", "-c", "-vet=off"}
+	}
+	arguments = append(arguments, "-buildvcs=false", "-overlay", overlay, "-tags", "whitewater,"+*tags)
 	arguments = append(append(arguments, "-o", *output), flag.Args()...)
 	if err := goCommand(arguments...).Run(); err != nil {
-		return fmt.Errorf("go build: %w", err)
+		return fmt.Errorf("go %s: %w", arguments[0], err)
+	}
+	// For a package without tests, go test succeeds and writes nothing.
+	if _, err := os.Stat(*output); *test && err != nil {
+		return fmt.Errorf("go test did not write %s; name a package that has a _test.go file", *output)
 	}
 	return nil
 }

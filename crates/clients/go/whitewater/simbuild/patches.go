@@ -13,6 +13,8 @@ var (
 	runtimeSource string
 	//go:embed overlay/maps.go.txt
 	mapsSource string
+	//go:embed overlay/os.go.txt
+	osSource string
 )
 
 const mapsPackage = "internal/runtime/maps/"
@@ -87,15 +89,44 @@ var commonPatches = []patch{
 	{mapsPackage + "table.go", "func (t *table) split(", "", "simCheckSplit(t)"},
 }
 
+// filePatches report each file change before it happens. They give a state machine its crash points.
+func filePatches() []patch {
+	const inRoot = `r.Name() + "/" + `
+	patches := []patch{
+		{"os/file.go", "func OpenFile(", "", "simOpen(name, flag)"},
+		{"os/root.go", "func (r *Root) OpenFile(", "", "simOpen(" + inRoot + "name, flag)"},
+	}
+	change := func(file, paths string, functions ...string) {
+		for _, function := range functions {
+			patches = append(patches, patch{file, "func " + function + "(", "", "simChange(" + paths + ")"})
+		}
+	}
+	change("os/file.go", "simName(f)", "(f *File) Write", "(f *File) WriteAt", "(f *File) ReadFrom")
+	change("os/file_posix.go", "simName(f)", "(f *File) Truncate")
+	change("os/file.go", "name", "Mkdir")
+	change("os/file.go", "oldpath, newpath", "Rename")
+	change("os/path.go", "path", "RemoveAll")
+	for _, file := range []string{"os/file_unix.go", "os/file_windows.go"} {
+		change(file, "name", "Truncate", "Remove")
+		change(file, "newname", "Link", "Symlink")
+	}
+	const root = "(r *Root) "
+	change("os/root.go", inRoot+"name", root+"Mkdir", root+"MkdirAll", root+"Remove", root+"RemoveAll")
+	change("os/root.go", inRoot+"oldname, "+inRoot+"newname", root+"Rename")
+	change("os/root.go", inRoot+"newname", root+"Link", root+"Symlink")
+	return patches
+}
+
 // patchedFiles returns the contents of the changed and added files, by their path below the folder src.
 func (r release) patchedFiles(src string) (map[string]string, error) {
-	patches := append([]patch(nil), commonPatches...)
+	patches := append(filePatches(), commonPatches...)
 	for _, file := range []string{"map.go", "table.go", "runtime" + r.mapsSuffix, "runtime_fast64" + r.mapsSuffix} {
 		patches = append(patches, patch{mapsPackage + file, "", "typ.Hasher(", "simHash(typ, "})
 	}
 	files := map[string]string{
 		"runtime/sim.go":       r.renames.Replace(runtimeSource),
 		mapsPackage + "sim.go": r.renames.Replace(mapsSource),
+		"os/sim.go":            osSource,
 	}
 	for _, p := range patches {
 		path := filepath.Join(src, p.file)
