@@ -1,0 +1,92 @@
+//go:build whitewater
+
+package machine
+
+import (
+	"os"
+	"runtime"
+	"strings"
+	"time"
+)
+
+// simScheduler uses the type Sim that simbuild adds to package runtime.
+type simScheduler struct {
+	sim *runtime.Sim
+	// now and nextTimer count from simEpoch. nextTimer is 0 if no timer is set.
+	now, nextTimer time.Duration
+	panicked       error
+}
+
+// simEpoch is the Unix time, in milliseconds, at which the clock of a Sim reads 0.
+const simEpoch = 946684800_000
+
+// maxWait is how far the clock may advance for one blocked call.
+const maxWait = time.Hour
+
+// maxTimers bounds the work for a blocked call in a machine with a ticker.
+var maxTimers = [...]int{briefly: 100, fully: 20_000}
+
+func newScheduler() scheduler {
+	runtime.GOMAXPROCS(1)
+	// Modules older than Go 1.23 default to timers that ignore the simulated clock.
+	os.Setenv("GODEBUG", os.Getenv("GODEBUG")+",asynctimerchan=0")
+	os.SimBeforeChange = beforeFileChange
+	s := &simScheduler{}
+	s.sim = runtime.NewSim(0, func(value any) {
+		// The first panic would have ended a real process.
+		if s.panicked == nil {
+			s.panicked = panicError(value)
+		}
+	})
+	return s
+}
+
+func (*simScheduler) simulated() bool { return true }
+
+func (s *simScheduler) begin(nowMs int64, seed uint64) {
+	// A call that slept may have passed the request's time, and timers need a monotonic clock.
+	s.now = max(s.now, time.Duration(nowMs-simEpoch)*time.Millisecond)
+	s.sim.Reseed(seed)
+}
+
+func (s *simScheduler) reset() {
+	s.sim.Reset()
+	*s = simScheduler{sim: s.sim}
+}
+
+func (s *simScheduler) start(t *task) {
+	if t.background {
+		s.step(func() { runInBackground(t) })
+	} else {
+		s.step(t.run)
+	}
+}
+
+// runInBackground marks the stack of a background task.
+//
+//go:noinline
+func runInBackground(t *task) { t.run() }
+
+func (s *simScheduler) step(f func()) { s.nextTimer = time.Duration(s.sim.Step(int64(s.now), f)) }
+
+func (s *simScheduler) wait(t *task, patience patience) (bool, error) {
+	blocked := func() bool { return !t.done.Load() && s.panicked == nil }
+	deadline := s.now + maxWait
+	for n := maxTimers[patience]; blocked() && n > 0; n-- {
+		// Goroutines that package initializers started are outside the Sim, and run only while it yields.
+		runtime.Gosched()
+		if s.step(nil); !blocked() || s.nextTimer == 0 || s.nextTimer > deadline {
+			break
+		}
+		s.now = max(s.now, s.nextTimer)
+		s.step(nil)
+	}
+	return t.done.Load(), s.panicked
+}
+
+func (*simScheduler) trace(t *task) string {
+	return findTrace(func(trace string) bool {
+		return strings.Contains(trace, "machine.(*task).run(") &&
+			strings.Contains(trace, "machine.runInBackground(") == t.background
+	})
+}
