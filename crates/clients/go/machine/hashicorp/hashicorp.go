@@ -1,0 +1,97 @@
+// Package hashicorp tests an unmodified raft.FSM, which it calls as hashicorp/raft does:
+//
+//	func TestMachine(t *testing.T) {
+//		hashicorp.Serve(t, machine.Spec[*fsm]{New: ..., Command: ...})
+//	}
+package hashicorp
+
+import (
+	"fmt"
+	"io"
+	"reflect"
+
+	"github.com/hashicorp/raft"
+
+	"whitewater/machine"
+)
+
+// Serve answers Whitewater's requests until standard input ends. Under a plain `go test` it skips the test.
+// In a main package, pass nil for t.
+//
+// Each adjust function edits the raft.Log of a command before the FSM receives it, for example to move a part of Data
+// to Extensions. It must give the same result on every replica.
+func Serve[M raft.FSM](t machine.T, spec machine.Spec[M], adjust ...func(*raft.Log)) {
+	if t != nil {
+		t.Helper()
+	}
+	machine.Serve(t, spec, machine.Calls[M]{
+		Apply: func(fsm M, entries []machine.Entry, respond func(any)) {
+			logs := make([]*raft.Log, len(entries))
+			for i, entry := range entries {
+				logs[i] = newLog(entry, adjust)
+			}
+			apply(fsm, logs, respond)
+		},
+		Snapshot:       func(fsm M) (machine.Snapshot, error) { return snapshot(fsm) },
+		Restore:        func(fsm M, _, _ uint64, data io.Reader) error { return fsm.Restore(&source{data: data}) },
+		Configurations: mayReceiveConfigurations[M](),
+	})
+}
+
+func mayReceiveConfigurations[M raft.FSM]() bool {
+	var zero M
+	switch any(zero).(type) {
+	// If M is an interface, the FSM's type is not known until it starts.
+	case raft.BatchingFSM, raft.ConfigurationStore, nil:
+		return true
+	}
+	return false
+}
+
+// appendedAt is found by reflection, because old versions of the library lack it.
+var appendedAt, hasAppendedAt = reflect.TypeOf(raft.Log{}).FieldByName("AppendedAt")
+
+func newLog(entry machine.Entry, adjust []func(*raft.Log)) *raft.Log {
+	log := &raft.Log{Index: entry.Index, Term: entry.Term, Type: raft.LogCommand, Data: entry.Command}
+	if hasAppendedAt {
+		reflect.ValueOf(log).Elem().FieldByIndex(appendedAt.Index).Set(reflect.ValueOf(entry.Time))
+	}
+	if entry.Voters != nil {
+		log.Type, log.Data = raft.LogConfiguration, raft.EncodeConfiguration(configuration(entry.Voters))
+		return log
+	}
+	for _, edit := range adjust {
+		edit(log)
+	}
+	return log
+}
+
+func configuration(voters []int) (c raft.Configuration) {
+	for _, node := range voters {
+		c.Servers = append(c.Servers, raft.Server{
+			Suffrage: raft.Voter,
+			ID:       raft.ServerID(fmt.Sprint("n", node)),
+			Address:  raft.ServerAddress(fmt.Sprintf("n%d.invalid:7000", node)),
+		})
+	}
+	return c
+}
+
+func apply(fsm raft.FSM, logs []*raft.Log, respond func(any)) {
+	// A batching FSM receives configurations only in its batches, even if it is a ConfigurationStore.
+	if batching, ok := fsm.(raft.BatchingFSM); ok && len(logs) > 0 {
+		for _, response := range batching.ApplyBatch(logs) {
+			respond(response)
+		}
+		return
+	}
+	for _, log := range logs {
+		var response any
+		if log.Type == raft.LogCommand {
+			response = fsm.Apply(log)
+		} else if store, ok := fsm.(raft.ConfigurationStore); ok && log.Type == raft.LogConfiguration {
+			store.StoreConfiguration(log.Index, raft.DecodeConfiguration(log.Data))
+		}
+		respond(response)
+	}
+}

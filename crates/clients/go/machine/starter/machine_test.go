@@ -1,0 +1,23 @@
+package store
+
+import (
+	"testing"
+
+	"whitewater/machine"
+	"whitewater/machine/hashicorp"
+)
+
+// Run this with `whitewater test`. To see a failure, start Restore in fsm.go with `values := f.values`.
+func TestMachine(t *testing.T) {
+	hashicorp.Serve(t, machine.Spec[*fsm]{
+		New: func(*machine.Env) *fsm { return newFSM() },
+		// Use few keys, so that commands interact.
+		Command: func(r *machine.Random, _ *fsm) []byte {
+			c := command{Op: r.Pick("set", "append", "delete"), Key: r.Pick("a", "b", "c")}
+			if c.Op != "delete" {
+				c.Value = r.Pick("x", "y", "z")
+			}
+			return machine.JSON(c)
+		},
+	})
+}
