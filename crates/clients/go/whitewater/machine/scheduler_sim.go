@@ -44,9 +44,15 @@ func newScheduler() scheduler {
 func (*simScheduler) simulated() bool { return true }
 
 func (s *simScheduler) begin(nowMs int64, seed uint64) {
-	// A call that slept may have passed the request's time, and timers need a monotonic clock.
-	s.now = max(s.now, time.Duration(nowMs-simEpoch)*time.Millisecond)
+	s.advanceTo(time.Duration(nowMs-simEpoch) * time.Millisecond)
 	s.sim.Reseed(seed)
+}
+
+// advanceTo keeps the clock monotonic. A call that slept may have passed the time of the next request.
+func (s *simScheduler) advanceTo(now time.Duration) {
+	if now > s.now {
+		s.now = now
+	}
 }
 
 func (s *simScheduler) reset() {
@@ -78,7 +84,7 @@ func (s *simScheduler) wait(t *task, patience patience) (bool, error) {
 		if s.step(nil); !blocked() || s.nextTimer == 0 || s.nextTimer > deadline {
 			break
 		}
-		s.now = max(s.now, s.nextTimer)
+		s.advanceTo(s.nextTimer)
 		s.step(nil)
 	}
 	return t.done.Load(), s.panicked
