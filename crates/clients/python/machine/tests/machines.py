@@ -8,13 +8,11 @@ from __future__ import annotations
 import asyncio
 import json
 import os
-import random
 import sqlite3
 import sys
 import threading
 from collections import defaultdict
 from collections.abc import Callable
-from datetime import datetime, timezone
 from pathlib import Path
 from time import time
 from typing import Any
@@ -72,19 +70,9 @@ class Clock(Shelf):
         return time()
 
 
-class DateTime(Shelf):
-    def label(self, command: Command) -> object:
-        return datetime.now(timezone.utc).isoformat()
-
-
 class NodeId(Shelf):
     def label(self, command: Command) -> object:
         return self.node
-
-
-class GlobalRandom(Shelf):
-    def label(self, command: Command) -> object:
-        return random.random()
 
 
 class Uuid(Shelf):
@@ -117,11 +105,6 @@ class Background(Shelf):
     def snapshot(self) -> Any:
         frozen = [dict(self.items), self.taken]
         return lambda: json.dumps(frozen)
-
-
-class Raises(Shelf):
-    def pick(self) -> str:
-        return "ant"
 
 
 class ChangedRule(Shelf):
@@ -205,7 +188,8 @@ class Database:
         """)
 
     def apply(self, command: Command, index: int) -> None:
-        self.db.execute("INSERT INTO counts VALUES (?, 1) ON CONFLICT DO UPDATE SET count = count + 1", [command["key"]])
+        increment = "INSERT INTO counts VALUES (?, 1) ON CONFLICT (key) DO UPDATE SET count = count + 1"
+        self.db.execute(increment, [command["key"]])
         self.commit(index)
 
     def commit(self, index: int) -> None:

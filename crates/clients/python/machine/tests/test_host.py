@@ -71,7 +71,8 @@ class ClockTest(unittest.TestCase):
             early = datetime.datetime(2020, 1, 1)
             def apply(box, command):
                 values = [early, datetime.datetime.now(), time.time]
-                return [type(values[1]) is type(early) is datetime.datetime, pickle.loads(pickle.dumps(values)) == values]
+                same_type = type(values[1]) is type(early) is datetime.datetime
+                return same_type, pickle.loads(pickle.dumps(values)) == values
         """)
         self.assertEqual(checks, [True, True])
 
@@ -91,7 +92,7 @@ class ClockTest(unittest.TestCase):
 
 class RandomnessTest(unittest.TestCase):
     def test_global_randomness_follows_the_seed(self) -> None:
-        source = "import random, secrets, uuid\napply = lambda *_: [random.random(), uuid.uuid4(), secrets.token_hex()]\n"
+        source = "import os, random, uuid\napply = lambda *_: [random.random(), uuid.uuid4(), os.urandom(8)]\n"
         _, first, same, other = talk(source + SERVE, START, APPLY, APPLY, {**APPLY, "seed": 2})
         self.assertEqual(first, same)
         self.assertFalse(set(first["results"][0]) & set(other["results"][0]))

@@ -18,6 +18,8 @@ from .shapes import CLASS, MAX_EXACT_INT, Attributes, Fields, Label, Unreadable,
 _MAX_DEPTH = 32
 # Each container takes at least three bytes of the 4 MiB that a state can have.
 _MAX_CONTAINERS = 4 * 2**20 // 3
+_QUOTED = frozenset("<'\"")
+"""A string key that starts with one of these is quoted, so that it cannot be mistaken for another key."""
 
 _canonical = json.JSONEncoder(ensure_ascii=False, sort_keys=True).encode
 
@@ -82,7 +84,9 @@ class Dumper:
         ties: dict[str, list[Any]] = {}
         named, sparse = isinstance(parts, Fields), isinstance(parts, Attributes)
         for key, item in parts.items():
-            name = key if named else self._key(key, depth)
+            # Most keys are plain strings, and a call for each would double the time.
+            is_plain = named or (type(key) is str and key[:1] not in _QUOTED and not self._folders)
+            name = key if is_plain else self._key(key, depth)
             try:
                 dumped = self._tree(item, depth)
             except Unreadable as error:
@@ -103,7 +107,7 @@ class Dumper:
             return str(key)
         dumped = self._tree(key, depth)
         if type(dumped) is str:
-            return repr(dumped) if isinstance(key, str) and dumped.startswith(("<", "'", '"')) else dumped
+            return repr(dumped) if isinstance(key, str) and dumped[:1] in _QUOTED else dumped
         return f"<{dumped}>" if type(dumped) is int else f"<{_canonical(dumped)}>"
 
     def _read(self, value: object) -> Any:

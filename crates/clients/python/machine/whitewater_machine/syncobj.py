@@ -76,14 +76,14 @@ class Replica:
         self.machine = machine
         self._node = machine if isinstance(machine, SyncObj) else machine._syncObj or SyncObj(None, [], None, [machine])
         self._consumers = self._node._SyncObj__consumers
-        self._methods = [self._name(method) for _, method in sorted(self._node._idToMethod.items())]
+        owners = {id(value): name for name, value in self.state().items()}
+        self._methods = [self._name(method, owners) for _, method in sorted(self._node._idToMethod.items())]
 
-    def _name(self, method: Any) -> str:
-        """Returns a name such as `add_v0`, or `consumers[1].add_v0`."""
+    def _name(self, method: Any, owners: dict[int, str]) -> str:
+        """Returns a name such as `add_v0`, `queue.put_v0` or `consumers[1].add_v0`."""
         if method.__self__ is self.machine:
             return str(method.__name__)
-        numbers = [number for number, consumer in enumerate(self._consumers) if consumer is method.__self__]
-        return f"consumers[{numbers[0]}].{method.__name__}" if numbers else f"node.{method.__name__}"
+        return f"{owners.get(id(method.__self__), 'node')}.{method.__name__}"
 
     def state(self) -> Attributes:
         found = attributes(self.machine)

@@ -1,0 +1,101 @@
+"""Checks that the command finds each planted bug with the right likely cause, and passes each correct machine.
+
+The variable WHITEWATER holds the path of the command.
+"""
+
+from __future__ import annotations
+
+import importlib.util
+import json
+import os
+import shlex
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+STEPS_PER_RUN = 450
+RUNS = 30
+
+CLOCK = "depends on the local clock"
+RANDOM = "map order or random numbers"
+NOT_PRESERVED = "do not preserve the state"
+NOT_ATOMIC = "not stored atomically"
+APPLY_FAILS = "apply fails on a command"
+
+
+class CommandCase(unittest.TestCase):
+    script = HERE / "machines.py"
+
+    def check(self, name: str, cause: str | None = None, old: str | None = None) -> None:
+        """Expects a failure whose likely cause contains `cause`, or a pass if there is none."""
+        command = [os.environ["WHITEWATER"], "test", "--format", "json", "--budget", str(RUNS * STEPS_PER_RUN)]
+        for flag, machine in (("--machine", name), ("--old-machine", old)):
+            if machine:
+                command += [flag, shlex.join([sys.executable, str(self.script), machine])]
+        env = {**os.environ, "PYTHONPATH": str(HERE.parent)}
+        with self.subTest(name), tempfile.TemporaryDirectory() as folder:
+            done = subprocess.run(command, cwd=folder, env=env, capture_output=True, text=True, check=False)
+            self.assertEqual(done.returncode, 1 if cause else 0, done.stdout + done.stderr)
+            if cause:
+                causes = [failure["cause"] for failure in json.loads(done.stdout)["machine"]["failures"]]
+                self.assertIn(cause, str(causes))
+
+
+class PlainTest(CommandCase):
+    def test_correct_machines_pass(self) -> None:
+        for name in ("Background", "Sessions", "Files", "Database"):
+            self.check(name)
+
+    def test_nondeterminism_is_found(self) -> None:
+        self.check("SetOrder", "order")
+        self.check("Clock", CLOCK)
+        self.check("NodeId", "the node's identity")
+        self.check("Uuid", RANDOM)
+
+    def test_snapshot_bugs_are_found(self) -> None:
+        self.check("OmittedField", NOT_PRESERVED)
+        self.check("IntegerKeys", NOT_PRESERVED)
+        self.check("MergingRestore", "restore keeps state")
+        self.check("LatePersist", "changes while later entries are applied")
+
+    def test_durability_bugs_are_found(self) -> None:
+        self.check("NoIndex", "applied twice")
+        self.check("TwoFiles", NOT_ATOMIC)
+        self.check("TwoTransactions", NOT_ATOMIC)
+
+    def test_retry_and_invariant_are_checked(self) -> None:
+        self.check("Retry", "a retry takes effect again")
+        self.check("Invariant", "breaks the invariant")
+
+    def test_upgrade_that_changes_a_rule_is_found(self) -> None:
+        self.check("ChangedRule", "applies an old entry differently", old="Shelf")
+
+
+class StarterTest(CommandCase):
+    script = HERE.parent / "starter" / "machine_check.py"
+
+    def test_starter_passes(self) -> None:
+        self.check("Bank")
+
+
+@unittest.skipUnless(importlib.util.find_spec("pysyncobj"), "pysyncobj is not installed")
+class ConsumerTest(CommandCase):
+    script = HERE / "consumers.py"
+
+    def test_correct_consumers_pass(self) -> None:
+        for name in ("Batteries", "Locks", "CustomSerializer"):
+            self.check(name)
+
+    def test_bugs_in_the_batteries_are_found(self) -> None:
+        self.check("SetPop", "order")
+        self.check("ListPop", APPLY_FAILS)
+
+    def test_attribute_outside_the_snapshot_is_found(self) -> None:
+        self.check("EarlyAttribute", NOT_PRESERVED)
+
+    def test_new_method_needs_a_new_version(self) -> None:
+        self.check("Versioned", old="Total")
+        self.check("Renumbered", "the old build's snapshot", old="Total")
