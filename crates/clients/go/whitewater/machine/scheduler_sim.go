@@ -38,6 +38,8 @@ func newScheduler() scheduler {
 			s.panicked = panicError(value)
 		}
 	})
+	// Each call has a new goroutine. With a small stack, growing it takes a fifth of a small machine's time.
+	s.sim.SetStackSize(32 << 10)
 	return s
 }
 
