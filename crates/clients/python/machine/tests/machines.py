@@ -5,13 +5,11 @@
 
 from __future__ import annotations
 
-import asyncio
 import json
 import os
 import sqlite3
 import sys
 import threading
-from collections import defaultdict
 from collections.abc import Callable
 from pathlib import Path
 from time import time
@@ -112,28 +110,6 @@ class ChangedRule(Shelf):
         return max(self.items)
 
 
-class Sessions:
-    """Is async, prints, and returns its live data as the snapshot."""
-
-    def __init__(self) -> None:
-        self.counts: dict[str, int] = defaultdict(int)
-        self.seen: set[tuple[int, int]] = set()
-        self.idle = asyncio.get_running_loop().create_task(asyncio.Event().wait())
-
-    async def apply(self, command: Command) -> None:
-        await asyncio.sleep(0)
-        os.write(1, b'{"reply":"apply"')
-        if command["id"] not in self.seen:
-            self.seen.add(command["id"])
-            self.counts[command["key"]] += 1
-
-    async def snapshot(self) -> object:
-        return self.counts, self.seen
-
-    async def restore(self, data: Any) -> None:
-        self.counts, self.seen = data
-
-
 class Files:
     """Stores the count and the applied index in one atomic write."""
 
@@ -222,7 +198,6 @@ def serve_files(kind: type[Files], applied: Callable[[Any], int] | None) -> None
 
 
 SPECIAL: dict[str, Callable[[], None]] = {
-    "Sessions": lambda: serve(Sessions, command, deduplicates=True),
     "Retry": lambda: serve(Shelf, command, deduplicates=True),
     "Invariant": lambda: serve(Shelf, command, invariant=lambda shelf: shelf.taken < 2 or "two items were taken"),
     "Files": lambda: serve_files(Files, lambda files: int(files.index)),

@@ -46,7 +46,7 @@ class CommandCase(unittest.TestCase):
 
 class PlainTest(CommandCase):
     def test_correct_machines_pass(self) -> None:
-        for name in ("Background", "Sessions", "Files", "Database"):
+        for name in ("Background", "Files", "Database"):
             self.check(name)
 
     def test_nondeterminism_is_found(self) -> None:
@@ -72,6 +72,13 @@ class PlainTest(CommandCase):
 
     def test_upgrade_that_changes_a_rule_is_found(self) -> None:
         self.check("ChangedRule", "applies an old entry differently", old="Shelf")
+
+
+class AsyncTest(CommandCase):
+    script = HERE / "sessions.py"
+
+    def test_async_machine_passes(self) -> None:
+        self.check("Sessions")
 
 
 class StarterTest(CommandCase):

@@ -47,7 +47,11 @@ def replace_everywhere(pairs: list[tuple[Any, Any]]) -> None:
     def is_stale(value: object) -> bool:
         return type(value) is BuiltinFunctionType and value in substitutes
 
-    holders = gc.get_objects()
+    # Each lookup of a class method, such as `datetime.now`, makes a new but equal object.
+    stale = [value for value in gc.get_objects() if type(value) is BuiltinFunctionType and value in substitutes]
+    holders = gc.get_referrers(*stale)
+    # A function holds its defaults in a tuple, and a class its attributes in a dict.
+    holders += gc.get_referrers(*[holder for holder in holders if type(holder) in (tuple, dict)])
     # Classes go first, because writing to their dicts directly would leave the attribute cache stale.
     for owner in holders:
         if issubclass(type(owner), type):
