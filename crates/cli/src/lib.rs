@@ -145,6 +145,7 @@ fn execute(mut invocation: Invocation, systems: &[SystemEntry], stop_flag: &Atom
         if matches!(invocation.args.command, CliCommand::Test(_) | CliCommand::Fuzz(_)) {
             startup::warn_of_unused_project(&invocation.args.common);
         }
+        startup::warn_of_untested_machine(&mut invocation.args);
         let exit = dispatch(&invocation, &systems, stop_flag).unwrap_or_else(print_error);
         if exit == Exit::Held {
             startup::warn_of_unused_project(&invocation.args.common);

@@ -6,6 +6,9 @@ use whitewater_machine::internal::{Script, ScriptKind, Step, decimal};
 const FORMAT_NAME: &str = "whitewater/machine";
 const FORMAT_VERSION: u32 = 1;
 
+/// With a longer file name, the command that replays a capsule would not fit 80 columns.
+const MAX_SYMPTOM_CHARS_IN_NAME: usize = 21;
+
 /// A saved failing run of a state machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MachineCapsule {
@@ -104,9 +107,15 @@ impl MachineCapsule {
     pub fn file_name_prefix(&self) -> String {
         let words =
             self.found.symptom.split(|c: char| !c.is_ascii_alphabetic()).filter(|word| !word.is_empty());
-        let essential_words =
-            words.filter(|word| !["after", "differs", "in", "is", "the", "to"].contains(word));
-        format!("{}{}", Self::FILE_NAME_PREFIX, Vec::from_iter(essential_words).join("-"))
+        let mut name = String::new();
+        for word in
+            words.filter(|word| !["after", "differs", "high", "in", "is", "the", "to", "too"].contains(word))
+        {
+            if name.len() + word.len() <= MAX_SYMPTOM_CHARS_IN_NAME {
+                name.extend([word, "-"]);
+            }
+        }
+        format!("{}{}", Self::FILE_NAME_PREFIX, name.trim_end_matches('-'))
     }
 }
 

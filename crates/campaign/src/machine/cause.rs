@@ -81,8 +81,8 @@ pub(super) fn differences_of(failure: &Failure) -> Vec<Difference> {
         Symptom::Retry { before, after } => {
             let mut found = differences(before, after, &failure.initial_state);
             // A retry may advance the applied index. But if nothing else changed, that was no index.
-            if !found.iter().all(|difference| is_bookkeeping(difference, Some(failure.index))) {
-                found.retain(|difference| !is_bookkeeping(difference, Some(failure.index)));
+            if !found.iter().all(|difference| is_bookkeeping(difference, failure.index, true)) {
+                found.retain(|difference| !is_bookkeeping(difference, failure.index, true));
             }
             found
         }

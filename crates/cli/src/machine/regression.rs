@@ -5,7 +5,7 @@ use crate::machine::{MachineTarget, Worker};
 use whitewater_campaign::internal::{MachineCapsule, causes_of, reproduce, symptom_name};
 use whitewater_check::exemptions::{Cause, Exemptions};
 use whitewater_check::property::Property;
-use whitewater_machine::internal::{Conditions, Verdict};
+use whitewater_machine::internal::{Conditions, Evidence, Verdict};
 use whitewater_report::format::pluralize;
 use whitewater_report::test_report::{Regression, RegressionStatus};
 
@@ -41,16 +41,13 @@ pub(crate) fn run_regression(
     // Rejecting a command is a proper fix for a panic or a broken invariant, but not for a divergence.
     let may_be_rejected =
         capsule.found.property == Property::Panicked.name() || capsule.found.symptom.contains("invariant");
+    let Evidence { commands, rejected_commands, runs_with_changes, .. } = outcome.evidence;
+    let has_no_effect = runs_with_changes == 0 || (commands > 0 && rejected_commands == commands);
     let (status, evidence) = match &outcome.verdict {
-        Verdict::Passed
-            if capsule.found.changes_state && outcome.evidence.runs_with_changes == 0 && !may_be_rejected =>
-        {
-            (
-                RegressionStatus::Inconclusive,
-                "its commands no longer change the state, so it tests nothing; update or delete it"
-                    .to_owned(),
-            )
-        }
+        Verdict::Passed if capsule.found.changes_state && has_no_effect && !may_be_rejected => (
+            RegressionStatus::Inconclusive,
+            "its commands are now rejected or change nothing; update or delete it".to_owned(),
+        ),
         Verdict::Passed => {
             (RegressionStatus::Passed, format!("the saved steps pass in {}", pluralize(runs, "run")))
         }

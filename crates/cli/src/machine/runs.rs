@@ -24,6 +24,9 @@ use whitewater_machine::internal::{Failure, Outcome, ScriptKind, Symptom, Verdic
 /// The campaign stops when this many runs have ended the program, because each costs a restart.
 const MAX_LOST_PROCESSES: u32 = 20;
 
+/// The campaign stops when this many runs have hung, because each costs a timeout.
+const MAX_HANGS: u32 = 3;
+
 /// The number of outcomes that may wait to be counted.
 const QUEUE_LENGTH: usize = 64;
 
@@ -74,6 +77,7 @@ impl MachineRuns<'_> {
             causes: CauseCounts::default(),
             groups: BTreeMap::new(),
             lost_processes: 0,
+            hangs: 0,
         };
         let next_position = AtomicU64::new(0);
         let worker = thread::scope(|scope| {
@@ -97,15 +101,14 @@ impl MachineRuns<'_> {
         next_position: &AtomicU64,
         sender: &SyncSender<(u64, Job, Outcome)>,
     ) -> Worker<'_> {
-        let mut worker = self.target.worker();
+        let (mut worker, mut hang_count) = (self.target.worker(), 0);
         while !self.stop_flag.load(Ordering::Relaxed) {
             let position = next_position.fetch_add(1, Ordering::Relaxed);
             let Some(job @ (_, scenario, seed)) = job_at(position) else { break };
             let outcome = worker.run_seed(scenario, seed);
-            // The campaign will stop at this run, so another one would only delay the result.
-            let has_hung =
-                any_failure(&outcome).is_some_and(|failure| matches!(failure.symptom, Symptom::Hang(_)));
-            if sender.send((position, job, outcome)).is_err() || has_hung {
+            // After that many hangs the campaign stops, so another run would only delay the result.
+            hang_count += u32::from(any_failure(&outcome).is_some_and(is_hang));
+            if sender.send((position, job, outcome)).is_err() || hang_count == MAX_HANGS {
                 break;
             }
         }
@@ -117,6 +120,10 @@ impl MachineRuns<'_> {
         let result = self.folder.as_ref()?.save_capsule(&capsule.file_name(), &capsule.to_text());
         result.map_err(|error| eprint(format_args!("warning: cannot save the failing run: {error}"))).ok()
     }
+}
+
+fn is_hang(failure: &Failure) -> bool {
+    matches!(failure.symptom, Symptom::Hang(_))
 }
 
 fn any_failure(outcome: &Outcome) -> Option<&Failure> {
@@ -141,6 +148,7 @@ struct Tally<'r, 'a> {
     causes: CauseCounts,
     groups: BTreeMap<String, Group>,
     lost_processes: u32,
+    hangs: u32,
 }
 
 impl Tally<'_, '_> {
@@ -205,9 +213,10 @@ impl Tally<'_, '_> {
         let Some(failure) = any_failure(outcome) else { return };
         self.lost_processes +=
             u32::from(!is_known && matches!(failure.symptom, Symptom::Exit(_) | Symptom::Protocol(_)));
-        self.results.stop_reason = if matches!(failure.symptom, Symptom::Hang(_)) {
+        self.hangs += u32::from(is_hang(failure));
+        self.results.stop_reason = if self.hangs >= MAX_HANGS {
             let build = if outcome.failure().is_some() { "" } else { " of the old build" };
-            Some(format!("stopped at the first hang{build}"))
+            Some(format!("stopped after {MAX_HANGS} hangs{build}"))
         } else if self.lost_processes >= MAX_LOST_PROCESSES {
             Some(format!("stopped after the program failed {MAX_LOST_PROCESSES} times"))
         } else {

@@ -162,6 +162,18 @@ pub(crate) fn warn_of_unused_project(global_args: &GlobalArgs) {
     eprint(format_args!("help: pass `--project {file}`, or `--no-project` to test the built-in Raft"));
 }
 
+/// Warns if the user has named only a state machine, but the command tests a Raft.
+pub(crate) fn warn_of_untested_machine(CliArgs { command, common: global_args }: &mut CliArgs) {
+    let tests_only_a_raft =
+        matches!(command, CliCommand::Fuzz(_) | CliCommand::Run(_) | CliCommand::Explore(_));
+    let has_raft = global_args.program.is_some()
+        || global_args.project.as_ref().is_some_and(|project| project.system_name().is_some())
+        || command.override_args().is_some_and(|overrides| overrides.system.is_some());
+    if tests_only_a_raft && !has_raft && global_args.machine_commands()[0].is_some() {
+        eprint("warning: this command does not test your state machine; only `test` does");
+    }
+}
+
 /// Returns the path of the project file, if the subcommand uses one. Also adds any `--project` or
 /// `--no-project` option to the commands that the output suggests.
 fn locate_project(invocation: &mut Invocation) -> Result<Option<PathBuf>, Box<FileError>> {

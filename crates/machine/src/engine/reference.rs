@@ -209,11 +209,9 @@ fn count_command(session: &mut Session<'_, '_>, before: &ExpectedText, after: &s
 
 /// Returns true if the current entry changed more than the machine's record of its applied index.
 fn has_changed(session: &Session<'_, '_>, before: &ExpectedText, after: &str) -> bool {
-    // With consecutive indexes, a count of commands would look like an applied index.
-    let index = Some(session.replica.index)
-        .filter(|_| session.all_declarations().all(|build| !build.consecutive_indexes));
+    let has_index_gaps = session.all_declarations().all(|build| !build.consecutive_indexes);
     before.as_str() != after
         && differences(before.as_str(), after, &session.initial_state)
             .iter()
-            .any(|difference| !is_bookkeeping(difference, index))
+            .any(|difference| !is_bookkeeping(difference, session.replica.index, has_index_gaps))
 }

@@ -12,9 +12,6 @@ const MAX_DIFFERENCES: usize = 1_000;
 /// An initial object with more keys than this is preloaded data, not a struct.
 const MAX_STRUCT_FIELDS: usize = 64;
 
-/// Parts of the names that machines give to their record of the last applied entry.
-const BOOKKEEPING_WORDS: [&str; 6] = ["index", "idx", "applied", "term", "log_id", "logid"];
-
 /// One place at which two states differ.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Difference {
@@ -38,13 +35,20 @@ pub fn differences(left: &str, right: &str, initial_state: &str) -> Vec<Differen
     found
 }
 
-/// Returns true if a difference between the states before and after an entry only records that the entry
-/// was applied. A field counts by its name, or because its new value is the entry's `index`.
+/// Returns true if a difference between the states before and after the entry `index` only records that
+/// the entry was applied.
 #[must_use]
-pub fn is_bookkeeping(difference: &Difference, index: Option<u64>) -> bool {
+pub fn is_bookkeeping(difference: &Difference, index: u64, has_index_gaps: bool) -> bool {
     let name = difference.field.rsplit('.').next().unwrap_or_default().to_ascii_lowercase();
-    let holds_index = index.is_some_and(|index| difference.right == Some(index.to_string()));
-    difference.is_scalar_field && (holds_index || BOOKKEEPING_WORDS.iter().any(|word| name.contains(word)))
+    let number = difference.right.as_ref().filter(|_| difference.path == difference.field);
+    let number = number.and_then(|text| text.parse::<u64>().ok());
+    // A field such as `next_index` may just as well count the service's own things, so its value decides.
+    let is_named_index = ["index", "idx", "log_id", "logid"].iter().any(|word| name.contains(word))
+        && number.is_none_or(|number| number == index || number == index + 1);
+    // Without gaps, a count of commands would have the value of the index too.
+    let holds_index = has_index_gaps && number == Some(index);
+    difference.is_scalar_field
+        && (name.contains("applied") || name.ends_with("term") || is_named_index || holds_index)
 }
 
 /// Returns the fields that are empty collections or zero at first, and the same in all later states.
@@ -78,6 +82,9 @@ fn collect_empty_fields(place: &Place<'_, '_>, fields: &mut BTreeSet<String>) {
     }
     for (key, _) in struct_fields(node) {
         collect_empty_fields(&place.at_key(key), fields);
+    }
+    if let Content::List(items) = &node.content {
+        (0..items.len()).for_each(|position| collect_empty_fields(&place.at_position(position), fields));
     }
 }
 
@@ -235,13 +242,15 @@ mod tests {
 
     #[test]
     fn only_a_scalar_field_can_be_bookkeeping() {
-        let initial = r#"{"at":0,"lastApplied":0,"total":0,"index":{},"kv":{}}"#;
-        let after = r#"{"at":7,"lastApplied":3,"total":1,"index":{"a":7},"kv":{"a":{"index":7}}}"#;
+        let initial =
+            r#"{"at":0,"lastApplied":0,"log_id":null,"next_index":0,"terminated":0,"index":{},"kv":{}}"#;
+        let after = r#"{"at":7,"lastApplied":3,"log_id":{"t":1},"next_index":2,"terminated":1,"index":{"a":7},"kv":{"a":{"index":7}}}"#;
         let found = differences(initial, after, initial);
-        let paths = |index| {
-            Vec::from_iter(found.iter().filter(|d| is_bookkeeping(d, index)).map(|d| d.path.as_str()))
+        let paths = |has_gaps| {
+            Vec::from_iter(found.iter().filter(|d| is_bookkeeping(d, 7, has_gaps)).map(|d| d.path.as_str()))
         };
-        assert_eq!((paths(Some(7)), paths(None)), (vec!["at", "lastApplied"], vec!["lastApplied"]));
+        assert_eq!(paths(true), ["at", "lastApplied", "log_id"]);
+        assert_eq!(paths(false), ["lastApplied", "log_id"]);
     }
 
     #[test]
