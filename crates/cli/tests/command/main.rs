@@ -11,6 +11,8 @@ mod explore;
 mod export_formats;
 mod init;
 mod linearizability;
+#[cfg(test)]
+mod machine;
 mod memory;
 mod output_documentation;
 mod partitions;

@@ -1,0 +1,141 @@
+//! Planted bugs are found and diagnosed, correct machines pass, and a pass needs evidence.
+
+use super::{Project, assert_contains, queue};
+use unicode_width::UnicodeWidthStr;
+
+/// Checks that the test fails, that every failure is shrunk and has this cause, and that the last fits 80x24.
+#[track_caller]
+fn assert_found(project: &Project, args: &[&str], cause: &str) {
+    let text = project.run(&[&["test"], args].concat(), 1);
+    for failure in project.summary()["machine"]["failures"].as_array().unwrap() {
+        assert_contains(failure["cause"].as_str().unwrap(), cause);
+        assert!(failure["steps"].as_u64().unwrap() <= 12, "{text}");
+    }
+    let (_, last_failure) = text.rsplit_once("\nFAIL ").unwrap();
+    let (section, _) = last_failure.split_once("\n\n").unwrap();
+    assert!(last_failure.lines().count() < 24, "{text}");
+    assert!(format!("FAIL {section}").lines().all(|line| line.width() <= 80), "{text}");
+    assert_contains(section.lines().last().unwrap(), "whitewater replay reports/failures/machine-");
+}
+
+fn assert_all_found(cases: &[(&str, &str)]) {
+    for (variants, cause) in cases {
+        assert_found(&Project::new(variants, variants), &[], cause);
+    }
+}
+
+#[test]
+fn nondeterministic_apply_is_found() {
+    assert_all_found(&[
+        ("map-order", "something outside the log"),
+        ("clock", "local clock"),
+        ("node-id", "node's identity"),
+        ("global", "global variable"),
+        ("shows-node", "start with different states"),
+        ("batch-order", "a batch"),
+    ]);
+}
+
+#[test]
+fn snapshot_bugs_are_found() {
+    assert_all_found(&[
+        ("omits-field", "do not preserve the state"),
+        ("omits-sessions", "do not preserve the state"),
+        ("merges", "restore keeps state"),
+        ("shallow-copy", "changes while later entries are applied"),
+        ("disk+omits-field", "do not preserve the state"),
+        ("disk+merges", "restore keeps state"),
+    ]);
+}
+
+#[test]
+fn durability_bugs_are_found() {
+    assert_all_found(&[
+        ("disk+no-index", "applied twice"),
+        ("disk+index-last", "not stored atomically"),
+        ("disk+in-place", "cannot start"),
+        ("disk+reports-index+off-by-one", "stored index"),
+        ("disk+reports-index+forgets-jobs", "restart loses state"),
+    ]);
+    let project = Project::new("index-first", "disk+index-first");
+    assert_contains(&project.run(&["test"], 1), "not stored atomically");
+}
+
+#[test]
+fn bugs_of_a_single_replica_are_found() {
+    assert_all_found(&[
+        ("no-sessions", "retry takes effect again"),
+        ("reuses-ids", "breaks the invariant"),
+        ("panics", "apply fails on a command"),
+        ("exits", "apply fails on a command"),
+    ]);
+}
+
+#[test]
+fn use_of_the_real_clock_is_found() {
+    let project = Project::new("real-clock", "");
+    project.write("whitewater.toml", &format!("machine = '{}'", queue::program("real-clock")));
+    let text = project.run(&["test", "--only", "machine/clock", "--no-shrink"], 1);
+    assert_contains(&text, "waits for one real second");
+}
+
+#[test]
+fn incompatible_upgrades_are_found() {
+    for (new, cause) in [
+        ("new-rule", "applies an old entry differently"),
+        ("new-result", "applies an old entry differently"),
+        ("new-format", "misreads the old build's snapshot"),
+    ] {
+        let project = Project::new(new, "");
+        project.set_upgrade("", new);
+        assert_found(&project, &["--only", "upgrade"], cause);
+    }
+    let project = Project::new("new-files", "");
+    project.set_upgrade("disk", "disk+new-files");
+    assert_contains(&project.run(&["test", "--only", "upgrade"], 1), "misreads the old build's files");
+}
+
+#[test]
+fn correct_machines_pass() {
+    for variants in ["plain", "chatty", "runs-ahead", "disk", "disk+reports-index", "disk+runs-ahead"] {
+        let text = Project::new(variants, variants).run(&["test"], 0);
+        assert_contains(&text, "PASSED state machine queue: 150 runs passed, 0 failed\n");
+        assert_contains(&text, "not tested: upgrades");
+        assert_contains(&text, "locks");
+    }
+}
+
+#[test]
+fn upgrade_may_add_fields_and_fix_the_old_builds_bugs() {
+    let project = Project::new("compatible", "");
+    project.set_upgrade("disk", "disk+new-field");
+    assert_contains(&project.run(&["test"], 0), "225 runs passed, 0 failed\n");
+    project.set_upgrade("omits-field", "");
+    assert_contains(&project.run(&["test"], 0), "in which the old build fails on its own");
+    project.set_upgrade("shows-node", "");
+    assert_contains(&project.run(&["test"], 3), "the old build fails in every upgrade run");
+}
+
+#[test]
+fn pass_without_evidence_is_incomplete() {
+    for (variants, reason) in [
+        ("idle", "no command changed the state"),
+        ("rejects", "every command was rejected"),
+        ("declines", "every snapshot was declined (not implemented)"),
+        ("disk+no-files", "wrote no file"),
+        ("huge", "exceeds the limit of 4 MiB"),
+    ] {
+        let text = Project::new(variants, variants).run(&["test"], 3);
+        assert_contains(text.lines().last().unwrap(), "INCOMPLETE");
+        assert_contains(&text, reason);
+    }
+}
+
+#[test]
+fn hangs_fail_their_runs_and_then_stop_the_test() {
+    let text =
+        Project::new("hangs", "hangs").run(&["test", "--step-timeout", "2s", "--no-shrink", "-j", "3"], 1);
+    assert_contains(&text, "FAIL apply hangs (panicked), 3 runs");
+    assert_contains(&text, "did not respond within 2 s");
+    assert_contains(&text, "stopped after 3 hangs");
+}
