@@ -13,15 +13,15 @@ pub const PYTHON: &[(&str, &str)] = &[
     ("whitewater.py", include_str!("../python/whitewater.py")),
 ];
 
-macro_rules! embed_go {
+macro_rules! embed {
     ($folder:literal: $($path:literal $(+ $suffix:literal)?,)*) => {
-        &[$(($path, include_str!(concat!("../go/", $folder, $path $(, $suffix)?))),)*]
+        &[$(($path, include_str!(concat!("../", $folder, $path $(, $suffix)?))),)*]
     };
 }
 
 /// The Go client library, its package for testing code that uses goroutines, and the `simbuild`
 /// build tool.
-pub const GO_CLIENT: &[(&str, &str)] = embed_go! { "":
+pub const GO_CLIENT: &[(&str, &str)] = embed! { "go/":
     "whitewater/go.mod",
     "whitewater/config.go",
     "whitewater/effects.go",
@@ -39,11 +39,12 @@ pub const GO_CLIENT: &[(&str, &str)] = embed_go! { "":
     "whitewater/simbuild/main.go",
     "whitewater/simbuild/patches.go",
     "whitewater/simbuild/overlay/maps.go.txt",
+    "whitewater/simbuild/overlay/os.go.txt",
     "whitewater/simbuild/overlay/runtime.go.txt",
 };
 
 /// A starter Raft implementation in Go that uses goroutines, and its adapter to the simulator.
-pub const GO_STARTER: &[(&str, &str)] = embed_go! { "starter/":
+pub const GO_STARTER: &[(&str, &str)] = embed! { "go/starter/":
     "go.mod" + ".txt",
     "main.go",
     "raft/election.go",
@@ -52,7 +53,7 @@ pub const GO_STARTER: &[(&str, &str)] = embed_go! { "starter/":
 };
 
 /// The files that connect a solution of the MIT 6.5840 Raft lab to the simulator.
-pub const GO_LAB: &[(&str, &str)] = embed_go! { "lab/":
+pub const GO_LAB: &[(&str, &str)] = embed! { "go/lab/":
     "go.mod" + ".txt",
     "main.go",
     "network.go",
@@ -63,7 +64,7 @@ pub const GO_LAB: &[(&str, &str)] = embed_go! { "lab/":
 };
 
 /// The adapter for hashicorp/raft.
-pub const GO_HASHICORP: &[(&str, &str)] = embed_go! { "hashicorp/":
+pub const GO_HASHICORP: &[(&str, &str)] = embed! { "go/hashicorp/":
     "go.mod" + ".txt",
     "build.sh",
     "entries.go",
@@ -81,3 +82,74 @@ pub const GO_HASHICORP: &[(&str, &str)] = embed_go! { "hashicorp/":
 
 /// The `whitewater.toml` for [`GO_HASHICORP`], which lists hashicorp/raft's known failures.
 pub const GO_HASHICORP_PROJECT: &str = include_str!("../go/hashicorp/whitewater.toml");
+
+/// The Go client for state machines.
+pub const GO_MACHINE_CLIENT: &[(&str, &str)] = embed! { "go/":
+    "whitewater/machine/copy.go",
+    "whitewater/machine/crash.go",
+    "whitewater/machine/internal/dump/codec.go",
+    "whitewater/machine/internal/dump/dump.go",
+    "whitewater/machine/internal/dump/maps.go",
+    "whitewater/machine/internal/dump/omit.go",
+    "whitewater/machine/internal/dump/path.go",
+    "whitewater/machine/internal/dump/scalars.go",
+    "whitewater/machine/internal/dump/standard.go",
+    "whitewater/machine/internal/dump/trees.go",
+    "whitewater/machine/machine.go",
+    "whitewater/machine/process.go",
+    "whitewater/machine/protocol.go",
+    "whitewater/machine/random.go",
+    "whitewater/machine/replica.go",
+    "whitewater/machine/scheduler_real.go",
+    "whitewater/machine/scheduler_sim.go",
+    "whitewater/machine/server.go",
+    "whitewater/machine/stack.go",
+    "whitewater/machine/stdout_other.go",
+    "whitewater/machine/stdout_unix.go",
+};
+
+/// The adapter for the state machines of hashicorp/raft. Its source is outside the Go module, which must
+/// build without that library.
+pub const GO_MACHINE_HASHICORP: &[(&str, &str)] = &[
+    ("whitewater/machine/hashicorp/hashicorp.go", include_str!("../go/machine/hashicorp/hashicorp.go")),
+    ("whitewater/machine/hashicorp/snapshot.go", include_str!("../go/machine/hashicorp/snapshot.go")),
+];
+
+/// A small state machine in Go, and its test.
+pub const GO_MACHINE_STARTER: &[(&str, &str)] = embed! { "go/machine/starter/":
+    "go.mod" + ".txt",
+    "build.sh",
+    "fsm.go",
+    "machine_test.go",
+};
+
+/// The lines of `whitewater.toml` for [`GO_MACHINE_STARTER`].
+pub const GO_MACHINE_PROJECT: &str = include_str!("../go/machine/starter/whitewater.toml.txt");
+
+/// The Python client for state machines.
+pub const PYTHON_MACHINE_CLIENT: &[(&str, &str)] = embed! { "python/machine/":
+    "whitewater_machine/__init__.py",
+    "whitewater_machine/calls.py",
+    "whitewater_machine/clock.py",
+    "whitewater_machine/commands.py",
+    "whitewater_machine/consumer.py",
+    "whitewater_machine/crashes.py",
+    "whitewater_machine/dump.py",
+    "whitewater_machine/env.py",
+    "whitewater_machine/errors.py",
+    "whitewater_machine/host.py",
+    "whitewater_machine/patching.py",
+    "whitewater_machine/plain.py",
+    "whitewater_machine/randomness.py",
+    "whitewater_machine/server.py",
+    "whitewater_machine/shapes.py",
+    "whitewater_machine/snapshots.py",
+    "whitewater_machine/syncobj.py",
+    "whitewater_machine/tables.py",
+};
+
+/// A small state machine in Python, and its test.
+pub const PYTHON_MACHINE_STARTER: &[(&str, &str)] = embed! { "python/machine/starter/":
+    "bank.py",
+    "machine_check.py",
+};

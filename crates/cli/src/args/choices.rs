@@ -68,6 +68,7 @@ pub(crate) enum SchemaKind {
 pub(crate) enum Language {
     Python,
     Go,
+    Rust,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

@@ -19,7 +19,7 @@ Exit codes:
   130  interrupted";
 
 pub(super) const TEST_HELP: &str = "\
-Tests the system that whitewater.toml names, or the built-in Raft if there is no such file. The profile ci does 10 \
+Tests the Raft and the state machine that whitewater.toml names, or the built-in Raft if there is no such file. The profile ci does 10 \
 times the work of the default; nightly does 200 times, with random seeds.
 
 Examples:
@@ -82,6 +82,7 @@ pub(super) const NEW_HELP: &str = "\
 Examples:
   whitewater new my-first
   whitewater new my-campaign --from campaign/small
+  whitewater new my-service --language go --kit machine
   whitewater new my-raft --language python
   whitewater new my-go-raft --language go";
 

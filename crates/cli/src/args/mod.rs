@@ -128,7 +128,7 @@ pub(crate) enum CliCommand {
     /// Merge the reports of a campaign's shards into one
     #[command(after_help = examples::MERGE_HELP)]
     Merge(MergeArgs),
-    /// Create a scenario, or a Raft skeleton in another language
+    /// Create a scenario, or a project that tests a state machine or a Raft
     #[command(after_help = examples::NEW_HELP)]
     New(NewArgs),
     /// Create a Rust crate that tests your own Raft

@@ -84,11 +84,11 @@ pub(crate) struct NewArgs {
     /// The name of the scenario: a to z, 0 to 9 and dashes, not starting with a dash
     #[arg(value_parser = parse_scenario_name, value_hint = ValueHint::Other)]
     pub(crate) name: String,
-    /// Create a Raft project in this language instead, in the folder NAME
+    /// Create a project in this language instead, in the folder NAME
     #[arg(long, value_enum, conflicts_with_all = ["from", "output"])]
     pub(crate) language: Option<Language>,
-    /// With --language go: create an adapter for your solution to MIT's Raft lab, or for hashicorp/raft
-    #[arg(long, value_name = "KIT", value_parser = ["6.5840", "hashicorp"], requires = "language")]
+    /// Test a state machine; or, in Go, your solution to MIT's Raft lab or hashicorp/raft [default: a new Raft]
+    #[arg(long, value_name = "KIT", value_parser = ["machine", "6.5840", "hashicorp"], requires = "language")]
     #[arg(conflicts_with_all = ["from", "output"])]
     pub(crate) kit: Option<String>,
     /// Copy this scenario, with its comments: a file or a built-in name such as campaign/small

@@ -7,7 +7,9 @@ use crate::args::choices::ColorMode;
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::output::Output;
-use crate::project::scaffold::write_project_files;
+use crate::project::scaffold::{
+    default_dependency_source, raft_project_text, toml_field, write_project_files,
+};
 use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -46,7 +48,6 @@ pub(crate) fn init(args: &InitArgs) -> Result<Exit, CliError> {
 
 /// Returns the `git`, `path` or `version` key for the `whitewater` dependency in `Cargo.toml`.
 fn dependency_source(args: &InitArgs) -> Result<String, CliError> {
-    let toml_field = |key: &str, value: &str| format!("{key} = {}", serde_json::Value::from(value));
     if let Some(url) = &args.git {
         return Ok(toml_field("git", url));
     }
@@ -59,15 +60,7 @@ fn dependency_source(args: &InitArgs) -> Result<String, CliError> {
         };
         return checkout_dir.map(|path| toml_field("path", &path)).ok_or_else(not_found_error);
     }
-    // The release workflow sets `WHITEWATER_REPOSITORY` at compile time.
-    if let Some(repository) = option_env!("WHITEWATER_REPOSITORY") {
-        return Ok(toml_field("git", repository));
-    }
-    // In a source checkout, the `whitewater` crate is next to this crate. In a registry download it
-    // is not found, because folder names there end in a version.
-    let sibling_crate_dir = Path::new(env!("CARGO_MANIFEST_DIR")).with_file_name("whitewater");
-    Ok(whitewater_crate_path(sibling_crate_dir)
-        .map_or_else(|| toml_field("version", env!("CARGO_PKG_VERSION")), |path| toml_field("path", &path)))
+    Ok(default_dependency_source("whitewater"))
 }
 
 /// The absolute path of a folder, if it holds the crate `whitewater`.
@@ -85,7 +78,8 @@ fn create_crate(name: &str, source: &str) -> Result<(), CliError> {
         file.parent().map_or(Ok(()), fs::create_dir_all)?;
         fs::write(file, text.replace(NAME_PLACEHOLDER, name).replace(DEPENDENCY_SOURCE_PLACEHOLDER, source))
     };
-    let write_project = |()| write_project_files(folder, &format!("system = \"{name}\""), "/target");
+    let write_project =
+        |()| write_project_files(folder, &raft_project_text(&format!("system = \"{name}\"")), &["/target"]);
     let write_files = |()| {
         TEMPLATE_FILES
             .iter()

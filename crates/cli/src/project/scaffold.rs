@@ -1,4 +1,4 @@
-//! Writes the project file and the `.gitignore` of a new project.
+//! Writes the project file and the `.gitignore` of a new project, and locates the crates that it needs.
 
 use crate::project::FILE_NAME;
 use std::fs::File;
@@ -7,26 +7,56 @@ use std::path::Path;
 
 const PROJECT_FILE_TEMPLATE: &str = include_str!("../../templates/project.toml");
 
-/// Creates a project file that contains `system_config`, and adds the reports folder and
-/// `ignore_pattern` to `.gitignore`.
+/// The project file for a Raft, with the lines `system_config` that select it.
+pub(crate) fn raft_project_text(system_config: &str) -> String {
+    PROJECT_FILE_TEMPLATE.replace("SUBJECT", system_config)
+}
+
+/// The project file for a state machine, with the lines `machine_config` that build and start it.
+pub(crate) fn machine_project_text(machine_config: &str) -> String {
+    include_str!("../../templates/machine-project.toml").replace("SUBJECT", machine_config.trim_end())
+}
+
+/// Formats a key and a string value for `Cargo.toml`.
+pub(crate) fn toml_field(key: &str, value: &str) -> String {
+    format!("{key} = {}", serde_json::Value::from(value))
+}
+
+/// Returns the `git`, `path` or `version` key with which `Cargo.toml` finds the Whitewater crate in this
+/// folder of `crates`.
+pub(crate) fn default_dependency_source(crate_folder: &str) -> String {
+    // The release workflow sets `WHITEWATER_REPOSITORY` at compile time.
+    if let Some(repository) = option_env!("WHITEWATER_REPOSITORY") {
+        return toml_field("git", repository);
+    }
+    // In a source checkout, the crate is next to this one. In a registry download it is not found,
+    // because folder names there end in a version.
+    let sibling_dir = Path::new(env!("CARGO_MANIFEST_DIR")).with_file_name(crate_folder);
+    match sibling_dir.to_str().filter(|_| sibling_dir.join("Cargo.toml").is_file()) {
+        Some(path) => toml_field("path", path),
+        None => toml_field("version", env!("CARGO_PKG_VERSION")),
+    }
+}
+
+/// Creates a project file that contains `project_text`, and adds the reports folder and
+/// `ignore_patterns` to `.gitignore`.
 ///
 /// # Errors
 ///
 /// Returns an error if the project file already exists, or if a file cannot be written.
 pub(crate) fn write_project_files(
     folder: &Path,
-    system_config: &str,
-    ignore_pattern: &str,
+    project_text: &str,
+    ignore_patterns: &[&str],
 ) -> io::Result<()> {
-    File::create_new(folder.join(FILE_NAME))?
-        .write_all(PROJECT_FILE_TEMPLATE.replace("SUBJECT", system_config).as_bytes())?;
+    File::create_new(folder.join(FILE_NAME))?.write_all(project_text.as_bytes())?;
     let mut file = File::options().read(true).append(true).create(true).open(folder.join(".gitignore"))?;
     let mut bytes = Vec::new();
     file.read_to_end(&mut bytes)?;
     let text = String::from_utf8_lossy(&bytes);
     let newline = if text.contains("\r\n") { "\r\n" } else { "\n" };
     let mut separator = if text.is_empty() || text.ends_with('\n') { "" } else { newline };
-    for pattern in [ignore_pattern, "/reports"] {
+    for pattern in ignore_patterns.iter().chain(&["/reports"]) {
         if !text.lines().any(|line| line.trim_end().trim_matches('/') == pattern.trim_matches('/')) {
             write!(file, "{separator}{pattern}{newline}")?;
             separator = "";

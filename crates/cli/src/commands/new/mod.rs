@@ -3,27 +3,26 @@
 //! The copy keeps the original's comments. Only the scenario's name changes, and also its
 //! `$schema` path if the copy is in another folder.
 
+mod project;
+mod write;
+
 use crate::args::NewArgs;
-use crate::args::choices::{ColorMode, Language};
+use crate::commands::new::project::create_project;
+use crate::commands::new::write::{create_file, print_to_stdout};
 use crate::error::CliError;
 use crate::exit::Exit;
 use crate::files::{find_single_scenario, is_stdio};
 use crate::input::load::from_text;
 use crate::input::overrides::custom_default_system;
-use crate::output::{Output, write_error};
-use crate::project::FILE_NAME;
-use crate::project::scaffold::write_project_files;
 use std::borrow::Cow;
 use std::ffi::OsStr;
-use std::fs::{self, File};
-use std::io::{self, ErrorKind, Write};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use whitewater_scenario::scenario::{TopLevelField, top_level_fields};
-use whitewater_systems::{SystemEntry, go_files, program};
+use whitewater_systems::SystemEntry;
 
 /// The scenario template that `whitewater new` uses without `--from`.
-const STARTER_SCENARIO: &str = include_str!("../../templates/starter.json");
+const STARTER_SCENARIO: &str = include_str!("../../../templates/starter.json");
 
 /// The field that tells an editor which schema to use.
 const SCHEMA_FIELD: &str = "$schema";
@@ -46,86 +45,6 @@ pub(crate) fn new_command(args: &NewArgs, program: &str, systems: &[SystemEntry]
     result.map(|()| Exit::Held)
 }
 
-/// The files and settings of a project created by `new --language`.
-struct ProjectTemplate {
-    files: &'static [&'static [(&'static str, &'static str)]],
-    /// The lines of the project file that build and start the program.
-    project_config: &'static str,
-    /// The `.gitignore` entry for generated files.
-    gitignore_line: &'static str,
-    /// Tells the user what to do next. Printed after the project is created.
-    next_step_hint: &'static str,
-}
-
-const PYTHON_TEMPLATE: ProjectTemplate = ProjectTemplate {
-    files: &[program::PYTHON],
-    project_config: "program = \"python3 raft.py\"",
-    gitignore_line: "__pycache__/",
-    next_step_hint: "to run it",
-};
-
-const GO_TEMPLATE: ProjectTemplate = ProjectTemplate {
-    files: &[go_files::STARTER, go_files::CLIENT],
-    project_config: "program = \"./raft-sim\"\nbuild = \"go run whitewater/simbuild -o raft-sim .\"",
-    gitignore_line: "/raft-sim",
-    next_step_hint: "to run it with Go 1.25 or 1.26",
-};
-
-const MIT_LAB_TEMPLATE: ProjectTemplate = ProjectTemplate {
-    files: &[go_files::LAB, go_files::CLIENT],
-    project_config: "program = \"./raft-sim\"\nbuild = \"go run whitewater/simbuild -o raft-sim \
-              -include ../raft1,../raftapi,../labgob -exclude test.go,server.go,proxy.go .\"\n\n\
-              # These scenarios start from prepared disks, which the kit cannot encode in your format.\n\
-              [profile.default]\nskip = [\"aged\", \"figure-7\", \"stale-log\"]\n\
-              [profile.ci]\nskip = [\"aged\", \"figure-7\", \"stale-log\"]\n\
-              [profile.nightly]\nskip = [\"aged\", \"figure-7\", \"stale-log\"]",
-    gitignore_line: "/raft-sim",
-    next_step_hint: "complete its raft1/whitewater.go, then run it with Go 1.25 or 1.26",
-};
-
-const HASHICORP_TEMPLATE: ProjectTemplate = ProjectTemplate {
-    files: &[go_files::HASHICORP, go_files::CLIENT],
-    project_config: go_files::HASHICORP_PROJECT,
-    gitignore_line: "/raft-sim",
-    next_step_hint: "choose the library's version in go.mod, then run it with Go 1.25 or 1.26",
-};
-
-/// Creates a project from a language template. An existing folder is accepted only if it contains
-/// none of the files and subfolders to be created.
-fn create_project(args: &NewArgs, language: Language, program: &str) -> Result<(), CliError> {
-    let template = match (language, args.kit.as_deref()) {
-        (Language::Python, None) => PYTHON_TEMPLATE,
-        (Language::Go, None) => GO_TEMPLATE,
-        (Language::Go, Some("hashicorp")) => HASHICORP_TEMPLATE,
-        (Language::Go, Some(_)) => MIT_LAB_TEMPLATE,
-        (Language::Python, Some(kit)) => {
-            return Err(CliError::usage(format!("the kit for {kit} is written in Go; pass --language go")));
-        }
-    };
-    let (name, files) = (&args.name, template.files.concat());
-    let folder = Path::new(name);
-    let mut top_level_names: Vec<&str> =
-        files.iter().filter_map(|(file, _)| file.split('/').next()).chain([FILE_NAME]).collect();
-    top_level_names.dedup();
-    if !folder.is_dir() || top_level_names.iter().any(|file| folder.join(file).symlink_metadata().is_ok()) {
-        fs::create_dir(folder).map_err(|error| creation_error(name, &error))?;
-    }
-    for (file, text) in files {
-        let path = folder.join(file);
-        fs::create_dir_all(path.parent().unwrap_or(folder)).map_err(|error| write_error(name, &error))?;
-        create_file(&path, text)?;
-    }
-    write_project_files(folder, template.project_config, template.gitignore_line)
-        .map_err(|error| write_error(name, &error))?;
-    print_to_stdout(&format!(
-        "wrote {} and .gitignore in {name}; {}:\n  cd {name}\n  \
-         {program} run election/first-leader   # the first goal\n  \
-         {program} test                        # everything\n",
-        top_level_names.join(", "),
-        template.next_step_hint
-    ))
-}
-
 /// Adapts a scenario to a user's own test binary. If the binary lacks the built-in Raft, adds a
 /// `system` field. Also puts the binary's name into the commands that the scenario's comments
 /// mention.
@@ -139,12 +58,6 @@ fn adapt_to_custom_binary(mut text: String, program: &str, systems: &[SystemEntr
     ["whitewater schema", "whitewater list"]
         .iter()
         .fold(text, |text, command| text.replace(command, &command.replace("whitewater", program)))
-}
-
-fn print_to_stdout(text: &str) -> Result<(), CliError> {
-    let mut output = Output::open(None, ColorMode::Never)?;
-    output.write_text(text);
-    output.finish()
 }
 
 /// The text of the new scenario for the file `path`.
@@ -234,23 +147,6 @@ fn validate_scenario(file: &str, text: &str) -> Result<(), CliError> {
 
 fn find_top_level_field(text: &str, name: &str) -> Option<TopLevelField> {
     top_level_fields(text).ok()?.into_iter().find(|field| field.name == name)
-}
-
-fn creation_error(name: &str, error: &io::Error) -> CliError {
-    if error.kind() == ErrorKind::AlreadyExists {
-        return CliError::usage(format!("{name} already exists; choose another name or remove it"));
-    }
-    write_error(name, error)
-}
-
-/// Writes a new file. Returns an error if the file exists.
-fn create_file(path: &Path, text: &str) -> Result<(), CliError> {
-    let name = path.display().to_string();
-    let mut file = File::create_new(path).map_err(|error| creation_error(&name, &error))?;
-    file.write_all(text.as_bytes()).map_err(|error| {
-        let _ = fs::remove_file(path);
-        write_error(&name, &error)
-    })
 }
 
 #[cfg(test)]

@@ -81,11 +81,16 @@ class AsyncTest(CommandCase):
         self.check("Sessions")
 
 
-class StarterTest(CommandCase):
-    script = HERE.parent / "starter" / "machine_check.py"
-
-    def test_starter_passes(self) -> None:
-        self.check("Bank")
+class StarterTest(unittest.TestCase):
+    def test_new_project_passes_and_fails_as_its_comment_says(self) -> None:
+        with tempfile.TemporaryDirectory() as folder:
+            new = [os.environ["WHITEWATER"], "new", "bank", "--language", "python", "--kit", "machine"]
+            subprocess.run(new, cwd=folder, capture_output=True, check=True)
+            source = Path(folder, "bank", "bank.py")
+            test = [os.environ["WHITEWATER"], "test", "--budget", str(RUNS * STEPS_PER_RUN)]
+            self.assertEqual(subprocess.run(test, cwd=source.parent, capture_output=True, check=False).returncode, 0)
+            source.write_text(source.read_text().replace('self.deposited = saved["deposited"]', ""))
+            self.assertEqual(subprocess.run(test, cwd=source.parent, capture_output=True, check=False).returncode, 1)
 
 
 @unittest.skipUnless(importlib.util.find_spec("pysyncobj"), "pysyncobj is not installed")

@@ -1,0 +1,154 @@
+//! `new --language`: writes a project that tests a Raft or a state machine.
+
+use crate::args::NewArgs;
+use crate::args::choices::Language;
+use crate::commands::new::write::{create_file, creation_error, print_to_stdout};
+use crate::error::CliError;
+use crate::output::write_error;
+use crate::project::FILE_NAME;
+use crate::project::scaffold::{
+    default_dependency_source, machine_project_text, raft_project_text, write_project_files,
+};
+use std::fs;
+use std::path::Path;
+use whitewater_clients::internal as clients;
+use whitewater_systems::{go_files, program};
+
+/// The value of `--kit` for a state machine.
+const MACHINE_KIT: &str = "machine";
+
+/// The files and settings of a project created by `new --language`.
+struct ProjectTemplate {
+    files: &'static [&'static [(&'static str, &'static str)]],
+    /// The lines of the project file that build and start the program.
+    project_config: &'static str,
+    /// The `.gitignore` entries for generated files.
+    gitignore_lines: &'static [&'static str],
+    /// Tells the user what to do next. Printed after the project is created.
+    next_step_hint: &'static str,
+}
+
+const PYTHON_TEMPLATE: ProjectTemplate = ProjectTemplate {
+    files: &[program::PYTHON],
+    project_config: "program = \"python3 raft.py\"",
+    gitignore_lines: &["__pycache__/"],
+    next_step_hint: "to run it",
+};
+
+const GO_TEMPLATE: ProjectTemplate = ProjectTemplate {
+    files: &[go_files::STARTER, go_files::CLIENT],
+    project_config: "program = \"./raft-sim\"\nbuild = \"go run whitewater/simbuild -o raft-sim .\"",
+    gitignore_lines: &["/raft-sim"],
+    next_step_hint: "to run it with Go 1.25 or 1.26",
+};
+
+const MIT_LAB_TEMPLATE: ProjectTemplate = ProjectTemplate {
+    files: &[go_files::LAB, go_files::CLIENT],
+    project_config: "program = \"./raft-sim\"\nbuild = \"go run whitewater/simbuild -o raft-sim \
+              -include ../raft1,../raftapi,../labgob -exclude test.go,server.go,proxy.go .\"\n\n\
+              # These scenarios start from prepared disks, which the kit cannot encode in your format.\n\
+              [profile.default]\nskip = [\"aged\", \"figure-7\", \"stale-log\"]\n\
+              [profile.ci]\nskip = [\"aged\", \"figure-7\", \"stale-log\"]\n\
+              [profile.nightly]\nskip = [\"aged\", \"figure-7\", \"stale-log\"]",
+    gitignore_lines: &["/raft-sim"],
+    next_step_hint: "complete its raft1/whitewater.go, then run it with Go 1.25 or 1.26",
+};
+
+const HASHICORP_TEMPLATE: ProjectTemplate = ProjectTemplate {
+    files: &[go_files::HASHICORP, go_files::CLIENT],
+    project_config: go_files::HASHICORP_PROJECT,
+    gitignore_lines: &["/raft-sim"],
+    next_step_hint: "choose the library's version in go.mod, then run it with Go 1.25 or 1.26",
+};
+
+const PYTHON_MACHINE_TEMPLATE: ProjectTemplate = ProjectTemplate {
+    files: &[clients::PYTHON_MACHINE_STARTER, clients::PYTHON_MACHINE_CLIENT],
+    project_config: "machine = \"python3 machine_check.py\"",
+    gitignore_lines: &["__pycache__/"],
+    next_step_hint: "to run it",
+};
+
+const GO_MACHINE_TEMPLATE: ProjectTemplate = ProjectTemplate {
+    files: &[
+        clients::GO_MACHINE_STARTER,
+        go_files::CLIENT,
+        clients::GO_MACHINE_CLIENT,
+        clients::GO_MACHINE_HASHICORP,
+    ],
+    project_config: clients::GO_MACHINE_PROJECT,
+    gitignore_lines: &["/machine.test", "/.gopath"],
+    next_step_hint: "to run it with Go 1.25 or 1.26",
+};
+
+const RUST_MACHINE_TEMPLATE: ProjectTemplate = ProjectTemplate {
+    files: &[&[
+        ("Cargo.toml", include_str!("../../../templates/machine-manifest.toml")),
+        ("src/main.rs", include_str!("../../../templates/machine.rs")),
+    ]],
+    project_config: "build = \"cargo build\"\nmachine = \"cargo run --quiet\"",
+    gitignore_lines: &["/target"],
+    next_step_hint: "to run it",
+};
+
+fn select_template(
+    language: Language,
+    kit: Option<&str>,
+    program: &str,
+) -> Result<ProjectTemplate, CliError> {
+    match (language, kit) {
+        (Language::Python, None) => Ok(PYTHON_TEMPLATE),
+        (Language::Go, None) => Ok(GO_TEMPLATE),
+        (Language::Rust, None) => Err(CliError::usage("a project in Rust needs `--kit machine`")
+            .with_help(format!("to test a Raft in Rust, run `{program} init NAME`"))),
+        (Language::Python, Some(MACHINE_KIT)) => Ok(PYTHON_MACHINE_TEMPLATE),
+        (Language::Go, Some(MACHINE_KIT)) => Ok(GO_MACHINE_TEMPLATE),
+        (Language::Rust, Some(MACHINE_KIT)) => Ok(RUST_MACHINE_TEMPLATE),
+        (Language::Go, Some("hashicorp")) => Ok(HASHICORP_TEMPLATE),
+        (Language::Go, Some(_)) => Ok(MIT_LAB_TEMPLATE),
+        (Language::Python | Language::Rust, Some(kit)) => {
+            Err(CliError::usage(format!("the kit for {kit} is written in Go; pass --language go")))
+        }
+    }
+}
+
+/// Fills in the package name and the source of Whitewater in a Cargo manifest.
+fn complete_manifest(text: &str, name: &str) -> String {
+    // Cargo does not allow a package name to start with a digit.
+    let package = if name.starts_with(|c: char| c.is_ascii_digit()) { "machine" } else { name };
+    text.replace("my-machine", package).replace("SOURCE", &default_dependency_source("machine"))
+}
+
+/// Creates a project from a language template. An existing folder is accepted only if it contains
+/// none of the files and subfolders to be created.
+pub(super) fn create_project(args: &NewArgs, language: Language, program: &str) -> Result<(), CliError> {
+    let template = select_template(language, args.kit.as_deref(), program)?;
+    let (name, files) = (&args.name, template.files.concat());
+    let folder = Path::new(name);
+    let mut top_level_names: Vec<&str> =
+        files.iter().filter_map(|(file, _)| file.split('/').next()).chain([FILE_NAME]).collect();
+    top_level_names.dedup();
+    if !folder.is_dir() || top_level_names.iter().any(|file| folder.join(file).symlink_metadata().is_ok()) {
+        fs::create_dir(folder).map_err(|error| creation_error(name, &error))?;
+    }
+    for (file, text) in files {
+        let path = folder.join(file);
+        fs::create_dir_all(path.parent().unwrap_or(folder)).map_err(|error| write_error(name, &error))?;
+        create_file(
+            &path,
+            &if file == "Cargo.toml" { complete_manifest(text, name) } else { text.to_owned() },
+        )?;
+    }
+    let (project_text, commands) = match args.kit.as_deref() == Some(MACHINE_KIT) {
+        true => (machine_project_text(template.project_config), format!("{program} test")),
+        false => (
+            raft_project_text(template.project_config),
+            format!(
+                "{program} run election/first-leader   # the first goal\n  {program} test                        # everything"
+            ),
+        ),
+    };
+    write_project_files(folder, &project_text, template.gitignore_lines)
+        .map_err(|error| write_error(name, &error))?;
+    let (names, hint) = (top_level_names.join(", "), template.next_step_hint);
+    print_to_stdout(&format!("wrote {names} and .gitignore in {name}; {hint}:\n  cd {name}\n  {commands}\n"))
+}

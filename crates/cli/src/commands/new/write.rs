@@ -1,0 +1,31 @@
+//! Writes new files, and never overwrites one.
+
+use crate::args::choices::ColorMode;
+use crate::error::CliError;
+use crate::output::{Output, write_error};
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, Write};
+use std::path::Path;
+
+pub(super) fn print_to_stdout(text: &str) -> Result<(), CliError> {
+    let mut output = Output::open(None, ColorMode::Never)?;
+    output.write_text(text);
+    output.finish()
+}
+
+pub(super) fn creation_error(name: &str, error: &io::Error) -> CliError {
+    if error.kind() == ErrorKind::AlreadyExists {
+        return CliError::usage(format!("{name} already exists; choose another name or remove it"));
+    }
+    write_error(name, error)
+}
+
+/// Writes a new file. Returns an error if the file exists.
+pub(super) fn create_file(path: &Path, text: &str) -> Result<(), CliError> {
+    let name = path.display().to_string();
+    let mut file = File::create_new(path).map_err(|error| creation_error(&name, &error))?;
+    file.write_all(text.as_bytes()).map_err(|error| {
+        let _ = fs::remove_file(path);
+        write_error(&name, &error)
+    })
+}
