@@ -3,7 +3,7 @@
 //! Users commit causes to their project files, so changing the text of a cause is a breaking change.
 
 use std::collections::BTreeSet;
-use whitewater_check::exemptions::Cause;
+use whitewater_check::exemptions::{Cause, Exemptions};
 use whitewater_check::property::Property;
 use whitewater_machine::internal::{CallKind, Difference, Failure, Symptom, differences, is_bookkeeping};
 
@@ -26,7 +26,7 @@ pub fn property_of(failure: &Failure) -> Property {
     }
 }
 
-/// Says how a failure shows, without any data. A campaign shrinks one failure for each such name.
+/// Says how a failure shows, without any data.
 #[must_use]
 pub fn symptom_name(failure: &Failure) -> String {
     let call = failure.call.name();
@@ -46,6 +46,24 @@ pub fn symptom_name(failure: &Failure) -> String {
         format!("upgrade: {name}")
     } else {
         name
+    }
+}
+
+/// The symptom, with the first field that differs or the first words of the error. A campaign shrinks one
+/// failure for each such name, so there must be few, but one bug should not hide another.
+#[must_use]
+pub fn group_name(failure: &Failure, exemptions: &Exemptions) -> String {
+    /// Later words of an error are often data.
+    const MAX_DETAIL_WORDS: usize = 2;
+    let (name, causes) = (symptom_name(failure), causes_of(failure));
+    let cause = causes.iter().find(|cause| !exemptions.is_listed(cause));
+    let detail =
+        cause.and_then(|cause| cause.text().strip_prefix(&format!("{MACHINE_CAUSE_PREFIX}{name}: ")));
+    match detail {
+        Some(detail) => {
+            format!("{name}: {}", Vec::from_iter(detail.split(' ').take(MAX_DETAIL_WORDS)).join(" "))
+        }
+        None => name,
     }
 }
 

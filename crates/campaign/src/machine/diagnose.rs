@@ -144,7 +144,7 @@ fn from_steps(outcome: &Outcome, failure: &Failure) -> Option<Diagnosis> {
             if has_restored_over_state {
                 "restore fails on a replica that has state"
             } else {
-                "restore cannot read the snapshot"
+                "restore fails on the machine's own snapshot"
             },
             "",
         )
@@ -153,9 +153,14 @@ fn from_steps(outcome: &Outcome, failure: &Failure) -> Option<Diagnosis> {
     } else if has_restored_over_state {
         ("restore keeps state that the snapshot does not have", "")
     } else if has(|kind| matches!(kind, EventKind::Restored { .. })) {
-        ("a snapshot and a restore do not preserve the state", "")
+        (
+            "a snapshot and a restore do not preserve the state",
+            "If what differs is only a cache, leave it out of the compared state.",
+        )
     } else if has(|kind| matches!(kind, EventKind::Restarted { applied: Some(1..), .. })) {
         ("a restart loses state that the applied index covers", "")
+    } else if has_restarted && failure.call == CallKind::Start {
+        ("a restart does not recover the state from the files", "")
     } else if has_restarted && outcome.evidence.restarts_with_files > 0 {
         (
             "after a restart, entries are applied twice or wrongly skipped",

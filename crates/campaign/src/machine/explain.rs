@@ -117,6 +117,12 @@ fn shorten(text: &str) -> String {
         .map_or_else(|| text.to_owned(), |(end, _)| format!("{}…", &text[..end]))
 }
 
+/// The number of steps that an explanation of the run lists.
+#[must_use]
+pub fn step_count(outcome: &Outcome) -> usize {
+    step_lines(outcome).len()
+}
+
 /// One line for each event. Events that read as one step share a line.
 fn step_lines(outcome: &Outcome) -> Vec<String> {
     let old_step_count =
@@ -207,7 +213,7 @@ fn describe_event(outcome: &Outcome, event: &Event) -> String {
             let report = applied.map(|index| format!(", and reports index {index} as applied"));
             format!("{shutdown}restarts{build}{}", report.unwrap_or_default())
         }
-        EventKind::Waited { ms } => format!("its clock advances by {}", describe_wait(ms)),
+        EventKind::Waited { ms } => format!("waits for {} of simulated time", describe_wait(ms)),
         EventKind::Slept => "waits for one real second".to_owned(),
     }
 }

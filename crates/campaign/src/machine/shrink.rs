@@ -3,14 +3,16 @@
 //! The result is minimal in its kinds of step too: a crash, a restore or a batch remains only if the
 //! failure needs it. The diagnosis relies on that.
 
-use crate::machine::cause::{causes_of, property_of};
+use crate::machine::cause::{causes_of, differences_of, property_of};
 use crate::shrink::ddmin::ddmin;
+use std::collections::BTreeSet;
 use std::mem::discriminant;
 use std::sync::atomic::{AtomicBool, Ordering};
 use whitewater_check::exemptions::Exemptions;
 use whitewater_check::property::Property;
 use whitewater_machine::internal::{
-    Action, Conditions, Failure, Hosts, Outcome, REFERENCE_NODE, Script, Step, Symptom, Verdict, run,
+    Action, CallKind, Conditions, Failure, Hosts, Outcome, REFERENCE_NODE, Script, Step, Symptom, Verdict,
+    run,
 };
 
 /// How often a script runs before its failure counts as gone. One that depends on the order of two
@@ -192,10 +194,22 @@ impl Shrinker<'_, '_> {
                     && message_of(failure) == message_of(original)
             }
             // A wrong result is usually the late effect of a wrong state, which is the better example.
-            false => property_of(failure) == property_of(original),
+            false => property_of(failure) == property_of(original) && keeps_field(original, failure),
         };
         is_same_kind && !causes_of(failure).iter().all(|cause| self.exemptions.is_listed(cause))
     }
+}
+
+/// Returns false if both failures are different states, but in no common field, which suggests another bug.
+fn keeps_field(original: &Failure, failure: &Failure) -> bool {
+    let is_state = |failure: &Failure| matches!(failure.symptom, Symptom::State { .. });
+    let fields =
+        |failure| BTreeSet::from_iter(differences_of(failure).into_iter().map(|difference| difference.field));
+    // A field that first differs after an apply may be the late effect of another.
+    !is_state(original)
+        || !is_state(failure)
+        || original.call == CallKind::Apply
+        || !fields(original).is_disjoint(&fields(failure))
 }
 
 /// Returns true if one replica shows the failure by itself, without a comparison.
@@ -237,6 +251,8 @@ fn simpler_actions(action: &Action, last_index: u64) -> Vec<Vec<Action>> {
     match *action {
         Action::Apply { up_to, batch, crash_at: crash_at @ 1.. } => {
             let mut actions: Vec<_> = milder_crashes(crash_at, &|point| apply(up_to, batch, point));
+            // A crash before the first write is a kill before the call.
+            actions.push(vec![apply(up_to.min(last_index).saturating_sub(1), batch, 0), kill.clone()]);
             actions.extend(batch.then(|| vec![apply(up_to, false, crash_at)]));
             actions
         }

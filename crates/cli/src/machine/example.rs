@@ -3,7 +3,7 @@
 use crate::machine::Worker;
 use std::sync::atomic::{AtomicBool, Ordering};
 use whitewater_campaign::internal::{
-    MachineCapsule, MachineFailure, Origin, explain, property_of, shrink_script, symptom_name,
+    MachineCapsule, MachineFailure, Origin, explain, property_of, shrink_script, step_count, symptom_name,
 };
 use whitewater_check::exemptions::Exemptions;
 use whitewater_machine::internal::{Failure, Outcome, ScriptKind};
@@ -45,7 +45,7 @@ impl Example {
         if stop_flag.load(Ordering::Relaxed) {
             return;
         }
-        let original_len = self.shrunk_from.unwrap_or(self.outcome.script.steps.len());
+        let original_len = self.shrunk_from.unwrap_or(step_count(&self.outcome));
         match shrunk.and_then(|outcome| Self::new(outcome, self.scenario, self.seed, Some(original_len))) {
             Some(shrunk) => *self = shrunk,
             None => self.reproduces = false,
@@ -74,7 +74,7 @@ impl Example {
             runs: 1,
             scenario: self.scenario,
             seed: self.seed,
-            steps: self.outcome.script.steps.len(),
+            steps: step_count(&self.outcome),
             shrunk_from: self.shrunk_from,
             reproduces: self.reproduces,
             capsule,

@@ -15,11 +15,13 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::{fs, thread};
 use whitewater_campaign::fuzz::{CauseCounts, CauseOccurrences};
-use whitewater_campaign::internal::{MachineFailure, MachineResults, causes_of, symptom_name};
+use whitewater_campaign::internal::{MachineFailure, MachineResults, causes_of, group_name};
 use whitewater_campaign::seeds::SeedRange;
 use whitewater_campaign::shard::Shard;
 use whitewater_check::exemptions::Exemptions;
-use whitewater_machine::internal::{Failure, Outcome, ScriptKind, Symptom, Verdict};
+use whitewater_machine::internal::{
+    CallKind, Failure, Outcome, REFERENCE_NODE, ScriptKind, Symptom, Verdict,
+};
 
 /// The campaign stops when this many runs have ended the program, because each costs a restart.
 const MAX_LOST_PROCESSES: u32 = 20;
@@ -217,6 +219,12 @@ impl Tally<'_, '_> {
         self.results.stop_reason = if self.hangs >= MAX_HANGS {
             let build = if outcome.failure().is_some() { "" } else { " of the old build" };
             Some(format!("stopped after {MAX_HANGS} hangs{build}"))
+        } else if outcome
+            .failure()
+            .is_some_and(|failure| failure.node == REFERENCE_NODE && failure.call == CallKind::Start)
+        {
+            // Nothing before the first start depends on the seed.
+            Some("stopped, because every run would fail in the same way".to_owned())
         } else if self.lost_processes >= MAX_LOST_PROCESSES {
             Some(format!("stopped after the program failed {MAX_LOST_PROCESSES} times"))
         } else {
@@ -227,7 +235,7 @@ impl Tally<'_, '_> {
 
     /// Keeps the lowest seed of each symptom. Its capsule is saved at once, in case this process is killed.
     fn add_failure(&mut self, example: Example) {
-        let symptom = symptom_name(example.failure());
+        let symptom = group_name(example.failure(), self.runs.exemptions);
         let group = match self.groups.remove(&symptom) {
             Some(group)
                 if (group.example.scenario, group.example.seed) < (example.scenario, example.seed) =>

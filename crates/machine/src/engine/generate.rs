@@ -192,7 +192,7 @@ impl Generator {
 
     /// Applies some of the remaining entries, and may crash in the last few.
     fn draw_progress(&mut self) {
-        let log_end = if self.is_old { self.old_log_end } else { self.indexes.len() as u64 };
+        let log_end = self.log_end();
         let distance = self.between(1, 1 + log_end.saturating_sub(self.position) / 2);
         let target = log_end.min(self.position + distance);
         let crash_at = self.draw_crash_point();
@@ -221,9 +221,13 @@ impl Generator {
         }
         let position = self.position;
         self.push(Action::Snapshot);
-        if self.features.late_snapshots && self.random.one_in(2) {
-            if !(self.random.one_in(4) && self.draw_install(foreign_snapshot_count)) {
-                self.draw_progress();
+        let is_late = self.features.late_snapshots && self.random.one_in(2);
+        if is_late {
+            match self.random.below(4) {
+                0 if self.draw_install(foreign_snapshot_count) => {}
+                // Only a rare command may change something that the snapshot shares with the live state.
+                1 => self.apply_up_to(self.log_end()),
+                _ => self.draw_progress(),
             }
         } else if self.random.one_in(8) {
             // A library abandons a snapshot if, for example, it cannot create the file.
@@ -231,6 +235,11 @@ impl Generator {
         }
         self.push(Action::Persist { snapshot: self.snapshots.len() as u32 });
         self.snapshots.push(position);
+        // A snapshot is checked only when it is restored, and the next one would replace it.
+        if is_late && self.random.one_in(2) {
+            self.push(Action::Restart { clean: false, upgrade: false, crash_at: 0 });
+            self.apply_up_to(self.position);
+        }
     }
 
     /// Installs one of the first `snapshot_count` snapshots. Returns false if none is ahead of the replica.
@@ -269,6 +278,11 @@ impl Generator {
     fn draw_crash_point(&mut self) -> u32 {
         let max_point = self.random.pick(&[2, 4, 8, 32]);
         if self.features.crashes && self.random.one_in(2) { self.between(1, max_point) as u32 } else { 0 }
+    }
+
+    /// The last position that the current replica can reach with its build.
+    fn log_end(&self) -> u64 {
+        if self.is_old { self.old_log_end } else { self.indexes.len() as u64 }
     }
 
     fn index_at(&self, position: u64) -> u64 {

@@ -23,6 +23,9 @@ const DETAIL_ROWS: usize = 19;
 /// A long list of steps leaves this many rows for the difference.
 const MIN_FACT_ROWS: usize = 5;
 
+const MAX_ROWS_PER_STEP: usize = 3;
+const MAX_ROWS_PER_FACT: usize = 4;
+
 /// The value of `format` in the JSON of `why`, `replay` and `shrink`.
 const JSON_FORMAT_NAME: &str = "whitewater/machine-run";
 
@@ -66,7 +69,7 @@ pub(crate) fn failure_sections(results: &MachineResults, verbose: bool) -> Vec<(
         let mut text = fail_line(&title(failure), &pluralize(failure.runs, "run"));
         let (lines, subcommand) = match verbose || position + 1 == failures.len() {
             true => (detail_lines(failure, verbose), "replay"),
-            false => (Vec::from_iter(cause_line(failure)), "why"),
+            false => (summary_lines(failure), "why"),
         };
         lines.into_iter().for_each(|line| _ = text.append(detail_line(line)));
         text.append(replay_line(&rerun_command(&results.command, subcommand, failure)));
@@ -98,6 +101,13 @@ fn cause_line(failure: &MachineFailure) -> Option<String> {
     failure.explanation.cause.as_ref().map(|cause| format!("Likely cause: {cause}."))
 }
 
+/// The cause, and the first line of the difference or of the machine's message.
+fn summary_lines(failure: &MachineFailure) -> Vec<String> {
+    let first_fact =
+        failure.explanation.facts.iter().skip(1).take(1).flat_map(|fact| wrap(&printable(fact), 1));
+    cause_line(failure).into_iter().chain(first_fact).collect()
+}
+
 /// The cause, the steps and the difference. Unless `is_complete` is set, they are cut to fit 80x24.
 fn detail_lines(failure: &MachineFailure, is_complete: bool) -> Vec<String> {
     let explanation = &failure.explanation;
@@ -118,10 +128,14 @@ fn detail_lines(failure: &MachineFailure, is_complete: bool) -> Vec<String> {
         lines.extend(steps.chain(explanation.facts.iter().map(|fact| printable(fact))));
         return lines;
     }
-    let mut steps: Vec<String> = steps.flat_map(|step| wrap(&step, 1)).collect();
     let mut facts: Vec<String> =
-        explanation.facts.iter().flat_map(|fact| wrap(&printable(fact), 2)).collect();
+        explanation.facts.iter().flat_map(|fact| wrap(&printable(fact), MAX_ROWS_PER_FACT)).collect();
     let free_rows = DETAIL_ROWS - lines.len();
+    // Long commands continue on further rows if the screen has room for all of them.
+    let wrap_steps = |max_rows| Vec::from_iter(steps.clone().flat_map(|step| wrap(&step, max_rows)));
+    let wrapped_steps =
+        (2..=MAX_ROWS_PER_STEP).rev().map(wrap_steps).find(|steps| steps.len() + facts.len() <= free_rows);
+    let mut steps = wrapped_steps.unwrap_or_else(|| wrap_steps(1));
     let step_rows = free_rows - facts.len().min(MIN_FACT_ROWS);
     if steps.len() > step_rows {
         // The last steps lead to the failure, so most rows go to them.

@@ -41,7 +41,8 @@ pub fn differences(left: &str, right: &str, initial_state: &str) -> Vec<Differen
 pub fn is_bookkeeping(difference: &Difference, index: u64, has_index_gaps: bool) -> bool {
     let name = difference.field.rsplit('.').next().unwrap_or_default().to_ascii_lowercase();
     let number = difference.right.as_ref().filter(|_| difference.path == difference.field);
-    let number = number.and_then(|text| text.parse::<u64>().ok());
+    let number =
+        number.and_then(|text| text.trim_start_matches("Some(").trim_end_matches(')').parse::<u64>().ok());
     // A field such as `next_index` may just as well count the service's own things, so its value decides.
     let is_named_index = ["index", "idx", "log_id", "logid"].iter().any(|word| name.contains(word))
         && number.is_none_or(|number| number == index || number == index + 1);
@@ -161,7 +162,10 @@ fn compare(
             (Content::List(a), Content::List(b))
                 if left.opening.ends_with('(') && a.len() == 1 && b.len() == 1 =>
             {
-                compare(a.first(), b.first(), place, found);
+                // Around a plain value, the wrapper is kept, because it says what the value means.
+                if !matches!(left.unwrapped().content, Content::Atom) {
+                    compare(a.first(), b.first(), place, found);
+                }
             }
             (Content::List(a), Content::List(b)) => compare_lists(a, b, place, found),
             (Content::Map(a), Content::Map(b)) => compare_maps(a, b, place, found),
@@ -237,7 +241,7 @@ mod tests {
     fn debug_wrappers_are_not_part_of_the_path() {
         let state = |owner: &str, set: &str| format!("Outer(S {{ owner: {owner}, open: {set} }})");
         let found = summary(&state("Some(1)", "{4}"), &state("Some(2)", "{}"), &state("None", "{}"));
-        assert_eq!(found, ["open[4] in open: 4 -", "owner in owner: 1 2"]);
+        assert_eq!(found, ["open[4] in open: 4 -", "owner in owner: Some(1) Some(2)"]);
     }
 
     #[test]

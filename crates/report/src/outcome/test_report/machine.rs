@@ -120,9 +120,7 @@ impl TestReport {
             && machine.failures.is_empty())
         .then(|| {
             let runs = pluralize(machine.evidence.runs_ahead, "run");
-            format!(
-                "in {runs} a snapshot contained later entries than its index; applying them again did no harm"
-            )
+            format!("in {runs} a snapshot contained later entries than its index; the replicas still agreed")
         });
         skipped_note.into_iter().chain(ahead_note).collect()
     }
