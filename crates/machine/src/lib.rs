@@ -46,6 +46,8 @@ pub mod internal;
 mod protocol;
 mod random;
 
+#[cfg(feature = "openraft")]
+pub use crate::adapters::openraft::{Openraft, OpenraftSpec};
 pub use crate::adapters::service::{Service, ServiceSpec};
 pub use crate::client::env::Env;
 pub use crate::client::machine::{BoxError, Machine, Snapshot};

@@ -1,0 +1,96 @@
+//! What a user says about an openraft state machine.
+
+use crate::client::env::Env;
+use crate::client::machine::BoxError;
+use crate::random::Random;
+use openraft::RaftTypeConfig;
+use openraft::storage::RaftStateMachine;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use std::any::{Any, type_name};
+use std::fmt::Debug;
+use tokio::io::{AsyncRead, AsyncSeek, AsyncWrite};
+
+pub(super) type CommandOf<S> = <<S as OpenraftSpec>::Config as RaftTypeConfig>::D;
+pub(super) type NodeIdOf<S> = <<S as OpenraftSpec>::Config as RaftTypeConfig>::NodeId;
+pub(super) type NodeOf<S> = <<S as OpenraftSpec>::Config as RaftTypeConfig>::Node;
+
+/// Describes how to test an unmodified [`RaftStateMachine`] of openraft 0.9. Implement it for a unit
+/// struct `S`, and test [`Openraft<S>`](super::Openraft).
+///
+/// Write the methods that return a future as `async fn`. They run on a current-thread Tokio runtime.
+pub trait OpenraftSpec: 'static {
+    /// The types from `declare_raft_types!`.
+    type Config: RaftTypeConfig<
+            D: Serialize + DeserializeOwned,
+            R: Debug,
+            SnapshotData: AsyncRead + AsyncWrite + AsyncSeek + Unpin,
+        >;
+    /// The state machine under test.
+    type StateMachine: RaftStateMachine<Self::Config>;
+
+    /// Whether the machine keeps its state or its snapshot in [`Env::dir`], and loads it at start.
+    const DURABLE: bool = false;
+    /// See [`Machine::DEDUPLICATES`](crate::Machine::DEDUPLICATES).
+    const DEDUPLICATES: bool = false;
+
+    /// Opens the state machine, as your service does before it calls `Raft::new`.
+    fn start(env: &Env) -> impl Future<Output = Self::StateMachine>;
+
+    /// Draws a command that is valid in the current state.
+    fn command(machine: &Self::StateMachine, random: &mut Random) -> impl Future<Output = CommandOf<Self>>;
+
+    /// See [`Machine::state`](crate::Machine::state). Leave out the last applied log ID and the
+    /// membership, which the adapter reads from `applied_state`.
+    fn state(machine: &Self::StateMachine) -> impl Future<Output = impl Debug>;
+
+    /// See [`Machine::invariant`](crate::Machine::invariant).
+    fn invariant(_machine: &Self::StateMachine) -> impl Future<Output = Result<(), String>> {
+        async { Ok(()) }
+    }
+
+    /// The ID of the node with this number, from 1 to 5. By default, it is the number.
+    ///
+    /// # Panics
+    ///
+    /// By default, if `NodeId` is not an unsigned integer.
+    #[must_use]
+    fn node_id(number: u8) -> NodeIdOf<Self> {
+        let candidates: [&dyn Any; 6] = [
+            &number,
+            &u16::from(number),
+            &u32::from(number),
+            &u64::from(number),
+            &u128::from(number),
+            &usize::from(number),
+        ];
+        candidates.into_iter().find_map(<dyn Any>::downcast_ref).cloned().unwrap_or_else(|| {
+            panic!("no default for IDs of type `{}`; implement `node_id`", type_name::<NodeIdOf<Self>>())
+        })
+    }
+
+    /// What a membership says about the node with this number, such as its address.
+    #[must_use]
+    fn node(_number: u8) -> NodeOf<Self> {
+        Default::default()
+    }
+
+    /// Encodes a command, by default as JSON. To test that an upgrade can read the old log, override this
+    /// and [`OpenraftSpec::decode`] with the encoding of your storage.
+    ///
+    /// # Errors
+    ///
+    /// If the command cannot be encoded.
+    fn encode(command: &CommandOf<Self>) -> Result<Vec<u8>, BoxError> {
+        Ok(serde_json::to_vec(command)?)
+    }
+
+    /// Reverses [`OpenraftSpec::encode`].
+    ///
+    /// # Errors
+    ///
+    /// If the bytes are not a command, which fails the run.
+    fn decode(bytes: &[u8]) -> Result<CommandOf<Self>, BoxError> {
+        Ok(serde_json::from_slice(bytes)?)
+    }
+}
