@@ -181,20 +181,20 @@ impl<const DURABLE: bool> OpenraftSpec for Spec<DURABLE> {
 
     const DURABLE: bool = DURABLE;
 
-    async fn start(_: &Env) -> Ledger {
+    async fn start(_: &Env) -> (Self, Ledger) {
         let snapshot = if DURABLE { DISK.with_borrow(Arc::clone) } else { Arc::default() };
         let ledger = Ledger { snapshot, ..Ledger::default() };
         if let Some((meta, bytes)) = ledger.stored_snapshot().filter(|_| !is(Variant::DoesNotLoadSnapshot)) {
             ledger.data.write().await.load(&meta, &bytes);
         }
-        ledger
+        (Self, ledger)
     }
 
-    async fn command(_: &Ledger, random: &mut Random) -> u64 {
+    async fn command(&self, _: &Ledger, random: &mut Random) -> u64 {
         random.below(100)
     }
 
-    async fn state(ledger: &Ledger) -> impl Debug {
+    async fn state(&self, ledger: &Ledger) -> impl Debug {
         let data = ledger.data.read().await;
         (data.total, data.largest)
     }
@@ -274,7 +274,7 @@ fn planted_bugs_fail_with_their_own_symptom() {
         (Variant::LabelsLiveStateWithOldLogId, "symptom: State"),
         (Variant::DoesNotStoreInstalledSnapshot, "after `install_snapshot`, `get_current_snapshot` returns"),
         (Variant::StoresEmptyInstalledSnapshot, "with other data"),
-        (Variant::ReplacesNewerSnapshot, "never replace one with an older one"),
+        (Variant::ReplacesNewerSnapshot, "unless a newer one is stored"),
     ] {
         let failure = first_failure::<false>(variant).unwrap_or_default();
         assert!(failure.contains(symptom), "{variant:?}: {failure}");

@@ -19,6 +19,7 @@ pub(super) struct Driver<S: OpenraftSpec> {
     /// Declared before the machine, so that it is dropped first: it may use the machine's files.
     pub(super) build: Build<S>,
     pub(super) machine: S::StateMachine,
+    pub(super) spec: S,
     node: u64,
     /// What `applied_state` must return.
     pub(super) applied: Option<LogIdOf<S>>,
@@ -29,10 +30,18 @@ pub(super) struct Driver<S: OpenraftSpec> {
 
 impl<S: OpenraftSpec> Driver<S> {
     pub(super) async fn start(env: &Env) -> Result<Self, BoxError> {
-        let mut machine = S::start(env).await;
+        let (spec, mut machine) = S::start(env).await;
         let (applied, membership) = machine.applied_state().await.map_err(failed("applied_state"))?;
         machine.get_current_snapshot().await.map_err(failed("get_current_snapshot"))?;
-        Ok(Self { build: Build::Idle, machine, node: env.node(), applied, membership, snapshot_floor: None })
+        Ok(Self {
+            build: Build::Idle,
+            machine,
+            spec,
+            node: env.node(),
+            applied,
+            membership,
+            snapshot_floor: None,
+        })
     }
 
     /// Returns the `Debug` output of each entry's result.
@@ -104,8 +113,8 @@ impl<S: OpenraftSpec> Driver<S> {
         // Whitewater offers a replica its own snapshot only if it restarted at an earlier index.
         if S::DURABLE && source == self.node {
             return Err(format!(
-                "after a restart, `applied_state` returns the log ID {}, but openraft may have purged the log \
-                 up to the snapshot at {}; store the state in `apply`, or load the snapshot at start",
+                "restarts at {}, behind its snapshot at {}, which purges the log; \
+                 store the state in `apply`, or load the snapshot at start",
                 self.applied.summary(),
                 meta.last_log_id.summary()
             )
@@ -138,8 +147,7 @@ impl<S: OpenraftSpec> Driver<S> {
             return Ok(());
         };
         Err(format!(
-            "after `{call}`, `applied_state` returns the {what} {found} instead of {expected}; \
-             store the {what} in `{call}`"
+            "store the {what} in `{call}`: `applied_state` then returns {found} instead of {expected}"
         )
         .into())
     }
@@ -152,8 +160,8 @@ impl<S: OpenraftSpec> Driver<S> {
         let last = &current.meta.last_log_id;
         if *last < self.snapshot_floor {
             return Err(format!(
-                "after `{call}`, `get_current_snapshot` returns a snapshot at {} instead of {}; store each \
-                 snapshot with its last log ID, but never replace one with an older one",
+                "after `{call}`, `get_current_snapshot` returns {} instead of {}; \
+                 store each snapshot, unless a newer one is stored",
                 last.summary(),
                 self.snapshot_floor.summary()
             )
@@ -161,8 +169,7 @@ impl<S: OpenraftSpec> Driver<S> {
         }
         if *last > self.applied {
             return Err(format!(
-                "after `{call}`, `get_current_snapshot` returns a snapshot at {}, but the last applied entry \
-                 is {}; use that entry's log ID",
+                "after `{call}`, `get_current_snapshot` returns {}, which is not applied; use the log ID {}",
                 last.summary(),
                 self.applied.summary()
             )

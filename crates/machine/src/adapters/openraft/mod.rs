@@ -37,7 +37,7 @@ impl<S: OpenraftSpec> Replica<S> {
 impl<S: OpenraftSpec> Debug for Openraft<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.run(async |driver| {
-            let state = driver.build.alongside(S::state(&driver.machine)).await;
+            let state = driver.build.alongside(driver.spec.state(&driver.machine)).await;
             // The first membership arrives with the first command, which would seem to change the state.
             let changed_at =
                 driver.membership.log_id().as_ref().map(|id| id.index).filter(|index| *index > 0);
@@ -67,7 +67,7 @@ impl<S: OpenraftSpec> Machine for Openraft<S> {
     }
 
     fn command(&self, random: &mut Random) -> Vec<u8> {
-        let command = self.0.run(async |driver| S::command(&driver.machine, random).await);
+        let command = self.0.run(async |driver| driver.spec.command(&driver.machine, random).await);
         or_fail(S::encode(&command).map_err(|error| format!("cannot encode the command: {error}").into()))
     }
 
@@ -100,7 +100,7 @@ impl<S: OpenraftSpec> Machine for Openraft<S> {
     }
 
     fn invariant(&self) -> Result<(), String> {
-        self.0.run(async |driver| driver.build.alongside(S::invariant(&driver.machine)).await)
+        self.0.run(async |driver| driver.build.alongside(driver.spec.invariant(&driver.machine)).await)
     }
 
     fn applied(&self) -> Option<u64> {

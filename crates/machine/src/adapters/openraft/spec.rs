@@ -15,18 +15,19 @@ pub(super) type CommandOf<S> = <<S as OpenraftSpec>::Config as RaftTypeConfig>::
 pub(super) type NodeIdOf<S> = <<S as OpenraftSpec>::Config as RaftTypeConfig>::NodeId;
 pub(super) type NodeOf<S> = <<S as OpenraftSpec>::Config as RaftTypeConfig>::Node;
 
-/// Describes how to test an unmodified [`RaftStateMachine`] of openraft 0.9. Implement it for a unit
-/// struct `S`, and test [`Openraft<S>`](super::Openraft).
+/// Describes how to test an unmodified [`RaftStateMachine`] of openraft 0.9. Implement it for a
+/// struct `S`, and test [`Openraft<S>`](super::Openraft). `S` holds any handle through which your service
+/// reads the state.
 ///
 /// Write the methods that return a future as `async fn`. They run on a current-thread Tokio runtime.
-pub trait OpenraftSpec: 'static {
+pub trait OpenraftSpec: Sized + 'static {
     /// The types from `declare_raft_types!`.
     type Config: RaftTypeConfig<
             D: Serialize + DeserializeOwned,
             R: Debug,
             SnapshotData: AsyncRead + AsyncWrite + AsyncSeek + Unpin,
         >;
-    /// The state machine under test.
+    /// The state machine under test. For a `RaftStorage`, this is openraft's `Adaptor`.
     type StateMachine: RaftStateMachine<Self::Config>;
 
     /// Whether the machine keeps its state or its snapshot in [`Env::dir`], and loads it at start.
@@ -35,17 +36,21 @@ pub trait OpenraftSpec: 'static {
     const DEDUPLICATES: bool = false;
 
     /// Opens the state machine, as your service does before it calls `Raft::new`.
-    fn start(env: &Env) -> impl Future<Output = Self::StateMachine>;
+    fn start(env: &Env) -> impl Future<Output = (Self, Self::StateMachine)>;
 
     /// Draws a command that is valid in the current state.
-    fn command(machine: &Self::StateMachine, random: &mut Random) -> impl Future<Output = CommandOf<Self>>;
+    fn command(
+        &self,
+        machine: &Self::StateMachine,
+        random: &mut Random,
+    ) -> impl Future<Output = CommandOf<Self>>;
 
     /// See [`Machine::state`](crate::Machine::state). Leave out the last applied log ID and the
     /// membership, which the adapter reads from `applied_state`.
-    fn state(machine: &Self::StateMachine) -> impl Future<Output = impl Debug>;
+    fn state(&self, machine: &Self::StateMachine) -> impl Future<Output = impl Debug>;
 
     /// See [`Machine::invariant`](crate::Machine::invariant).
-    fn invariant(_machine: &Self::StateMachine) -> impl Future<Output = Result<(), String>> {
+    fn invariant(&self, _machine: &Self::StateMachine) -> impl Future<Output = Result<(), String>> {
         async { Ok(()) }
     }
 
