@@ -11,13 +11,13 @@ STEP := @.ci/step
 # $(call with,TOOL,GROUP) goes before a command, and reports the group as skipped if the tool is missing.
 with = $(if $(shell command -v $(1)),,sh -c 'echo "skipped: $(2): $(1) is not installed"' --)
 # Raft libraries of other projects. The build of sailing needs protoc.
-LIBRARIES := --features 'omnipaxos openraft raft-consensus raft-io raft-rs raftbare raftlog $(if $(shell command -v protoc),sailing)'
+LIBRARIES := --features 'omnipaxos openraft openraft/storage-v2 raft-consensus raft-io raft-rs raftbare raftlog $(if $(shell command -v protoc),sailing)'
 FIGURE_8 := scenarios/paper/figure-8.json --bug commits-older-term
 FAST := $(CURDIR)/target/fast
 
 .NOTPARALLEL:
 .PHONY: help run test test-all test-campaigns test-variants test-noraft test-libraries test-browser test-languages
-.PHONY: playground test-playground lint-javascript test-machines packages api lint doc fuzz fast zoo paper samples bench bench-commands bench-instructions
+.PHONY: playground test-playground lint-javascript test-machines packages api lint doc fuzz fast zoo paper samples bench bench-commands bench-machines bench-instructions
 # A line that starts with "##@" names a group, and "##" after a target describes it.
 help:
 	@awk -F ':.*## ' '/^##@ / { print gap substr($$0, 5); gap = "\n" } /^[a-z-]+:.*## / { printf "  make %-19s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -39,7 +39,7 @@ lint: lint-javascript ## clippy on all code, feature-gated adapters included, an
 	$(STEP) clippy cargo clippy --workspace --keep-going --all-targets --test browser --bench page $(LIBRARIES) --features bench-turmoil,paper \
 		$(if $(wildcard /usr/include/raft/fixture.h),--features installed) -- -D warnings
 	$(STEP) shellcheck $(call with,shellcheck,shellcheck) shellcheck .ci/beside .ci/run .ci/rustc-tests .ci/step .ci/summary .ci/api/rustdoc-json \
-		crates/playground/build
+		crates/playground/build crates/clients/go/machine/test crates/clients/go/machine/starter/build.sh crates/clients/python/machine/test
 doc: ## build the API documentation
 	RUSTDOCFLAGS='-D warnings' cargo doc --workspace --no-deps
 fuzz: ## five minutes of the campaigns
@@ -72,8 +72,8 @@ test-noraft: ## every scenario on another Raft
 	$(STEP) 'scenarios on noraft' $(TESTED) fuzz scenarios --seeds 50 --system noraft --report-dir $(TARGET)/ci/reports
 test-libraries: ## the adapters for other Rust libraries, and what was found in them
 	$(STEP) 'protoc for sailing' $(call with,protoc,sailing) true
-	$(STEP) libraries cargo test --profile quick --package whitewater-systems --package whitewater-cli $(LIBRARIES) \
-		--test raftbare --test raft_rs --test published --test nondeterminism
+	$(STEP) libraries cargo test --profile quick --package whitewater-systems --package whitewater-machine --package whitewater-cli $(LIBRARIES) \
+		--test raftbare --test raft_rs --test published --test openraft --test nondeterminism
 test-browser: ## the web pages in Chromium
 	$(STEP) browser $(call with,chromedriver,browser) $(CARGO_TEST) --test browser -- --test-threads 1
 test-playground: ## build the playground, and use it in Chromium
@@ -111,3 +111,6 @@ bench: ## measure speed, CPU time per bug and scaling, and write the report
 bench-commands: ## measure shrinking and external programs, and write the report; needs Python, Go and cc
 	cargo build --release --package whitewater-cli
 	python3 crates/bench/benches/commands.py $(TARGET)/release/whitewater --report reports/shrinking.md
+bench-machines: ## measure the speed of state machine tests, and write the report; needs Python and Go 1.25 or 1.26
+	cargo build --release --package whitewater-cli
+	python3 crates/bench/benches/machines.py $(TARGET)/release/whitewater >reports/state-machines.md

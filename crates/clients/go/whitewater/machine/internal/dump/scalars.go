@@ -106,6 +106,8 @@ func appendString(out []byte, text string, lossless bool) []byte {
 		switch {
 		case b >= utf8.RuneSelf || lossless && strings.HasPrefix(text[i:], `\x`):
 			out = append(out, '\\', '\\', 'x', hex[b>>4], hex[b&15])
+		case b == '\n':
+			out = append(out, '\\', 'n')
 		case b < ' ':
 			out = append(out, '\\', 'u', '0', '0', hex[b>>4], hex[b&15])
 		default:
