@@ -94,7 +94,7 @@ impl Explainer<'_> {
             return self.blame_record(send_pos, TRANSFER_THESIS_SECTION, (LineTopic::Transfer, text));
         }
         let term = recording.state(target, recording.step_end(timeout_now.step, target)).term;
-        if term <= timeout_now.term.into() {
+        if term <= u64::from(timeout_now.term) {
             let starts_pre_vote = recording
                 .trace()
                 .step_records(timeout_now.step)

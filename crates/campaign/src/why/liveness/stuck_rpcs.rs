@@ -436,7 +436,7 @@ impl Explainer<'_> {
         let ((snapshot_index, chunk_number), (next_snapshot_index, next_chunk_number)) =
             (chunk_id(record)?, chunk_id(self.record_at(second_pos))?);
         let is_installed = self.recording.state(node, self.recording.moment_before(second_pos)).commit_index
-            >= snapshot_index.into();
+            >= u64::from(snapshot_index);
         let next_chunk_text = format_message(self.record_at(send_pos));
         if next_snapshot_index != snapshot_index {
             let text = format!(
@@ -461,7 +461,7 @@ impl Explainer<'_> {
         })?;
         let is_accepted = match reply.event().payload() {
             Some(Payload::Other { count: received_count, .. }) => received_count >= chunk_number,
-            _ => is_positive_reply(reply) && reply.event().log_index() >= snapshot_index.into(),
+            _ => is_positive_reply(reply) && reply.event().log_index() >= u64::from(snapshot_index),
         };
         (next_chunk_number <= chunk_number).then(|| match is_accepted {
             true => (
